@@ -31,7 +31,7 @@ type planner struct {
 	rates  map[uint64]float64 // messages per second
 
 	load    map[string]float64 // of each node's masters
-	masters map[string]int
+	masters mastership.Spread
 	copies  map[string]int
 	steps   []step
 	most    int
@@ -41,7 +41,7 @@ type planner struct {
 // evens out the masters' load, the number of masters, and the number of copies. Only complete mirrored queues get a step, the
 // busiest first, and none for which stays is true.
 func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float64, stays func(*state.Queue) bool, most int) []step {
-	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: map[string]int{}, copies: map[string]int{}, most: most}
+	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: mastership.Spread{}, copies: map[string]int{}, most: most}
 	for _, n := range nodes {
 		p.masters[n.Name], p.copies[n.Name] = n.Masters, n.Replicas
 	}
@@ -77,9 +77,13 @@ func (p *planner) forZones(q *state.Queue) (step, bool) {
 
 // forLoad moves a master if that brings two nodes clearly closer to each other, so that it never moves back for the same rates.
 func (p *planner) forLoad(q *state.Queue) (step, bool) {
-	to, ok := lightest(q, func(node string) float64 { return p.load[node] })
+	nodes := candidates(q)
+	if len(nodes) == 0 {
+		return step{}, false
+	}
+	to := slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(p.load[a], p.load[b]) })
 	rate, gap := p.rates[q.ID], p.load[q.Master]-p.load[to]
-	if !ok || rate < idleRate || gap < minRateGap || p.load[q.Master] < rateTolerance*p.load[to] || rate > gap*3/4 {
+	if rate < idleRate || gap < minRateGap || p.load[q.Master] < rateTolerance*p.load[to] || rate > gap*3/4 {
 		return step{}, false
 	}
 	return p.moveMaster(q, to), true
@@ -88,10 +92,10 @@ func (p *planner) forLoad(q *state.Queue) (step, bool) {
 // forMasters moves a master to a node that has at least two masters fewer. A queue that is not idle moves only if its new node
 // then has no more load than its old one.
 func (p *planner) forMasters(q *state.Queue) (step, bool) {
-	to, ok := lightest(q, func(node string) float64 { return float64(p.masters[node]) })
+	to := p.masters.Place(q.Master, candidates(q)...)
 	rate := p.rates[q.ID]
 	overloads := rate >= idleRate && p.load[to]+rate > p.load[q.Master]-rate
-	if !ok || p.masters[q.Master]-p.masters[to] < 2 || overloads {
+	if to == "" || overloads {
 		return step{}, false
 	}
 	return p.moveMaster(q, to), true
@@ -101,8 +105,7 @@ func (p *planner) forMasters(q *state.Queue) (step, bool) {
 func (p *planner) moveMaster(q *state.Queue, to string) step {
 	p.load[q.Master] -= p.rates[q.ID]
 	p.load[to] += p.rates[q.ID]
-	p.masters[q.Master]--
-	p.masters[to]++
+	p.masters.Move(q.Master, to)
 	return step{q: q, to: to}
 }
 
@@ -131,13 +134,9 @@ func (p *planner) forCopies(q *state.Queue) (step, bool) {
 	return best, true
 }
 
-// lightest is the synchronised mirror of q with the least weight among those that the policy allows as master.
-func lightest(q *state.Queue, weight func(node string) float64) (node string, ok bool) {
-	targets := mastership.MoveTargets(q, func(node string) bool { return allowsMaster(q, node) })
-	if len(targets) == 0 {
-		return "", false
-	}
-	return slices.MinFunc(targets, func(a, b state.Member) int { return cmp.Compare(weight(a.Node), weight(b.Node)) }).Node, true
+// candidates returns the nodes of the synchronised mirrors of q that the policy allows as master.
+func candidates(q *state.Queue) []string {
+	return mastership.Candidates(q, func(node string) bool { return allowsMaster(q, node) })
 }
 
 // allowsMaster says whether the policy of q lets its master be on a node. One that asks for client-local wants it to stay with its client.

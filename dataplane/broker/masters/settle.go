@@ -61,20 +61,14 @@ func (m *Masters) awaitMirrors(ctx context.Context, match func(*state.Queue) boo
 	}
 }
 
-// crowded reports whether the master of q is on a node that has more than its share.
-func (s spread) crowded(q *state.Queue) bool {
-	i := s.at(q.Master)
-	return i >= 0 && s.nodes[i].Masters > s.share
-}
-
-// unready finds an unsynchronised mirror of q on a node below its share, if the master of q is on a node above its share. A temporary
+// unready finds an unsynchronised mirror of q to which the master of q should otherwise move. A temporary
 // stand-in does not count, since nothing synchronises it.
 func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
 	for _, m := range q.Members {
 		if m.Synchronised || m.StandsInTemporarily() {
 			continue
 		}
-		if i := s.at(m.Node); i >= 0 && s.nodes[i].Masters < s.share && s.crowded(q) {
+		if s.place(q, m.Node) != "" {
 			return m, true
 		}
 	}
@@ -86,7 +80,7 @@ func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
 func (s spread) stayed(failed map[uint64]error, absent []string) map[string]string {
 	reasons := map[string]string{}
 	for _, q := range s.queues {
-		if !s.crowded(q) || reasons[q.Master] != "" {
+		if s.place(q, s.nodes...) == "" || reasons[q.Master] != "" {
 			continue
 		}
 		var reason string
@@ -99,11 +93,11 @@ func (s spread) stayed(failed map[uint64]error, absent []string) map[string]stri
 		} else {
 			continue
 		}
-		reasons[q.Master] = fmt.Sprintf("%s keeps %d masters, and its share is %d: %s",
-			q.Master, s.nodes[s.at(q.Master)].Masters, s.share, reason)
+		kept := s.masters[q.Master]
+		reasons[q.Master] = fmt.Sprintf("%s keeps %d masters, and its share is %d: %s", q.Master, kept, min(s.share(), kept-1), reason)
 	}
 	if len(absent) > 0 && len(s.nodes) > 0 {
-		first := s.nodes[0].Node
+		first := s.nodes[0]
 		passed := "; nodes that are stopping or do not answer got no masters: " + strings.Join(absent, ", ")
 		reasons[first] = strings.TrimPrefix(reasons[first]+passed, "; ")
 	}

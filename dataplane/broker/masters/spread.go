@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/broker/mastership"
 	"warren/dataplane/info"
 	"warren/metadata/placement"
 	"warren/metadata/state"
@@ -26,7 +27,7 @@ const recount = time.Second
 var ErrRebalancing = errors.New("a rebalancing is in progress on this node")
 
 // Rebalance spreads the masters of mirrored queues that match chooses over the nodes that may have masters: from each that has more than
-// its share, smallest queues first, to the synchronised mirror on the node with the fewest. What is left over then goes to nodes without a
+// the average, smallest queues first, to the synchronised mirror that mastership.Spread chooses. What is left over then goes to nodes without a
 // copy, which get one first (ha-mode exactly): so nodes that were added get their share. Queues that are deleted or change meanwhile are passed
 // over. Before all that, copies are spread over the zones. It returns what the nodes have in the end, by name; nil if no queue is in question.
 // stayed has a sentence for each node that keeps masters which should have moved.
@@ -68,7 +69,7 @@ func (m *Masters) Rebalance(
 			}
 			err := step(ctx, s, now)
 			if after, known := m.record(q.ID); known {
-				s.moved(now.Master, after.Master)
+				s.masters.Move(now.Master, after.Master)
 			}
 			if err != nil {
 				failed[q.ID] = err
@@ -83,10 +84,10 @@ func (m *Masters) Rebalance(
 		}
 	}
 	s := m.spread(match)
-	return s.nodes, s.stayed(failed, m.absent()), nil
+	return s.counts(), s.stayed(failed, m.absent()), nil
 }
 
-// toMirror moves the master of q from a node above its share to a synchronised mirror on a node below it, if there is one.
+// toMirror moves the master of q to a synchronised mirror, if that makes the numbers of masters more even.
 func (m *Masters) toMirror(ctx context.Context, s spread, q *state.Queue) error {
 	if to := s.lighter(q); to != "" {
 		return m.transferIntact(ctx, q, to)
@@ -125,83 +126,75 @@ func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {
 
 // spread is how the masters of some mirrored queues are spread over the nodes that may have any.
 type spread struct {
-	queues []*state.Queue
-	nodes  []NodeMasters
-	share  int // what no node should exceed
-	zones  []placement.Node
+	queues  []*state.Queue
+	nodes   []string
+	masters mastership.Spread
+	zones   []placement.Node
 }
 
-// moved counts one master less on from, and one more on to.
-func (s *spread) moved(from, to string) {
-	if i := s.at(from); i >= 0 {
-		s.nodes[i].Masters--
-	}
-	if i := s.at(to); i >= 0 {
-		s.nodes[i].Masters++
-	}
-}
-
-// spreadOf counts the masters of the running mirrored queues that match, on the nodes that may have masters, and computes each
-// node's share.
+// spreadOf counts the masters of the running mirrored queues that match, on the nodes that may have masters.
 func spreadOf(nodes []*state.Node, queues []*state.Queue, match func(*state.Queue) bool) (s spread) {
 	for _, n := range nodes {
 		if n.Status == state.NodeRunning && !n.Witness {
-			s.nodes = append(s.nodes, NodeMasters{Node: n.Name})
+			s.nodes = append(s.nodes, n.Name)
 		}
 	}
 	for _, q := range queues {
-		if q.Status != state.QueueRunning || !q.Mirrored() || !match(q) {
-			continue
-		}
-		s.queues = append(s.queues, q)
-		if i := s.at(q.Master); i >= 0 {
-			s.nodes[i].Masters++
+		if q.Status == state.QueueRunning && q.Mirrored() && match(q) {
+			s.queues = append(s.queues, q)
 		}
 	}
-	if len(s.nodes) > 0 {
-		s.share = (len(s.queues) + len(s.nodes) - 1) / len(s.nodes)
-	}
+	s.masters = mastership.SpreadOf(s.nodes, s.queues)
 	return s
 }
 
-// at returns the index of a node in s.nodes, or -1 if the node may have no masters.
-func (s *spread) at(node string) int {
-	return slices.IndexFunc(s.nodes, func(n NodeMasters) bool { return n.Node == node })
+// counts lists the nodes with their numbers of masters.
+func (s spread) counts() (counts []NodeMasters) {
+	for _, node := range s.nodes {
+		counts = append(counts, NodeMasters{node, s.masters[node]})
+	}
+	return counts
+}
+
+// share is the average number of masters, rounded up.
+func (s spread) share() int { return (len(s.queues) + len(s.nodes) - 1) / max(1, len(s.nodes)) }
+
+// place returns the candidate to which the master of q should move, or "". A master moves only from a node above the average to a
+// node below the average, since any other move would need a further one to reach an even spread.
+func (s spread) place(q *state.Queue, candidates ...string) string {
+	to := s.masters.Place(q.Master, candidates...)
+	aboveAverage := s.masters[q.Master]*len(s.nodes) > len(s.queues)
+	if q.Status != state.QueueRunning || !aboveAverage || s.masters[to] >= s.share() {
+		return ""
+	}
+	return to
 }
 
 // newHome is the node without a copy of q where its master should go, and the mirror that gives its place to it; "" if it should stay.
 // A temporary member has no place to give.
 func (s spread) newHome(q *state.Queue) (from, to string) {
-	mode, _, _ := q.Effective.Placement()
-	if mode != placement.ModeExactly || q.Status != state.QueueRunning || !s.crowded(q) {
+	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
 		return "", ""
 	}
-	fewest := s.share
-	for _, n := range s.nodes {
-		if _, member := q.Member(n.Node); member || n.Masters >= fewest {
-			continue
-		}
+	givesPlace := func(node string) (mirror string) {
 		for _, m := range q.Members {
-			if m.State == state.MemberUp && m.Node != q.Master && !m.Temporary && q.KeepsZones(m.Node, n.Node, s.zones) {
-				from, to, fewest = m.Node, n.Node, n.Masters
+			if m.State == state.MemberUp && m.Node != q.Master && !m.Temporary && q.KeepsZones(m.Node, node, s.zones) {
+				mirror = m.Node
 			}
 		}
+		return mirror
 	}
-	return from, to
+	candidates := slices.DeleteFunc(slices.Clone(s.nodes), func(node string) bool {
+		_, member := q.Member(node)
+		return member || givesPlace(node) == ""
+	})
+	if to = s.place(q, candidates...); to == "" {
+		return "", ""
+	}
+	return givesPlace(to), to
 }
 
-// lighter returns the node with the fewest masters, below its share, that has a synchronised mirror of q. It returns "" if there
-// is none, or if the master's node is within its share.
-func (s spread) lighter(q *state.Queue) (to string) {
-	if !s.crowded(q) || q.Status != state.QueueRunning {
-		return ""
-	}
-	fewest := s.share
-	for _, m := range q.Members {
-		i := s.at(m.Node)
-		if i >= 0 && m.State == state.MemberUp && m.Synchronised && s.nodes[i].Masters < fewest {
-			to, fewest = m.Node, s.nodes[i].Masters
-		}
-	}
-	return to
+// lighter returns the node of the synchronised mirror to which the master of q should move, or "".
+func (s spread) lighter(q *state.Queue) string {
+	return s.place(q, mastership.Candidates(q, func(string) bool { return true })...)
 }

@@ -57,6 +57,25 @@ func TestRebalance(t *testing.T) {
 	})
 }
 
+func TestRebalanceLeavesADifferenceOfAtMostOne(t *testing.T) {
+	nodes := []string{brokertest.Self, "b", "c"}
+	for _, before := range [][3]int{{2, 2, 0}, {3, 3, 1}, {4, 8, 0}, {5, 9, 0}} {
+		brokertest.Run(t, func(t *testing.T) {
+			m, c := newMasters(t)
+			for i, masters := range before {
+				for n := range masters {
+					c.Declare(fmt.Sprint("m", i, n), nodes[i], nodes[(i+1)%3], nodes[(i+2)%3])
+				}
+			}
+			counts, stayed, err := m.Rebalance(t.Context(), all)
+			slices.SortFunc(counts, func(a, b NodeMasters) int { return a.Masters - b.Masters })
+			if err != nil || len(stayed) > 0 || counts[2].Masters-counts[0].Masters > 1 {
+				t.Errorf("the masters %v became %v, with the reasons %q and the error %v", before, counts, stayed, err)
+			}
+		})
+	}
+}
+
 func TestRebalancingLeavesQueuesThatAMoveDeletes(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		m, c := newMasters(t)
@@ -201,8 +220,8 @@ func TestSpreadCounts(t *testing.T) {
 		witness.Witness = true
 		queues := []*state.Queue{queue("a", mirror), queue("a", mirror), queue("a", mirror), queue("gone", mirror), down}
 		s := spreadOf([]*state.Node{node("a"), node("b"), witness}, queues, all)
-		if want := []NodeMasters{{"a", 3}, {"b", 0}}; !slices.Equal(s.nodes, want) || s.share != 2 || len(s.queues) != 4 {
-			t.Errorf("%d queues, a share of %d, masters %v", len(s.queues), s.share, s.nodes)
+		if want := []NodeMasters{{"a", 3}, {"b", 0}}; !slices.Equal(s.counts(), want) || s.share() != 2 || len(s.queues) != 4 {
+			t.Errorf("%d queues, a share of %d, masters %v", len(s.queues), s.share(), s.masters)
 		}
 		for name, tc := range map[string]struct {
 			q    *state.Queue
@@ -215,7 +234,7 @@ func TestSpreadCounts(t *testing.T) {
 				t.Errorf("%s: goes to %q", name, to)
 			}
 		}
-		if s := spreadOf(nil, queues, all); s.share != 0 || len(s.nodes) > 0 {
+		if s := spreadOf(nil, queues, all); s.lighter(queues[0]) != "" || len(s.nodes) > 0 {
 			t.Errorf("without nodes: %+v", s)
 		}
 	})
@@ -271,14 +290,14 @@ func TestNewHome(t *testing.T) {
 		want   string
 	}{
 		"to the emptiest node without a copy": {func(*spread, *state.Queue) {}, "bc"},
-		"the master's node has its share":     {func(s *spread, _ *state.Queue) { s.share = 9 }, ""},
-		"the others have theirs":              {func(s *spread, _ *state.Queue) { s.share = 1 }, ""},
-		"the master's node is drained":        {func(s *spread, _ *state.Queue) { s.nodes = s.nodes[1:] }, ""},
+		"the master's node has its share":     {func(s *spread, _ *state.Queue) { s.queues = make([]*state.Queue, 36) }, ""},
+		"the others have theirs":              {func(s *spread, _ *state.Queue) { s.queues = s.queues[:4] }, ""},
+		"the master's node is drained":        {func(s *spread, _ *state.Queue) { delete(s.masters, "a") }, ""},
 		"the mirror is away":                  {func(_ *spread, q *state.Queue) { q.Members[1].State = state.MemberAway }, ""},
 		"the queue is down":                   {func(_ *spread, q *state.Queue) { q.Status = state.QueueDown }, ""},
 		"another mode":                        {func(_ *spread, q *state.Queue) { q.Effective[0].Value = `"all"` }, ""},
 	} {
-		s := spread{share: 3, nodes: []NodeMasters{{"a", 9}, {"b", 0}, {"c", 1}, {"d", 2}}}
+		s := spread{queues: make([]*state.Queue, 12), nodes: []string{"a", "b", "c", "d"}, masters: map[string]int{"a": 9, "b": 0, "c": 1, "d": 2}}
 		q := &state.Queue{
 			Master: "a", Status: state.QueueRunning, Members: []state.Member{{Node: "a", State: state.MemberUp}, {Node: "b", State: state.MemberUp}},
 			Effective: policy.Definition{{Key: "ha-mode", Value: `"exactly"`}, {Key: "ha-params", Value: "2"}},

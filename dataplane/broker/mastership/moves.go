@@ -2,7 +2,6 @@ package mastership
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"warren/metadata/state"
@@ -62,33 +61,6 @@ func MoveTargets(q *state.Queue, fit func(node string) bool) (members []state.Me
 		}
 	}
 	return members
-}
-
-// Heirs chooses a node for each master that leaves a node, by the queue's ID, so that the others end up with similar
-// numbers of masters. Queues with the least choice go first.
-func Heirs(queues []*state.Queue, from string, fit func(node string) bool) map[uint64]string {
-	type choice struct {
-		queue   uint64
-		targets []state.Member
-	}
-	var choices []choice
-	masters, heirs := map[string]int{}, map[uint64]string{}
-	for _, q := range queues {
-		if q.Master != from {
-			if q.Mirrored() { // as rebalancing counts
-				masters[q.Master]++
-			}
-		} else if targets := MoveTargets(q, fit); len(targets) > 0 {
-			choices = append(choices, choice{q.ID, targets})
-		}
-	}
-	slices.SortStableFunc(choices, func(a, b choice) int { return len(a.targets) - len(b.targets) })
-	for _, c := range choices {
-		heir := slices.MinFunc(c.targets, func(a, b state.Member) int { return masters[a.Node] - masters[b.Node] })
-		heirs[c.queue] = heir.Node
-		masters[heir.Node]++
-	}
-	return heirs
 }
 
 // takesOver reports whether the master of q may move to the member m: a synchronised mirror in the view.

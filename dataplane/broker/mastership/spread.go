@@ -1,0 +1,85 @@
+package mastership
+
+import (
+	"slices"
+
+	"warren/metadata/state"
+)
+
+// Spread counts the masters on each node that may keep its masters. A node whose masters have to leave has no entry. Spread.Place is
+// the one rule by which a rebalancing, a drain and a node with lossy links choose the nodes for masters.
+type Spread map[string]int
+
+// SpreadOf counts the masters of the mirrored queues on the given nodes.
+func SpreadOf(nodes []string, queues []*state.Queue) Spread {
+	s := make(Spread, len(nodes))
+	for _, node := range nodes {
+		s[node] = 0
+	}
+	for _, q := range queues {
+		if q.Mirrored() {
+			s.Move("", q.Master)
+		}
+	}
+	return s
+}
+
+// Place returns the node to which a master on the node from should move: the first of the candidates that have the fewest masters.
+// It returns "" if no candidate may have masters, or if the node from may keep the master and the move would not make the numbers
+// more even.
+func (s Spread) Place(from string, candidates ...string) (to string) {
+	for _, node := range candidates {
+		if masters, takes := s[node]; takes && (to == "" || masters < s[to]) {
+			to = node
+		}
+	}
+	if masters, keeps := s[from]; keeps && masters-s[to] < 2 {
+		return ""
+	}
+	return to
+}
+
+// Move counts a master on the node to instead of the node from. Nodes without an entry get none.
+func (s Spread) Move(from, to string) {
+	if _, counted := s[from]; counted {
+		s[from]--
+	}
+	if _, counted := s[to]; counted {
+		s[to]++
+	}
+}
+
+// Candidates returns the nodes of MoveTargets.
+func Candidates(q *state.Queue, fit func(node string) bool) (nodes []string) {
+	for _, m := range MoveTargets(q, fit) {
+		nodes = append(nodes, m.Node)
+	}
+	return nodes
+}
+
+// Heirs places each master that has to leave the node from, and returns the chosen nodes by the queue's ID. fit says whether a node
+// takes masters. The queues with the fewest candidates are placed first.
+func Heirs(queues []*state.Queue, from string, fit func(node string) bool) map[uint64]string {
+	type choice struct {
+		queue      uint64
+		candidates []string
+	}
+	var choices []choice
+	var nodes []string
+	for _, q := range queues {
+		if q.Master != from {
+			continue
+		}
+		if candidates := Candidates(q, fit); len(candidates) > 0 {
+			choices, nodes = append(choices, choice{q.ID, candidates}), append(nodes, candidates...)
+		}
+	}
+	slices.SortStableFunc(choices, func(a, b choice) int { return len(a.candidates) - len(b.candidates) })
+	slices.Sort(nodes)
+	spread, heirs := SpreadOf(slices.Compact(nodes), queues), map[uint64]string{}
+	for _, c := range choices {
+		heirs[c.queue] = spread.Place(from, c.candidates...)
+		spread.Move(from, heirs[c.queue])
+	}
+	return heirs
+}

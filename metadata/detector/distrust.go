@@ -6,7 +6,8 @@ import (
 	"warren/retry"
 )
 
-// A node whose links were lossy gets no masters for a while. That time doubles with each relapse.
+// A node whose links were lossy gets no masters for a while. That time doubles with each relapse, so masters move ever more
+// rarely if the losses follow their traffic from node to node.
 const (
 	distrustMin = time.Minute
 	distrustMax = time.Hour
@@ -15,8 +16,7 @@ const (
 // distrust is the period in which a node, which may be this one, gets no masters because its links were lossy. span is how long it lasts after the
 // last lossy tick.
 type distrust struct {
-	span         time.Duration
-	since, until time.Duration
+	span, until time.Duration
 }
 
 // renewed returns the distrust after another tick with lossy links. If the previous distrust had ended, this is a relapse, and the span doubles.
@@ -24,23 +24,12 @@ type distrust struct {
 func (d distrust) renewed(now time.Duration) distrust {
 	switch {
 	case now >= d.until+distrustMax:
-		d.span, d.since = distrustMin, now
+		d.span = distrustMin
 	case now >= d.until:
-		d.span, d.since = retry.Backoff{First: distrustMin, Max: distrustMax}.After(d.span), now
+		d.span = retry.Backoff{First: distrustMin, Max: distrustMax}.After(d.span)
 	}
 	d.until = now + d.span
 	return d
-}
-
-// noteLossy distrusts a node whose links are lossy, and prolongs the distrust of the nodes whose losses began earlier. The losses may
-// have followed the traffic of their masters, as they do where all nodes have a rate limit, and the masters would then go round.
-func (c *core) noteLossy(now time.Duration, node string) {
-	c.distrust[node] = c.distrust[node].renewed(now)
-	for other, d := range c.distrust {
-		if now < d.until && d.since < c.distrust[node].since {
-			c.distrust[other] = d.renewed(now)
-		}
-	}
 }
 
 // Distrusted are the nodes, this one included, that lossy links keep out of every sound majority, or have kept out lately.

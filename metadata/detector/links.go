@@ -38,7 +38,7 @@ func (c *core) noteOutsiders(now time.Duration, voters []string) {
 	}
 	for name, limps := range c.limping {
 		if limps && limped[name] { // a single tick may be chance
-			c.noteLossy(now, name)
+			c.distrust[name] = c.distrust[name].renewed(now)
 		}
 	}
 }

@@ -73,24 +73,12 @@ func TestLossyNodeIsDistrustedForLongerAfterEachRelapse(t *testing.T) {
 	}
 }
 
-func TestDistrustLastsWhileTheLossesGoOnAtAnotherNode(t *testing.T) {
-	for name, c := range map[string]struct {
-		first []string
-		want  []string
-	}{
-		"the losses have gone from c to b":   {[]string{"c", "b"}, []string{"b", "c"}},
-		"c had some while those of b lasted": {[]string{"b", "c"}, []string{"b"}},
-	} {
-		a, now := told(abc, ""), time.Duration(0)
-		for _, lossy := range slices.Concat(c.first, slices.Repeat([]string{"b"}, 100)) {
-			now += 10 * time.Second
-			a.noteLossy(now, lossy)
-		}
-		if got := a.distrusted(now); !slices.Equal(got, c.want) {
-			t.Errorf("%s: %v are distrusted, want %v", name, got, c.want)
-		}
-		if got := a.distrusted(now + distrustMin); len(got) > 0 {
-			t.Errorf("%s: %v are distrusted a minute after the last loss", name, got)
-		}
+func TestDistrustEndsWhileAnotherNodeLosesPackets(t *testing.T) {
+	c := told(abc, "b~a b~c")
+	c.distrust["c"] = distrust{}.renewed(-time.Second)
+	c.noteOutsiders(0, abc)
+	c.noteOutsiders(0, abc)
+	if got := c.distrusted(distrustMin - time.Second); !slices.Equal(got, []string{"b"}) {
+		t.Errorf("%v are distrusted a minute after the losses of c, want only b", got)
 	}
 }

@@ -61,8 +61,8 @@ func (h *Host) moveToSoundLinks() (stuck bool) {
 	return !slices.ContainsFunc(leaving, func(c *queueCopy) bool { return !h.movable(c, fit) })
 }
 
-// nodesWithSoundLinks asks the other nodes to try their links. Once one of them has agreed, the rest get only a moment more, since a node
-// whose own links are bad may not answer at all.
+// nodesWithSoundLinks asks the other nodes to try their links. It waits for all answers, up to callTimeout. The answers cross this
+// node's lossy links, so one may come much later than another, and the first node to answer must not get all masters.
 func (h *Host) nodesWithSoundLinks() (sound []string) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.cfg.Peers.Timeout(callTimeout))
 	defer cancel()
@@ -79,7 +79,6 @@ func (h *Host) nodesWithSoundLinks() (sound []string) {
 			if agrees, _ := link.Ask[bool](ctx, h.cfg.Peers, n.Name, callSoundLinks, nil); !agrees { // without an answer there is no evidence
 				return
 			}
-			time.AfterFunc(lossyPoll, cancel)
 			noting.Lock()
 			defer noting.Unlock()
 			sound = append(sound, n.Name)

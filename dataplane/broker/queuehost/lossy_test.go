@@ -41,3 +41,29 @@ func TestMastersLeaveALossyNodeForSoundLinksOnly(t *testing.T) {
 		w.wantMaster(q, c)
 	}, judged)
 }
+
+func TestSoundNodesShareTheMastersAlthoughOneAnswersLate(t *testing.T) {
+	var lossy atomic.Bool
+	judged := func(cfg *Config) {
+		self := cfg.Self.Name
+		cfg.Limping = func(node string) bool { return node == brokertest.Self && lossy.Load() }
+		cfg.SoundWithout = func(context.Context, string) bool {
+			if self == "c" {
+				time.Sleep(time.Second)
+			}
+			return true
+		}
+	}
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q", `{"ha-mode":"all"}`)
+		first, second := w.declare(a, "q1"), w.declare(a, "q2")
+		w.synced(first, 3)
+		w.synced(second, 3)
+		w.View(a.host.FollowFlags)
+		lossy.Store(true)
+		time.Sleep(lossyRound)
+		w.wantMaster(first, w.nodes[1])
+		w.wantMaster(second, w.nodes[2])
+	}, judged)
+}

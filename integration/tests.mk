@@ -62,7 +62,7 @@ life-test: ## take three nodes on slow volumes through upgrades and faults, as r
 	LIFE_DIR="$(abspath $(LIFE_DIR))" $(GO) test -C integration/life -exec 'unshare --mount' -tags soak -vet=off -timeout 0 -count=1 -v
 
 ##@ The simulation
-.PHONY: simulate replay shrink simulate-scenarios simulate-limits simulate-copies simulate-processes simulate-fixed simulate-coverage
+.PHONY: simulate replay shrink simulate-scenarios simulate-limits simulate-copies simulate-scarcity simulate-processes simulate-fixed simulate-coverage
 
 # SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has, MINUTES= over how much virtual time, NODES= how
 # large the cluster is (three and five in turn). PLANTED= switches a deliberate fault on, STRICT= an exception of the checks off.
@@ -92,12 +92,16 @@ simulate-limits: ## play histories in which half of all limits are small, and fa
 simulate-copies: ## play histories in which backlogs meet unsynchronised promotions, late copies and lost disks (FAULTS= episodes each)
 	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestCopyHistories$$'
 
+simulate-scarcity: ## play histories with little memory and small disks, which check that alarms end and what recovery costs (FAULTS= episodes each)
+	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestScarcityHistories$$'
+
 simulate-processes: ## play one history from programs with different paths and environments, and compare the hashes
 	@$(SIMULATION) -v -run 'TestHistoryIsTheSameInEveryProcess$$'
 
 simulate-fixed: ## play the histories that CI plays, and some of them twice
 	$(MAKE) simulate SEED=1 HISTORIES=12 SIMULATE_TIMEOUT=20m
 	$(MAKE) simulate-copies SEED=1 HISTORIES=12 SIMULATE_TIMEOUT=20m
+	$(MAKE) simulate-scarcity SEED=1 HISTORIES=8 SIMULATE_TIMEOUT=20m
 	$(MAKE) simulate-limits SEED=101 SIMULATE_TIMEOUT=20m
 	$(MAKE) simulate-processes SEED=1711100 FAULTS=20 SIMULATE_TIMEOUT=20m
 	$(MAKE) replay SEED=21 HISTORIES=3 FAULTS=20 SIMULATE_TIMEOUT=20m

@@ -24,6 +24,7 @@ type pipe struct {
 	ack    *path // the other direction, which the acknowledgements take
 	back   *pipe
 	reader *Machine
+	writer *Machine
 
 	ready chan struct{} // wakes the reader
 	room  chan struct{} // wakes the writer
@@ -52,7 +53,7 @@ type packet struct {
 func (n *network) newPipe(from, to *Machine) *pipe {
 	n.made++
 	p := &pipe{
-		number: n.made, net: n, path: n.path(from.Name, to.Name), ack: n.path(to.Name, from.Name), reader: to,
+		number: n.made, net: n, path: n.path(from.Name, to.Name), ack: n.path(to.Name, from.Name), reader: to, writer: from,
 		ready: make(chan struct{}, 1), room: make(chan struct{}, 1),
 	}
 	p.path.pipes[p] = struct{}{}
@@ -151,6 +152,7 @@ func (p *pipe) send(data []byte, end error) (ok bool, err error) {
 		at = at.Add(p.path.Uneven)
 	}
 	p.sent, p.lost, p.bytes = p.sent+1+lost, p.lost+lost, p.bytes+uint64(len(data))
+	p.writer.sent += int64(len(data))
 	switch {
 	case !p.gone:
 		p.put(packet{at: at, data: data, end: end, full: p.path.SmallOnly && len(data) > mtu})

@@ -150,7 +150,7 @@ func (h *copyHistory) longestCopiesStartLast(queue string) {
 // volumesAreMountedLate has the nodes of a queue stop one after the other, and start without their volumes. The volumes
 // return in another order.
 func (h *copyHistory) volumesAreMountedLate(queue string) {
-	h.awaitVoters()
+	h.c.awaitVoters(h.running)
 	nodes := h.members(queue)
 	if h.rng.IntN(4) == 0 {
 		nodes = nodes[:1+h.rng.IntN(len(nodes))]
@@ -186,7 +186,7 @@ func (h *copyHistory) volumesAreMountedLate(queue string) {
 
 // masterLosesItsDisk destroys the disk of a master that has confirmed messages while a mirror was away.
 func (h *copyHistory) masterLosesItsDisk(queue string) {
-	h.awaitVoters()
+	h.c.awaitVoters(h.running)
 	master, mirror := h.copiesOf(queue)
 	h.end(mirror)
 	h.meanwhile(queue)
@@ -200,7 +200,7 @@ func (h *copyHistory) masterLosesItsDisk(queue string) {
 func (h *copyHistory) hostsAreReplaced(queue string) {
 	h.publish(queue)
 	for _, n := range h.members(queue) {
-		h.awaitVoters()
+		h.c.awaitVoters(h.running)
 		h.awaitRefills()
 		h.endBy("stop", n)
 		h.wipe(n)

@@ -280,9 +280,9 @@ func (h *copyHistory) awaitNodes() {
 }
 
 // awaitVoters waits until every node votes. Before that, the loss of one disk may cost the metadata their majority.
-func (h *copyHistory) awaitVoters() {
-	h.c.await(mending, "every node votes", func() error {
-		status, err := answer(h.running(), time.Second, admin.ClusterStatus, admin.None{})
+func (c *Cluster) awaitVoters(asked func() *Node) {
+	c.await(mending, "every node votes", func() error {
+		status, err := answer(asked(), time.Second, admin.ClusterStatus, admin.None{})
 		if i := slices.IndexFunc(status.Nodes, func(n info.Node) bool { return !n.Voter }); i >= 0 {
 			return fmt.Errorf("%s does not", status.Nodes[i].Name)
 		}

@@ -27,12 +27,14 @@ type Machine struct {
 	disk *Disk
 
 	on      bool          // guarded by network.mu
+	sent    int64         // bytes that it has sent; guarded by network.mu
 	ballast atomic.Uint64 // memory that its processes use beyond the usual
 	ahead   atomic.Int64  // by how many nanoseconds its clock is wrong
 
 	mu        sync.Mutex
 	listeners map[string]*listener
 	running   map[*process]struct{}
+	holders   []*memoryHolder
 	port      int
 	clock     func() time.Duration
 }
@@ -210,11 +212,11 @@ func (p *process) Now() time.Time { return time.Now().Add(time.Duration(p.on.ahe
 func (p *process) BootTime() time.Duration { return p.on.clock() }
 
 // MemoryUsed implements machine.Machine.
-func (p *process) MemoryUsed() (uint64, error) { return 64<<20 + p.on.ballast.Load(), nil }
+func (p *process) MemoryUsed() (uint64, error) { return p.on.memoryUsed(), nil }
 
 // Usage implements machine.Machine.
 func (p *process) Usage() machine.Usage {
-	return machine.Usage{PID: 1, Processors: 1, FileLimit: 1 << 20, HeapInUse: 64<<20 + p.on.ballast.Load()}
+	return machine.Usage{PID: 1, Processors: 1, FileLimit: 1 << 20, HeapInUse: p.on.memoryUsed()}
 }
 
 // ReturnMemory implements machine.Machine.

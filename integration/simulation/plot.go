@@ -36,6 +36,9 @@ func (p plot) scenario() *Scenario {
 	if p.kind == copiesKind {
 		return p.copiesScenario()
 	}
+	if p.kind == scarcityKind {
+		return p.scarcityScenario()
+	}
 	rng := rand.New(rand.NewPCG(p.seed, 1))
 	a := author{rng: rng, brittle: 2 + rng.IntN(p.nodes-1), Scenario: &Scenario{
 		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Snapshots: oneOf[uint64](rng, 0, 0, 40),
@@ -176,5 +179,14 @@ func (p plot) copiesScenario() *Scenario {
 	return &Scenario{
 		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Limits: limits, Episodes: p.faults, Plain: p.seed%2 == 0,
 		Latency: Span(oneOf(rng, time.Millisecond, 5*time.Millisecond)), Sync: Span(oneOf(rng, time.Millisecond, 8*time.Millisecond)),
+	}
+}
+
+// scarcityScenario has a witness in every other seed of three nodes, so that quorum queues lose their majority with one node.
+func (p plot) scarcityScenario() *Scenario {
+	rng := rand.New(rand.NewPCG(p.seed, 7))
+	return &Scenario{
+		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Episodes: p.faults, Witness: p.nodes == 3 && p.seed%2 == 1,
+		Latency: Span(oneOf(rng, 200*time.Microsecond, 2*time.Millisecond)), Sync: Span(oneOf(rng, time.Millisecond, 8*time.Millisecond)),
 	}
 }

@@ -20,6 +20,7 @@ const (
 	harmlessKind = "harmless" // the same clients, under conditions to which the cluster must not react
 	adoptionKind = "adoption" // a virtual host moves to and from the far cluster
 	copiesKind   = "copies"   // synchronisations, policies and damaged disks in episodes, all of which the seed chooses
+	scarcityKind = "scarcity" // clients exhaust a small watermark and small disks in episodes, all of which the seed chooses
 	restoreKind  = "restore"  // a backup is restored under crashes, all of which the seed chooses
 )
 
@@ -44,7 +45,7 @@ type Scenario struct {
 
 	Ordinary   bool     `json:",omitempty"` // the clients have the habits in habits.go
 	Moves      bool     `json:",omitempty"` // in the end, masters are moved under clients that must notice nothing (moves.go)
-	Episodes   int      `json:",omitempty"` // of a history of copies
+	Episodes   int      `json:",omitempty"` // of a history of copies or of scarcity
 	Routes     []string `json:",omitempty"` // each has a publisher, and its queues have consumers
 	Bystanders []string `json:",omitempty"`
 	Errands    bool     `json:",omitempty"` // an operator sets up shovels and links, changes them, and removes them
@@ -164,14 +165,14 @@ func (sc *Scenario) check() error {
 		}
 	}
 	err := errors.Join(
-		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, copiesKind, restoreKind}),
+		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, copiesKind, scarcityKind, restoreKind}),
 		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
 		unknown("limit", slices.Collect(maps.Keys(sc.Limits)), smallLimitNames()),
 		unknown("fault", struck, append(faults, farFault.Name, crashesInTurn.Name)))
 	switch {
 	case err != nil || sc.Kind == restoreKind:
 		return err
-	case sc.Kind == copiesKind && sc.Nodes >= 3:
+	case (sc.Kind == copiesKind || sc.Kind == scarcityKind) && sc.Nodes >= 3:
 		return nil
 	case sc.Nodes < 3 || len(sc.Routes) == 0:
 		return errors.New("a scenario needs three nodes or more, and a route")
@@ -193,6 +194,9 @@ func (sc *Scenario) cast() string {
 	}
 	if sc.Kind == copiesKind {
 		return fmt.Sprintf("The copies on %d nodes go through %d episodes. These limits are small: %v.", sc.Nodes, sc.Episodes, sc.Limits)
+	}
+	if sc.Kind == scarcityKind {
+		return fmt.Sprintf("%d nodes with little memory and small disks go through %d episodes.", sc.Nodes, sc.Episodes)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d nodes are %v apart, and their disks sync in %v.", sc.Nodes, time.Duration(sc.Latency), time.Duration(sc.Sync))

@@ -21,6 +21,12 @@ const (
 	confirmOnOneDisk        = "a confirm has one disk"
 )
 
+// The situations in which an alarm might never end.
+const (
+	memoryAlarmOfWaitingPublishes = "waiting publishes raise a memory alarm"
+	diskAlarmOfBacklogs           = "backlogs raise a disk alarm"
+)
+
 // situationReached is the text of a line of the trace whose subject is a situation.
 const situationReached = "the situation is reached"
 

@@ -81,7 +81,7 @@ var (
 		"design/recovery.md", "**The operator keeps** the sets of streams")
 	unwritableDisk = except("unwritableDisk",
 		"a node's start fails with EIO or ENOSPC",
-		"known-limits.md", "a node does not start while its disk takes no write")
+		"known-limits.md", "A node does not start while its disk takes no write")
 	repeatedBatch = except("repeatedBatch",
 		"a node writes its workload once more for each write of its journal that a full disk has refused",
 		"design/storage.md", "the store releases a 128th of the reserved space and repeats the write at once, as often as needed.")

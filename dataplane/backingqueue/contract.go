@@ -103,6 +103,9 @@ type Queue interface {
 	Stats() Stats
 	// BodySize is the length of a message's body, 0 if it is not held. It never reads the disk.
 	BodySize(seq uint64) int64
+	// Priority is a message's priority. It never reads the disk. known is false if the message is not held, or if it was stored by an
+	// earlier release and has not been read since the store was opened.
+	Priority(seq uint64) (priority uint8, known bool)
 	// Files is how many files besides the journal hold messages of this queue.
 	Files() int
 	// Cursor returns a reader for another goroutine than the owner's.

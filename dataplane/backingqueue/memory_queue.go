@@ -116,6 +116,14 @@ func (h *memHandle) BodySize(seq uint64) int64 {
 	return int64(len(h.q.cur.entries[seq].Message.Body))
 }
 
+// Priority implements Queue.
+func (h *memHandle) Priority(seq uint64) (priority uint8, known bool) {
+	h.q.store.mu.Lock()
+	defer h.q.store.mu.Unlock()
+	e, held := h.q.cur.entries[seq]
+	return e.Message.Priority, held
+}
+
 // Files implements Queue.
 func (h *memHandle) Files() int { return 0 }
 

@@ -31,4 +31,7 @@ func (n *Node) followFlags(s *state.State) {
 	if s.FeatureEnabled(state.FeatureRelease6) {
 		n.storage.Store().UsePacks()
 	}
+	if s.FeatureEnabled(state.FeatureRelease8) {
+		n.storage.Store().IndexPriorities()
+	}
 }

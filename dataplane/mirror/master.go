@@ -518,6 +518,9 @@ func (b backing) Next(from uint64) (uint64, bool)                  { return b.r.
 func (b backing) EpochOf(seq uint64) uint64                        { return b.r.meta.epochOf(seq) }
 func (b backing) Stats() backingqueue.Stats                        { return b.r.q.Stats() }
 
+// Priority implements queue.Backing.
+func (b backing) Priority(seq uint64) (priority uint8, known bool) { return b.r.q.Priority(seq) }
+
 // OriginOf implements queue.OriginTable.
 func (b backing) OriginOf(ref uint64) (id backingqueue.OriginID, ok bool) {
 	if s := b.r.origin.byRef[ref]; s != nil {

@@ -69,6 +69,8 @@ type Backing interface {
 	Get(seq uint64) (e backingqueue.Entry, ok bool, err error)
 	// BodySize is 0 for a message that is not there. It reads nothing from the disk.
 	BodySize(seq uint64) int64
+	// Priority reads nothing from the disk either. If known is false, only Get can tell the priority.
+	Priority(seq uint64) (priority uint8, known bool)
 	Next(from uint64) (seq uint64, ok bool)
 	// EpochOf is the epoch in which seq was given.
 	EpochOf(seq uint64) uint64

@@ -73,6 +73,7 @@ func (b *thin) Due(uint64) clock.Even                             { return 0 }
 func (b *thin) SetDue(uint64, clock.Even)                         {}
 func (b *thin) Dues() iter.Seq2[uint64, clock.Even]               { return func(func(uint64, clock.Even) bool) {} }
 func (b *thin) DeathMarks() iter.Seq[uint64]                      { return func(func(uint64) bool) {} }
+func (b *thin) Priority(uint64) (uint8, bool)                     { return 0, false }
 func (b *thin) BodySize(uint64) int64                             { return 0 }
 func (b *thin) SetReturns(uint64, int)                            {}
 func (b *thin) Delivered([]backingqueue.Range, bool) error        { return nil }

@@ -24,21 +24,22 @@ type fake struct {
 	epochs    []fakeEpoch
 	repeats   []fakeRepeat
 
-	seqs         []uint64 // held, ascending
-	entries      map[uint64]backingqueue.Entry
-	nextSeq      uint64
-	table        map[backingqueue.OriginID]*backingqueue.Origin
-	refs         map[uint64]backingqueue.OriginID
-	nextRef      uint64
-	refused      map[fakeKey]bool
-	lossyUpTo    map[backingqueue.OriginID]uint64 // promoted without being synchronised: what its table had
-	publishes    int                              // unpersisted
-	closed       int
-	purgesOfLost int
-	read         func() // called by Get; nil: nothing
-	returns      map[uint64]int
-	markedAt     map[uint64]int // the length of log when a count was set; only death marks reach the next master
-	dues         map[uint64]clock.Even
+	seqs            []uint64 // held, ascending
+	entries         map[uint64]backingqueue.Entry
+	nextSeq         uint64
+	table           map[backingqueue.OriginID]*backingqueue.Origin
+	refs            map[uint64]backingqueue.OriginID
+	nextRef         uint64
+	refused         map[fakeKey]bool
+	lossyUpTo       map[backingqueue.OriginID]uint64 // promoted without being synchronised: what its table had
+	publishes       int                              // unpersisted
+	closed          int
+	purgesOfLost    int
+	lacksPriorities bool   // as a store of an earlier release does
+	read            func() // called by Get; nil: nothing
+	returns         map[uint64]int
+	markedAt        map[uint64]int // the length of log when a count was set; only death marks reach the next master
+	dues            map[uint64]clock.Even
 
 	consumerStats queue.ConsumerStats // as the master has stored them last
 	logPersisted  func(end uint64)    // tells a stream how far all copies have it on disk
@@ -298,6 +299,14 @@ func (f *fake) SetDue(seq uint64, due clock.Even) {
 func (f *fake) Dues() iter.Seq2[uint64, clock.Even] {
 	maps.DeleteFunc(f.dues, func(seq uint64, _ clock.Even) bool { _, held := f.entries[seq]; return !held })
 	return maps.All(f.dues)
+}
+
+func (f *fake) Priority(seq uint64) (uint8, bool) {
+	e, held := f.entries[seq]
+	if f.lacksPriorities {
+		return 0, false
+	}
+	return e.Message.Priority, held
 }
 
 func (f *fake) BodySize(seq uint64) int64 { return int64(len(f.entries[seq].Message.Body)) }

@@ -235,6 +235,30 @@ func TestPriorityExpiry(t *testing.T) {
 	r.want("b1 new")
 }
 
+func TestNewMasterReadsOnlyMessagesWhosePriorityIsUnknown(t *testing.T) {
+	const backlog = 5
+	readsUntilDelivery := func(unknown bool) (reads int) {
+		r := newRig(t, queue.Options{Priorities: 4})
+		for range backlog {
+			r.pub("b", 1, "low")
+		}
+		r.send("b", 1, message.Message{Body: body("high"), Priority: 3})
+		r.stable()
+		r.want("b1 confirmed 1-6")
+		r.epoch++
+		r.b = r.b.promote(r.epoch, len(r.b.log))
+		r.b.read, r.b.lacksPriorities = func() { reads++ }, unknown
+		r.begin(false)
+		r.get("c", 1)
+		r.want("c1 high")
+		return reads
+	}
+	// In both cases, the master reads the first message of each level for its expiry.
+	if known, unknown := readsUntilDelivery(false), readsUntilDelivery(true); unknown-known != backlog+1 {
+		t.Errorf("%d reads with known priorities and %d without, want one more for each of %d messages", known, unknown, backlog+1)
+	}
+}
+
 // One consumer at a time; the next in line follows, and what the former has outstanding stays with it.
 func TestSingleActive(t *testing.T) {
 	r := newRig(t, queue.Options{SingleActive: true})

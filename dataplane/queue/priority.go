@@ -6,11 +6,21 @@ import (
 	"warren/dataplane/backingqueue"
 )
 
-// A priority queue keeps the positions of its ready messages by level, as ranges. After a promotion, the master reads
-// all stored messages and sorts them into the levels again before it delivers anything.
+// A priority queue keeps the positions of its ready messages by level, as ranges. After a promotion, the master sorts
+// all stored messages into the levels again before it delivers anything. The Backing knows their priorities without reading them.
 
 // levelOf returns the level of a priority. Priorities above the queue's maximum count as the maximum.
 func (r *ready) levelOf(priority uint8) int { return min(int(priority), len(r.levels)-1) }
+
+// levelAt returns the level of a stored message. It reads the message only if the Backing does not know the priority. ok is false if
+// the message is gone, or if the read has failed and ended the term.
+func (r *ready) levelAt(seq uint64) (l int, ok bool) {
+	if priority, known := r.b.Priority(seq); known {
+		return r.levelOf(priority), true
+	}
+	e, ok := r.read(seq)
+	return r.levelOf(e.Message.Priority), ok
+}
 
 // scan sorts some more stored messages into their levels at the beginning of a term, and reports whether any are left.
 func (r *ready) scan() (more bool) {
@@ -27,13 +37,10 @@ func (r *ready) scan() (more bool) {
 		if r.takers.taken(seq) {
 			continue
 		}
-		e, ok, err := r.b.Get(seq)
-		if err != nil {
-			r.fail("read a message", err)
+		if l, ok := r.levelAt(seq); ok {
+			r.add(l, seq)
+		} else if !r.active() {
 			return false
-		}
-		if ok {
-			r.add(r.levelOf(e.Message.Priority), seq)
 		}
 	}
 	return true
@@ -58,24 +65,24 @@ func (r *ready) add(l int, seq uint64) {
 	line.Push(backingqueue.Range{First: seq, Last: seq})
 }
 
-// giveBackLevel is giveBack for a priority queue. It reads the message to learn its level.
+// giveBackLevel is giveBack for a priority queue.
 func (r *ready) giveBackLevel(seq uint64) {
 	if !r.scanned && seq >= r.cursor {
 		r.redelivered[seq] = struct{}{} // scan finds it
 		return
 	}
-	if e, ok := r.read(seq); ok {
+	if l, ok := r.levelAt(seq); ok {
 		r.redelivered[seq] = struct{}{}
-		heap.Push(&r.levels[r.levelOf(e.Message.Priority)].returned, seq)
+		heap.Push(&r.levels[l].returned, seq)
 	}
 }
 
-// regainLevels is regain for a priority queue. It reads each message to learn its level, unless the scan has yet to reach it.
+// regainLevels is regain for a priority queue. It leaves the messages to the scan that the scan has yet to reach.
 func (r *ready) regainLevels(rs []backingqueue.Range) {
 	for _, g := range rs {
 		for seq := g.First; seq <= g.Last && (r.scanned || seq < r.cursor); seq++ {
-			if e, ok := r.read(seq); ok {
-				heap.Push(&r.levels[r.levelOf(e.Message.Priority)].returned, seq)
+			if l, ok := r.levelAt(seq); ok {
+				heap.Push(&r.levels[l].returned, seq)
 			}
 		}
 	}

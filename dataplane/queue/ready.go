@@ -103,9 +103,9 @@ func (r *ready) giveBackBehind(seq uint64) {
 	case r.levels == nil:
 		r.behind.Push(requeued{seq, r.b.Stats().NextSeq})
 	default:
-		if e, ok := r.read(seq); ok {
+		if l, ok := r.levelAt(seq); ok {
 			r.redelivered[seq] = struct{}{}
-			r.add(r.levelOf(e.Message.Priority), seq)
+			r.add(l, seq)
 		}
 	}
 }

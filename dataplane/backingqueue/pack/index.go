@@ -18,6 +18,17 @@ func indexFrames(of record.Pack) record.Frames {
 	return record.KeyedFrames(uint64(of.ID)|indexBit, of.Key)
 }
 
+// IndexPriorities has new indexes include the messages' priorities. Releases before 0.8 would have to rebuild such an index.
+func (s *Set) IndexPriorities() { s.indexesPriorities.Store(true) }
+
+// encodeIndex returns the payload of a pack's index.
+func (s *Set) encodeIndex(of record.Pack, locations *record.Locations) []byte {
+	if s.indexesPriorities.Load() {
+		return record.AppendIndex(nil, of, locations)
+	}
+	return record.AppendIndexWithoutPriorities(nil, of, locations)
+}
+
 // writeIndex writes some copies of an index. A failure ends nothing, since the index can be rebuilt.
 func (s *Set) writeIndex(of record.Pack, payload []byte, suffixes ...string) {
 	frames := indexFrames(of)
@@ -89,7 +100,7 @@ func (s *Set) locations(p record.Pack, index []byte) (locations *record.Location
 		if err != nil || !complete {
 			return locations, false, err
 		}
-		index = record.AppendIndex(nil, p, locations)
+		index = s.encodeIndex(p, locations)
 		s.writeIndex(p, index, indexSuffixes[:]...)
 	}
 	isScattered := scattered(locations, p.Size)

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/backingqueue/record"
@@ -64,7 +65,8 @@ type file struct {
 
 // Set is the packs of a store. One goroutine at a time may add, check or drop them; all else may be called from any.
 type Set struct {
-	o Options
+	o                 Options
+	indexesPriorities atomic.Bool // see IndexPriorities
 
 	mu    sync.RWMutex
 	files map[uint32]*file

@@ -24,7 +24,7 @@ func byPosition(a, b record.Location) int {
 // fs.ErrNotExist if the file is gone. After that error, and after a lack of room, the file is where it was.
 func (s *Set) Adopt(path string, frames record.Frames, size int64, locations *record.Locations) (id uint32, err error) {
 	p := Info{Pack: record.Pack{ID: s.Next(), Header: frames.File(), Size: size, Key: frames.Key()}, Scattered: scattered(locations, size)}
-	index := record.AppendIndex(nil, p.Pack, locations)
+	index := s.encodeIndex(p.Pack, locations)
 	p.IndexSize = indexSize(index)
 	defer s.count(locations.Memory() + 2*int64(len(index)))() // the index is framed in a second buffer
 	s.writeIndex(p.Pack, index, indexSuffixes[:]...)

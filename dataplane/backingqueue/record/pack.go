@@ -62,22 +62,38 @@ type Location struct {
 	Queue            backingqueue.ID
 	Seq, Ref, Number uint64
 	Off, Size, Body  uint32
+	Priority         Priority
+}
+
+// Priority is a message's priority as an index knows it. The zero value says that the index does not know the priority.
+type Priority uint16
+
+// KnownPriority returns the Priority of a message with the given priority.
+func KnownPriority(priority uint8) Priority { return Priority(priority) + 1 }
+
+// Get returns the message's priority, and whether it is known.
+func (p Priority) Get() (priority uint8, known bool) {
+	if p == 0 {
+		return 0, false
+	}
+	return uint8(p - 1), true
 }
 
 // End is the offset behind the record.
 func (l Location) End() int64 { return int64(l.Off) + int64(l.Size) }
 
 // A TypeIndex payload is the type, the pack, the number of locations, and the locations. Each is predicted from the one before. It is
-// stored as a byte with a bit for each field that differs from the prediction, and those differences as varints.
-type locationFields [7]uint64
+// stored as a byte with a bit for each field that differs from the prediction, and those differences as varints. Only a
+// TypePriorityIndex uses the last bit, so all priorities of a TypeIndex are unknown.
+type locationFields [8]uint64
 
 // fields returns the values that an index stores. The size is stored without the body, because that part rarely changes between messages.
 func (l Location) fields() locationFields {
-	return locationFields{uint64(l.Queue), l.Seq, l.Ref, l.Number, uint64(l.Off), uint64(l.Size - l.Body), uint64(l.Body)}
+	return locationFields{uint64(l.Queue), l.Seq, l.Ref, l.Number, uint64(l.Off), uint64(l.Size - l.Body), uint64(l.Body), uint64(l.Priority)}
 }
 
-// predictNext returns the fields of the most likely successor: the queue's next message, of the same origin and size, right behind this
-// one.
+// predictNext returns the fields of the most likely successor: the queue's next message, of the same origin, size and priority, right
+// behind this one.
 func (l Location) predictNext() locationFields {
 	l.Seq++
 	l.Number++
@@ -146,13 +162,28 @@ func (c *Cursor) Next() bool {
 	}
 	c.Location = Location{
 		Queue: backingqueue.ID(f[0]), Seq: f[1], Ref: f[2], Number: f[3], Off: uint32(f[4]), Size: uint32(f[5] + f[6]), Body: uint32(f[6]),
+		Priority: Priority(f[7]),
 	}
 	return !c.rest.bad
 }
 
-// AppendIndex appends a TypeIndex payload.
+// AppendIndex appends a TypePriorityIndex payload.
 func AppendIndex(b []byte, of Pack, locations *Locations) []byte {
-	b = appendPack(append(b, byte(TypeIndex)), of)
+	return appendIndex(b, TypePriorityIndex, of, locations)
+}
+
+// AppendIndexWithoutPriorities appends a TypeIndex payload, which releases before 0.8 can read.
+func AppendIndexWithoutPriorities(b []byte, of Pack, locations *Locations) []byte {
+	var plain Locations
+	for l := range locations.All {
+		l.Priority = 0
+		plain.Add(l)
+	}
+	return appendIndex(b, TypeIndex, of, &plain)
+}
+
+func appendIndex(b []byte, t Type, of Pack, locations *Locations) []byte {
+	b = appendPack(append(b, byte(t)), of)
 	b = binary.AppendUvarint(b, uint64(locations.count))
 	return append(b, locations.encoded...)
 }
@@ -160,10 +191,11 @@ func AppendIndex(b []byte, of Pack, locations *Locations) []byte {
 // IsIndexOf says whether a payload is the index of this pack.
 func IsIndexOf(payload []byte, p Pack) bool {
 	r := reader{b: payload}
-	return Type(r.byte()) == TypeIndex && r.pack() == p
+	t := Type(r.byte())
+	return (t == TypeIndex || t == TypePriorityIndex) && r.pack() == p
 }
 
-// DecodeIndex checks a TypeIndex payload and returns its locations, which alias the payload.
+// DecodeIndex checks the payload of an index of either type, and returns its locations, which alias the payload.
 func DecodeIndex(payload []byte) (*Locations, error) {
 	r := reader{b: payload}
 	_, of := r.byte(), r.pack()
@@ -187,5 +219,6 @@ func Locate(rec *Record, off int64, size int) Location {
 	e := &rec.Entry
 	return Location{
 		Queue: rec.Queue, Seq: e.Seq, Ref: e.Ref, Number: e.Number, Off: uint32(off), Size: uint32(size), Body: uint32(len(e.Message.Body)),
+		Priority: KnownPriority(e.Message.Priority),
 	}
 }

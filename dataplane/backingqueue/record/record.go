@@ -39,6 +39,8 @@ const (
 	TypeOldest
 	// TypeIndex is the content of a pack's index (pack.go).
 	TypeIndex
+	// TypePriorityIndex is a TypeIndex that also has the messages' priorities. Releases before 0.8 do not know it.
+	TypePriorityIndex
 )
 
 // Segment is a segment file as a State knows it: at least Size bytes of it are durable.
@@ -290,8 +292,8 @@ func DecodeEntry(p []byte, names *Names) (Record, error) {
 	return rec, nil
 }
 
-// DecodeSlim is Decode for callers that only build an index. An entry's message gets only Persistent, Hops and the body, so no strings are
-// allocated.
+// DecodeSlim is Decode for callers that only build an index. An entry's message gets only Persistent, Hops, Priority and the body, so no
+// strings are allocated.
 func DecodeSlim(p []byte) (Record, error) {
 	if !isEntry(p) {
 		return Decode(p)
@@ -305,7 +307,7 @@ func DecodeSlim(p []byte) (Record, error) {
 	return rec, nil
 }
 
-// entry reads an entry, whose body is the rest of the payload. If names is nil, the routing, the properties, the priority and the expiry
+// entry reads an entry, whose body is the rest of the payload. If names is nil, the routing, the properties and the expiry
 // are left out.
 func (r *reader) entry(names *Names) (e backingqueue.Entry) {
 	e.Seq, e.Ref, e.Number = r.uvarint(), r.uvarint(), r.uvarint()
@@ -314,7 +316,7 @@ func (r *reader) entry(names *Names) (e backingqueue.Entry) {
 	expiry := r.varint()
 	exchange, key, props := r.bytes(), r.bytes(), r.bytes()
 	e.Delivered = flags&flagDelivered != 0
-	e.Message = message.Message{Persistent: flags&flagPersistent != 0, Hops: flags >> hopsShift, Body: r.b[:len(r.b):len(r.b)]}
+	e.Message = message.Message{Persistent: flags&flagPersistent != 0, Hops: flags >> hopsShift, Priority: prio, Body: r.b[:len(r.b):len(r.b)]}
 	r.b = nil
 	if len(e.Message.Body) == 0 {
 		e.Message.Body = nil
@@ -327,7 +329,7 @@ func (r *reader) entry(names *Names) (e backingqueue.Entry) {
 			names.key = string(key)
 		}
 		e.Message.Exchange, e.Message.RoutingKey = names.exchange, names.key
-		e.Message.Properties, e.Message.Priority, e.Message.Expiry = props, prio, clock.Even(expiry)
+		e.Message.Properties, e.Message.Expiry = props, clock.Even(expiry)
 	}
 	return e
 }

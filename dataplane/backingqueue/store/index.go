@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/record"
 )
 
 // chunkSpan is how many sequence numbers a chunk of the index covers.
@@ -76,6 +77,7 @@ type chunk struct {
 	slots                          []slot
 	packed                         *packed // in place of slots and origins.of
 	origins                        origins
+	priorities                     priorities
 	ram                            []*backingqueue.Entry // nil, or parallel to slots; nil where only the disk has it
 	inRAM                          int
 	cached                         int  // of those in memory, the disk has so many as well
@@ -98,7 +100,7 @@ type index struct {
 
 // mem returns how many bytes of memory the chunk takes, without the messages themselves.
 func (c *chunk) mem() int64 {
-	return int64(unsafe.Sizeof(*c)) + int64(unsafe.Sizeof(chunkRef{})) + c.packed.mem() +
+	return int64(unsafe.Sizeof(*c)) + int64(unsafe.Sizeof(chunkRef{})) + c.packed.mem() + c.priorities.mem() +
 		int64(cap(c.slots))*int64(unsafe.Sizeof(slot{})) + int64(cap(c.ram))*8 +
 		int64(cap(c.origins.of))*4 + int64(cap(c.origins.lines))*int64(unsafe.Sizeof(originLine{}))
 }
@@ -146,6 +148,7 @@ type item struct {
 	slot
 	ram                   *backingqueue.Entry
 	persistent, delivered bool
+	priority              record.Priority
 }
 
 // cached tells whether the message is in memory although the disk has it, or will have it with the next commit.
@@ -153,7 +156,7 @@ func (it *item) cached() bool { return it.ram != nil && it.file != 0 }
 
 // item returns what the chunk knows of the message at a bit, which must be present.
 func (c *chunk) item(bit int) item {
-	it := item{persistent: c.persistent.has(bit), delivered: c.delivered.has(bit)}
+	it := item{persistent: c.persistent.has(bit), delivered: c.delivered.has(bit), priority: c.priorities.get(bit)}
 	if c.packed != nil {
 		it.slot = c.packed.slot(bit)
 		return it
@@ -195,6 +198,7 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 	c.present.set(bit)
 	c.persistent.put(bit, it.persistent)
 	c.delivered.put(bit, it.delivered)
+	c.priorities.put(bit, it.priority)
 	c.slots = slices.Insert(c.slots, p, it.slot)
 	if it.ram != nil && c.ram == nil {
 		c.ram = make([]*backingqueue.Entry, len(c.slots)-1, cap(c.slots))

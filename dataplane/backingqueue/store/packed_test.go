@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/segment"
 )
 
@@ -32,7 +33,7 @@ func TestPackedChunks(t *testing.T) {
 			numbers[ref]++
 			s, published[seq] = tc.next(s), [2]uint64{ref, numbers[ref]}
 			slots = append(slots, s)
-			x.add(seq, item{slot: slot{file: 1}}, ref, numbers[ref])
+			x.add(seq, item{slot: slot{file: 1}, priority: record.KnownPriority(0)}, ref, numbers[ref])
 		}
 		for seq, s := range slots {
 			x.move(uint64(seq), s)
@@ -68,7 +69,7 @@ func TestLettersTakeNoMoreMemoryThanPublishes(t *testing.T) {
 		if seq == published {
 			ref = publisher
 		}
-		x.add(seq, item{slot: slot{file: 1}}, ref, 1)
+		x.add(seq, item{slot: slot{file: 1}, priority: record.KnownPriority(0)}, ref, 1)
 		plain.add(seq, item{slot: slot{file: 1}}, publisher, seq)
 	}
 	if more := x.bytes - plain.bytes; more > 32*chunkSpan {

@@ -187,18 +187,19 @@ func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
 	} else if s.file&segmentBits == 0 {
 		q.noteJournaled(s.file, e.Seq)
 	}
+	priority := record.KnownPriority(e.Message.Priority)
 	if ram {
-		q.holdAt(e, s, e)
+		q.holdAt(e, s, priority, e)
 	} else {
-		q.holdAt(e, s, nil)
+		q.holdAt(e, s, priority, nil)
 	}
 }
 
 // holdAt is hold for a slot that is complete, so that e needs no body. ram is what stays in memory, or nil.
-func (q *queue) holdAt(e *backingqueue.Entry, s slot, ram *backingqueue.Entry) {
+func (q *queue) holdAt(e *backingqueue.Entry, s slot, priority record.Priority, ram *backingqueue.Entry) {
 	n := int64(s.body)
 	q.stored += int64(s.size)
-	it := item{slot: s, persistent: e.Message.Persistent, delivered: e.Delivered}
+	it := item{slot: s, persistent: e.Message.Persistent, delivered: e.Delivered, priority: priority}
 	if ram != nil {
 		it.ram = ram
 		q.inRAM++

@@ -127,6 +127,9 @@ func (h *handle) fetch(
 		}
 		e, err := h.load(by, seq, it.slot)
 		if err == nil {
+			if _, known := it.priority.Get(); !known {
+				h.q.learnPriority(seq, it.slot, e.Message.Priority)
+			}
 			e.Delivered = it.delivered
 			return e, 0, true, nil
 		}

@@ -65,7 +65,7 @@ func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
 	e := backingqueue.Entry{Seq: l.Seq, Ref: l.Ref, Number: l.Number, Delivered: !rq.stated}
 	e.Message.Persistent = true
 	r.s.packs.Hold(pack, int64(l.Size))
-	q.holdAt(&e, slot{file: pack, off: l.Off, size: l.Size, body: l.Body}, nil)
+	q.holdAt(&e, slot{file: pack, off: l.Off, size: l.Size, body: l.Body}, l.Priority, nil)
 	if !rq.stated {
 		q.nextSeq = max(q.nextSeq, l.Seq+1)
 	}

@@ -183,7 +183,9 @@ func (q *queue) addAlive(alive *record.Locations, file uint32) {
 		c, bit, _ := q.idx.at(seq)
 		if it := c.item(bit); it.file == file {
 			ref, number := c.origin(bit)
-			alive.Add(record.Location{Queue: q.id, Seq: seq, Ref: ref, Number: number, Off: it.off, Size: it.size, Body: it.body})
+			alive.Add(record.Location{
+				Queue: q.id, Seq: seq, Ref: ref, Number: number, Off: it.off, Size: it.size, Body: it.body, Priority: it.priority,
+			})
 		}
 		visited++
 		if visited%settleStep == 0 { // the queue's owner may be waiting

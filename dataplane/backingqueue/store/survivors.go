@@ -20,6 +20,7 @@ func (s *Store) survivors(p record.Pack) (pack.Source, error) {
 	}
 	s.eachLocked(locations, func(q *queue, l record.Location) {
 		if it, ok := q.idx.get(l.Seq); ok && it.file == p.ID && it.off == l.Off {
+			l.Priority = it.priority // the pack's index may lack it
 			source.Wanted.Add(l)
 		}
 	})

@@ -118,6 +118,11 @@ func (s *store) Dues() iter.Seq2[uint64, clock.Even] {
 	return maps.All(s.dues)
 }
 
+func (s *store) Priority(seq uint64) (uint8, bool) {
+	e, held := s.entries[seq]
+	return e.Message.Priority, held
+}
+
 func (s *store) BodySize(seq uint64) int64 { return int64(len(s.entries[seq].Message.Body)) }
 
 func (s *store) DeathMarks() iter.Seq[uint64] {

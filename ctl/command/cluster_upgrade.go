@@ -219,7 +219,8 @@ func withNode(ctx context.Context, env Env, n localcluster.Node, do func(Client)
 	return errors.Join(do(client), client.Close())
 }
 
-// lackingMirrors are the queues whose mirror on a node is not synchronised. A temporary stand-in does not count, since it is never filled.
+// lackingMirrors are the queues whose mirror on a node is not synchronised, or has not entered the ring yet. A temporary stand-in
+// does not count, since it is never filled.
 func lackingMirrors(ctx context.Context, node Client, name string) (lacking []admin.QueueName, err error) {
 	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 	if err != nil {
@@ -235,7 +236,8 @@ func lackingMirrors(ctx context.Context, node Client, name string) (lacking []ad
 	}
 	for _, v := range vhosts {
 		err := admin.ListQueues.Each(ctx, node, admin.QueueQuery{VHost: v.Name}, func(q info.Queue) error {
-			if on(q.Mirrors) && !on(q.InSync) && !slices.Contains(q.StandIns, name) {
+			member := on(q.Mirrors) || slices.Contains(q.Returning, name)
+			if member && !on(q.InSync) && !slices.Contains(q.StandIns, name) {
 				lacking = append(lacking, admin.QueueName{VHost: v.Name, Name: q.Name})
 			}
 			return nil

@@ -57,3 +57,12 @@ func TestUpgradeDoesNotWaitForAStandIn(t *testing.T) {
 		t.Errorf("the upgrade waits for %v: %v", lacking, err)
 	}
 }
+
+func TestUpgradeWaitsForAMirrorThatHasNotEnteredItsRing(t *testing.T) {
+	f := &fakeNode{vhosts: []string{"/"}}
+	f.queues = []info.Queue{{Name: "here", VHost: "/", Returning: []string{"rabbit@c"}}, {Name: "elsewhere", VHost: "/", Returning: []string{"rabbit@b"}}}
+	lacking, err := lackingMirrors(t.Context(), &scriptedClient{Node: f.node(), before: func(string) {}}, "rabbit@c")
+	if err != nil || len(lacking) != 1 || lacking[0].Name != "here" {
+		t.Errorf("the upgrade waits for %v: %v", lacking, err)
+	}
+}

@@ -75,6 +75,9 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 		if m.StandsInTemporarily() {
 			out.StandIns = append(out.StandIns, m.Node)
 		}
+		if q.Status == state.QueueRunning && m.State != state.MemberUp {
+			out.Returning = append(out.Returning, m.Node)
+		}
 	}
 	markUnknown(&out, d.knowledge)
 	if out.State != admin.StateUnknown && health.HeldUp(q, d.masters) != "" {

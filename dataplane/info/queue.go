@@ -21,6 +21,7 @@ type Queue struct {
 	Mirrors         []PID     `json:"-" msgpack:"slaves"`              // those that are up, oldest first
 	InSync          []PID     `json:"-" msgpack:"synchronised_slaves"` // those of Mirrors that are synchronised, in the same order
 	StandIns        []string  `json:"-" msgpack:"stand_ins,omitempty"` // the nodes of the temporary stand-ins, which get no backlog
+	Returning       []string  `json:"-" msgpack:"returning,omitempty"` // the nodes of a running queue's members that are not in its ring yet
 	Replicas        []string  `json:"-" msgpack:"replicas"`            // all nodes of a quorum queue or stream, up or not
 	Type            string    `json:"-" msgpack:"queue_type"`          // classic, quorum or stream; a node of an earlier version leaves it empty
 	// SynchronisedCopies counts the master, too. A confirm needs MinCopies of them: a majority, or ha-min-in-sync.

@@ -55,8 +55,6 @@ func (e inventory) releaseFindings(add func(risk, text string, about []string)) 
 		defaultDeliveryLimit), quorums(func(q queue) bool { return !q.has("delivery-limit") }))
 	add("", "RabbitMQ 4 prefers messages with a high priority in all quorum queues, and Warren only in those declared with x-max-priority",
 		quorums(func(q queue) bool { return !q.has("max-priority") }))
-	add("", "in RabbitMQ 4 a consumer with a higher priority replaces the single active consumer of these queues; in Warren it waits until that ends",
-		quorums(func(q queue) bool { return q.has("single-active-consumer") }))
 	add("", "RabbitMQ 4 takes the lower of x-expires and the policy's expires for these queues, and Warren the policy's",
 		quorums(func(q queue) bool {
 			byPolicy, _ := q.limit("expires")

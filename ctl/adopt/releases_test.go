@@ -20,7 +20,7 @@ func TestWhatAReleaseImpliesIsNamed(t *testing.T) {
 	e.links = []link{{"shovel", "out", []byte(`{"dest-protocol":"amqp10"}`)}, {"shovel", "usual", []byte(`{}`)}}
 	for version, want := range map[release]string{
 		"3.13.7": "[[out]] [0 0 9]",
-		"4.2.5":  "[[plain] [endless plain ruled] [endless] [ruled] [placed] [retry]] [20 0 9]",
+		"4.2.5":  "[[plain] [endless plain ruled] [ruled] [placed] [retry]] [20 0 9]",
 	} {
 		e.release = version
 		var named [][]string

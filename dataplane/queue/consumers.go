@@ -25,7 +25,8 @@ type consumer struct {
 	gone   bool
 	// stale is set from the beginning of a session until the node names the consumer in it.
 	stale bool
-	// idle is set in a queue with a single active consumer until this consumer's turn begins.
+	// idle is set in a queue with a single active consumer until this consumer's turn begins, and again when the consumer has to
+	// make way for one with a higher priority.
 	idle bool
 	at   int // in turns.waiting, unless it is active
 	// carrierNode is set in a stand-in for the ended consumers of shovels and links; see turns.formerConsumer.

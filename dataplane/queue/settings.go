@@ -57,6 +57,8 @@ type Settings struct {
 	Held Held
 	// Paused: consumers are given nothing, and a get finds the queue empty.
 	Paused bool
+	// PriorityTakesOver makes a consumer with a higher priority replace the single active consumer (turns.go).
+	PriorityTakesOver bool
 	// MaxLength and MaxBytes limit the ready and the delayed messages: their number, and the size of their bodies.
 	MaxLength, MaxBytes Limit
 	Overflow            Overflow

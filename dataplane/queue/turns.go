@@ -112,9 +112,37 @@ func (t *turns) formerConsumer(carrierNode *node) *consumer {
 	return t.former[len(t.former)-1]
 }
 
+// outranked reports whether the active consumer has to make way for a waiting consumer with a higher priority. A consumer whose node
+// is not attached could take no messages, and so replaces nobody.
+func (t *turns) outranked() bool {
+	if !t.set.PriorityTakesOver || t.sole == nil || len(t.waiting) == 0 {
+		return false
+	}
+	next := t.waiting[0]
+	return next.args.Priority > t.sole.args.Priority && next.node.attached && !next.stale
+}
+
+// stepDown stops the deliveries to the active consumer. Once that consumer holds no messages, it waits in its old place again, and the
+// first waiting consumer becomes active. stepDown reports whether that has happened.
+func (t *turns) stepDown() bool {
+	c := t.sole
+	c.idle = true
+	if c.unacked > 0 {
+		return false
+	}
+	c.args.Turn.Active = protocol.Moment{}
+	c.tellTurn()
+	heap.Push(&t.waiting, c)
+	t.makeSole(t.waiting[0])
+	return true
+}
+
 // begin lets the active consumer have deliveries once its predecessors hold nothing. It reports whether that has
 // happened in this call.
 func (t *turns) begin() (began bool) {
+	if t.outranked() && !t.stepDown() {
+		return false
+	}
 	if t.sole == nil || !t.sole.idle {
 		return false
 	}

@@ -30,6 +30,9 @@ func (s *clients) takeTurns(q *Queue, rng *rand.Rand) {
 	all.Wait()
 }
 
+// contenderPriority is the x-priority of the consumer of a session.
+func contenderPriority(session int) int { return session % 2 }
+
 // contender is one connection of such a consumer. It notes each delivery when it arrives, and never sleeps: what it
 // reports is compared with what other connections saw at the same time.
 type contender struct {
@@ -57,7 +60,7 @@ func (c *contender) run(ctx context.Context, conn *rabbit.Connection) {
 	if c.ch, err = conn.Channel(); err != nil || c.ch.Qos(c.prefetch, 0, false) != nil {
 		return
 	}
-	args := rabbit.Table{"x-priority": c.rng.IntN(2)}
+	args := rabbit.Table{"x-priority": contenderPriority(c.session)}
 	if in, err := c.ch.Consume(c.q.Name, "contender", false, false, false, false, args); err == nil {
 		c.work(ctx, in)
 	}
@@ -129,8 +132,8 @@ func (c *contender) settle(count int) error {
 	return nil
 }
 
-// turnJudge checks the queues with a single active consumer: a consumer stays active until it ends, its successor
-// gets nothing while it holds messages, and no message overtakes an earlier one.
+// turnJudge checks the queues with a single active consumer: a consumer stays active until it ends or, in a quorum
+// queue, until a higher priority replaces it. Its successor gets nothing while it holds messages, and no message overtakes an earlier one.
 type turnJudge struct {
 	*judge
 	active   map[string]int   // by queue: the session that got its last delivery
@@ -199,6 +202,7 @@ func (t *turnJudge) succession(e *Event) {
 	case lostConsumer.allows(!t.connected(last, e)), lateDelivery.allows(!t.connected(e.Session, e)):
 	case t.holds[last] > 0:
 		t.complain(e, fmt.Sprintf("consumer %d got it while consumer %d holds %d messages", e.Session, last, t.holds[last]))
+	case t.t.queue(e.Queue).Members > 0 && contenderPriority(e.Session) > contenderPriority(last):
 	case !t.resigned[last]:
 		t.complain(e, fmt.Sprintf("consumer %d got it, though consumer %d is still active", e.Session, last))
 	}

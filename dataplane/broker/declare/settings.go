@@ -38,6 +38,7 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	s.KeepLetters = s.KeepLetters && s.DeadLetter && s.Overflow == queue.RejectPublish && q.DeclaredType() == state.Quorum
 	s.DeadLetters.Keep = s.KeepLetters
 	s.Majority = q.Type.ByMajority()
+	s.PriorityTakesOver = q.DeclaredType() == state.Quorum && args["x-single-active-consumer"] == true
 	return s
 }
 

@@ -100,6 +100,8 @@ func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 		if v.outcome != protocol.Requeued {
 			a.ackNumber++
 			ack.Number = a.ackNumber
+		} else {
+			a.recent.acks++
 		}
 		a.openAck, a.openCovered = ack, 0
 		a.send(ack)

@@ -69,6 +69,7 @@ type Attachment struct {
 	keptAcks      deque.Deque[keptAck]
 	recent        recentReturns
 	unsentReturns []unsentReturn
+	keepsReturns  bool   // from a Pause until a Resume
 	settled       uint64 // deliveries whose acknowledgements were ever kept
 	ackNumber     uint64
 

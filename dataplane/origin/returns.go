@@ -6,7 +6,7 @@ import (
 )
 
 // A master does not answer a return, since what nobody has outstanding is ready. But a return that misses its master would skip
-// its retry delay and the delivery limit. So a return that is made between two sessions waits for the next one. And since a return
+// its retry delay and the delivery limit. So a return that is made between two sessions, or during a planned move, waits. And since a return
 // can be lost on its way, the node repeats its latest returns in the next session.
 
 // unsentReturn is a return that waits for a session.
@@ -18,7 +18,7 @@ type unsentReturn struct {
 // sendReturn sends a return, or keeps it for the next session. A return that counts as an attempt is remembered for
 // repeatReturns. bySeq says that the present master made the delivery.
 func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
-	if a.state != open {
+	if a.state != open || a.keepsReturns {
 		a.unsentReturns = append(a.unsentReturns, r)
 		return
 	}
@@ -28,8 +28,21 @@ func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 	}
 }
 
-// sendUnsentReturns sends the returns that were made between two sessions. The node has named those deliveries as
-// outstanding before, so the master takes each return as usual.
+// pauseOrResume starts or ends the keeping of returns during a planned move. A Pause also says which returns need no repeat. The next
+// master could take such a repeat for the return of a later delivery, and delay the message again.
+func (a *Attachment) pauseOrResume(m protocol.Message) {
+	pause, paused := m.(*protocol.Pause)
+	if a.keepsReturns = paused; !paused {
+		a.sendUnsentReturns()
+		return
+	}
+	for list := &a.recent.list; list.Len() > 0 && list.At(0).ack <= pause.Returns; {
+		list.Pop()
+	}
+}
+
+// sendUnsentReturns sends the returns that have waited. The master counts those deliveries as
+// outstanding, so the master takes each return as usual.
 func (a *Attachment) sendUnsentReturns() {
 	unsent := a.unsentReturns
 	a.unsentReturns = nil
@@ -42,11 +55,13 @@ func (a *Attachment) sendUnsentReturns() {
 type recentReturns struct {
 	epoch uint64
 	list  deque.Deque[recentReturn]
+	acks  uint64 // how many Acks with Requeued the session has had
 }
 
 type recentReturn struct {
 	at    protocol.Position
 	cause protocol.Cause
+	ack   uint64 // which of those Acks has carried it
 }
 
 // add remembers a return, and forgets the oldest one beyond Limits.RecentReturns.
@@ -54,7 +69,7 @@ func (r *recentReturns) add(at protocol.Position, cause protocol.Cause, limits *
 	if limits.hit("RecentReturns", r.list.Len() >= limits.RecentReturns) {
 		r.list.Pop()
 	}
-	r.list.Push(recentReturn{at, cause})
+	r.list.Push(recentReturn{at, cause, r.acks})
 }
 
 // repeatReturns sends the latest returns of the previous session again, since they may have been lost. It is called before the

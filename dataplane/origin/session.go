@@ -144,14 +144,23 @@ func (a *Attachment) greet() {
 }
 
 // Handle takes a message from the queue process on node from. Messages of other sessions than the present one are
-// ignored.
+// ignored, except that the master gets each receipt for which it asks.
 func (a *Attachment) Handle(from protocol.NodeID, m protocol.Message) {
 	h := m.Head()
 	if _, ok := m.(*protocol.Ready); ok {
 		a.ready(from, h.Epoch)
 		return
 	}
-	if a.closed || from != a.master || h.Epoch != a.epoch || h.Session != a.session || a.state == detached {
+	current := !a.closed && from == a.master && h.Epoch == a.epoch && h.Session == a.session && a.state != detached
+	if receipt := protocol.ReceiptFor(m); receipt != nil {
+		if current {
+			a.pauseOrResume(m)
+		}
+		a.closeBatches()
+		a.outs = append(a.outs, Output{Kind: Send, To: from, Message: receipt})
+		return
+	}
+	if !current {
 		return
 	}
 	switch m := m.(type) {
@@ -193,7 +202,7 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 	if a.state != greeting {
 		return
 	}
-	a.state = open
+	a.state, a.keepsReturns = open, false
 	a.closeBatches()
 	a.credit, a.window = w.Publish, w.Consumer
 	a.attachOrigins()

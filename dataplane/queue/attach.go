@@ -12,9 +12,11 @@ import (
 // said before. So its held publishes, unstable Acks and pending calls are dropped, and its consumers are stale until it
 // names them again.
 func (p *Process) hello(n *node, h *protocol.Hello) {
-	if h.Session <= n.session || p.takeReceipt(n, h) {
+	if h.Session <= n.session {
 		return
 	}
+	n.paused = n.paused && n.owesHello // any other new session ends the node's pause, so a handover has to ask again
+	n.forgetExposure()
 	if p.frozenBy != nil {
 		if p.frozenBy != n {
 			return // asked again when the queue goes on
@@ -23,8 +25,8 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	}
 	n.session, n.open, n.attached = h.Session, true, false
 	n.refs = map[uint64]*originState{}
-	n.held, n.heldLetters = deque.Deque[protocol.PublishItem]{}, deque.Deque[protocol.PublishItem]{}
-	n.heldLong = false
+	n.held, n.heldLetters = line{}, line{}
+	n.heldLong, n.returnAcks = false, 0
 	n.acks, n.firstAck, n.unstable, n.throttled = deque.Deque[ackBatch]{}, 1, 0, false
 	n.confirm, n.deliver = nil, nil
 	n.room = math.MaxInt64 // until Room says otherwise: this is another link, perhaps
@@ -240,6 +242,7 @@ func (p *Process) serveIfAttached() {
 		}
 	}
 	p.state = serving
+	p.reviewCatchUp()
 	p.turns.resume()
 	p.voidUnattached()
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.closing }) {

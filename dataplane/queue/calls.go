@@ -42,6 +42,9 @@ func (p *Process) call(n *node, m *protocol.Call) {
 // due reports whether a call may be served: what its channel published before it has been taken. A call is also due if
 // the node's publishes wait for long, since a purge or a new consumer may be just what the queue needs then.
 func (p *Process) due(c *pendingCall) bool {
+	if c.node.paused || c.node.receiptsOwed > 0 { // see node.resume
+		return false
+	}
 	after := c.call.After
 	o := c.node.refs[after.Ref]
 	if o == nil || c.node.heldLong {

@@ -201,7 +201,7 @@ func (cs *consumers) drop(g *group) {
 // again.
 func (c *consumer) hasRoom() bool {
 	n := c.node
-	attends := !c.gone && !c.stale && !c.idle && n.attached && !n.throttled
+	attends := !c.gone && !c.stale && !c.idle && n.attached && !n.throttled && !n.paused
 	withinPrefetch := c.args.Prefetch == 0 || c.unacked < int(c.args.Prefetch)
 	withinQuota := !c.args.Credited || c.sent < c.args.Quota
 	if !attends || !withinPrefetch || !withinQuota {

@@ -28,8 +28,8 @@ type Limits struct {
 
 	// BatchItems and BatchBytes end a message to a node. BatchItems is at most protocol.MaxItems.
 	BatchItems, BatchBytes int
-	// HeldTurn is how many waiting publishes of one node are taken before those of the next node.
-	HeldTurn int
+	// TurnBytes is how much of one sender's waiting work is taken before that of the next sender.
+	TurnBytes int
 	// PacedPublishes is how many publishes are let in at a time while consumers come first, so that the publishes still
 	// share frames and commits.
 	PacedPublishes int
@@ -72,7 +72,7 @@ func (l Limits) WithDefaults() Limits {
 		PendingLetters:  cmp.Or(l.PendingLetters, 1<<20),
 		BatchItems:      cmp.Or(l.BatchItems, protocol.MaxItems),
 		BatchBytes:      cmp.Or(l.BatchBytes, protocol.BatchBytes),
-		HeldTurn:        cmp.Or(l.HeldTurn, 64),
+		TurnBytes:       cmp.Or(l.TurnBytes, 32<<10),
 		PacedPublishes:  cmp.Or(l.PacedPublishes, 128),
 		FlushDeliveries: cmp.Or(l.FlushDeliveries, 2048),
 		FlushDiscards:   cmp.Or(l.FlushDiscards, 4096),

@@ -1,28 +1,18 @@
 package queue
 
-import "warren/dataplane/queue/protocol"
+import (
+	"slices"
 
-// A node ignores what its former master has sent, as soon as it knows the next one. So a planned move begins with receipts: the
-// master stops delivering, and waits until the nodes have got what is under way to them (mirroring.md, Planned moves).
-//
-// The master asks for a receipt with a Ready, which travels behind the deliveries, and the node answers with a Hello, which travels
-// behind its acknowledgements and returns. Nodes of all versions do that.
-
-// handover is the state of a planned move before the master's term ends.
-type handover uint8
-
-const (
-	noHandover handover = iota
-	// collecting: nothing is delivered, and the nodes that have answered wait for the next master.
-	collecting
-	// postponed: some nodes take long to answer. The queue serves all others meanwhile, and asks them again afterwards.
-	postponed
+	"warren/dataplane/queue/protocol"
 )
+
+// A node ignores what its former master has sent, as soon as it knows the next one. So a planned move begins with a handover: the
+// master takes no publishes, pauses each node, and waits for its receipt (mirroring.md, Planned moves).
 
 // exposure says what a node would lose with its session.
 type exposure struct {
-	// answers are deliveries, returns of deliveries, or nacks of publishes that became dead letters. The next master would repeat
-	// such a delivery, count it once more, or confirm such a publish.
+	// answers are deliveries, returns of deliveries, answers to purges, or nacks of publishes that became dead letters. The next
+	// master would repeat such a delivery or purge, count the delivery once more, or confirm such a publish.
 	answers bool
 	// messages are deliveries with automatic acknowledgement. The queue does not have those messages any more.
 	messages bool
@@ -33,82 +23,98 @@ func (e *exposure) addDelivery(noAck bool) {
 	e.answers, e.messages = true, e.messages || noAck
 }
 
-// receipt is one node's part in a handover.
-type receipt struct {
-	// awaited is set from the request for the node's receipt until its answer.
-	awaited bool
-	// late: the move was postponed for this node. It gets no new session until the move ends, or it would be late again.
-	late bool
-	// hello is the node's answer while the node waits for the next master. Until it is welcomed, the node keeps all that its
-	// clients do.
-	hello *protocol.Hello
+// BeginHandover stops taking publishes. The next Flush delivers for the last time, and pauses the nodes. CompleteHandover,
+// PostponeHandover or CancelHandover follows, unless the term ends.
+func (p *Process) BeginHandover() { p.handingOver = p.active() }
+
+// stopped reports whether a handover keeps the queue from delivering. A message with a time to live first gets its chance to be
+// delivered, because the next master takes it that the message has had one.
+func (p *Process) stopped() bool {
+	return p.handingOver && !p.awaitsChance()
 }
 
-// BeginHandover stops deliveries and calls, and asks the nodes for their receipts. It also continues a postponed handover.
-// CompleteHandover or CancelHandover follows in the end, unless the term ends.
-func (p *Process) BeginHandover() {
-	p.handover = collecting
+func (p *Process) awaitsChance() bool {
+	return p.state == serving && p.frozenBy == nil && !p.life.ending && p.plain.expiring && p.plain.tried < p.b.Stats().NextSeq
+}
+
+// pauseNodes asks each node that has something to lose for its receipt. The answer to a purge must travel ahead of that request.
+func (p *Process) pauseNodes() {
 	for _, n := range p.order {
-		if n.sent.answers && !n.receipt.awaited {
-			n.receipt.awaited = true
-			n.send(&protocol.Ready{Header: protocol.Header{Epoch: p.epoch}})
+		purges := slices.ContainsFunc(p.purges, func(a purgeAnswer) bool { return a.node == n })
+		if n.paused || !n.sent.answers || purges {
+			continue
+		}
+		n.paused = true
+		n.receiptsOwed++
+		if p.set.Receipts {
+			n.send(&protocol.Pause{Header: n.head(), Returns: n.returnAcks})
+		} else {
+			n.askForHello()
 		}
 	}
 }
 
-// HandingOver reports whether a handover has begun in this term, and has not been cancelled.
-func (p *Process) HandingOver() bool { return p.handover != noHandover && p.active() }
-
-// MissingReceipts names the nodes that have not answered yet. atRisk are those of them that were sent deliveries with automatic
-// acknowledgement, which a move would lose.
+// MissingReceipts names the nodes whose receipts a handover still needs. atRisk are those of them that were sent deliveries with
+// automatic acknowledgement, which a move would lose.
 func (p *Process) MissingReceipts() (all, atRisk []string) {
+	delivering := p.handingOver && p.awaitsChance()
 	for _, n := range p.order {
-		if n.receipt.awaited {
-			all = append(all, n.id.Name)
+		if !delivering && n.receiptsOwed == 0 && (n.paused || !n.sent.answers) {
+			continue
 		}
-		if n.receipt.awaited && n.sent.messages {
+		all = append(all, n.id.Name)
+		if n.sent.messages {
 			atRisk = append(atRisk, n.id.Name)
 		}
 	}
 	return all, atRisk
 }
 
-// takeReceipt takes a Hello as the node's receipt: the node has got all that was sent in its old session. It reports
-// whether the node is to wait for the next master. In that case the Hello is kept, and is answered only if the move is
-// postponed or cancelled.
-func (p *Process) takeReceipt(n *node, h *protocol.Hello) (waits bool) {
-	wasAsked := n.receipt.awaited || n.receipt.hello != nil
-	waits = n.receipt.late || (wasAsked && p.handover == collecting)
-	n.sent, n.receipt = exposure{}, receipt{late: n.receipt.late}
-	if waits {
-		n.open, n.attached, n.receipt.hello = false, false, h
-	}
-	return waits
+// AwaitsPausedNode reports whether a paused node still owes its receipt. A postponed handover continues when none does.
+func (p *Process) AwaitsPausedNode() bool {
+	return slices.ContainsFunc(p.order, func(n *node) bool { return n.paused && n.receiptsOwed > 0 })
 }
 
-// PostponeHandover lets the queue go on for all nodes but those whose receipts are missing. It closes the sessions of those
-// nodes, which will ignore whatever follows the request for their receipt.
+// takeReceipt notes that a node has got everything up to the oldest Pause or Resume that it had not answered.
+func (n *node) takeReceipt() {
+	n.receiptsOwed = max(0, n.receiptsOwed-1)
+	if n.paused && n.receiptsOwed == 0 {
+		n.sent.messages = false
+	}
+}
+
+// resume lets a paused node have deliveries again. Its calls wait for the receipt, since the returns that it has kept come first.
+func (n *node) resume() {
+	if !n.paused {
+		return
+	}
+	n.paused = false
+	if n.owesHello {
+		n.open, n.attached = false, false // the node ignores whatever follows the Ready
+	} else if n.set.Receipts && n.open {
+		n.receiptsOwed++
+		n.send(&protocol.Resume{Header: n.head()})
+	}
+	n.activate()
+}
+
+// PostponeHandover lets the queue serve again, except for the nodes whose deliveries with automatic acknowledgement are still under
+// way. Those nodes stay paused, so that the next BeginHandover does not have to wait for them again.
 func (p *Process) PostponeHandover() {
-	p.handover = postponed
+	p.handingOver = false
 	for _, n := range p.order {
-		if h := n.receipt.hello; h != nil {
-			p.hello(n, h)
-		} else if n.receipt.awaited {
-			n.open, n.attached, n.receipt.late = false, false, n.sent.messages
+		if !n.sent.messages {
+			n.resume()
 		}
 	}
+	p.CatchUp()
 }
 
-// CancelHandover gives the planned move up. The nodes that waited for the next master get their sessions from this one.
+// CancelHandover gives the planned move up, and lets the queue serve all nodes again.
 func (p *Process) CancelHandover() {
 	p.PostponeHandover()
-	p.handover = noHandover
 	for _, n := range p.order {
-		h := n.receipt.hello
-		n.receipt = receipt{}
-		if h != nil {
-			p.hello(n, h)
-		}
+		n.resume()
 	}
 }
 

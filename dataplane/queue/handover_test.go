@@ -26,7 +26,29 @@ func (r *rig) completeMove(to string) {
 	r.proc.Suspend()
 	r.proc = queue.New(r.opt) // nothing that the old master knows may help
 	r.proc.Configure(r.settings)
-	r.failover(to, len(r.b.log), false)
+	r.epoch++
+	r.b, r.master = r.b.promote(r.epoch, len(r.b.log)), to
+	r.proc.SetTime(r.now)
+	r.b.ev = r.proc
+	r.must(r.proc.SetNodes(r.ups()))
+	r.must(r.proc.Promote(r.b, r.epoch, false))
+	r.proc.CatchUp()
+	for _, n := range r.names() {
+		r.wires[n] = nil
+	}
+	r.run()
+}
+
+// withEachRelease runs a test with nodes that know protocol.Pause, and with nodes of the release before.
+func withEachRelease(t *testing.T, test func(*testing.T, *rig)) {
+	for name, older := range map[string]bool{"this release": false, "previous release": true} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, queue.Options{})
+			r.older = older
+			r.set(queue.Settings{})
+			test(t, r)
+		})
+	}
 }
 
 func (r *rig) wantMissing(all, atRisk []string) {
@@ -61,8 +83,8 @@ func TestMoveWaitsForDeliveriesUnderWay(t *testing.T) {
 		},
 	}
 	for name, take := range takers {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t, queue.Options{})
+		withEachRelease(t, func(t *testing.T, r *rig) {
+			t.Log(name)
 			r.pub("b", 1, "m")
 			r.stable()
 			r.want("b1 confirmed 1-1")
@@ -80,8 +102,9 @@ func TestMoveWaitsForDeliveriesUnderWay(t *testing.T) {
 }
 
 // A move that waits for a slow node lets the others go on. The slow node gets nothing more, so the second round is short.
-func TestPostponedMove(t *testing.T) {
-	r := newRig(t, queue.Options{})
+func TestPostponedMove(t *testing.T) { withEachRelease(t, postponeMove) }
+
+func postponeMove(_ *testing.T, r *rig) {
 	r.consume("b", 1, origin.Consume{})
 	r.consume("c", 1, origin.Consume{NoAck: true})
 	r.slow("c")
@@ -110,33 +133,150 @@ func TestPostponedMove(t *testing.T) {
 	r.wantCounts(0, 1) // each consumer has got one
 }
 
-// The node leaves its session when the request for its receipt arrives, so nothing may be delivered behind that request.
+// A node of the previous release leaves its session when the request for its receipt arrives, and ignores what follows.
 func TestCancelledMoveDeliversNothingInVain(t *testing.T) {
+	withEachRelease(t, func(_ *testing.T, r *rig) {
+		r.consume("c", 1, origin.Consume{NoAck: true})
+		r.slow("c")
+		r.pub("a", 1, "m1")
+		r.proc.BeginHandover()
+		r.pub("a", 1, "m2")
+		r.proc.CancelHandover()
+		r.run()
+		r.arrive("c")
+		r.want("c1 m1", "c1 m2")
+	})
+}
+
+func TestLateNodeGoesOnPublishing(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.consume("c", 1, origin.Consume{NoAck: true})
 	r.slow("c")
 	r.pub("a", 1, "m1")
 	r.proc.BeginHandover()
-	r.pub("a", 1, "m2")
-	r.proc.CancelHandover()
 	r.run()
-	r.arrive("c")
-	r.want("c1 m1", "c1 m2")
+	r.proc.PostponeHandover()
+	r.pub("c", 2, "m2")
+	r.wantHeld("m2")
 }
 
-// While a move keeps the consumers from making room, a full queue neither grows nor drops or refuses a message.
-func TestFullQueueHoldsPublishesDuringAMove(t *testing.T) {
-	for _, overflow := range []queue.Overflow{queue.DropHead, queue.RejectPublish} {
-		r := newRig(t, queue.Options{})
-		r.set(queue.Settings{MaxLength: limit(1), Overflow: overflow})
-		r.consume("c", 1, origin.Consume{})
-		r.proc.BeginHandover()
-		r.pub("a", 1, "m1", "m2")
-		r.stable()
-		r.want("a1 confirmed 1-1")
-		r.proc.CancelHandover()
-		r.want("c1 m1", "c1 m2")
+// The consumer takes one message at a time, so the publishes that the move has held must not come all at once.
+func TestPauseCostsNoMessage(t *testing.T) {
+	queues := map[string]queue.Settings{
+		"drop-head":      {MaxLength: limit(1)},
+		"reject-publish": {MaxLength: limit(1), Overflow: queue.RejectPublish},
+		"no length":      {MaxLength: limit(0)},
+		"no time":        {TTL: limit(0)},
 	}
+	ends := map[string]func(*rig){
+		"move":   func(r *rig) { r.completeMove("b") },
+		"cancel": func(r *rig) { r.proc.CancelHandover() },
+	}
+	for kind, settings := range queues {
+		for name, end := range ends {
+			t.Run(kind+"/"+name, func(t *testing.T) {
+				r := newRig(t, queue.Options{})
+				r.at(1000)
+				r.set(settings)
+				r.consume("c", 1, origin.Consume{Prefetch: 1})
+				r.proc.BeginHandover()
+				r.pub("a", 1, "m1", "m2", "m3", "m4")
+				r.wantHeld("")
+				end(r)
+				for _, body := range []string{"m1", "m2", "m3", "m4"} {
+					r.want("c1 " + body)
+					r.ack("c", 1, body)
+				}
+			})
+		}
+	}
+}
+
+func TestCatchingUpEnds(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.set(queue.Settings{MaxLength: limit(1)})
+	r.consume("c", 1, origin.Consume{Prefetch: 1})
+	r.move("b")
+	r.pub("a", 1, "m1", "m2", "m3")
+	r.wantHeld("m1 m2")
+	r.at(r.proc.Wake())
+	r.wantHeld("m1 m3")
+	r.move("a") // the queue is full, so its consumer does not keep up
+	r.pub("a", 1, "m4")
+	r.wantHeld("m1 m4")
+}
+
+func TestMessageGetsItsChanceBeforeAMove(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.at(1000)
+	r.set(queue.Settings{TTL: limit(0)})
+	r.consume("c", 1, origin.Consume{})
+	_, err := r.atts["a"].Publish(ch(1), message.Message{Body: []byte("m")})
+	r.must(err)
+	for _, o := range r.atts["a"].Outputs() {
+		r.must(r.proc.Handle(nid("a"), o.Message))
+	}
+	r.proc.BeginHandover()
+	if missing, _ := r.proc.MissingReceipts(); len(missing) == 0 {
+		t.Fatal("the move may go on before the message was offered")
+	}
+	r.want("c1 m")
+	r.wantMissing(nil, nil)
+}
+
+func TestReturnComesBeforeALaterGetAfterAPause(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.fill("m1 m2")
+	r.get("c", 1)
+	r.proc.BeginHandover()
+	r.want("c1 m1")
+	r.requeue("c", 1, "m1")
+	r.get("c", 1)
+	r.proc.CancelHandover()
+	r.want("c1 m1 again")
+}
+
+func TestMoveWaitsForTheAnswerToAPurge(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.fill("m1 m2")
+	r.called(r.atts["c"].Purge(ch(1)))
+	r.proc.BeginHandover()
+	r.run()
+	r.wantMissing([]string{"c"}, nil)
+	r.stable()
+	r.wantMissing(nil, nil)
+	if r.call == nil || r.call.Messages != 2 {
+		t.Errorf("the purge was answered with %+v", r.call)
+	}
+}
+
+func TestMoveRepeatsNoHandledReturn(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.set(retrying())
+	r.fill("m")
+	r.get("c", 1)
+	r.atts["c"].Requeue(ch(1), []uint64{1})
+	r.run()
+	r.at(100)
+	r.get("c", 1)
+	r.atts["c"].RequeueWithoutPenalty(ch(1))
+	r.atts["c"].CloseChannel(ch(1))
+	r.run()
+	r.move("b")
+	r.wantCounts(1, 0)
+}
+
+// The expired messages wait for their dead letters, and the new master needs several Flushes to find them all.
+func TestExpiredLettersDoNotFillTheQueueAfterAFailover(t *testing.T) {
+	r := newRig(t, queue.Options{Limits: queue.Limits{FlushDiscards: 1}})
+	r.at(1000)
+	r.set(queue.Settings{TTL: limit(0), DeadLetter: true, MaxLength: limit(1), Overflow: queue.RejectPublish})
+	r.fill("m1 m2 m3 m4")
+	r.cut["c"] = true
+	r.failover("b", len(r.b.log), true)
+	r.pub("b", 2, "m5")
+	r.die("c")
+	r.wantHeld("m1 m2 m3 m4 m5")
 }
 
 // A master of 0.6.0 would show the mark as a delivery count.

@@ -116,7 +116,7 @@ func (p *Process) tooManyToDrop(item *protocol.PublishItem) bool {
 }
 
 // judge decides whether a publish is accepted, waits, is refused or becomes a dead letter. It considers, in this order:
-// too few synchronised members, the rules of a kind that delivers nothing, the pacing of publishers, and the length
+// too few synchronised members, the rules of a kind that delivers nothing, the pacing of publishers, a planned move, and the length
 // limits with their exemptions. A queue that drops its head accepts the publish, and is trimmed later.
 func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	switch {
@@ -128,7 +128,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return refuse
 	case p.ready.closed:
 		return p.kind.admit(o, &item.Message)
-	case p.ready.bias.holds() && !IsLetter(o.id):
+	case p.ready.bias.holds() && !IsLetter(o.id), p.handingOver, p.awaitsConsumers(&item.Message):
 		return wait
 	case !p.limited():
 		return accept
@@ -138,9 +138,6 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	case p.shelters(o) && !o.spares && p.exceeded(1, int64(len(item.Message.Body))):
 		p.restores.exempt = true
 		return accept
-	}
-	if p.handover == collecting && p.exceeded(1, int64(len(item.Message.Body))) {
-		return wait // the move has stopped the consumers, which must cost no message
 	}
 	p.endSparing()
 	if p.set.Overflow == DropHead && !o.spares {
@@ -156,6 +153,8 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return accept
 	case p.state == gathering, p.someRoom() && p.readyCount() > 0:
 		return wait // consumers may be about to make room
+	case !p.mayDiscardNow():
+		return wait // the next Flush may find more messages that have expired
 	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept && !o.spares:
 		p.progress.overflowed = p.now
 		return deadLetter

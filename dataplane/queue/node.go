@@ -17,16 +17,21 @@ type node struct {
 	// refs maps the short references of this session to their origins.
 	refs map[uint64]*originState
 	// held has the publishes, and heldLetters the dead letters, that have arrived and could not be stored yet.
-	held        deque.Deque[protocol.PublishItem]
-	heldLetters deque.Deque[protocol.PublishItem]
+	held        line
+	heldLetters line
 	heldLong    bool // the first of held waits for dead letters to leave or for a majority, which may take long
 
 	consumers map[uint64]*consumer
 	sent      exposure // in this session
-	receipt   receipt
+	// paused is set while a planned move withholds deliveries from the node. receiptsOwed counts its missing receipts.
+	paused       bool
+	receiptsOwed int
+	owesHello    bool // see askForHello
 
 	acks     deque.Deque[ackBatch] // numbers firstAck, firstAck+1, …
 	firstAck uint64
+	// returnAcks counts the Acks with Requeued in this session.
+	returnAcks uint64
 	// unstable counts the deliveries in acks. With too many the node is throttled, and its consumers get nothing.
 	unstable  int
 	throttled bool
@@ -52,6 +57,9 @@ func (n *node) send(m protocol.Message) {
 	n.confirm, n.deliver = nil, nil
 	n.outs = append(n.outs, Output{Kind: ToNode, Node: n.id, Message: m})
 }
+
+// forgetExposure is called when nothing of the node's session is under way any more, because it has arrived or is lost.
+func (n *node) forgetExposure() { n.sent, n.receiptsOwed, n.owesHello = exposure{}, 0, false }
 
 // resync asks n to begin another session: what was sent in this one may not have been taken.
 func (n *node) resync() {

@@ -20,3 +20,9 @@ func (p *Process) fits(n *node) bool {
 	_, e, ok := p.ready.first()
 	return !ok || protocol.Size(&e.Message) <= most
 }
+
+// askForHello takes the place of a Pause while a node may run 0.7.0. The node leaves its session, and its Hello is its receipt.
+func (n *node) askForHello() {
+	n.owesHello = true
+	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})
+}

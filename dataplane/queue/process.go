@@ -105,8 +105,9 @@ type Process struct {
 	// waiting is set if a held publish waits for something other than the ring's window. The next Flush then tries it
 	// again.
 	waiting bool
-	// nextHeldRun chooses the node whose held publishes are taken next, so that nodes take turns.
-	nextHeldRun int
+	// turn chooses the sender whose waiting work is taken next, and heldRestore is that of a restore (sharing.go).
+	turn        int
+	heldRestore heldRestore
 	spared      spared
 
 	// unacked holds the outstanding messages by position. unackedBytes is the size of their bodies.
@@ -123,7 +124,9 @@ type Process struct {
 	delayed int
 	// frozenBy is the node whose PrepareDelete has stopped the queue, or nil.
 	frozenBy *node
-	handover handover
+	// handingOver is set while a planned move holds the publishes (handover.go). catchUpUntil ends the time after it (catchup.go).
+	handingOver  bool
+	catchUpUntil clock.Even
 }
 
 // unacked is a message that somebody has outstanding. consumer is nil for a get or a consumer that ended.
@@ -180,7 +183,7 @@ func (p *Process) reset() {
 	p.unacked, p.unackedBytes, p.drops = map[uint64]unacked{}, 0, drops{}
 	p.nextExpiry, p.stableDue, p.waiting = 0, 0, false
 	p.calls, p.purges, p.delayed, p.frozenBy = nil, nil, 0, nil
-	p.handover, p.spared = noHandover, spared{}
+	p.handingOver, p.catchUpUntil, p.heldRestore, p.spared = false, 0, heldRestore{}, spared{}
 }
 
 // SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are
@@ -279,10 +282,18 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 		p.hello(n, h)
 		return p.err
 	}
-	if m.Head().Session != n.session || p.life.ending { // if the queue is ending, its deletion answers
+	if m.Head().Session != n.session {
+		return nil
+	}
+	if m.Kind() == protocol.KindReceipt {
+		n.takeReceipt()
+		return nil
+	}
+	if p.life.ending { // its deletion answers
 		return nil
 	}
 	if ack, ok := m.(*protocol.Ack); ok && ack.Outcome == protocol.Requeued {
+		n.returnAcks++
 		p.ack(n, ack) // also in a session that is being reset, since a node does not keep its returns
 		return p.err
 	}
@@ -331,7 +342,7 @@ func (p *Process) LinkUp(id protocol.NodeID) {
 func (p *Process) LinkDown(id protocol.NodeID) {
 	if n := p.nodes[id]; n != nil {
 		n.open, n.attached = false, false
-		n.sent, n.receipt = exposure{}, receipt{} // what was under way is lost
+		n.forgetExposure()
 	}
 }
 
@@ -378,6 +389,9 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 		p.drops = drops{}
 	} else if p.life.ending && p.now >= p.life.endTold+retryUnused {
 		p.tellEnd()
+	}
+	if p.active() && p.stopped() {
+		p.pauseNodes()
 	}
 	if p.err != nil {
 		return nil, false, p.err
@@ -453,9 +467,9 @@ func (p *Process) heldCount() (held int) {
 func (p *Process) Serving() bool { return p.state == serving }
 
 // delivers reports whether messages may be given to consumers. A deletion that is prepared or under way holds them, and so
-// does a handover while it collects receipts.
+// does a handover.
 func (p *Process) delivers() bool {
-	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && p.handover != collecting
+	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && !p.stopped()
 }
 
 // node returns the state of a node, and creates it on first use.
@@ -493,8 +507,8 @@ func (p *Process) closeBatches() {
 }
 
 // Wake returns when the next Flush is due even if nothing else happens, or 0 for never. It is the earliest of the next
-// expiry, the next retry, the end of a period in which publishers are slowed for the consumers' sake (bias.go), the queue's own
-// expiry, and the end of a deletion's wait for dead letters. A queue that has asked for its deletion wakes only to ask again.
+// expiry, the next retry, the end of a period in which publishers are slowed for the consumers' sake (bias.go), the end of the
+// catching up after a move, the queue's own expiry, and the end of a deletion's wait for dead letters. A queue that has asked for its deletion wakes only to ask again.
 func (p *Process) Wake() clock.Even {
 	if p.life.ending && p.active() {
 		return p.life.endTold + retryUnused
@@ -508,6 +522,9 @@ func (p *Process) Wake() clock.Even {
 	}
 	if e := p.set.Expires; e.Set && !p.inUse() && (at == 0 || p.life.lastUse.Add(e.Value) < at) {
 		at = p.life.lastUse.Add(e.Value)
+	}
+	if p.waiting && p.catchUpUntil > p.now && (at == 0 || p.catchUpUntil < at) {
+		at = p.catchUpUntil
 	}
 	if p.life.lettersUntil > p.now && (at == 0 || p.life.lettersUntil < at) {
 		at = p.life.lettersUntil

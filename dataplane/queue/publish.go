@@ -3,7 +3,6 @@ package queue
 import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
-	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 )
 
@@ -65,40 +64,6 @@ func (p *Process) publish(n *node, m *protocol.Publish) {
 			n.held.Push(*item)
 		}
 	}
-}
-
-// WindowOpen implements Events: what was held is taken, dead letters first, and then the nodes' publishes in turn.
-func (p *Process) WindowOpen() {
-	for _, n := range p.order {
-		if _, last := p.takeLine(n, &n.heldLetters, n.heldLetters.Len(), p.takeLetter); last == ringFull {
-			return
-		}
-	}
-	for idle := 0; idle < len(p.order) && p.active(); p.nextHeldRun++ {
-		n := p.order[p.nextHeldRun%len(p.order)]
-		taken, last := p.takeLine(n, &n.held, p.opt.HeldTurn, p.takePublish)
-		if last == ringFull {
-			return
-		}
-		p.opt.hit("HeldTurn", taken == p.opt.HeldTurn && n.held.Len() > 0)
-		idle++
-		if taken > 0 {
-			idle = 0
-		}
-	}
-}
-
-// takeLine takes at most so many items from the front of one of a node's lines. last is what became of the last attempt.
-func (p *Process) takeLine(
-	n *node, line *deque.Deque[protocol.PublishItem], most int, take func(*node, *protocol.PublishItem) uptake,
-) (taken int, last uptake) {
-	for ; taken < most && line.Len() > 0 && p.active(); taken++ {
-		if last = take(n, line.At(0)); last != isTaken {
-			break
-		}
-		line.Pop()
-	}
-	return taken, last
 }
 
 // takePublish tries to store a publish of a channel. Unless the publish has to wait, the node gets its credit back.

@@ -53,7 +53,7 @@ func (p *Process) Restore(id backingqueue.OriginID) Restore { return Restore{p, 
 
 // State returns how far the restore has come in this queue. It fails with ErrIdle unless this is a master that serves.
 func (re Restore) State() (RestoreState, error) {
-	if !re.p.delivers() || re.p.originTable == nil {
+	if !re.p.delivers() || re.p.handingOver || re.p.originTable == nil {
 		return RestoreState{}, ErrIdle
 	}
 	s := RestoreState{Messages: re.p.b.Stats().Messages, Short: re.p.short}
@@ -87,8 +87,20 @@ func (re Restore) Begin(purge, hold bool) error {
 
 // Append stores messages of the backup under the numbers from first on, with their marks, counts and times of retry.
 // State must have returned a lower number. Append returns how many messages it took, which is fewer than all while the
-// ring or the disk is full. A length limit that refuses publishes does not refuse these.
+// ring or the disk is full. The others then wait for their turn (sharing.go). A length limit that refuses publishes does not
+// refuse these.
 func (re Restore) Append(first uint64, messages []Restoring) (taken int, err error) {
+	taken, err = re.store(first, messages)
+	held := &re.p.heldRestore
+	held.restore, held.first, held.messages = re, first+uint64(taken), messages[taken:]
+	if err != nil || taken == len(messages) {
+		held.messages = nil
+	}
+	return taken, err
+}
+
+// store stores messages until the ring or the disk is full.
+func (re Restore) store(first uint64, messages []Restoring) (taken int, err error) {
 	re.p.noteUse()
 	re.p.fail("continue a restore", re.p.b.AttachOrigin(re.id, first))
 	var m Restoring // a copy, since what is not taken is offered again
@@ -269,7 +281,9 @@ func (re Restore) ReleaseLetters(exceptRuns []uint64) error {
 }
 
 // reload reads the open restores again after their origins have changed, and has the held dead letters reconsidered.
+// Messages that wait for their turn are forgotten, since their numbers may no longer hold.
 func (re Restore) reload() {
+	re.p.heldRestore.messages = nil
 	re.p.restores.load()
 	re.p.letters.reviewHeld()
 }

@@ -62,11 +62,11 @@ func TestRestoreKnowsHowFarItHasCome(t *testing.T) {
 	_, err = restore.State()
 	wantEqual(t, "while a node has not attached", err, queue.ErrIdle)
 	r.die("c")
-	r.wantRestoreState(queue.RestoreState{Begun: true, Number: 2, Messages: 3})
+	r.wantRestoreState(queue.RestoreState{Begun: true, Number: 3, Messages: 4}) // the third was taken when the ring had room
 	r.restore(5, backup("e")...)
-	r.wantRestoreState(queue.RestoreState{Begun: true, Number: 5, Messages: 4})
+	r.wantRestoreState(queue.RestoreState{Begun: true, Number: 5, Messages: 5})
 	r.must(restore.End())
-	r.wantRestoreState(queue.RestoreState{Messages: 4})
+	r.wantRestoreState(queue.RestoreState{Messages: 5})
 	wantEqual(t, "counts after the end", restore.Count(), queue.RestoreCounts{})
 }
 

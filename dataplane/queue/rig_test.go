@@ -18,6 +18,7 @@ import (
 // rig drives one queue process and the attachments of nodes a, b, c by hand: run carries messages until nothing moves.
 type rig struct {
 	doubt    bool // the last master may have delivered without telling anybody
+	older    bool // a node may run the previous release
 	narrow   bool // each batch of the master has only one message of a node
 	t        *testing.T
 	opt      queue.Options
@@ -59,6 +60,7 @@ func newRig(t *testing.T, opt queue.Options) *rig {
 		}
 	}
 	r.begin(true)
+	r.set(queue.Settings{})
 	return r
 }
 
@@ -266,6 +268,7 @@ func (r *rig) at(now clock.Even) {
 
 func (r *rig) set(s queue.Settings) {
 	r.t.Helper()
+	s.Receipts = !r.older
 	r.settings = s
 	r.proc.Configure(s)
 	r.run()

@@ -72,6 +72,8 @@ type Settings struct {
 	DeadLetter bool
 	// DeathMarks: all nodes run a version whose masters read the death marks of every queue (letters_marks.go).
 	DeathMarks bool
+	// Receipts: all nodes run a version that knows protocol.Pause.
+	Receipts bool
 	// KeepLetters: letters may wait for long, so they count towards the limits.
 	KeepLetters bool
 	// Majority: while too few members are synchronised, publishes wait instead of being refused, and no removal counts

@@ -103,7 +103,7 @@ func playSeeds(t *testing.T, p plot, seeds int) figures {
 	})
 	t.Logf("%d histories, %.0f s of virtual time in %.1f s of processor time", sum.histories, sum.virtual.Seconds(),
 		sum.cpu.Seconds())
-	if p.kind != restoreKind {
+	if !(&Scenario{Kind: p.kind}).seedAlone() {
 		t.Logf("%d faults, %d confirmed messages, longest stall %.1f s", sum.faults, sum.messages, sum.stall.Seconds())
 	}
 	if len(sum.reached) > 0 {

@@ -30,8 +30,8 @@ type author struct {
 }
 
 func (p plot) scenario() *Scenario {
-	if p.kind == restoreKind {
-		return &Scenario{Kind: p.kind, Seed: p.seed}
+	if sc := (&Scenario{Kind: p.kind, Seed: p.seed}); sc.seedAlone() {
+		return sc
 	}
 	if p.kind == copiesKind {
 		return p.copiesScenario()

@@ -21,6 +21,8 @@ const (
 	adoptionKind = "adoption" // a virtual host moves to and from the far cluster
 	copiesKind   = "copies"   // synchronisations, policies and damaged disks in episodes, all of which the seed chooses
 	scarcityKind = "scarcity" // clients exhaust a small watermark and small disks in episodes, all of which the seed chooses
+	outcomesKind = "outcomes" // the same load with and without planned moves, which the seed chooses
+	sharingKind  = "sharing"  // senders of mixed sizes share narrow links, all of which the seed chooses
 	restoreKind  = "restore"  // a backup is restored under crashes, all of which the seed chooses
 )
 
@@ -165,12 +167,13 @@ func (sc *Scenario) check() error {
 		}
 	}
 	err := errors.Join(
-		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, copiesKind, scarcityKind, restoreKind}),
+		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, copiesKind, restoreKind,
+			scarcityKind, outcomesKind, sharingKind}),
 		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
 		unknown("limit", slices.Collect(maps.Keys(sc.Limits)), smallLimitNames()),
 		unknown("fault", struck, append(faults, farFault.Name, crashesInTurn.Name)))
 	switch {
-	case err != nil || sc.Kind == restoreKind:
+	case err != nil || sc.seedAlone():
 		return err
 	case (sc.Kind == copiesKind || sc.Kind == scarcityKind) && sc.Nodes >= 3:
 		return nil
@@ -182,6 +185,11 @@ func (sc *Scenario) check() error {
 	return nil
 }
 
+// seedAlone reports whether the scenario has nothing but its kind and its seed.
+func (sc *Scenario) seedAlone() bool {
+	return sc.Kind == restoreKind || sc.Kind == outcomesKind || sc.Kind == sharingKind
+}
+
 func (sc *Scenario) needsFar() bool {
 	far := func(s Strike) bool { return s.Fault == farFault.Name }
 	return sc.Kind == adoptionKind || sc.Errands || everyRoute().labelled(sc.Routes).needsFar() || slices.ContainsFunc(sc.strikes(), far)
@@ -191,6 +199,9 @@ func (sc *Scenario) needsFar() bool {
 func (sc *Scenario) cast() string {
 	if sc.Kind == restoreKind {
 		return "A random cluster is backed up, and restored while the tool and nodes crash."
+	}
+	if sc.seedAlone() {
+		return "Three nodes serve one queue under a load that the first note describes."
 	}
 	if sc.Kind == copiesKind {
 		return fmt.Sprintf("The copies on %d nodes go through %d episodes. These limits are small: %v.", sc.Nodes, sc.Episodes, sc.Limits)

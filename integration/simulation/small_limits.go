@@ -28,7 +28,7 @@ var smallLimits = map[string][]int{
 	"Queue.PendingLetters":  {1, 4},
 	"Queue.BatchItems":      {1, 3},
 	"Queue.BatchBytes":      {1, 500},
-	"Queue.HeldTurn":        {1, 2},
+	"Queue.TurnBytes":       {50, 500},
 	"Queue.PacedPublishes":  {1, 4},
 	"Queue.FlushDeliveries": {1, 3},
 	"Queue.FlushDiscards":   {1, 3},

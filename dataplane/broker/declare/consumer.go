@@ -1,6 +1,7 @@
 package declare
 
 import (
+	"maps"
 	"math"
 
 	"warren/dataplane/door"
@@ -46,6 +47,11 @@ func ConsumerOf(vhost string, t state.QueueType, r door.Consume, client door.Tab
 		}
 		// A client that could not be told of the cancellation is attached again instead.
 		c.CancelOnFailover = on && announces(client, "consumer_cancel_notify")
+		if on && !c.CancelOnFailover { // the master judges by the arguments whether a move cancels the consumer
+			r.Arguments = maps.Clone(r.Arguments)
+			r.Arguments["x-cancel-on-ha-failover"] = false
+			return ConsumerOf(vhost, t, r, client)
+		}
 	}
 	return c, nil
 }

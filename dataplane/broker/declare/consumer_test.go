@@ -17,7 +17,7 @@ func TestCancelOnFailover(t *testing.T) {
 		for _, announced := range []any{true, false, "true", nil} {
 			client := door.Table{"capabilities": door.Table{"consumer_cancel_notify": announced}}
 			c, err := Consumer("/", door.Consume{Arguments: door.Table{"x-cancel-on-ha-failover": asks}}, client)
-			if err != nil || c.CancelOnFailover != (asks && announced == true) {
+			if err != nil || c.CancelOnFailover != (asks && announced == true) || CancelsOnFailover(c.Args) != c.CancelOnFailover {
 				t.Errorf("asks %v, announces %#v: %v, %v", asks, announced, c.CancelOnFailover, err)
 			}
 		}

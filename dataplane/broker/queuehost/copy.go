@@ -282,7 +282,7 @@ func (c *queueCopy) EndBatch() {
 		return
 	}
 	c.syncing.release()
-	if c.replica == nil || c.failed || c.replica.Blocked() {
+	if c.replica == nil || c.failed || c.syncing.blocks() {
 		return
 	}
 	held := c.replica.Role() == mirror.Master && c.leases.held()

@@ -167,6 +167,9 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	} else if repeated {
 		c.process.DoubtRepeats()
 	}
+	if takenBack := c.moves.timeout != nil; t.HandedOver || takenBack {
+		c.process.CatchUp()
+	}
 	c.moves.reviewLater(0)
 	return c.process
 }

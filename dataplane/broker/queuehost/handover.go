@@ -16,18 +16,22 @@ const receiptTimeout = 30 * time.Second
 
 // handover is the first part of a planned move, in which the master waits for the nodes' receipts (see queue.Process.BeginHandover).
 type handover struct {
-	to    string // "": none is under way
+	to    string // the node that is to get the master, or ""
+	final bool   // the node stops, so the queue does not serve again whether its master moves or not
+	epoch uint64 // the term that the move ends
 	began time.Time
-	asked time.Time // when the deliveries were stopped; zero while the move is postponed
+	asked time.Time // when the publishes were stopped; zero while the move is postponed
 	timer *time.Timer
-	// atRisk: the move has had to wait for deliveries with automatic acknowledgement, and has not ended. Any goroutine may read it.
+	// atRisk is set while a final handover waits for deliveries with automatic acknowledgement. Any goroutine may read it.
 	atRisk atomic.Bool
 	// abandoned says why the last move was given up, abandonedTo where it was to go, and abandonedIn in which epoch.
 	abandoned, abandonedTo string
 	abandonedIn            uint64
 }
 
-// begin starts a planned move to a node, by stopping the deliveries and asking for receipts. The error is that of a move that has
+func (h *handover) underWay() bool { return h.to != "" || h.final }
+
+// begin starts a planned move to a node, by stopping the queue and asking for receipts. The error is that of a move that has
 // failed at once.
 func (m *moves) begin(to string) error {
 	c, h := m.c, &m.handover
@@ -35,11 +39,11 @@ func (m *moves) begin(to string) error {
 		c.log.Warn("the move cancels all consumers of this auto-delete queue, so the queue will be deleted with its messages",
 			"peer", to, "messages", c.store.Stats().Messages)
 	}
-	h.to, h.began, h.abandoned = to, time.Now(), ""
+	h.to, h.epoch, h.began, h.abandoned = to, c.q.Epoch, time.Now(), ""
 	return m.askForReceipts()
 }
 
-// askForReceipts stops the deliveries, and asks each node to confirm that it has received the deliveries so far.
+// askForReceipts stops the queue, and asks each node to confirm that it has received the deliveries so far.
 func (m *moves) askForReceipts() error {
 	m.handover.asked = time.Now()
 	m.c.process.BeginHandover()
@@ -51,29 +55,31 @@ func (m *moves) askForReceipts() error {
 // the move up. The error is the cause for which the move was given up.
 func (m *moves) advance() error {
 	c, h := m.c, &m.handover
+	if !h.underWay() {
+		return nil
+	}
+	if !c.acting() || c.q.Epoch != h.epoch { // the term has ended
+		h.end()
+	}
+	postponed, paused := h.asked.IsZero(), time.Since(h.asked)
+	if h.final || h.to != "" && !postponed {
+		c.process.BeginHandover() // again, since the process may have restarted its term
+	}
+	missing, atRisk := c.process.MissingReceipts()
+	h.atRisk.Store(h.final && c.acting() && len(atRisk) > 0)
 	if h.to == "" {
 		return nil
 	}
-	if !c.acting() || !c.process.HandingOver() { // the term has ended
-		h.atRisk.Store(false)
-		h.end()
-		return nil
-	}
-	missing, atRisk := c.process.MissingReceipts()
-	if len(atRisk) > 0 {
-		h.atRisk.Store(true)
-	}
-	postponed, paused := h.asked.IsZero(), time.Since(h.asked)
 	switch usual := c.host.moveTimeout(); {
-	case postponed && len(atRisk) == 0:
+	case postponed && !c.process.AwaitsPausedNode():
 		return m.askForReceipts()
 	case !postponed && len(missing) > 0 && paused < usual:
 		m.wakeAfter(usual - paused)
 		return nil
-	case len(atRisk) == 0:
+	case !postponed && len(atRisk) == 0:
 		return m.complete()
 	case time.Since(h.began) < receiptTimeout:
-		if !postponed {
+		if !postponed && !h.final {
 			h.asked = time.Time{}
 			c.process.PostponeHandover()
 			m.wakeAfter(receiptTimeout - time.Since(h.began))
@@ -117,9 +123,10 @@ func (m *moves) complete() error {
 func (m *moves) abandon(cause error) error {
 	c, h := m.c, &m.handover
 	c.log.Warn("gave up the move of the master", "peer", h.to, "epoch", c.q.Epoch, "error", cause)
-	c.process.CancelHandover()
+	if !h.final {
+		c.process.CancelHandover()
+	}
 	h.abandoned, h.abandonedTo, h.abandonedIn = cause.Error(), h.to, c.q.Epoch
-	h.atRisk.Store(false)
 	h.end()
 	m.reviewLater(time.Second)
 	return cause

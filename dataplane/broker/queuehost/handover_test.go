@@ -155,3 +155,39 @@ func TestMasterEndsOfAReopenedMasterDoesNotCount(t *testing.T) {
 		}
 	})
 }
+
+func TestStopWaitsForTheDeliveriesOfAQueueWithoutMirrors(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		q := w.declare(a, "q")
+		b.consume(q, origin.Consume{NoAck: true})
+		arrive := b.attachment(q).slowDown()
+		w.fill(a, q, 1)
+		time.AfterFunc(receiptTimeout/2, arrive)
+		began := time.Now()
+		a.host.HandOverMasters(t.Context())
+		if got, took := len(b.deliveries(q)), time.Since(began); got != 1 || took > receiptTimeout/2+time.Second {
+			t.Errorf("the node may stop after %v, when %d deliveries have arrived", took, got)
+		}
+		a.publish(q, "late")
+		time.Sleep(time.Second)
+		if got := b.deliveries(q); len(got) > 0 {
+			t.Error("the queue delivers again")
+		}
+	})
+}
+
+func TestBlockingSynchronisationPreventsNoMove(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a, c := w.nodes[0], w.nodes[2]
+		q, arrive := withDeliveryUnderWay(w, true)
+		c.attachment(q).do(func(core *origin.Attachment) { core.CloseChannel(channel) })
+		arrive()
+		w.fill(a, q, 5)
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-sync-strategy":"blocking","ha-sync-batch-size":2}`)
+		w.awaitWaiting(q, "set_sync_throughput")
+		w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
+		time.Sleep(100 * time.Millisecond)
+		w.wantMaster(q, w.nodes[1])
+	}, throughput(new(atomic.Uint64), 1))
+}

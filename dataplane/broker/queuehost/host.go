@@ -207,8 +207,11 @@ func (h *Host) FollowFlags(s *state.State) {
 	if s.FeatureEnabled(state.FeatureRelease7) && !h.release7.Swap(true) {
 		h.cfg.Rings.Announce(evSettings{})
 	}
-	if s.FeatureEnabled(state.FeatureRelease8) && !h.release8.Swap(true) && h.cfg.GiveBack != nil {
-		h.cfg.GiveBack() // sets from before the flag have waited for it
+	if s.FeatureEnabled(state.FeatureRelease8) && !h.release8.Swap(true) {
+		h.cfg.Rings.Announce(evSettings{})
+		if h.cfg.GiveBack != nil {
+			h.cfg.GiveBack() // sets from before the flag have waited for it
+		}
 	}
 }
 

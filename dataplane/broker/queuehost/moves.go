@@ -152,7 +152,6 @@ func (m *moves) end() {
 	if m.c.replica.Role() != mirror.Ending && m.timeout != nil {
 		m.timeout.Stop()
 		m.timeout = nil
-		m.handover.atRisk.Store(false)
 	}
 }
 
@@ -163,13 +162,22 @@ const movesAtOnce = 512
 const handOverPoll = 10 * time.Millisecond
 
 // HandOverMasters is for a node that stops. It moves every master that has a synchronised mirror elsewhere, those in use first. It returns
-// when all have moved, or with how many have not when ctx ends. After a deadline it still waits for deliveries with automatic acknowledgement.
+// when all have moved, or with how many have not when ctx ends. Unless ctx was cancelled, it then stops the deliveries of all masters
+// that stay, and waits for those with automatic acknowledgement.
 func (h *Host) HandOverMasters(ctx context.Context) (left int) {
-	left, atRisk := h.handOver(ctx, departure{fit: h.takesMasters})
-	for _, c := range atRisk {
+	left = h.handOver(ctx, departure{fit: h.takesMasters})
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return left
+	}
+	for _, c := range h.stopDeliveries() {
 		q := c.record.Load()
 		h.cfg.Log.Error("the node stops although deliveries with automatic acknowledgement are still under way; their messages may be lost",
 			"queue", q.Name, "vhost", q.Vhost)
+	}
+	if left > 0 { // postponed moves have gone on, and need a moment for their commits
+		ctx, cancel := context.WithTimeout(h.ctx, h.moveTimeout())
+		defer cancel()
+		left = h.handOver(ctx, departure{fit: h.takesMasters})
 	}
 	return left
 }
@@ -183,8 +191,7 @@ func (h *Host) SpreadMasters(ctx context.Context) (left int) {
 func (h *Host) spreadMasters(ctx context.Context, fit func(node string) bool) (left int) {
 	var queues []*state.Queue
 	h.cfg.Metadata.View(func(s *state.State) { queues = s.Queues() })
-	left, _ = h.handOver(ctx, departure{fit: fit, heirs: mastership.Heirs(queues, h.cfg.Self.Name, fit), keepIntact: true})
-	return left
+	return h.handOver(ctx, departure{fit: fit, heirs: mastership.Heirs(queues, h.cfg.Self.Name, fit), keepIntact: true})
 }
 
 // departure says how the masters leave this node.
@@ -195,9 +202,8 @@ type departure struct {
 }
 
 // handOver moves this node's masters away, at most movesAtOnce at a time, and tries again those whose moves fall through. It
-// returns when no movable master is left, or when ctx ends. left is then how many have stayed, and atRisk are those of them that
-// still have deliveries with automatic acknowledgement under way.
-func (h *Host) handOver(ctx context.Context, d departure) (left int, atRisk []*queueCopy) {
+// returns when no movable master is left, or when ctx ends. left is then how many have stayed.
+func (h *Host) handOver(ctx context.Context, d departure) (left int) {
 	var passedOver sync.Map // of *queueCopy
 	stays := func(c *queueCopy) bool {
 		_, passed := passedOver.Load(c)
@@ -214,7 +220,7 @@ func (h *Host) handOver(ctx context.Context, d departure) (left int, atRisk []*q
 		if len(todo)+len(moving) == 0 {
 			todo = slices.DeleteFunc(h.movableCopies(d.fit), stays)
 			if len(todo) == 0 {
-				return 0, nil
+				return 0
 			}
 		}
 		for ; len(todo) > 0 && len(moving) < movesAtOnce; todo = todo[1:] {
@@ -233,24 +239,30 @@ func (h *Host) handOver(ctx context.Context, d departure) (left int, atRisk []*q
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				atRisk = h.awaitMovesAtRisk()
-			}
-			return len(h.movableCopies(d.fit)), atRisk
+			return len(h.movableCopies(d.fit))
 		}
 	}
 }
 
-// awaitMovesAtRisk waits for the moves whose deliveries with automatic acknowledgement are still under way. The end of the node would
-// lose those deliveries. It returns the masters that have stayed nevertheless.
-func (h *Host) awaitMovesAtRisk() (stayed []*queueCopy) {
-	atRisk := func(c *queueCopy) bool { return c.moves.handover.atRisk.Load() && h.movable(c, h.takesMasters) }
-	waiting := slices.DeleteFunc(h.all(), func(c *queueCopy) bool { return !atRisk(c) })
+// stopDeliveries stops the deliveries of all masters on this node for good. It waits until those with automatic acknowledgement have
+// arrived, since the end of the node would lose them, and returns the masters for which it has waited in vain.
+func (h *Host) stopDeliveries() (atRisk []*queueCopy) {
+	masters := slices.DeleteFunc(h.all(), func(c *queueCopy) bool { return !c.master.Load() })
+	for _, c := range masters {
+		c.moves.handover.atRisk.Store(true) // until the actor knows better
+		c.do(func() error {
+			c.moves.handover.final = true
+			return nil
+		})
+	}
 	ctx, cancel := context.WithTimeout(h.ctx, receiptTimeout)
 	defer cancel()
-	for slices.ContainsFunc(waiting, atRisk) && retry.Sleep(ctx, handOverPoll) {
+	for {
+		masters = slices.DeleteFunc(masters, func(c *queueCopy) bool { return !c.master.Load() || !c.moves.handover.atRisk.Load() })
+		if len(masters) == 0 || !retry.Sleep(ctx, handOverPoll) {
+			return masters
+		}
 	}
-	return slices.DeleteFunc(waiting, func(c *queueCopy) bool { return !h.movable(c, h.takesMasters) })
 }
 
 // movableCopies are the masters here that a synchronised mirror on a fit node could take, those in use first.

@@ -40,6 +40,7 @@ func (c *queueCopy) configure() {
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = settings.Retry.Attempts != nil ||
 		c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
+	settings.Receipts = c.host.release8.Load()
 	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
 	settings.Dismissible, settings.DeathMarks = c.reserveIsDismissible(), c.host.KnowsRelease7()
 	if (settings.Paused || settings.Retry.Max > 0) && c.host.Holds().Empties(c.q) {

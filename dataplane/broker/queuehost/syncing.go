@@ -126,9 +126,14 @@ func (s *syncing) step() error {
 	return err
 }
 
+// blocks reports whether a blocking synchronisation stops the queue. It does not stop a handover, which needs the nodes' receipts.
+func (s *syncing) blocks() bool {
+	return s.c.replica != nil && s.c.replica.Blocked() && !s.c.moves.handover.underWay()
+}
+
 // hold keeps an event of the clients' side while a blocking synchronisation is under way; false: it is to be handled.
 func (s *syncing) hold(ev any) bool {
-	if s.c.replica == nil || !s.c.replica.Blocked() {
+	if !s.blocks() {
 		return false
 	}
 	switch ev.(type) {
@@ -142,13 +147,13 @@ func (s *syncing) hold(ev any) bool {
 // release handles the events that hold has kept, in order, for as long as no blocking synchronisation is under way.
 func (s *syncing) release() {
 	c := s.c
-	if len(s.held) == 0 || c.replica != nil && c.replica.Blocked() {
+	if len(s.held) == 0 || s.blocks() {
 		return
 	}
 	held := s.held
 	s.held = nil
 	for i, ev := range held {
-		if c.replica != nil && c.replica.Blocked() {
+		if s.blocks() {
 			s.held = append(held[i:], s.held...)
 			return
 		}

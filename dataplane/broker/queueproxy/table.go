@@ -228,6 +228,10 @@ func (t *Table) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64
 func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
 	p := t.find(id)
 	if p == nil {
+		if receipt := protocol.ReceiptFor(m); receipt != nil { // this node's clients hold nothing of the queue
+			t.cfg.Node.Send(from, id, receipt)
+			return
+		}
 		if _, ready := m.(*protocol.Ready); !ready || t.keepReady(id, pendingReady{from, m}) {
 			return
 		}

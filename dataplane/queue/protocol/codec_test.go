@@ -50,7 +50,7 @@ func TestCodec(t *testing.T) {
 	kinds := map[Kind]bool{}
 	later := &Call{Header: Header{Epoch: 1}, Op: OpGet, Consumer: Consumer{Args: []byte{}}, After: Published{3, 4}}
 	turn := &Reply{Header: Header{Epoch: 1}, Consumer: 5, Turn: Turn{Moment{1, 2}, Moment{3, 4}}}
-	for _, m := range append(samples(), later, turn, &Ack{Outcome: Requeued, Cause: Failed}) {
+	for _, m := range append(samples(), later, turn, &Ack{Outcome: Requeued, Cause: Failed}, &Pause{Header{1, 2}, 3}, &Resume{}, &Receipt{}) {
 		kinds[m.Kind()] = true
 		b := Append(nil, m)
 		got, err := Decode(b)

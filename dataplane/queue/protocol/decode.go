@@ -124,6 +124,12 @@ func (d *decoder) body(k Kind, h Header) Message {
 		return d.reply(h)
 	case KindCancelled:
 		return &Cancelled{Header: h, Consumer: d.Uint(), Code: Code(d.small(255))}
+	case KindPause:
+		return &Pause{Header: h, Returns: d.Uint()}
+	case KindResume:
+		return &Resume{h}
+	case KindReceipt:
+		return &Receipt{h}
 	}
 	return &Hello{Header: h}
 }

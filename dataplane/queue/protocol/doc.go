@@ -18,7 +18,8 @@
 //	 Publish{kept again, then new}    →
 //	                                  ←    Confirm{results, stable acks, credit}  Deliver  Reply  Cancelled
 //
-// A master that has just begun sends Ready to every node that is up, which makes the node open a session at once.
+// A master that has just begun sends Ready to every node that is up, which makes the node open a session at once. A master that
+// is about to move sends Pause, and Resume if it stays; the node answers each with a Receipt.
 //
 // Hot messages come in batches: Publish and Deliver hold many messages, Confirm holds ranges per origin, Ack ranges of
 // positions. Append and Decode are the wire form: MessagePack, arrays whose unknown trailing elements are skipped, so

@@ -69,6 +69,8 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 		return appendCall(b, m)
 	case *CloseOrigin:
 		return wire.AppendUint(b, m.Ref)
+	case *Pause:
+		return wire.AppendUint(b, m.Returns)
 	case *Ready:
 		return wire.AppendBool(b, m.Wait)
 	case *Welcome:
@@ -79,13 +81,14 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 	case *Cancelled:
 		return wire.AppendUint(wire.AppendUint(b, m.Consumer), uint64(m.Code))
 	}
-	return b // Hello has no fields
+	return b // the other messages have no fields
 }
 
 // bodyFields is how many elements follow the header; Credit counts as two.
 var bodyFields = [...]int{
 	KindHello: 0, KindAttach: 4, KindPublish: 1, KindAck: 4, KindCredit: 1, KindCall: 6, KindCloseOrigin: 1,
 	KindReady: 1, KindWelcome: 4, KindDeliver: 2, KindConfirm: 4, KindReply: 5, KindCancelled: 2,
+	KindPause: 1, KindResume: 0, KindReceipt: 0,
 }
 
 // laterFields is how many elements were added since; an older node neither sends nor reads them.

@@ -45,6 +45,10 @@ const (
 	KindConfirm
 	KindReply
 	KindCancelled
+	// The following kinds need the feature flag warren_0_8.
+	KindPause
+	KindResume
+	KindReceipt
 )
 
 // Message is one of the pointer types of this package. A message that was handed over belongs to its receiver.
@@ -335,6 +339,38 @@ type Cancelled struct {
 	Consumer uint64
 	Code     Code
 }
+
+// Pause begins a planned move (master to node). No delivery follows it. The node answers with a Receipt, and keeps its returns of
+// deliveries until a Resume or a new session.
+type Pause struct {
+	Header
+	// Returns counts the Acks with Requeued that the master has had in this session. The node need not repeat those.
+	Returns uint64
+}
+
+// Resume ends a Pause (master to node). The node sends the returns that it has kept, and then a Receipt.
+type Resume struct{ Header }
+
+// Receipt answers a Pause or a Resume, whose Header it repeats (node to master). It proves that all earlier messages of both
+// directions have arrived.
+type Receipt struct{ Header }
+
+// ReceiptFor returns the answer to m if m is a Pause or a Resume, and otherwise nil.
+func ReceiptFor(m Message) *Receipt {
+	if k := m.Kind(); k == KindPause || k == KindResume {
+		return &Receipt{*m.Head()}
+	}
+	return nil
+}
+
+// Kind implements Message.
+func (*Pause) Kind() Kind { return KindPause }
+
+// Kind implements Message.
+func (*Resume) Kind() Kind { return KindResume }
+
+// Kind implements Message.
+func (*Receipt) Kind() Kind { return KindReceipt }
 
 // Kind implements Message.
 func (*Hello) Kind() Kind { return KindHello }

@@ -1,0 +1,68 @@
+package queue
+
+import (
+	"math"
+
+	"warren/dataplane/message"
+	"warren/dataplane/queue/protocol"
+)
+
+// The publishes that a planned move has held come as one burst, which consumers that otherwise keep up cannot take at once. So for
+// a short time after the move, a publish that would expire or exceed a length limit waits until a consumer has room for it.
+
+// catchUpMillis is how long the consumers have to work off the burst.
+const catchUpMillis = 2000
+
+// CatchUp says that the queue serves again after a planned move, under this master or the one before.
+func (p *Process) CatchUp() {
+	p.catchUpUntil = p.now.Add(catchUpMillis)
+	if p.state == serving {
+		p.reviewCatchUp()
+	}
+}
+
+// reviewCatchUp ends the catching up of a queue that is full before the burst, since its consumers were not keeping up.
+func (p *Process) reviewCatchUp() {
+	if p.readyCount() > 0 && p.exceeded(1, 1) {
+		p.catchUpUntil = 0
+	}
+}
+
+// awaitsConsumers reports whether a publish has to wait while the queue catches up.
+func (p *Process) awaitsConsumers(m *message.Message) bool {
+	if p.now >= p.catchUpUntil {
+		return false
+	}
+	shortLived := p.set.TTL.Set && p.set.TTL.Value <= catchUpMillis || m.Expiry != 0 && m.Expiry <= p.now.Add(catchUpMillis)
+	if p.state == gathering { // nobody knows yet which messages are ready, and who consumes
+		return shortLived || p.limited()
+	}
+	endangered := shortLived || p.exceeded(1, int64(len(m.Body)))
+	return endangered && p.consumers.count > 0 && !p.set.Paused && !p.consumers.canTake(p.readyCount()+1, protocol.Size(m))
+}
+
+// canTake reports whether the consumers have room for that many messages of a size.
+func (cs *consumers) canTake(messages int, size int64) bool {
+	left := int64(messages)
+	for _, g := range cs.groups {
+		for i := 0; i < g.line.Len() && left > 0; i++ {
+			left -= (*g.line.At(i)).room(size)
+		}
+	}
+	return left <= 0
+}
+
+// room returns how many messages of a size the consumer may be given now.
+func (c *consumer) room(size int64) int64 {
+	if !c.hasRoom() {
+		return 0
+	}
+	room := min(c.credit.Count, 1+(min(c.credit.Bytes, c.node.room)-1)/size)
+	if c.args.Prefetch > 0 && !c.args.NoAck {
+		room = min(room, int64(c.args.Prefetch)-int64(c.unacked))
+	}
+	if c.args.Credited {
+		room = min(room, int64(min(c.args.Quota-c.sent, math.MaxInt32)))
+	}
+	return room
+}

@@ -141,3 +141,19 @@ func TestLoneMasterConfirmsIfNoStandInComes(t *testing.T) {
 		w.holdBack(nil)
 	})
 }
+
+func TestConfirmOnOneDiskIsCopiedToTheFirstNodeThatReturns(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", plainTwo)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		w.kill(w.nodes[1], w.nodes[2])
+		w.fill(a, q, 3)
+		c := w.restart(2)
+		time.Sleep(time.Second)
+		if held := c.messages(q); held != 3 {
+			t.Errorf("a second after its return, the node holds %d messages of 3", held)
+		}
+	})
+}

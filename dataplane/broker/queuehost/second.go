@@ -2,6 +2,7 @@ package queuehost
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"warren/dataplane/broker/mastership"
@@ -14,6 +15,8 @@ type secondCopy struct {
 	mastership.SecondCopy
 	timer *time.Timer // wakes the copy when the present wait ends
 	until time.Duration
+	// confirmedAlone is set from a confirm on one disk until a mirror is synchronised again.
+	confirmedAlone bool
 }
 
 // seekSecondCopy is called in each batch. If a confirm waits for a mirror, it asks for a stand-in, or lets the master confirm
@@ -26,16 +29,14 @@ func (c *queueCopy) seekSecondCopy() {
 		c.second = &secondCopy{}
 	}
 	remedy, until := c.second.Decide(c.q, mastership.Situation{
-		Now:     c.host.age(),
-		KeptOut: func(n protocol.NodeID) bool { return c.stall.ring.KeptOut(time.Now(), n) },
-		NodeIsFree: func() (free bool) {
-			c.host.cfg.Metadata.View(func(s *state.State) { _, free = s.FreeNode(c.q) })
-			return free
-		},
+		Now:        c.host.age(),
+		KeptOut:    func(n protocol.NodeID) bool { return c.stall.ring.KeptOut(time.Now(), n) },
+		NodeIsFree: c.nodeIsFree,
 	})
 	switch remedy {
 	case mastership.ConfirmAlone:
 		c.replica.ConfirmAlone(true)
+		c.second.confirmedAlone = true
 		return
 	case mastership.AskForStandIn:
 		c.askForStandIn()
@@ -75,4 +76,30 @@ func (c *queueCopy) reconsiderSecondCopy() {
 	if c.replica != nil {
 		c.replica.ConfirmAlone(false)
 	}
+	if s := c.second; s != nil && s.confirmedAlone {
+		s.confirmedAlone = c.q.SynchronisedCopies() < 2
+		c.replaceMirrorEarly()
+	}
+}
+
+// replaceMirrorEarly asks for a permanent stand-in without the usual delay, as soon as a node can take one. A temporary stand-in
+// would not get the messages that were confirmed on one disk.
+func (c *queueCopy) replaceMirrorEarly() {
+	away := slices.IndexFunc(c.q.Members, c.q.NeedsReplacement)
+	if away < 0 || !c.second.confirmedAlone || !c.acting() || c.q.HasAllCopiesUp() {
+		return
+	}
+	if !c.nodeIsFree() && !slices.ContainsFunc(c.q.Members, state.Member.StandsInTemporarily) {
+		return
+	}
+	c.submit(&state.ReplaceMirror{Queue: c.q.ID, Node: c.q.Members[away].Node}, func(err error) {
+		if err == nil { // otherwise the usual delay applies
+			c.log.Info("messages were confirmed on one disk; another node gets a copy of the queue")
+		}
+	})
+}
+
+func (c *queueCopy) nodeIsFree() (free bool) {
+	c.host.cfg.Metadata.View(func(s *state.State) { _, free = s.FreeNode(c.q) })
+	return free
 }

@@ -32,11 +32,19 @@ func (s *State) noteVacancies(q *Queue) {
 	}
 }
 
-// vacate notes that a member has lost its place with its node. Its successor is owed what the member was owed.
+// vacate notes that a member has lost its place with its node. Its successor is owed what the member was owed. Only under ha-mode exactly
+// does a successor follow for certain. Under other modes, a mirror that waits for sync_queue is the successor, since new hosts often join
+// before the old ones leave.
 func (s *State) vacate(q *Queue, m Member) {
-	if m.Filled && !m.Temporary && !q.Type.ByMajority() && s.FeatureEnabled(FeatureRelease8) {
-		q.Vacancies++
+	if !m.Filled || m.Temporary || q.Type.ByMajority() || !s.FeatureEnabled(FeatureRelease8) {
+		return
 	}
+	waits := func(o Member) bool { return o.Node != m.Node && q.WaitsForSyncQueue(o) }
+	if i := slices.IndexFunc(q.Members, waits); i >= 0 && q.rule().Mode != placement.ModeExactly {
+		q.Members[i].Filled = true
+		return
+	}
+	q.Vacancies++
 }
 
 // reviewFilling decides which members of q, an unpublished clone, are owed the backlog. before are the members before placement has changed them.

@@ -157,3 +157,15 @@ func TestStandInInheritsThePlaceOfAnotherMember(t *testing.T) {
 		t.Errorf("%d members hold %d places: %+v", len(q.Members), q.seats(), q.Members)
 	}
 }
+
+func TestHostThatHasJoinedBeforeSucceedsARemovedOne(t *testing.T) {
+	m := newMachine8(t, "a", "b")
+	m.policy("ha", "^", haAll)
+	id := m.declare("q", "a").ID
+	m.up8("c", 1)
+	m.up8("d", 1)
+	m.expectThat(id, "filled", isFilled, "a b")
+	m.down(ReasonShutdown, "b")
+	m.ok(&ForgetNode{Node: "b"})
+	m.expectThat(id, "filled", isFilled, "a c")
+}

@@ -54,6 +54,7 @@ func (e *examination) shovels() {
 	e.addAbout(failing, "shovel moves no messages", "shovels move no messages", admin.Finding{
 		Kind: "shovels_failing", Severity: admin.SeverityWarning,
 		Cause: "The source or the destination cannot be reached, is gone, refuses the shovel or its messages, or blocks it. " +
+			"If the destination cannot route some messages, only those wait. " +
 			"Or the shovel is held back, because nodes have died while they ran it.",
 		Cure: "Fix what the error names; the shovel then goes on by itself, or after 'rabbitmqctl restart_shovel'.",
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "shovel_status") })

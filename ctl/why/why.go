@@ -159,7 +159,7 @@ func downPhrase(r admin.RingInfo) string {
 	} else if i >= 0 && r.Members[i].State == "joining" {
 		return down + r.Members[i].Node + " is back, and continues it within warren.recovery_wait."
 	}
-	return down + "It can be recovered from the disk of " + strings.Join(r.Recoverers, ", ") + ", when one of them is back."
+	return down + "It can be recovered from the disk of " + strings.Join(r.Recoverers, " or ") + ", once that node is back."
 }
 
 func lossPhrase(r admin.RingInfo) string {
@@ -179,6 +179,8 @@ func lossPhrase(r admin.RingInfo) string {
 	switch {
 	case r.LossEpoch == 0 && r.Lost == 0:
 		return "Messages may have been lost: a file was damaged, and it is not known what it held."
+	case r.LossKnown && r.LostMore && r.Lost == 0 && !awaitsHolders(r):
+		return "Messages may have been lost " + when + ". None is known to be missing, but their number is unknown."
 	case !r.LossKnown || r.LostMore && r.Lost == 0:
 		return "Messages " + verb + when + "; their number is unknown."
 	case r.LostMore:

@@ -71,7 +71,7 @@ func TestExplain(t *testing.T) {
 		{plain, []string{"Queue 'orders' is not mirrored: no policy applies to it."}},
 		{lost(7, false), []string{"7 messages were lost when a mirror was promoted that was not synchronised (last at the beginning of epoch 2)."}},
 		{lost(7, true), []string{"At least 7 messages were lost when"}},
-		{lost(0, true), []string{"Messages were lost when", "their number is unknown"}},
+		{lost(0, true), []string{"Messages may have been lost when", "their number is unknown"}},
 		{lostByDisk(2, "13, 20"), []string{"2 messages were lost because a disk could not read them any more. They stood at positions 13, 20."}},
 		{lostByDisk(0, ""), []string{"Messages may have been lost: a file was damaged"}},
 		{lost(0, false), []string{"No message is known to have been lost when"}},

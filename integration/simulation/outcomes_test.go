@@ -49,6 +49,8 @@ func chooseOutcomeLoad(seed uint64, rng *rand.Rand) outcomeLoad {
 	}
 	switch length := oneOf(rng, 2, 20); {
 	case l.Blocking: // it holds publishes up with or without a move, so a limit would cost messages in both loads
+	case seed%8 == 1:
+		l.Arguments = rabbit.Table{"x-max-length": length}
 	case seed%4 == 2 || rng.IntN(3) == 0:
 		l.Arguments = rabbit.Table{"x-message-ttl": 0}
 	default:
@@ -73,7 +75,7 @@ func playOutcomes(t *testing.T, sc *Scenario) {
 	}
 	publisher, worker := oneOf(rng, c.Nodes[:2]...), oneOf(rng, c.Nodes...)
 	if load.Postponed {
-		worker = c.Nodes[1]
+		publisher, worker = c.Nodes[0], c.Nodes[1]
 	}
 	still := load.play(c, "still", publisher, worker, func() {})
 	moved := load.play(c, "moved", publisher, worker, func() {
@@ -164,13 +166,15 @@ func (l outcomeLoad) play(c *Cluster, queue string, publisher, worker *Node, mea
 		}
 	}
 	time.Sleep(longestPause)
+	c.Eventually(time.Minute, "the large message arrives", func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return !largeUnderWay
+	})
 	for _, ch := range consumers {
 		must(t, ch.Close())
 	}
 	work.Wait()
-	if largeUnderWay {
-		o.missing++
-	}
 	for _, times := range got {
 		o.missing += max(0, 1-times)
 		o.repeated += max(0, times-1)
@@ -181,7 +185,7 @@ func (l outcomeLoad) play(c *Cluster, queue string, publisher, worker *Node, mea
 // beginSlowDelivery narrows the links of the third node, and publishes a message that takes some seconds to get there.
 func (c *Cluster) beginSlowDelivery(queue string) (mend func()) {
 	mend = c.paths(c.Nodes[2].touches, func(p *Path, on bool) { p.Bandwidth = map[bool]float64{true: 300e3}[on] })
-	confirm, err := c.Nodes[0].channel().PublishWithDeferredConfirm("", queue, false, false, rabbit.Publishing{Body: make([]byte, 800e3)})
+	confirm, err := c.Nodes[0].channel().PublishWithDeferredConfirm("", queue, false, false, rabbit.Publishing{Body: make([]byte, 2e6)})
 	must(c.t, err)
 	confirm.Wait()
 	return mend

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/rights"
 	"warren/metadata/parameter"
 )
 
@@ -30,6 +31,9 @@ func CheckBorrowedUser(cfg *config.Config, user, password string) error {
 		return nil
 	}
 	name := cfg.LoopbackUsers[i]
+	if (rights.Loopback{PrivateGuest: cfg.PrivateGuest}).Exempts(name, password) {
+		return nil
+	}
 	return fmt.Errorf("it logs in as '%s', whom loopback_users admits only from a node's own host; give the address another user, "+
 		"or set loopback_users.%s = false to admit that user from anywhere", name, strings.ReplaceAll(name, ".", `\.`))
 }

@@ -11,6 +11,7 @@ import (
 
 func TestAddressesThatBorrowFromTheNode(t *testing.T) {
 	const guest, keys = "loopback_users.guest = false", "warren.key_files = policymaker"
+	const image = "warren.guest_from_private_networks = true"
 	for _, tc := range []struct{ line, protocol, uri, remedy string }{
 		{"", "amqp091", "amqp://", ""},
 		{"", "amqp091", "amqp://app:secret@localhost", ""},
@@ -26,6 +27,10 @@ func TestAddressesThatBorrowFromTheNode(t *testing.T) {
 		{"anonymous_login_user = guest", "amqp10", "amqp://app:secret@localhost?sasl=none", guest},
 		{"loopback_users.ops = true", "amqp091", "amqp://ops:secret@localhost", "loopback_users.ops = false"},
 		{guest, "amqp091", "amqp://localhost", ""},
+		{image, "amqp091", "amqp://localhost", guest},
+		{image, "amqp091", "amqp://guest:own@other.example", ""},
+		{"", "amqp091", "amqp://guest:own@other.example", guest},
+		{image + "\namqp1_0.default_user = guest", "amqp10", "amqp://localhost", guest},
 		{"", "amqp091", "amqps://app:secret@h?certfile=both.pem", keys},
 		{"", "amqp10", "amqps://h?sasl=external&certfile=a.pem&keyfile=a.key", keys},
 		{keys, "amqp091", "amqps://app:secret@h?certfile=both.pem", ""},

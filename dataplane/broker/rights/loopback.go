@@ -16,7 +16,7 @@ type Loopback struct {
 	PrivateGuest bool
 }
 
-// Login is a login whose password or certificate has been accepted.
+// Login is a login that has been accepted: by its password, by its certificate, or as the anonymous user.
 type Login struct {
 	// IsUser says whether a name means the user who logs in.
 	IsUser   func(name string) bool
@@ -38,20 +38,26 @@ func (l Loopback) Check(login Login) error {
 	user := l.Users[i]
 	allow := "to allow the login from anywhere, set loopback_users." + strings.ReplaceAll(user, ".", `\.`) + " = false"
 	switch {
+	case l.Exempts(user, login.Password):
+		return nil
 	case user != guest || !l.PrivateGuest:
 		if !parseAddress(login.Address).IsLoopback() {
 			return fmt.Errorf("user '%s' can only connect via localhost; %s", user, allow)
 		}
-	case login.Password != guest:
-		return nil
 	case !isPrivate(login.Address) || login.Proxy != "" && !isPrivate(login.Proxy): // anybody can send a PROXY header
-		return fmt.Errorf("user 'guest' with the password guest can only connect from private addresses; change the password or, %s", allow)
+		return fmt.Errorf("user 'guest' with the password guest, or without one, can only connect from private addresses; change the password or, %s", allow)
 	}
 	if login.ForeignOrigin != "" {
 		return fmt.Errorf("user '%s' cannot connect from a web page of another site; to trust that site, set %s.1 = %.200s",
 			user, login.OriginsKey, login.ForeignOrigin)
 	}
 	return nil
+}
+
+// Exempts reports whether a user of Users may log in from anywhere with a password. That holds only for the image's guest with a secret
+// password. An anonymous login has no password at all.
+func (l Loopback) Exempts(user, password string) bool {
+	return l.PrivateGuest && user == guest && password != guest && password != ""
 }
 
 // parseAddress returns the zero address, which is in no range, for a text that is no IP address.

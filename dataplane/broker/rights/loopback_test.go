@@ -41,6 +41,7 @@ func TestLoopback(t *testing.T) {
 	for _, address := range []string{"203.0.113.9", "172.32.0.1", "100.128.0.1", "2001:db8::1", "::ffff:203.0.113.9", ""} {
 		check(usual, "guest", Login{Password: "own", Address: address}, local)
 		check(image, "guest", Login{Password: "guest", Address: address}, private)
+		check(image, "guest", Login{Address: address}, private) // as with amqp1_0.default_user = guest
 		check(image, "guest", Login{Password: "own", Address: address, ForeignOrigin: "https://news.test"}, "")
 	}
 }

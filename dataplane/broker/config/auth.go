@@ -106,10 +106,7 @@ func (p *parser) checkAuth() {
 		if slices.ContainsFunc(o.ResourceServers(), keyless) || len(o.Others) == 0 && keyless(o) {
 			p.fail(errors.New("auth_backends: oauth2 needs auth_oauth2.issuer, auth_oauth2.jwks_uri or auth_oauth2.signing_keys.NAME"))
 		}
-		if slices.ContainsFunc(o.ResourceServers(), func(o OAuth2) bool { return o.JWKS != "" && o.Issuer == "" && o.AdditionalIssuers == "" }) {
-			p.warn("auth_oauth2.issuer is not set, so the tokens of all tenants that share the keys at jwks_uri are accepted; " +
-				"set the issuer that your tokens name")
-		}
+		p.checkIssuers(o.ResourceServers())
 	}
 }
 

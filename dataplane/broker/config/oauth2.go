@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 )
@@ -19,6 +20,30 @@ const (
 func (o OAuth2) ChecksIssuer() bool {
 	additional := strings.Fields(o.AdditionalIssuers)
 	return (o.Issuer != "" || len(additional) > 0) && !slices.Contains(additional, AnyIssuer)
+}
+
+// entraDomains are the domains at which Entra ID publishes the keys with which it signs for all its tenants.
+var entraDomains = []string{"microsoftonline.com", "microsoftonline.us", "microsoftonline.cn", "microsoft.com", "windows.net", "chinacloudapi.cn"}
+
+// sharesKeys reports whether the keys at jwks_uri are known to sign the tokens of other tenants too.
+func (o OAuth2) sharesKeys() bool {
+	at, err := url.Parse(strings.ToLower(o.JWKS))
+	return err == nil && strings.Contains(at.Path, "/discovery/") &&
+		slices.ContainsFunc(entraDomains, func(domain string) bool { return strings.HasSuffix(at.Hostname(), "."+domain) })
+}
+
+// checkIssuers finds the resource servers that have a jwks_uri and no issuer. Most providers have separate keys for each issuer, so only
+// keys that are known to be shared are an error.
+func (p *parser) checkIssuers(servers []OAuth2) {
+	servers = slices.DeleteFunc(slices.Clone(servers), func(o OAuth2) bool { return o.JWKS == "" || o.Issuer != "" || o.AdditionalIssuers != "" })
+	if i := slices.IndexFunc(servers, OAuth2.sharesKeys); i >= 0 {
+		p.fail(fmt.Errorf("auth_oauth2: Entra ID signs the tokens of all its tenants with the keys at %s, so the resource server %s needs an issuer; "+
+			"add the claim iss of your tokens, as in auth_oauth2.issuer = https://sts.windows.net/TENANT/, "+
+			"or as auth_oauth2.oauth_providers.NAME.issuer if the keys are those of a provider", clip(servers[i].JWKS), clip(servers[i].ResourceServer)))
+	} else if len(servers) > 0 {
+		p.warn("auth_oauth2.issuer is not set, so the tokens of all tenants that share the keys at jwks_uri are accepted; " +
+			"set the issuer that your tokens name")
+	}
 }
 
 func oauth2Keys() []key {

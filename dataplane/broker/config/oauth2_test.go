@@ -33,3 +33,24 @@ func TestKeysWithoutAnIssuerGetAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedKeysNeedAnIssuer(t *testing.T) {
+	const (
+		server   = "auth_backends.1 = oauth2\nauth_oauth2.resource_server_id = main\n"
+		keys     = "auth_oauth2.jwks_url = https://login.microsoftonline.com/tenant/discovery/v2.0/keys\n"
+		provider = "auth_oauth2.default_oauth_provider = p\nauth_oauth2.oauth_providers.p.jwks_uri = https://Login.Windows.net/common/discovery/keys\n"
+	)
+	for text, refused := range map[string]bool{
+		keys:     true,
+		provider: true,
+		keys + "auth_oauth2.issuer = https://sts.windows.net/tenant/":                       false,
+		keys + "warren.oauth2.additional_issuers = any":                                     false,
+		provider + "auth_oauth2.oauth_providers.p.issuer = https://sts.windows.net/tenant/": false,
+		"auth_oauth2.jwks_uri = https://own.blob.core.windows.net/keys.json":                false,
+	} {
+		_, _, err := Parse("f", []byte(server+text))
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "auth_oauth2.issuer = ") {
+			t.Errorf("with %q: error %v", text, err)
+		}
+	}
+}

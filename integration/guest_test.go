@@ -36,3 +36,40 @@ func TestGuestOfTheImage(t *testing.T) {
 		t.Errorf("with a password of its own: %v", err)
 	}
 }
+
+// The owner of a web site can point its name at a node, so a browser cannot log in as guest under such a name.
+func TestGuestUnderAReboundName(t *testing.T) {
+	t.Parallel()
+	c := cluster.StartConfigured(t, 1, "management.cors.allow_origins.1 = http://listed.test:15672")
+	c.Ctl(1, "add_user", "ada", "ada")
+	c.Ctl(1, "set_user_tags", "ada", "management")
+	browser := http.Header{"Accept-Language": {""}}
+	for _, try := range []struct {
+		user, host string
+		header     http.Header
+		want       int
+	}{
+		{"guest", "news.test:15672", browser, http.StatusUnauthorized},
+		{"guest", "news.test:15672", http.Header{"Origin": {"http://news.test:15672"}}, http.StatusUnauthorized},
+		{"ada", "news.test:15672", browser, http.StatusOK},
+		{"guest", "listed.test:15672", browser, http.StatusOK},
+		{"guest", "rabbitmq:15672", browser, http.StatusOK},
+		{"guest", "script.test:15672", http.Header{}, http.StatusOK},
+		{"guest", "tls-proxy.test", http.Header{"Accept-Language": {"en"}, "Sec-Fetch-Mode": {"cors"}}, http.StatusOK},
+	} {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, c.HTTPAddress(1)+"/api/whoami", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Host, request.Header = try.host, try.header.Clone()
+		request.SetBasicAuth(try.user, try.user)
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		if answer.StatusCode != try.want {
+			t.Errorf("%+v: status %d", try, answer.StatusCode)
+		}
+	}
+}

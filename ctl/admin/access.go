@@ -88,6 +88,8 @@ type Login struct {
 	Name     string `msgpack:"name"`
 	Password string `msgpack:"password"`
 	Address  string `msgpack:"address"`
+	// ForeignOrigin is the origin of the web page that logs in, if that page may belong to another site. It never leaves the node.
+	ForeignOrigin string `msgpack:"-"`
 }
 
 // AccessQuery asks for one user or one virtual host, or with neither for all.

@@ -29,6 +29,10 @@ func safeDefaults(c *config.Config) (notes []string) {
 	case c.DefaultUser != "guest" && slices.Contains(c.LoopbackUsers, "guest"):
 		notes = append(notes, "if the cluster has a user guest, that user can log in via localhost only; "+admitGuest)
 	}
+	if c.PrivateGuest && len(c.Management.Origins) == 0 { // elsewhere, guest's browser is on the node's host and uses localhost
+		notes = append(notes, "without TLS, browsers cannot log in to the console as guest under a public domain name; "+
+			"to trust a name, set management.cors.allow_origins.1 = http://NAME:PORT")
+	}
 	for _, p := range c.Ports(c.Plugins) {
 		if p.Web && len(c.ServingAt(p).Web.Origins) == 0 && len(c.LoopbackUsers) > 0 {
 			notes = append(notes, fmt.Sprintf("web pages of other sites cannot log in as %s over WebSockets; "+

@@ -22,10 +22,11 @@ func TestSafeDefaultsNameTheirRemedy(t *testing.T) {
 	for text, remedy := range map[string]string{
 		"":                   "prometheus.tcp.ip = 0.0.0.0",
 		"default_user = app": "loopback_users.guest = false",
-		"warren.guest_from_private_networks = true": "loopback_users.guest = false",
-		"web_stomp.tcp.port = 15674":                "web_stomp.allow_origins.1 = https://SITE",
-		"web_mqtt.tcp.port = 15675":                 "web_mqtt.allow_origins.1 = https://SITE",
-		"load_definitions = /d":                     "definitions.skip_if_unchanged = false",
+		"warren.guest_from_private_networks = true":   "loopback_users.guest = false",
+		"web_stomp.tcp.port = 15674":                  "web_stomp.allow_origins.1 = https://SITE",
+		"web_mqtt.tcp.port = 15675":                   "web_mqtt.allow_origins.1 = https://SITE",
+		"warren.guest_from_private_networks = true\n": "management.cors.allow_origins.1 = http://NAME:PORT",
+		"load_definitions = /d":                       "definitions.skip_if_unchanged = false",
 	} {
 		if !strings.Contains(notesOf(text), "set "+remedy) || strings.Contains(notesOf(text+"\n"+remedy), remedy) {
 			t.Errorf("with %q, the notes are\n%s\nand with %q too, they are\n%s", text, notesOf(text), remedy, notesOf(text+"\n"+remedy))

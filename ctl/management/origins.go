@@ -3,10 +3,12 @@ package management
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
+	"warren/dataplane/webhost"
 	"warren/metadata/bounds"
 )
 
@@ -38,6 +40,20 @@ func (a *API) checkOrigin(r *http.Request, e *endpoint) error {
 	return &fault{status: http.StatusForbidden, kind: "not_authorised", reason: fmt.Sprintf(
 		"A web page of another origin has sent this request. To trust that page, set management.cors.allow_origins.1 = %s",
 		bounds.Clip(origin, bounds.Name))}
+}
+
+// reboundOrigin returns the origin of a browser's request whose host name a stranger may have pointed at this node, and is empty for any
+// other request. The stranger's page would have the API's own origin, so checkOrigin cannot tell it from the console.
+func (a *API) reboundOrigin(r *http.Request) string {
+	// A page cannot keep its browser from sending Accept-Language, and most other programs send neither header.
+	fromBrowser := r.Header["Accept-Language"] != nil || r.Header["Origin"] != nil
+	// Browsers send Sec-Fetch-Mode only to loopback hosts and over TLS, also if a proxy ends it. The certificate then proves the name.
+	verified := r.TLS != nil || r.Header.Get("Sec-Fetch-Mode") != ""
+	page := url.URL{Scheme: "http", Host: r.Host}
+	if !fromBrowser || verified || !webhost.CanBeRebound(page.Hostname()) || a.trusts(page.String()) || a.trusts(r.Header.Get("Origin")) {
+		return ""
+	}
+	return page.String()
 }
 
 func fromConsole(r *http.Request) bool { return r.Header.Get("X-Requested-With") == "warren-console" }

@@ -65,7 +65,8 @@ func (r *request) logIn(w http.ResponseWriter) error {
 	if err := r.refreshRights(); err != nil {
 		return err
 	}
-	principal, err := r.api.node.LogIn(r.Context(), admin.Login{Name: name, Password: password, Address: host})
+	login := admin.Login{Name: name, Password: password, Address: host, ForeignOrigin: r.api.reboundOrigin(r.Request)}
+	principal, err := r.api.node.LogIn(r.Context(), login)
 	if admin.CodeOf(err) == admin.CodeDenied {
 		r.challenge(w)
 		return errLoginFailed

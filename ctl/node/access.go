@@ -88,7 +88,11 @@ func (a accessAdmin) checkLogin(ctx context.Context, l admin.Login) (*rights.Pri
 		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", bounds.LoginName(l.Name))
 	}
 	loopback := rights.Loopback{Users: a.cfg.Config.LoopbackUsers, PrivateGuest: a.cfg.Config.PrivateGuest}
-	if err := loopback.Check(rights.Login{IsUser: account.HasName, Password: l.Password, Address: l.Address}); err != nil {
+	err := loopback.Check(rights.Login{
+		IsUser: account.HasName, Password: l.Password, Address: l.Address,
+		ForeignOrigin: l.ForeignOrigin, OriginsKey: "management.cors.allow_origins",
+	})
+	if err != nil {
 		return nil, admin.Errorf(admin.CodeDenied, "%v", err)
 	}
 	user := account.User()

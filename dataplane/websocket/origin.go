@@ -3,11 +3,12 @@ package websocket
 import (
 	"cmp"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"path"
 	"slices"
 	"strings"
+
+	"warren/dataplane/webhost"
 )
 
 // ForeignOrigin returns the origin of the page that has opened the WebSocket, if that page belongs to another site, and
@@ -45,13 +46,9 @@ func (o *Options) isForeign(r *http.Request) bool {
 		return true
 	}
 	requested := url.URL{Host: r.Host}
-	return !isLoopback(page.Hostname()) && !strings.EqualFold(page.Hostname(), requested.Hostname())
-}
-
-// isLoopback includes the names below localhost, which browsers resolve themselves (RFC 6761).
-func isLoopback(host string) bool {
-	if address, err := netip.ParseAddr(host); err == nil {
-		return address.IsLoopback()
+	if !strings.EqualFold(page.Hostname(), requested.Hostname()) {
+		return !webhost.IsLoopback(page.Hostname())
 	}
-	return strings.HasSuffix("."+strings.TrimSuffix(strings.ToLower(host), "."), ".localhost")
+	// A stranger may have pointed the name at this node. A page with TLS would then fail, because it must check the node's certificate.
+	return page.Scheme != "https" && webhost.CanBeRebound(page.Hostname())
 }

@@ -19,6 +19,8 @@ func TestForeignOrigins(t *testing.T) {
 		{"http://app.localhost", "mq", false},
 		{"http://127.0.0.2:3000", "mq", false},
 		{"http://[::1]:3000", "mq", false},
+		{"https://app.test", "app.test:15673", false},
+		{"http://news.test", "news.test:15674", true}, // DNS rebinding
 		{"https://news.test", "127.0.0.1:15674", true},
 		{"https://mq.news.test", "mq", true},
 		{"http://localhost.news.test", "localhost", true},

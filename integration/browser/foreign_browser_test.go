@@ -69,6 +69,11 @@ func TestForeignPageChangesNothingAndTakesNoMessage(t *testing.T) {
 	visit(foreign)
 	b.wait("STOMP refuses guest", takeOverSTOMP+`.then((frame) => frame.includes('Access refused'))`)
 	b.wait("MQTT refuses guest", logInOverMQTT+`.then((code) => code === 4)`)
+	// After DNS rebinding, the page's own name leads to the node.
+	b.wait("STOMP refuses guest under the page's name", siteNamed("news", takeOverSTOMP)+`.then((frame) => frame.includes('Access refused'))`)
+	b.call("Page.navigate", map[string]any{"url": siteNamed("news", c.HTTPAddress(1)) + "/api/index.html"}, nil)
+	b.wait("the API refuses guest under the page's name", `location.pathname === '/api/index.html' && fetch('definitions', { headers: {
+		Authorization: 'Basic ' + btoa('guest:guest'), 'X-Requested-With': 'warren-console', 'Accept-Language': '' } }).then((r) => r.status === 401)`)
 	if users, queues := c.Ctl(1, "list_users"), c.Ctl(1, "-s", "list_queues"); strings.Contains(users, "visitor") || queues != "orders\t1\n" {
 		t.Errorf("after the foreign page:\n%s%s", users, queues)
 	}

@@ -20,7 +20,7 @@ var layers = []layer{
 	{"The parts of a node", []string{"dataplane/broker"}},
 	{"Clients' protocols", []string{
 		"dataplane/amqp", "dataplane/amqp10", "dataplane/mqtt", "dataplane/stomp", "dataplane/websocket", "dataplane/door", "dataplane/places",
-		"dataplane/incoming", "dataplane/outgoing", "dataplane/spool",
+		"dataplane/incoming", "dataplane/outgoing", "dataplane/spool", "dataplane/webhost",
 	}},
 	{"Messages, routing and queues", []string{
 		"dataplane/message", "dataplane/exchange", "dataplane/queue", "dataplane/origin", "dataplane/stream", "dataplane/selection",

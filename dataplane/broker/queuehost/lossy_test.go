@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/brokertest"
+	"warren/metadata/state"
 )
 
 func TestMastersLeaveALossyNodeForSoundLinksOnly(t *testing.T) {
@@ -66,4 +67,22 @@ func TestSoundNodesShareTheMastersAlthoughOneAnswersLate(t *testing.T) {
 		w.wantMaster(first, w.nodes[1])
 		w.wantMaster(second, w.nodes[2])
 	}, judged)
+}
+
+// On lossy links, many moves time out at first.
+func TestMovesThatTimeOutKeepTheirTargets(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q", `{"ha-mode":"all"}`)
+		first, second := w.declare(a, "q1"), w.declare(a, "q2")
+		w.synced(first, 3)
+		w.synced(second, 3)
+		w.holdBack(func(cmd state.Command) bool { _, transfer := cmd.(*state.TransferMaster); return transfer })
+		time.AfterFunc(3*a.host.moveTimeout()/2, func() { w.holdBack(nil) })
+		if left := a.host.SpreadMasters(t.Context()); left > 0 {
+			t.Fatalf("%d masters have stayed", left)
+		}
+		w.wantMaster(first, w.nodes[1])
+		w.wantMaster(second, w.nodes[2])
+	})
 }

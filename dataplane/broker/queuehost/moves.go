@@ -197,7 +197,7 @@ func (h *Host) spreadMasters(ctx context.Context, fit func(node string) bool) (l
 // departure says how the masters leave this node.
 type departure struct {
 	fit        func(node string) bool // whether a node may get masters
-	heirs      map[uint64]string      // the nodes that are tried first, by the queue's ID
+	heirs      map[uint64]string      // the nodes that each attempt tries first, by the queue's ID
 	keepIntact bool                   // the queues that a move would delete stay
 }
 
@@ -225,7 +225,6 @@ func (h *Host) handOver(ctx context.Context, d departure) (left int) {
 		}
 		for ; len(todo) > 0 && len(moving) < movesAtOnce; todo = todo[1:] {
 			c, heir := todo[0], d.heirs[uint64(todo[0].id)]
-			delete(d.heirs, uint64(c.id)) // if that move falls through, the oldest mirror is next
 			moving[c] = time.Now()
 			c.do(func() error {
 				if !d.keepIntact || !c.endsWithMove() {

@@ -49,8 +49,6 @@ type retirement struct {
 	leaving []string
 	// homes are the nodes that stay and can take queues.
 	homes []string
-	// syncPaused says that a memory alarm pauses all synchronisations, so that a queue with messages cannot get a new copy.
-	syncPaused bool
 }
 
 func (r retirement) run(ctx context.Context) error {
@@ -80,7 +78,6 @@ func (r retirement) run(ctx context.Context) error {
 	if err := r.checkTransient(ctx); err != nil {
 		return err
 	}
-	r.syncPaused = false // the alarm may end before a queue's turn, so each move is tried
 	for i, n := range nodes {
 		if r.set["dry-run"] {
 			err = r.message("Node " + n.Name + " can be taken out of the cluster. Nothing was changed")
@@ -107,13 +104,12 @@ func (r retirement) accept(nodes string, costs []string) error {
 		nodes, clauses(costs))
 }
 
-// members are those of the named nodes that are in the cluster. It notes the homes among the others, and any memory alarm.
+// members are those of the named nodes that are in the cluster. It notes the homes among the others.
 func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error) {
 	cluster, err := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{})
 	if err != nil {
 		return nil, err
 	}
-	r.syncPaused = slices.ContainsFunc(cluster.Alarms, pausesSync)
 	for _, arg := range r.args {
 		name, err := locate.NodeName(arg, r.env.Hostname)
 		if err != nil {

@@ -80,16 +80,13 @@ func TestAcceptedLossGivesUpAMoveThatHangs(t *testing.T) {
 	})
 }
 
-func TestMemoryAlarmKeepsATransientBacklogFromMoving(t *testing.T) {
-	r, _, _ := retiring("", nil)
-	r.syncPaused = true
-	if err := r.checkTransient(t.Context()); err == nil || !strings.Contains(err.Error(), "because a memory alarm") {
-		t.Errorf("the refusal is %v", err)
-	}
-	r, f, stderr := retiring("discard-transient", func(*fakeNode) { t.Fatal("the command waits for a move") })
+// No alarm pauses the synchronisation that moves a queue.
+func TestTransientBacklogMovesDuringAMemoryAlarm(t *testing.T) {
+	r, f, stderr := retiring("discard-transient", func(f *fakeNode) { f.queues[0].Node = "staying" })
 	f.cluster.Alarms = []info.Alarm{{Node: "leaving", Resource: info.ResourceMemory}}
-	if err := r.moveTransient(t.Context(), &call{node: "leaving"}, nil); err != nil || !strings.Contains(stderr.String(), pausedByAlarm) {
-		t.Errorf("error %v, warnings %q", err, stderr)
+	err := errors.Join(r.checkTransient(t.Context()), r.moveTransient(t.Context(), &call{node: "leaving"}, nil))
+	if err != nil || f.queues[0].Node != "staying" || stderr.Len() > 0 {
+		t.Errorf("the queue is on %s; error %v, warnings %q", f.queues[0].Node, err, stderr)
 	}
 }
 

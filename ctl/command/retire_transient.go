@@ -27,12 +27,7 @@ const (
 	// discardAfter is how long a group of queues may take to move if the operator has accepted their loss. It is never more than
 	// half of the command's remaining time.
 	discardAfter = time.Minute
-	// pausedByAlarm is why a queue with messages cannot move at present.
-	pausedByAlarm = "a memory alarm keeps messages from being copied"
 )
-
-// pausesSync says whether an alarm pauses all synchronisations.
-func pausesSync(a info.Alarm) bool { return a.Resource == info.ResourceMemory }
 
 // transient are the queues without a mirror that would end with some nodes: those that the command moves, and those that it deletes.
 func (r retirement) transient(ctx context.Context, nodes ...string) (moved, deleted []info.Queue, err error) {
@@ -55,8 +50,6 @@ func (r retirement) whyUnmovable(q info.Queue) string {
 	switch {
 	case q.EndsWithMove:
 		return "a move would cancel its consumers, which deletes the queue"
-	case r.syncPaused && q.Messages > 0:
-		return pausedByAlarm
 	case len(r.homes) == 0:
 		return "no node that stays can take queues"
 	}
@@ -154,12 +147,6 @@ func (r retirement) policyThatMoves(ctx context.Context, queues []info.Queue, to
 // moveByPolicy moves queues that have the same virtual host, node and operator policy.
 func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to string) error {
 	vhost, from := queues[0].VHost, queues[0].Node
-	if r.discardsTransient() && slices.ContainsFunc(queues, func(q info.Queue) bool { return q.Messages > 0 }) {
-		// If the cluster cannot be asked, the move is tried.
-		if cluster, _ := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{}); slices.ContainsFunc(cluster.Alarms, pausesSync) {
-			return errors.New(pausedByAlarm)
-		}
-	}
 	moving, err := r.policyThatMoves(ctx, queues, to)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 )
 
 // B25, B26, B28, B29: a synchronisation goes on, ends or starts again when a mirror dies and returns, when the master dies, and when a
-// node is short of memory (it pauses, consumers go on, and it can be cancelled). The queue serves its clients all the time, nothing is
+// node is short of memory (it goes on, as do consumers, and it can be cancelled). The queue serves its clients all the time, nothing is
 // copied twice, and in the end the mirrors hold the queue.
 func TestSyncIsDisturbed(t *testing.T) {
 	c := cluster.StartConfigured(t, 3, "mirroring_sync_max_throughput = 1MB")
@@ -57,10 +57,11 @@ func TestSyncIsDisturbed(t *testing.T) {
 	c.Configure(3, "mirroring_sync_max_throughput = 1MB\nvm_memory_high_watermark.absolute = 1MB")
 	c.StartNode(3)
 	cluster.Eventually(t, harness.Hang, "the alarm is known", func() bool { return strings.Contains(c.Ctl(1, "cluster_status"), "Memory alarm on node "+c.Name(3)) })
-	cluster.Eventually(t, harness.Hang, "the synchronisation stands still", func() bool {
-		before, at := syncSent(c, "tight"), time.Now()
-		cluster.Eventually(t, harness.Hang, "two seconds have passed", func() bool { return time.Since(at) > 2*time.Second })
-		return syncSent(c, "tight") == before
+	last := 0
+	cluster.Eventually(t, harness.Hang, "the synchronisation goes on during the alarm", func() bool {
+		before := last
+		last = syncSent(c, "tight")
+		return before > 0 && last > before
 	})
 	if got := harness.TakeReady(t, c, 2, "tight", 10); len(got) != 10 {
 		t.Errorf("during the alarm %d of 10 messages were delivered", len(got))

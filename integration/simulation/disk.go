@@ -25,7 +25,6 @@ type Disk struct {
 	foreign atomic.Int64 // bytes of other programs; mem is smaller by them
 	syncs   atomic.Int64 // so far
 	written atomic.Int64 // bytes so far, without the metadata
-	refused atomic.Int64 // writes of journal files that have found no room
 	// astray, if set, says where the next write of messages lands instead.
 	astray atomic.Pointer[func(path string, off int64, size int) int64]
 	// flushes, unless it is nil, hears of every write and sync. It is set before the machine starts.
@@ -267,9 +266,6 @@ func (f file) WriteAt(b []byte, off int64) (int, error) {
 	}
 	n, err := f.File.WriteAt(b, off)
 	f.of.d.written.Add(int64(n))
-	if vfs.NoRoom(err) && strings.HasSuffix(f.path, ".journal") {
-		f.of.d.refused.Add(1)
-	}
 	f.of.d.flushes.written(diskFile{f.of.d, f.path}, off, b[:n])
 	return n, err
 }

@@ -82,9 +82,6 @@ var (
 	unwritableDisk = except("unwritableDisk",
 		"a node's start fails with EIO or ENOSPC",
 		"known-limits.md", "A node does not start while its disk takes no write")
-	repeatedBatch = except("repeatedBatch",
-		"a node writes its workload once more for each write of its journal that a full disk has refused",
-		"design/storage.md", "the store releases a 128th of the reserved space and repeats the write at once, as often as needed.")
 	nextSession = except("nextSession",
 		"a message with QoS 2 reaches a device's next clean session, too",
 		"reference/rules/protocols.md", "a session that has begun meanwhile may get it, too")

@@ -30,13 +30,12 @@ type workload struct {
 // expenses is what a node has written to its disk and sent to the network.
 type expenses struct {
 	written, sent int64 // bytes
-	refusedWrites int64
 }
 
 func (m *Machine) expenses() expenses {
 	m.net.mu.Lock()
 	defer m.net.mu.Unlock()
-	return expenses{written: m.disk.written.Load(), sent: m.sent, refusedWrites: m.disk.refused.Load()}
+	return expenses{written: m.disk.written.Load(), sent: m.sent}
 }
 
 // expenseCheck compares the expenses of a cluster's nodes with the workload. Any goroutine may add to the workload.
@@ -65,12 +64,11 @@ func (e *expenseCheck) endStretch(name string) {
 	for _, n := range e.nodes {
 		now := n.expenses()
 		written, sent := now.written-e.before[n].written, now.sent-e.before[n].sent
-		repeats := int64(repeatedBatch.count(int(now.refusedWrites - e.before[n].refusedWrites)))
 		e.before[n] = now
 		figures := fmt.Sprintf("%s: %s wrote %d kB and sent %d kB, for %d kB published, %d kB removed and %d kB missing",
 			name, n.Name(), written/1000, sent/1000, published/1000, removed/1000, missing/1000)
 		n.c.Note(figures)
-		if written > (writtenMultiple+repeats)*work+allowance+n.c.o.JournalFileSize {
+		if written > writtenMultiple*work+allowance+n.c.o.JournalFileSize {
 			n.c.t.Errorf("a node writes too much\n%s", figures)
 		}
 		if sent > sentMultiple*work+allowance {

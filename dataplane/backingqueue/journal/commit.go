@@ -135,7 +135,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	parts = j.appendZeroes(parts, zeroes)
 	began := time.Now()
 	if err := vfs.WriteSync(file.f, chunks[0].off, j.keep(), parts...); err != nil {
-		return fmt.Errorf("write journal file %d: %w", file.ID, err)
+		return fmt.Errorf("write journal file %d: %w", file.ID, withBytesLacking(err, file.f, end))
 	}
 	took := time.Since(began)
 	j.history.note(int64(bytes), took, end <= file.prepared)

@@ -50,8 +50,9 @@ type Options struct {
 	Keep func() bool
 	// Spare is asked by the committer, if set, how many bytes of the disk nobody needs: no more is allocated ahead.
 	Spare func() int64
-	// MakeRoom is called from the committer, if set, when the disk has no room for a write. True: some was made, try again now.
-	MakeRoom func() bool
+	// MakeRoom is called from the committer, if set, when the disk has no room for a write. It gets the number of bytes that the write
+	// lacks, or 0 if that is unknown. True: some room was made, try again now.
+	MakeRoom func(lacking int64) bool
 }
 
 // Stream is one queue's place in the journal. Its methods may be called from any goroutine.

@@ -122,8 +122,9 @@ func (j *Journal) writeStep(st step) (err error) {
 			return err
 		}
 	}
-	if err := vfs.WriteSync(l.f, st.off, j.keep(), padded(st.buf)); err != nil {
-		return err
+	blocks := padded(st.buf)
+	if err := vfs.WriteSync(l.f, st.off, j.keep(), blocks); err != nil {
+		return withBytesLacking(err, l.f, st.off+int64(len(blocks)))
 	}
 	j.metrics.bytes.Add(uint64(len(st.buf)))
 	j.metrics.syncs.Add(1)

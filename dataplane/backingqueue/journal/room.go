@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,6 +12,33 @@ import (
 // retryFull is how long a write that found no room waits before it is tried again, unless Retry is called.
 const retryFull = 100 * time.Millisecond
 
+// noRoomError is the error of a write that found no room, with the number of bytes by which its file has yet to grow.
+type noRoomError struct {
+	error
+	lacking int64
+}
+
+func (e noRoomError) Unwrap() error { return e.error }
+
+// withBytesLacking returns the error of a write that was to end at end. If the disk is full, it adds how many bytes the write lacks.
+func withBytesLacking(err error, f vfs.File, end int64) error {
+	if !vfs.NoRoom(err) {
+		return err
+	}
+	size, sizeErr := f.Size()
+	if sizeErr != nil {
+		return err
+	}
+	return noRoomError{err, max(0, end-size)}
+}
+
+// bytesLacking returns what withBytesLacking has added to an error, or 0.
+func bytesLacking(err error) int64 {
+	var e noRoomError
+	errors.As(err, &e)
+	return e.lacking
+}
+
 // persist calls write, and repeats it for as long as it fails for lack of disk space. The batch stays in memory meanwhile, and nobody is
 // told that it is durable. Any other error is returned, and so is a lack of space once the journal is closing.
 func (j *Journal) persist(write func() error) error {
@@ -20,7 +48,7 @@ func (j *Journal) persist(write func() error) error {
 			j.setFull(nil)
 			return err
 		}
-		if j.o.MakeRoom != nil && j.o.MakeRoom() {
+		if j.o.MakeRoom != nil && j.o.MakeRoom(bytesLacking(err)) {
 			continue
 		}
 		if !j.setFull(fmt.Errorf("%w: %w", backingqueue.ErrFull, err)) {

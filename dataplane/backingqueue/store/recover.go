@@ -51,7 +51,7 @@ func (s *Store) start() error {
 	r := &recovery{s: s, queues: map[backingqueue.ID]*recovering{}, deleted: map[backingqueue.ID]int{}}
 	j, damages, err := journal.Load(journal.Options{
 		FS: s.fs, Dir: s.dir("journal"), Digests: s.dir("digests"), FileSize: s.o.JournalFileSize, Version: s.o.Format, Log: s.log,
-		By: s.owner, Kept: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.MakeRoom, Spare: s.space.left.Load,
+		By: s.owner, Kept: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.makeRoomFor, Spare: s.space.left.Load,
 		Large: s.o.LargeMessage, OnSynced: s.o.OnSynced,
 		Keep: s.willRead,
 	}, survey{r})

@@ -10,7 +10,7 @@ import (
 )
 
 // The store keeps a file of reserved space for a disk that another program fills, and a second one for a start on such a disk. That
-// program may take whatever becomes free. So space is given back in small steps, each for a write that is repeated at once.
+// program may take whatever becomes free. So a write that has failed gets only what it lacks, or a small step, and is repeated at once.
 
 const (
 	// reserveShare is the share of the disk that the reserve gets, within the next two limits in bytes.
@@ -150,12 +150,15 @@ func (s *Store) keepReserves(free int64) int64 {
 }
 
 // releaseReserve gives back one step of the reserved space; false: there is none.
-func (s *Store) releaseReserve() bool {
+func (s *Store) releaseReserve() bool { return s.releaseReserveFor(0) }
+
+// releaseReserveFor gives back that many bytes of the reserved space, and at least one step; false: there is none.
+func (s *Store) releaseReserveFor(lacking int64) bool {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.reserved = false
-	step := d.floor / reserveSteps
+	step := max(lacking, d.floor/reserveSteps)
 	released := shrink(s.fs, s.dir(reserveFile), step) || (d.startedFull && shrink(s.fs, s.dir(startFile), step))
 	if released && !d.releasing {
 		d.releasing = true
@@ -166,8 +169,11 @@ func (s *Store) releaseReserve() bool {
 
 // MakeRoom gives back reserved space because a write has failed on the full disk; false: there is none left. The caller repeats
 // the write at once, and calls again if need be.
-func (s *Store) MakeRoom() bool {
+func (s *Store) MakeRoom() bool { return s.makeRoomFor(0) }
+
+// makeRoomFor is MakeRoom for a write that is known to lack that many bytes.
+func (s *Store) makeRoomFor(lacking int64) bool {
 	s.NoteNoRoom(0)
 	s.kick(s.tendC)
-	return s.releaseCover() || s.releaseReserve()
+	return s.releaseCover() || s.releaseReserveFor(lacking)
 }

@@ -176,7 +176,7 @@ func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
 		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised, and no other copy has brought the messages back. " +
-			"An unknown number stays unknown even if all messages have come back, so check that some are missing before you restore any.",
+			"An unknown number can stay unknown even if all messages have come back, so check that some are missing before you restore any.",
 		Cure: "Start any node that is away, and check 'rabbitmqctl salvage' on each node. If the messages stay lost, restore a backup. " +
 			"A queue keeps this count until it is deleted, so afterwards use --ignore messages_lost.",
 	}, e.explain)

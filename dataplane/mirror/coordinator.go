@@ -82,6 +82,7 @@ func (r *Replica) beginAnew(m gm.Member) {
 // have stored that fact. So a mirror that the record counts as synchronised finds itself reconciled after a power failure, too. A joiner from which
 // lost messages are being fetched has to wait, since placement may delete a synchronised copy.
 func (r *Replica) proposeSynchronised() error {
+	r.resolveUnknownLoss()
 	if err := r.tellLoss(); err != nil {
 		return err
 	}

@@ -98,12 +98,16 @@ func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint6
 // isCut tells whether an epoch table has dropped its oldest lines (Limits.Epochs).
 func isCut(epochs []epochStart) bool { return len(epochs) > 0 && epochs[0].first > 1 }
 
+// wasSynchronised reports whether a copy that has no baseline yet was the master or a synchronised mirror in its last membership.
+func (r *Replica) wasSynchronised() bool {
+	return len(r.meta.epochs) > 0 && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
+}
+
 // keepShared is called when a copy gets a new baseline, and returns how many messages the copy keeps. Of the history that it shares
 // with the master, it keeps the messages that the master holds or wants back, and deletes the others, which the queue has removed.
 func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
-	wasSynchronised := len(r.meta.epochs) > 0 && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
 	mine := r.allHeld()
-	r.returner = r.returner || wasSynchronised || len(mine) > 0
+	r.returner = r.returner || r.wasSynchronised() || len(mine) > 0
 	if len(mine) == 0 {
 		return 0, nil
 	}

@@ -91,6 +91,7 @@
 //	3 Ack    number of the newest that was taken, number of the newest that is on disk with all before it
 //	4 Want, 5 Found: see retrieve.go
 //	6 NoRoom the mirror's disk is full (with warren_0_8)
+//	7 Complete the mirror was complete in the epoch that stands in place of the id (with warren_0_8)
 //
 // # Operations on the ring
 //

@@ -29,6 +29,7 @@ type term struct {
 	second secondCopies
 	// lossUntold: the queue's losses have changed since the mirrors last heard of them.
 	lossUntold bool
+	unknown    unknownLoss
 	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
 	syncSteps uint64
 	// behind are the mirrors that the record counts as synchronised, although they lack messages that this master has found.

@@ -136,6 +136,9 @@ func (r *Replica) act() error {
 		}
 		flags |= flagLossy
 	}
+	if loss.more && !r.meta.lost.more {
+		r.term.unknown.predecessor = r.a.Predecessor
+	}
 	r.meta.lost.add(loss, missing)
 	r.lacking = lacking{}
 	r.meta.lost.regain(r.held(r.meta.lost.wanted)) // what the master before had lost, and this copy holds, is not lost

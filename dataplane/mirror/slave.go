@@ -222,6 +222,7 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 // messages that belong to the history it shares with the master, and adopts the master's epochs, floor, losses and table of
 // origins (lines). It stays unreconciled unless neither copy holds anything below the baseline.
 func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) error {
+	r.sayIfComplete(sender, p)
 	kept, err := r.keepShared(p, lines)
 	if err != nil {
 		return err

@@ -51,6 +51,8 @@ const (
 	syncFound
 	// syncNoRoom says that the mirror's disk is full. It is sent only with warren_0_8.
 	syncNoRoom
+	// syncComplete says that the mirror was complete in the epoch that id names (unknown_loss.go). It is sent only with warren_0_8.
+	syncComplete
 )
 
 const syncVersion = 1
@@ -76,7 +78,7 @@ type syncMessage struct {
 // encode gives all of the message but a batch's entries, which follow it.
 func (m *syncMessage) encode() []byte {
 	b := make([]byte, 0, 64+20*len(m.gone))
-	fields := map[syncKind]int{syncOffer: 9, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count, syncNoRoom: 4}[m.kind]
+	fields := map[syncKind]int{syncOffer: 9, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count, syncNoRoom: 4, syncComplete: 4}[m.kind]
 	b = wire.AppendUint(wire.AppendArray(b, fields), syncVersion)
 	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, uint64(m.kind)), m.epoch), m.id)
 	switch m.kind {
@@ -92,7 +94,7 @@ func (m *syncMessage) encode() []byte {
 		return appendRanges(wire.AppendUint(wire.AppendUint(b, m.number), m.to), m.gone)
 	case syncWant, syncFound:
 		return m.encodeRetrieval(b)
-	case syncNoRoom:
+	case syncNoRoom, syncComplete:
 		return b
 	}
 	return wire.AppendUint(wire.AppendUint(b, m.number), m.stored)
@@ -138,7 +140,7 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 		m.gone = readRanges(&r)
 	case syncFound:
 		m.to, m.count = r.Uint(), n-5
-	case syncNoRoom:
+	case syncNoRoom, syncComplete:
 	default:
 		return fmt.Errorf("%w: message %d of a synchronisation", ErrDefect, m.kind)
 	}
@@ -200,6 +202,8 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 		switch m.kind {
 		case syncOffer, syncAck, syncNoRoom:
 			return false, r.takeAnswer(r.runOf(node, incarnation, m), m)
+		case syncComplete:
+			r.takeComplete(node, incarnation, m)
 		case syncBatch:
 			return r.beginBatch(node, incarnation, m)
 		case syncWant:

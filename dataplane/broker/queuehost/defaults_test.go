@@ -157,3 +157,36 @@ func TestConfirmOnOneDiskIsCopiedToTheFirstNodeThatReturns(t *testing.T) {
 		}
 	})
 }
+
+// The promoted mirror has restarted, so it cannot know what the queue has taken meanwhile. The old master can.
+func TestUnknownLossEndsWhenTheOldMasterReturnsComplete(t *testing.T) {
+	for _, diskLost := range []bool{false, true} {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			a := w.nodes[0]
+			q := w.declare(a, "q")
+			w.fill(a, q, 3)
+			w.SetPolicy("^q$", `{"ha-mode":"all"}`)
+			w.until("all follow", func() bool { return len(w.record(q).View()) == 3 })
+			w.fill(a, q, 2)
+			w.kill(w.nodes...)
+			w.restart(1)
+			w.restart(2)
+			w.until("the queue runs", func() bool {
+				_, _ = w.Metadata.Propose(t.Context(), &state.PromoteMirror{Queue: uint64(q), Epoch: 1, Node: "b", Incarnation: 2}) // refused once it runs
+				return w.acting(q) != nil
+			})
+			if !w.figures(q).LostMore {
+				t.Fatal("the loss is known")
+			}
+			if diskLost {
+				a.disk = newDisk()
+			}
+			w.restart(0)
+			w.synced(q, 3)
+			time.Sleep(time.Second)
+			if f := w.figures(q); f.LostMore != diskLost || !diskLost && (f.Lost > 0 || f.Messages != 5) {
+				t.Errorf("with the disk lost: %t, the queue has %d messages, has lost %d, and perhaps more: %t", diskLost, f.Messages, f.Lost, f.LostMore)
+			}
+		})
+	}
+}

@@ -60,6 +60,11 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	if !bytes.Equal(c.q.Arguments, q.Arguments) {
 		c.readArguments(q)
 	}
+	if q.Epoch == c.q.Epoch+1 {
+		c.predecessor = c.q.Master
+	} else if q.Epoch != c.q.Epoch {
+		c.predecessor = ""
+	}
 	c.q = q
 	c.record.Store(q)
 	c.configure()
@@ -96,6 +101,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	a := mastership.Assignment(q)
 	a.Sync, a.Absent = c.syncing.policy(q), c.sawEnd+1 != q.Epoch
 	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.release8.Load()
+	a.Predecessor = c.predecessor
 	a.Late, _ = q.LateCopy(self.Name)
 	c.reconsiderSecondCopy()
 	if err := c.replica.Assign(a); err != nil {

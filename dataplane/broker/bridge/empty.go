@@ -103,7 +103,7 @@ func straggler(in *outbound.Channel, queue string) ([]outbound.Received, error) 
 // them.
 func (f *Flow) Empty(ctx context.Context, left Backlog) error {
 	ready := left.Ready
-	f.Got = left.got
+	f.Got, f.OwnQueue = left.got, true
 	arrived := make(chan struct{})
 	end, moved := sync.OnceFunc(func() { close(arrived) }), f.Moved
 	f.Pause, f.Idle, f.Drained = arrived, time.Second, nil

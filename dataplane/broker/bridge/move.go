@@ -91,6 +91,9 @@ type Flow struct {
 	// CancelReorders: the source puts the deliveries that cross a cancel behind all others. A run that ends by Recount
 	// then leaves its consumer to the closing of the channel, which returns them in order.
 	CancelReorders bool
+	// OwnQueue: the job has declared the source queue, and any node may Retire it once it looks unused and empty. So a run that is
+	// stopped leaves its consumer there for as long as it holds messages.
+	OwnQueue bool
 	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved or kept.
 	Pause <-chan struct{}
 
@@ -161,6 +164,9 @@ func (f *Flow) Run(ctx context.Context) error {
 		return err
 	}
 	r.awaitOwed()
+	if f.OwnQueue && r.consumer != "" {
+		r.abandon()
+	}
 	if err := r.unsubscribe(); err != nil {
 		return err
 	}
@@ -466,10 +472,15 @@ func (r *run) endIfCaughtUp() error {
 	case !r.CancelReorders:
 		return r.unsubscribe()
 	}
+	r.abandon()
+	return nil
+}
+
+// abandon takes the deliveries that have come, and leaves the consumer and all further ones to the closing of the channel.
+func (r *run) abandon() {
 	deliveries, _ := r.Source.Deliveries() // a cancel by the source ends the run no sooner
 	r.take(deliveries, true)
 	r.consumer, r.abandoned = "", true
-	return nil
 }
 
 // publish sends the waiting letters in order, until one has to wait: for earlier confirms, for credit, for memory, or for

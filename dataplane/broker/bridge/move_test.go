@@ -493,3 +493,24 @@ func TestKeyThatIsNotUTF8IsInTheWay(t *testing.T) {
 		m.hold("Xc", "ab")
 	})
 }
+
+// If the run's node died now, a queue without a consumer would look empty, and the next node would delete it with the held messages.
+func TestStoppedRunKeepsItsOwnQueueInUse(t *testing.T) {
+	withMove(t, nil, func(t *testing.T, m *move) {
+		m.OwnQueue = true
+		m.to.Queues.Hold(m.to.ID("q"))
+		m.start("abc")
+		m.stop()
+		bt.Pass(time.Second)
+		m.from.Do(func(ch *amqp.Channel) error {
+			q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
+			if q.Consumers != 1 {
+				t.Errorf("the queue has %d consumers while the run holds its messages", q.Consumers)
+			}
+			return err
+		})
+		m.to.Queues.Release(m.to.ID("q"))
+		bt.Says(t, m.end(), context.Canceled.Error())
+		m.hold("", "abc")
+	})
+}

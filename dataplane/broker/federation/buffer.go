@@ -255,6 +255,7 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 	err := l.up.Do(func(in *outbound.Channel) error {
 		flow := l.flow(in, b.name, l.forward)
 		flow.Sizes = &bridge.Sizes{} // the link's own belong to the other run
+		flow.OwnQueue = true
 		return flow.Run(ctx)
 	})
 	if ctx.Err() != nil {

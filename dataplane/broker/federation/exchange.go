@@ -50,6 +50,7 @@ func (l *link) followExchange(ctx context.Context) error {
 		return errOtherBuffer
 	}
 	flow := l.flow(in, b.name, l.forward)
+	flow.OwnQueue = true
 	flow.Started = l.connected
 	return bridge.Beside(ctx, func(ctx context.Context) error { return l.followBindings(ctx, b, nil) }, flow.Run)
 }

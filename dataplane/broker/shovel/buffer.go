@@ -128,7 +128,7 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *terms) (next 
 	}()
 	err = s.from.Do(func(in *outbound.Channel) error {
 		flow := s.flow(run, in, b.name)
-		flow.Pause = replaced
+		flow.Pause, flow.OwnQueue = replaced, true
 		return flow.Run(run)
 	})
 	stop()

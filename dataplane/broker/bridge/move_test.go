@@ -10,6 +10,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	amqp "github.com/rabbitmq/amqp091-go"
+
 	"warren/dataplane/amqp/outbound"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"

@@ -10,8 +10,6 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	amqp "github.com/rabbitmq/amqp091-go"
-
 	"warren/dataplane/amqp/outbound"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
@@ -504,7 +502,7 @@ func TestStoppedRunKeepsItsOwnQueueInUse(t *testing.T) {
 		m.start("abc")
 		m.stop()
 		bt.Pass(time.Second)
-		m.from.Do(func(ch *amqp.Channel) error {
+		m.from.Do(func(ch *rabbit.Channel) error {
 			q, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
 			if q.Consumers != 1 {
 				t.Errorf("the queue has %d consumers while the run holds its messages", q.Consumers)

@@ -151,8 +151,7 @@ func TestHandOverEndsInTime(t *testing.T) {
 			t.Errorf("%d masters are left, want 1", left)
 		}
 		w.holdBack(nil)
-		number := a.publish(q, "1")
-		w.until("the queue works", func() bool { return a.confirmed(q, number) })
+		w.until("a master acts", func() bool { return w.acting(q) != nil }) // on the stopping node, it takes no more publishes
 		w.must(a.host.Close(t.Context()))
 		a.host.QueueChanged(w.record(q))
 		if ids := a.host.all(); a.host.copy(q) != nil && len(ids) > 1 {

@@ -66,7 +66,9 @@ func (m *moves) advance() error {
 		c.process.BeginHandover() // again, since the process may have restarted its term
 	}
 	missing, atRisk := c.process.MissingReceipts()
-	h.atRisk.Store(h.final && c.acting() && len(atRisk) > 0)
+	if h.final {
+		h.atRisk.Store(len(atRisk) > 0 && m.expectsReceipts())
+	}
 	if h.to == "" {
 		return nil
 	}
@@ -89,6 +91,12 @@ func (m *moves) advance() error {
 	return m.abandon(fmt.Errorf("deliveries with automatic acknowledgement have not reached %s within %v, and a move would lose them; "+
 		"try again when the links are less busy, or stop those consumers first",
 		strings.Join(atRisk, ", "), receiptTimeout))
+}
+
+// expectsReceipts reports whether the master has asked for receipts, or can do so. Without its leases it sends nothing to the nodes.
+func (m *moves) expectsReceipts() bool {
+	c := m.c
+	return c.acting() && (c.leases.held() || c.process.AwaitsPausedNode())
 }
 
 // wakeAfter has the actor run another batch after the wait, so that advance sees its timeouts.

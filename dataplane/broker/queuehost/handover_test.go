@@ -191,3 +191,50 @@ func TestBlockingSynchronisationPreventsNoMove(t *testing.T) {
 		w.wantMaster(q, w.nodes[1])
 	}, throughput(new(atomic.Uint64), 1))
 }
+
+// A master without its leases sends nothing, so it cannot ask for receipts. That is the case on a node that has lost the majority.
+func TestStopWaitsOnlyForReceiptsThatCanCome(t *testing.T) {
+	for askedBefore, want := range map[bool]time.Duration{false: 0, true: receiptTimeout / 2} {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			a, b := w.nodes[0], w.nodes[1]
+			_, arrive := withDeliveryUnderWay(w, true)
+			if askedBefore {
+				time.AfterFunc(receiptTimeout/4, func() { a.lease(b, false) })
+				time.AfterFunc(receiptTimeout/2, arrive)
+			} else {
+				arrive()
+				synctest.Wait()
+				a.lease(b, false)
+			}
+			began := time.Now()
+			atRisk := a.host.stopDeliveries()
+			if took := time.Since(began); len(atRisk) > 0 || took < want || took > want+time.Second {
+				t.Errorf("the node may stop after %v with %d queues at risk, want %v and none", took, len(atRisk), want)
+			}
+		})
+	}
+}
+
+// The actor is in the middle of a batch when the node begins to stop, and its next batch is slow as well.
+func TestStopWaitsForABusyMasterWhoseMoveIsPostponed(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q, arrive := withDeliveryUnderWay(w, true)
+		w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
+		time.Sleep(receiptTimeout / 4)
+		c := a.host.copy(q)
+		slow := func() error {
+			time.Sleep(10 * handOverPoll)
+			return nil
+		}
+		c.do(slow)
+		synctest.Wait()
+		c.do(slow)
+		time.AfterFunc(receiptTimeout/4, arrive)
+		a.host.stopDeliveries()
+		if len(w.nodes[2].deliveries(q)) != 1 {
+			t.Error("the node may stop before the delivery has arrived")
+		}
+		time.Sleep(receiptTimeout)
+	})
+}

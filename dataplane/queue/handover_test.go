@@ -395,3 +395,26 @@ func TestEndsWithMove(t *testing.T) {
 	r.consume("c", 1, origin.Consume{})
 	want(false)
 }
+
+// The leases end while the master reads a message, so that it begins its term again. The earlier delivery is still under way.
+func TestMoveWaitsForDeliveriesFromBeforeARestartedTerm(t *testing.T) {
+	withEachRelease(t, func(t *testing.T, r *rig) {
+		r.consume("c", 1, origin.Consume{NoAck: true})
+		r.slow("c")
+		r.pub("a", 1, "m1")
+		_, err := r.atts["a"].Publish(ch(1), message.Message{Body: []byte("m2")})
+		r.must(err)
+		for _, o := range r.atts["a"].Outputs() {
+			r.must(r.proc.Handle(nid("a"), o.Message))
+		}
+		_, _, err = r.proc.Flush(true, func() bool { return false })
+		r.must(err)
+		r.proc.BeginHandover()
+		r.run()
+		r.wantMissing([]string{"c"}, []string{"c"})
+		r.arrive("c")
+		r.wantMissing(nil, nil)
+		r.proc.CancelHandover()
+		r.want("c1 m1", "c1 m2")
+	})
+}

@@ -241,11 +241,16 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 }
 
 // restartTerm begins the present term again, so that all nodes attach anew. It keeps the doubts and the progress of
-// removals, because earlier removals may not be stable yet.
+// removals, because earlier removals may not be stable yet. It also keeps what may be under way to each node, since a planned move has
+// to wait for that.
 func (p *Process) restartTerm() error {
 	last, stable, due := p.lastOp, p.stable, p.stableDue
 	doubtful, repeats := p.attempts.doubtful, p.attempts.doubtsRepeats
+	before := p.order
 	err := p.Promote(p.b, p.epoch, false)
+	for _, n := range before {
+		p.node(n.id).sent = n.sent
+	}
 	p.attempts.doubtful, p.attempts.doubtsRepeats = doubtful, repeats
 	p.lastOp, p.stable, p.stableDue = max(p.lastOp, last), max(p.stable, stable), due
 	return err

@@ -19,6 +19,8 @@ func (e *examination) stalledSyncs() {
 	e.addAbout(stalled, "synchronisation makes no progress", "synchronisations make no progress", admin.Finding{
 		Kind: "sync_stalled", Severity: admin.SeverityWarning,
 		Cause: "The mirror stays incomplete, and under ha-sync-strategy blocking the queue's clients wait. Each queue is listed with its cause.",
-		Cure:  "Fix the findings about the two nodes, or raise the limit that is named. 'rabbitmqctl cancel_sync_queue' ends a synchronisation.",
+		Cure: "Fix the findings about the two nodes, or raise the limit that is named. If a mirror's disk has no room, free space there, " +
+			"or take the mirror off that node with a policy of ha-mode nodes, or for a quorum queue with 'rabbitmq-queues delete_member'. " +
+			"'rabbitmqctl cancel_sync_queue' ends a synchronisation.",
 	}, e.explain)
 }

@@ -252,6 +252,9 @@ type Config struct {
 	Env      Env
 	// Gate decides when this copy, as master, may copy messages to or from a mirror. nil: at any time.
 	Gate Gate
+	// MayFill reports whether a synchronisation may add so many bytes to the disk of this copy, as a mirror. It is asked only with
+	// warren_0_8, since an older master cannot be told to wait. nil: a synchronisation may take all that the store admits.
+	MayFill func(bytes int) bool
 	// Pages, if not nil, reports whether warren_0_5 is enabled, which counts with times (storedcounts.go) and consumer statistics need.
 	Pages func() bool
 	// Release7, if not nil, reports whether warren_0_7 is enabled, which records of lost positions need (storedwanted.go).

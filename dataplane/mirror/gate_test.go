@@ -231,3 +231,21 @@ func TestRetrievalAwaitsItsTurn(t *testing.T) {
 	p.take(steps(p.a))
 	p.a.holds("the master", 1, 2, 3)
 }
+
+// A mirror that has room for a probe, but not for the batch that it has refused, must not be sent that batch again and again.
+func TestMirrorWaitsForRoomForTheRefusedBatch(t *testing.T) {
+	p, room := alone(t, 6), 1
+	p.join(SyncPolicy{Automatic: true}, nil, release8(Limits{BatchBytes: 1}), func(c *Config) {
+		c.MayFill = func(bytes int) bool { return bytes <= room }
+	})
+	p.offers()
+	p.take(steps(p.a))
+	p.ticks(noRoomFor)
+	p.offers()
+	if sent := steps(p.a); len(sent) > 0 || p.a.rep.SyncState().NoRoom != "b" {
+		t.Fatalf("%d batches are sent, state %+v", len(sent), p.a.rep.SyncState())
+	}
+	room = 1 << 20
+	p.ticks(noRoomFor)
+	p.finish()
+}

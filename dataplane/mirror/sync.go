@@ -49,7 +49,7 @@ const (
 	// syncWant and syncFound: see retrieve.go. A mirror that answers the first says so in its offers.
 	syncWant
 	syncFound
-	// syncNoRoom says that the mirror's disk is full. It is sent only with warren_0_8.
+	// syncNoRoom says that the mirror's disk has no room for the synchronisation. It is sent only with warren_0_8.
 	syncNoRoom
 	// syncComplete says that the mirror was complete in the epoch that id names (unknown_loss.go). It is sent only with warren_0_8.
 	syncComplete
@@ -205,7 +205,7 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 		case syncComplete:
 			r.takeComplete(node, incarnation, m)
 		case syncBatch:
-			return r.beginBatch(node, incarnation, m)
+			return r.beginBatch(node, incarnation, m, len(payload))
 		case syncWant:
 			r.giveFound(node, incarnation, m)
 		case syncFound:

@@ -41,7 +41,11 @@ type storing struct {
 type catchUp struct {
 	incoming *incoming
 	returner bool // came with content of an earlier membership, or was synchronised then
-	refused  bool // the last synchronisation has ended because the disk was full
+	refused  bool // the last synchronisation has ended because the disk had no room
+	// refusedIn is the epoch of that synchronisation.
+	refusedIn uint64
+	// unfitting is the size of the last batch if Config.MayFill has refused it, and otherwise 0.
+	unfitting int
 	// from is the position below which the present master has compared and repaired this copy. The next offer begins there.
 	from uint64
 	// unsent are the positions that the disk had lost when the baseline came, and that the master has not sent since.
@@ -54,6 +58,9 @@ type catchUp struct {
 func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 	if !named(p.members, r.self) {
 		return
+	}
+	if r.refusedIn != r.stream.epoch { // a new master is told what this copy holds, since it may have lost some of that
+		r.refused = false
 	}
 	r.incoming = &incoming{
 		master: sender, epoch: r.stream.epoch, id: p.number, offered: min(r.from, r.meta.baseline),
@@ -118,8 +125,9 @@ func (r *Replica) offerStep() (more bool) {
 }
 
 // beginBatch checks that a batch is the next one of the present synchronisation, and drops the messages that the batch names as
-// removed. wanted is false for any other batch, whose entries are skipped.
-func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage) (wanted bool, err error) {
+// removed. wanted is false for any other batch, whose entries are skipped. The error is errNoRoom if the batch, which has so many
+// bytes, brings messages for which the disk has no room to spare.
+func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage, bytes int) (wanted bool, err error) {
 	in := r.incoming
 	if in == nil || m.epoch != in.epoch || m.id != in.id || in.master.Node != node || in.master.Incarnation != incarnation || m.number != in.batch+1 {
 		return false, nil
@@ -131,6 +139,11 @@ func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage) (w
 	}
 	if _, _, err := r.drop(m.gone); err != nil {
 		return false, err
+	}
+	r.unfitting = 0
+	if m.count > 0 && !r.mayFill(bytes) {
+		r.unfitting = bytes
+		return false, errNoRoom
 	}
 	in.to, in.batch = max(m.to, 1), m.number
 	return true, nil
@@ -144,7 +157,7 @@ var errNoRoom = errors.New("no room for a synchronisation")
 // notice the mirror's silence.
 func (r *Replica) refuseForRoom() {
 	in := r.incoming
-	r.incoming, r.refused = nil, true
+	r.incoming, r.refused, r.refusedIn = nil, true, in.epoch
 	if r.release8() {
 		m := syncMessage{kind: syncNoRoom, epoch: in.epoch, id: in.id}
 		r.env.SendSync(in.master, m.encode(), nil)
@@ -157,7 +170,12 @@ var probeBody [128 << 10]byte
 // hasRoom reports whether the disk would take a batch, so that a mirror that stays full is sent nothing.
 func (r *Replica) hasRoom() bool {
 	probe := backingqueue.Entry{Message: message.Message{Persistent: true, Body: probeBody[:min(len(probeBody), r.limits.BatchBytes)]}}
-	return !errors.Is(r.q.Admit(probe), backingqueue.ErrFull)
+	return r.mayFill(max(r.unfitting, len(probe.Message.Body))) && !errors.Is(r.q.Admit(probe), backingqueue.ErrFull)
+}
+
+// mayFill reports whether a synchronisation may add so many bytes to this copy's disk.
+func (r *Replica) mayFill(bytes int) bool {
+	return r.cfg.MayFill == nil || !r.release8() || r.cfg.MayFill(bytes)
 }
 
 // takeEntry stores an entry of a batch, unless it was removed since it was read.

@@ -36,6 +36,18 @@ func (d *space) alarmMargin() int64 { return d.floor / 2 }
 // needed returns the free space below which the disk alarm begins. A refused message raises that limit until the message fits.
 func (d *space) needed() int64 { return max(d.alarm(), d.floor+d.wanted.Load()) }
 
+// spareFloors is how many times the floor is kept free above the alarm's limit by work that can wait. It covers what the journal
+// allocates in one step, and leaves some room for publishers.
+const spareFloors = 4
+
+// CanSpare reports whether the disk can take n more bytes and still stay clear of its alarm. Work that can wait asks before it
+// writes. Nothing is reserved. Before the answer is no, the disk is measured again, so the call may wait for the disk.
+func (s *Store) CanSpare(n int64) bool {
+	d := &s.space
+	fits := func() bool { return d.left.Load()+d.floor-s.j.Ahead()-n >= d.alarm()+spareFloors*d.floor }
+	return fits() || s.measure() == nil && fits()
+}
+
 // noteMissing computes how many more bytes must become free to end the disk alarm. Above the limit, an alarm that is still on lacks its
 // margin, so that a purge ends the alarm without the wait for alarmSettleTime. The caller holds space.mu.
 func (s *Store) noteMissing() {

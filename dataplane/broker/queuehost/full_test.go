@@ -82,7 +82,7 @@ func TestSynchronisationWithoutRoom(t *testing.T) {
 		if got := b.messages(q); got != 20 || proposed[*state.DropMirror](w) > 0 {
 			t.Errorf("the mirror holds %d messages of 20, and was dropped %d times", got, proposed[*state.DropMirror](w))
 		}
-		b.leave(64 << 20)
+		b.leave(128 << 20)
 		w.synced(q, 2)
 		if got := b.messages(q); got != 40 {
 			t.Errorf("the mirror holds %d messages of 40", got)

@@ -235,7 +235,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Calendar: env{c},
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
-		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c}, Gate: &c.transfers,
+		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c}, Gate: &c.transfers, MayFill: c.transfers.mayFill,
 		Pages: c.host.release5.Load, Release7: c.host.hasRelease7, Release8: c.host.release8.Load, Limits: &c.host.cfg.MirrorLimits,
 	})
 }

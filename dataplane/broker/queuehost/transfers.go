@@ -101,6 +101,12 @@ func (ts *transfers) urgency(t *transfer) scheduler.Urgency {
 	return scheduler.Replicated
 }
 
+// mayFill is mirror.Config.MayFill. A synchronisation stops short of the disk alarm, which would block the publishers of all queues.
+// A queue that cannot confirm is exempt, because its publishers wait for the synchronisation.
+func (ts *transfers) mayFill(bytes int) bool {
+	return !ts.c.q.HasMinCopies() || ts.c.host.cfg.Store.CanSpare(int64(bytes))
+}
+
 // exceedsQueueLimit reports whether mirroring_sync_max_throughput forbids sending now.
 func (ts *transfers) exceedsQueueLimit(t *transfer) bool {
 	pace := ts.paces[t.mirror.Node]

@@ -144,3 +144,32 @@ func TestMirrorWithAFullDiskHoldsUpNoOther(t *testing.T) {
 		w.synced(q, 3)
 	})
 }
+
+func TestSynchronisationStopsShortOfTheDiskAlarm(t *testing.T) {
+	for name, cure := range map[string]func(*world){
+		"room is made": func(w *world) { w.nodes[1].store.SetLow(0) },
+		"the queue cannot confirm": func(w *world) {
+			w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 2, func(_ *testing.T, w *world) {
+				q, b := w.backlog(w.nodes[0], "q", 5, 100), w.nodes[1]
+				u, err := b.store.Usage()
+				if err != nil {
+					w.t.Fatal(err)
+				}
+				b.store.SetLow(u.Free - 1<<20)
+				w.SetPolicy("^q$", mirrored)
+				w.awaitWaiting(q, "room on the disk of b")
+				time.Sleep(20 * syncTick)
+				if held := b.messages(q); held > 0 {
+					w.t.Errorf("the mirror has taken %d messages", held)
+				}
+				cure(w)
+				time.Sleep(10 * syncTick)
+				w.synced(q, 2)
+			})
+		})
+	}
+}

@@ -244,6 +244,8 @@ type RingMember struct {
 	Holder bool `msgpack:"holder,omitempty" json:"holder,omitempty"`
 	// Filled: the master synchronises the member without an operator.
 	Filled bool `msgpack:"filled,omitempty" json:"-"`
+	// Cancelled says that an operator has cancelled the member's synchronisation.
+	Cancelled bool `msgpack:"cancelled,omitempty" json:"-"`
 }
 
 // Successor is who would be promoted: nobody if Node is empty. Loss: it is not synchronised. Refuse: the queue would have too few

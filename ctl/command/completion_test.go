@@ -57,6 +57,17 @@ func TestHeadingsArePlainInAFile(t *testing.T) {
 	}
 }
 
+func TestUnknownTimeToGoIsNotShownAsZero(t *testing.T) {
+	q := info.Queue{Figures: info.Figures{SyncMessages: 300, SyncToGo: 900}}
+	if cell, line := syncTimeToGo(q), syncBar(q); cell != nil || strings.Contains(line, "left") {
+		t.Errorf("the column has %v, and the bar is %q", cell, line)
+	}
+	q.SyncRate, q.SyncTimeToGo = 100, 9
+	if cell := syncTimeToGo(q); cell != 9.0 {
+		t.Errorf("the column has %v", cell)
+	}
+}
+
 func TestProgressBar(t *testing.T) {
 	q := info.Queue{Figures: info.Figures{SyncMessages: 300, SyncToGo: 900, SyncRate: 100, SyncTimeToGo: 9}}
 	if got, want := syncBar(q), "[#######                       ] 300 of 1200 messages, 100/s, about 9s left"; got != want {

@@ -73,7 +73,7 @@ func bar(unit string, done, total uint64, rate float64, left time.Duration) stri
 		filled = int(min(done, total) * width / total)
 	}
 	text := fmt.Sprintf("[%s%s] %d of %d %s, %.0f/s", strings.Repeat("#", filled), strings.Repeat(" ", width-filled), done, total, unit, rate)
-	if done > 0 && done < total {
+	if done > 0 && done < total && rate > 0 {
 		text += fmt.Sprintf(", about %v left", left.Round(time.Second))
 	}
 	return text

@@ -167,7 +167,7 @@ func queueColumns() []column[info.Queue] {
 		figure("sync_bytes", syncing(func(q q) any { return q.SyncBytes })),
 		figure("sync_bytes_to_go", syncing(func(q q) any { return q.SyncBytesToGo })),
 		figure("sync_messages_rate", syncing(func(q q) any { return q.SyncRate })),
-		figure("sync_time_to_go", syncing(func(q q) any { return q.SyncTimeToGo })),
+		figure("sync_time_to_go", syncing(syncTimeToGo)),
 		figure("sync_waits_for", func(q q) any { return q.SyncWaitsFor }),
 	}
 }
@@ -206,6 +206,14 @@ func syncing(value func(info.Queue) any) func(info.Queue) any {
 		}
 		return value(q)
 	}
+}
+
+// syncTimeToGo is nil while a synchronisation has no rate from which to estimate the time, as when it awaits its turn.
+func syncTimeToGo(q info.Queue) any {
+	if q.SyncRate == 0 {
+		return nil
+	}
+	return q.SyncTimeToGo
 }
 
 func queueState(q info.Queue) any {

@@ -89,6 +89,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 			}
 			out.Empty = slices.Contains(q.Empty, m.Node) || q.IsUnwritten(m.Node)
 			out.LeftOut = vitals.LeftOut(figures[q.ID].LeftOut[m.Node], m.Node, q.Master)
+			out.Cancelled = slices.Contains(figures[q.ID].SyncCancelled, m.Node)
 			mark, ok := marks[m.Node]
 			out.Answered, out.Received, out.Persisted = ok, mark.Received, mark.Persisted
 			out.Missing, out.More = mark.Missing, mark.More

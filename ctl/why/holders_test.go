@@ -18,6 +18,7 @@ func TestHoldersAndStandInsAreExplained(t *testing.T) {
 		{func(r *admin.RingInfo) { r.Members[2].Holder, r.Lost = true, 0 }, "it is a holder", "Start c@h"},
 		{func(r *admin.RingInfo) { r.Members[1].Temporary = true }, "b@h is a temporary stand-in", "b@h is a mirror"},
 		{func(r *admin.RingInfo) { r.Members[1].Filled, r.ByHand = true, true }, "copies them without being asked", "someone asks"},
+		{func(r *admin.RingInfo) { r.Members[1].Filled, r.Members[1].Cancelled = true, true }, "was cancelled, and sync_queue", "without being asked"},
 		{func(r *admin.RingInfo) { r.OnFailure.Returns = true }, "are missing until a complete copy is back", "lacks are lost"},
 		{func(r *admin.RingInfo) { r.Members, r.FreeNode = r.Members[:1], "d@h" }, "d@h takes a temporary stand-in", "one disk"},
 		{func(r *admin.RingInfo) { r.Late, r.Owing = 7, "they return from b@h" }, "possibly confirmed; they return from b@h.", "salvage"},

@@ -256,6 +256,8 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 	}
 	cause := ""
 	switch {
+	case m.Cancelled:
+		cause = "; its synchronisation was cancelled, and sync_queue starts it again"
 	case m.Filled:
 		cause = "; the master copies them without being asked"
 	case r.ByHand:

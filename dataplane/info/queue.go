@@ -165,6 +165,8 @@ type Figures struct {
 	// SyncWaitsFor names what holds a synchronisation back, such as its turn or room on a mirror's disk. It is empty if nothing does, and
 	// with a master before 0.8.0.
 	SyncWaitsFor string `json:"sync_waits_for" msgpack:"sync_waits_for,omitempty"`
+	// SyncCancelled are the nodes of the mirrors whose synchronisation an operator has cancelled. It is empty before warren_0_8.
+	SyncCancelled []string `json:"-" msgpack:"sync_cancelled,omitempty"`
 
 	// The fields from here on describe the synchronisation that is in progress, if Syncing. What is left to do is estimated.
 	Syncing       bool    `json:"-" msgpack:"is_syncing"`
@@ -173,7 +175,7 @@ type Figures struct {
 	SyncBytes     uint64  `json:"sync_bytes"` // done
 	SyncBytesToGo uint64  `json:"sync_bytes_to_go"`
 	SyncRate      float64 `json:"sync_messages_rate" msgpack:"sync_rate"` // messages per second
-	SyncTimeToGo  float64 `json:"sync_time_to_go"`                        // seconds
+	SyncTimeToGo  float64 `json:"sync_time_to_go"`                        // seconds; unknown while SyncRate is 0
 }
 
 // Age is that of the oldest message in seconds, and 0 for an empty queue.

@@ -201,6 +201,12 @@ func TestWaitForRoomCanBeCancelled(t *testing.T) {
 	if len(p.a.rep.runs) > 0 || p.a.rep.SyncState().NoRoom != "" {
 		t.Errorf("the synchronisation goes on: %+v", p.a.rep.SyncState())
 	}
+	if got := p.a.rep.SyncState().Cancelled; !slices.Equal(got, []string{"b"}) {
+		t.Errorf("cancelled are %v", got)
+	}
+	if _, err := p.a.rep.SyncQueue(); err != nil || p.a.rep.SyncState().Cancelled != nil {
+		t.Errorf("after sync_queue: %+v, %v", p.a.rep.SyncState(), err)
+	}
 }
 
 // A master of the previous release does not know the message syncNoRoom.

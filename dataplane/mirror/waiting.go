@@ -12,6 +12,8 @@ type SyncState struct {
 	Cause string
 	// NoRoom is the node of a mirror whose synchronisation waits for room on its disk; "": there is none.
 	NoRoom string
+	// Cancelled are the nodes of the mirrors that stay incomplete because an operator has cancelled their synchronisation.
+	Cancelled []string
 }
 
 // SyncState is for operators, who want to know why a synchronisation makes no progress.
@@ -22,6 +24,9 @@ func (r *Replica) SyncState() SyncState {
 	}
 	s.NoRoom = r.mirrorWithoutRoom()
 	for _, m := range r.a.View.Members {
+		if j := r.joiners[m]; j.cancelled && !j.whole {
+			s.Cancelled = append(s.Cancelled, m.Node)
+		}
 		cause, active := r.awaitedOf(m)
 		if active && s.Cause == "" {
 			s.Node, s.Cause = m.Node, cause

@@ -164,8 +164,12 @@ func (s *syncing) release() {
 // figures adds how far a synchronisation has come.
 func (s *syncing) figures(f *info.Figures) {
 	f.SyncStall, f.SyncWaitsFor = s.stall(), s.c.transfers.waitsFor()
-	if node := s.c.replica.SyncState().NoRoom; node != "" {
-		f.SyncWaitsFor = "room on the disk of " + node
+	now := s.c.replica.SyncState()
+	if now.NoRoom != "" {
+		f.SyncWaitsFor = "room on the disk of " + now.NoRoom
+	}
+	if s.c.host.release8.Load() {
+		f.SyncCancelled = now.Cancelled
 	}
 	p, ok := s.c.replica.Syncing()
 	if !ok {

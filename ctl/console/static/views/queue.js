@@ -158,7 +158,7 @@ function argumentsOf(q) {
 // syncing shows how far a synchronisation is.
 function syncing(q, cancel) {
   const all = q.sync_messages + q.sync_messages_to_go;
-  const speed = q.sync_messages_rate > 0 || !q.sync_waits_for ? `, ${rate(q.sync_messages_rate)}, ${duration(q.sync_time_to_go)} to go` : '';
+  const speed = q.sync_messages_rate > 0 ? `, ${rate(q.sync_messages_rate)}, ${duration(q.sync_time_to_go)} to go` : '';
   const wait = q.sync_waits_for ? `; waits for ${q.sync_waits_for}` : '';
   return h('div', { class: 'progress' }, meter(q.sync_messages / Math.max(1, all)),
     h('span', { class: 'second' }, `${count(q.sync_messages)} of ${count(all)} copied${speed}${wait}`), button('Cancel', cancel, 'plain'));

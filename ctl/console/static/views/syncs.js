@@ -31,7 +31,7 @@ class Synchronisations extends View {
         { head: 'To', from: 's', cell: (s) => s.mirrors.map((m) => shortNode(m, [s.node, ...s.mirrors])).join(', ') },
         { head: 'Progress', cell: (s) => [progress(s), may && h('span', { class: 'only-s' }, decide(s))] },
         { head: 'Rate', number: true, from: 'm', cell: (s) => s.running && rate(s.rate) },
-        { head: 'To go', number: true, from: 's', cell: (s) => s.running && duration(s.seconds_to_go) },
+        { head: 'To go', number: true, from: 's', cell: (s) => s.rate > 0 && duration(s.seconds_to_go) },
         may && { head: '', tight: true, from: 's', cell: decide },
       ].filter(Boolean), rows, { key: (s) => s.vhost + '\n' + s.queue, label: 'Synchronisations' })),
     ];

@@ -146,7 +146,10 @@ func (r *ImportReport) Summary() string {
 // the same change as they are. With a colon and a node's name appended, it has the hash of the definitions of that node's last start.
 const ImportedParameter = "warren_imported_definitions"
 
-// IsImportMark says whether a global parameter is ImportedParameter, for the cluster or for a node.
+// ImportedRightsParameter is like ImportedParameter, but its hash covers only the users and permissions. It is set only with warren_0_8.
+const ImportedRightsParameter = ImportedParameter + ":rights"
+
+// IsImportMark says whether a global parameter is one of these two, for the cluster or for a node.
 func IsImportMark(name string) bool {
 	return name == ImportedParameter || strings.HasPrefix(name, ImportedParameter+":")
 }

@@ -40,7 +40,7 @@ func safeDefaults(c *config.Config) (notes []string) {
 		}
 	}
 	if c.LoadsDefinitions() && !c.DefinitionsOnce && !c.DefinitionsAlways {
-		notes = append(notes, "the users and permissions of load_definitions are imported again only after the definitions have changed; "+
+		notes = append(notes, "the users and permissions of load_definitions are imported again only after they have changed in the file; "+
 			"to import them at every start, set definitions.skip_if_unchanged = false")
 	}
 	return slices.Compact(notes) // a protocol may have a port with TLS and one without

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"warren/ctl/admin"
@@ -61,7 +62,7 @@ func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Defini
 		case err == nil:
 			a.logImport(&r.Report)
 			a.cfg.Log.Info("definitions imported", "node", a.cfg.Node, "objects", len(pending.Definitions),
-				"users_and_permissions", !pending.Unchanged)
+				"users_and_permissions", !pending.KeepsRights)
 			return nil
 		case errors.As(err, &missing) && missing.Code == state.CodeFeature:
 			pause = time.Minute // an upgrade is under way, which needs this node to serve
@@ -90,11 +91,12 @@ func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definitio
 	}
 	file := configured.NewFile(all, a.cfg.Config, a.cfg.Node)
 	var pending configured.Pending
-	a.n.View(func(s *state.State) { pending = file.Pending(s) })
+	var users []*state.User
+	a.n.View(func(s *state.State) { pending, users = file.Pending(s), s.Users() })
 	if !pending.Unchanged {
 		o.Interrupted = func() (err error) {
 			a.n.View(func(s *state.State) {
-				if file.Unchanged(s) {
+				if file.Outdated(pending, s) {
 					err = errImportedMeanwhile
 				}
 			})
@@ -102,7 +104,18 @@ func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definitio
 		}
 	}
 	r, err := a.apply(ctx, pending.Definitions, false, o, pending.Marks...)
+	if r.Report.Imported {
+		a.logAffectedUsers(configured.AffectedUsers(users, r.Commands))
+	}
 	return pending, r, err
+}
+
+// logAffectedUsers warns of an import that may have undone an operator's changes to users.
+func (a definitionAdmin) logAffectedUsers(created, overwritten []string) {
+	if len(created)+len(overwritten) > 0 {
+		a.cfg.Log.Warn("load_definitions has created or overwritten users; if one was deleted or changed on purpose, repeat that and correct the file",
+			"node", a.cfg.Node, "created", strings.Join(created, ", "), "overwritten", strings.Join(overwritten, ", "))
+	}
 }
 
 var errNotNew = errors.New("the cluster has users or virtual hosts")

@@ -2,7 +2,9 @@ package configured
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"warren/ctl/admin"
@@ -15,7 +17,8 @@ type File struct {
 	all  []admin.Definition
 	cfg  *config.Config
 	node string
-	hash string // as JSON
+	// hash covers all definitions, and rightsHash the users and permissions. Both are JSON.
+	hash, rightsHash string
 }
 
 // NewFile takes the result of Load, and the name of the node.
@@ -25,7 +28,33 @@ func NewFile(all []admin.Definition, cfg *config.Config, node string) File {
 	for _, d := range all {
 		_, _ = fmt.Fprintf(h, "%q%q", d.Section, d.JSON)
 	}
-	return File{all: all, cfg: cfg, node: node, hash: fmt.Sprintf(`"%x"`, h.Sum(nil))}
+	return File{all: all, cfg: cfg, node: node, hash: fmt.Sprintf(`"%x"`, h.Sum(nil)), rightsHash: hashRights(all)}
+}
+
+// hashRights returns the hash of the users and permissions, as JSON. It depends neither on white space nor on the order of keys and
+// entries.
+func hashRights(all []admin.Definition) string {
+	var entries []string
+	for _, d := range all {
+		if SetsRights(d) {
+			entries = append(entries, d.Section+" "+canonical(d.JSON))
+		}
+	}
+	slices.Sort(entries)
+	return fmt.Sprintf(`"%x"`, sha256.Sum256(fmt.Appendf(nil, "%q", entries)))
+}
+
+// canonical writes equal JSON values as equal texts. Any other text is returned as it is.
+func canonical(text string) string {
+	var value any
+	if json.Unmarshal([]byte(text), &value) != nil {
+		return text
+	}
+	written, err := json.Marshal(value)
+	if err != nil {
+		return text
+	}
+	return string(written)
 }
 
 // Pending is what a start has to do with a File.
@@ -33,33 +62,65 @@ type Pending struct {
 	Definitions []admin.Definition
 	// Marks record the import. They are executed in the same change.
 	Marks []state.Command
-	// Unchanged: the file was imported before, so Definitions has no users and permissions, or is empty.
+	// KeepsRights says that the file's users and permissions were imported before, so Definitions has none.
+	KeepsRights bool
+	// Unchanged says that the whole file was imported before. It implies KeepsRights.
 	Unchanged bool
 }
 
-// Unchanged reports whether the cluster has imported this file last, or this node had the file at its last start. The second case
-// matters where the nodes' files differ. With definitions.skip_if_unchanged = false, no file counts as unchanged.
-func (f File) Unchanged(s *state.State) bool {
-	return !f.cfg.DefinitionsAlways && (f.isMarked(s, admin.ImportedParameter) || f.isMarked(s, f.nodeMark()))
+// Outdated reports whether another node has imported a part of what p was going to import for the first time.
+func (f File) Outdated(p Pending, s *state.State) bool {
+	return !p.Unchanged && f.unchanged(s) || !p.KeepsRights && f.keepsRights(s)
 }
 
-// Pending leaves out what a start must not import again. An unchanged file must not bring back a user or a password that an operator
-// has removed since.
+// unchanged reports whether the file was imported before, with its users and permissions.
+func (f File) unchanged(s *state.State) bool {
+	return f.isKnown(s, admin.ImportedParameter, f.hash) && f.keepsRights(s)
+}
+
+// keepsRights reports whether the file's users and permissions were imported before. A cluster that has no hash of those yet can only
+// compare the whole file.
+func (f File) keepsRights(s *state.State) bool {
+	if markOf(s, admin.ImportedRightsParameter) == "" {
+		return f.isKnown(s, admin.ImportedParameter, f.hash)
+	}
+	return f.isKnown(s, admin.ImportedRightsParameter, f.rightsHash)
+}
+
+// isKnown reports whether a hash is that of the cluster's last import, or that of this node's last start. The second case matters where
+// the nodes' files differ. With definitions.skip_if_unchanged = false, no hash is known.
+func (f File) isKnown(s *state.State, mark, hash string) bool {
+	return !f.cfg.DefinitionsAlways && (markOf(s, mark) == hash || markOf(s, f.ofNode(mark)) == hash)
+}
+
+// Pending leaves out what a start must not import again. While the file's users and permissions are unchanged, it must not bring back a
+// user or a password that an operator has removed since.
 func (f File) Pending(s *state.State) Pending {
-	p := Pending{Definitions: f.all, Unchanged: f.Unchanged(s)}
+	p := Pending{Definitions: f.all, KeepsRights: f.keepsRights(s), Unchanged: f.unchanged(s)}
 	switch {
 	case p.Unchanged && f.cfg.DefinitionsOnce:
 		p.Definitions = nil
-	case p.Unchanged:
+	case p.KeepsRights:
 		p.Definitions = slices.DeleteFunc(slices.Clone(f.all), SetsRights)
-	case !f.isMarked(s, admin.ImportedParameter):
-		// Nodes that start together all import. The first one serves clients at once, whose changes the others must not undo.
-		once := s.FeatureEnabled(state.FeatureRelease3) && !f.cfg.DefinitionsAlways
-		p.Marks = append(p.Marks, &state.SetGlobalParameter{Name: admin.ImportedParameter, Value: f.hash, Once: once})
 	}
-	if s.FeatureEnabled(state.FeatureRelease8) && !f.isMarked(s, f.nodeMark()) { // an older node would export this mark
-		p.Marks = append(p.Marks, &state.SetGlobalParameter{Name: f.nodeMark(), Value: f.hash})
+	mark := func(name, hash string, once bool) {
+		if markOf(s, name) != hash {
+			p.Marks = append(p.Marks, &state.SetGlobalParameter{Name: name, Value: hash, Once: once})
+		}
 	}
+	// Nodes that start together all import. The first one serves clients at once, whose changes the others must not undo.
+	once := s.FeatureEnabled(state.FeatureRelease3) && !f.cfg.DefinitionsAlways
+	if !p.Unchanged {
+		mark(admin.ImportedParameter, f.hash, once)
+	}
+	if !s.FeatureEnabled(state.FeatureRelease8) { // an older node would export the other marks
+		return p
+	}
+	if !p.KeepsRights || markOf(s, admin.ImportedRightsParameter) == "" {
+		mark(admin.ImportedRightsParameter, f.rightsHash, once && !p.KeepsRights)
+	}
+	mark(f.ofNode(admin.ImportedParameter), f.hash, false)
+	mark(f.ofNode(admin.ImportedRightsParameter), f.rightsHash, false)
 	return p
 }
 
@@ -68,9 +129,42 @@ func SetsRights(d admin.Definition) bool {
 	return d.Section == admin.SectionUsers || d.Section == admin.SectionPermissions || d.Section == admin.SectionTopicPermissions
 }
 
-func (f File) nodeMark() string { return admin.ImportedParameter + ":" + f.node }
+// AffectedUsers returns the sorted names of the users that the commands of an import create, and of the other users whose password,
+// tags or permissions they set. before are the users that existed. The first import of a cluster affects nobody.
+func AffectedUsers(before []*state.User, commands []state.Command) (created, overwritten []string) {
+	if len(before) == 0 {
+		return nil, nil
+	}
+	affected := map[string]bool{}
+	for _, cmd := range commands {
+		switch c := cmd.(type) {
+		case *state.PutUser:
+			affected[c.User.Name] = true
+		case *state.SetPermission:
+			affected[c.Permission.User] = true
+		case *state.SetTopicPermission:
+			affected[c.Permission.User] = true
+		}
+	}
+	for _, u := range before {
+		if affected[u.Name] {
+			overwritten = append(overwritten, u.Name)
+			delete(affected, u.Name)
+		}
+	}
+	slices.Sort(overwritten)
+	return slices.Sorted(maps.Keys(affected)), overwritten
+}
 
-// isMarked reports whether a global parameter has the file's hash.
-func (f File) isMarked(s *state.State, name string) bool {
-	return slices.ContainsFunc(s.Globals(), func(g *state.Global) bool { return g.Name == name && g.Value == f.hash })
+// ofNode returns the name of this node's own version of a mark.
+func (f File) ofNode(mark string) string { return mark + ":" + f.node }
+
+// markOf returns the value of a global parameter, or "" if there is none.
+func markOf(s *state.State, name string) string {
+	for _, g := range s.Globals() {
+		if g.Name == name {
+			return g.Value
+		}
+	}
+	return ""
 }

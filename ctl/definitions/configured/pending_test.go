@@ -1,6 +1,7 @@
 package configured
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,12 +17,16 @@ func TestUnchangedFileLeavesUsersAlone(t *testing.T) {
 		setting string
 		starts  []start
 	}{
-		"one file":           {"", []start{{"a", "1", whole}, {"a", "1", topology}, {"b", "1", topology}}},
-		"changed and back":   {"", []start{{"a", "1", whole}, {"a", "2", whole}, {"b", "2", topology}, {"a", "1", whole}}},
-		"a file for each":    {"", []start{{"a", "1", whole}, {"b", "2", whole}, {"a", "1", topology}, {"b", "2", topology}}},
-		"changed on one":     {"", []start{{"a", "1", whole}, {"b", "1", topology}, {"a", "2", whole}, {"b", "1", topology}}},
-		"skipped altogether": {"definitions.skip_if_unchanged = true", []start{{"a", "1", whole}, {"b", "1", ""}, {"a", "2", whole}}},
-		"never skipped":      {"definitions.skip_if_unchanged = false", []start{{"a", "1", whole}, {"a", "1", whole}}},
+		"one file":            {"", []start{{"a", "1", whole}, {"a", "1", topology}, {"b", "1", topology}}},
+		"changed and back":    {"", []start{{"a", "1", whole}, {"a", "2", whole}, {"b", "2", topology}, {"a", "1", whole}}},
+		"a file for each":     {"", []start{{"a", "1", whole}, {"b", "2", whole}, {"a", "1", topology}, {"b", "2", topology}}},
+		"changed on one":      {"", []start{{"a", "1", whole}, {"b", "1", topology}, {"a", "2", whole}, {"b", "1", topology}}},
+		"skipped altogether":  {"definitions.skip_if_unchanged = true", []start{{"a", "1", whole}, {"b", "1", ""}, {"a", "2", whole}}},
+		"only the queues":     {"", []start{{"a", "1", whole}, {"a", "1+2", topology}, {"b", "1+3", topology}, {"a", "2+2", whole}}},
+		"queues of a skipped": {"definitions.skip_if_unchanged = true", []start{{"a", "1", whole}, {"a", "1+2", topology}, {"a", "1+2", ""}}},
+		"another's rights":    {"", []start{{"b", "1", whole}, {"a", "2", whole}, {"b", "1+3", topology}, {"a", "1+3", whole}}},
+		"another layout":      {"", []start{{"a", `{"a":1,"b":"x"}`, whole}, {"a", `{ "b": "x", "a": 1 }`, topology}}},
+		"never skipped":       {"definitions.skip_if_unchanged = false", []start{{"a", "1", whole}, {"a", "1", whole}}},
 	} {
 		cfg, _, err := config.Parse("f", []byte(tc.setting))
 		if err != nil {
@@ -39,7 +44,11 @@ func TestUnchangedFileLeavesUsersAlone(t *testing.T) {
 		for i, s := range tc.starts {
 			var all []admin.Definition
 			for section := range strings.FieldsSeq(whole) {
-				all = append(all, admin.Definition{Section: section, JSON: s.file})
+				text, queues, differ := strings.Cut(s.file, "+") // the queues may have a text of their own
+				if differ && section == topology {
+					text = queues
+				}
+				all = append(all, admin.Definition{Section: section, JSON: text})
 			}
 			p := NewFile(all, cfg, s.node).Pending(trial.State())
 			var sections []string
@@ -51,5 +60,19 @@ func TestUnchangedFileLeavesUsersAlone(t *testing.T) {
 			}
 			execute(p.Marks...)
 		}
+	}
+}
+
+func TestAffectedUsers(t *testing.T) {
+	commands := []state.Command{
+		&state.PutUser{User: state.User{Name: "deleted"}}, &state.SetPermission{Permission: state.Permission{User: "deleted"}},
+		&state.PutUser{User: state.User{Name: "app"}}, &state.SetTopicPermission{Permission: state.TopicPermission{User: "sensor"}},
+	}
+	created, overwritten := AffectedUsers([]*state.User{{Name: "admin"}, {Name: "app"}, {Name: "sensor"}}, commands)
+	if !slices.Equal(created, []string{"deleted"}) || !slices.Equal(overwritten, []string{"app", "sensor"}) {
+		t.Errorf("created %v, overwritten %v", created, overwritten)
+	}
+	if created, _ := AffectedUsers(nil, commands); created != nil {
+		t.Errorf("the first import warns of %v", created)
 	}
 }

@@ -2,7 +2,11 @@ package websocket
 
 import (
 	"context"
+	"errors"
+	"net"
 	"sync"
+
+	library "github.com/coder/websocket"
 )
 
 // The library answers a ping from within its reader, and ends the connection if that takes five seconds. A pong for a slow
@@ -57,9 +61,25 @@ func (p *pongs) take() (frames []byte) {
 // Close implements net.Conn.
 func (c *Conn) Close() error {
 	c.pongs.mu.Lock()
+	socket := c.socket
 	c.pongs.closed = true
 	c.pongs.mu.Unlock()
 	err := c.Conn.Close()
 	c.pongs.writer.Wait()
+	if socket != nil {
+		_ = socket.CloseNow() // the library's finalizer would keep the connection in memory for ever; the socket is closed already
+	}
 	return err
+}
+
+// adopt keeps the library's side of the WebSocket, unless Close has come first.
+func (c *Conn) adopt(socket *library.Conn) error {
+	c.pongs.mu.Lock()
+	closed := c.pongs.closed
+	c.socket = socket
+	c.pongs.mu.Unlock()
+	if closed {
+		return errors.Join(net.ErrClosed, socket.CloseNow())
+	}
+	return nil
 }

@@ -50,8 +50,12 @@ func (c *Conn) Upgrade() error {
 	if c.options.Compress {
 		accept.CompressionMode = library.CompressionNoContextTakeover // which keeps no memory between messages
 	}
-	if c.socket, err = library.Accept(w, request, &accept); err != nil {
+	socket, err := library.Accept(w, request, &accept)
+	if err != nil {
 		return errors.Join(err, w.send())
+	}
+	if err := c.adopt(socket); err != nil {
+		return err
 	}
 	c.socket.SetReadLimit(cmp.Or(c.options.MaxMessage, -1))
 	c.authorization = request.Header.Get("Authorization")

@@ -55,15 +55,16 @@ func (l *linkState) declareTemporary() error {
 	return err
 }
 
-// provideQueue finds the queue of an address, and declares a missing one if the address asks for that.
-func (l *linkState) provideQueue(to address, durable bool) (door.QueueDetails, error) {
+// provideQueue finds the queue of an address, and declares a missing one if the address asks for that. That queue is durable
+// whatever the terminus says: libraries leave the terminus transient, and yet send durable messages, which a restart must not delete.
+func (l *linkState) provideQueue(to address) (door.QueueDetails, error) {
 	s := l.session
 	l.queue = to.key
 	q, err := s.channel.Links().FindQueue(s.ctx, to.key, false)
 	if !to.declares || !hasCode(err, door.NotFound) {
 		return q, err
 	}
-	if _, err = s.channel.QueueDeclare(s.ctx, door.QueueDeclare{Name: to.key, Durable: durable}); err != nil {
+	if _, err = s.channel.QueueDeclare(s.ctx, door.QueueDeclare{Name: to.key, Durable: true}); err != nil {
 		return q, err
 	}
 	return s.channel.Links().FindQueue(s.ctx, to.key, false)

@@ -132,7 +132,7 @@ func (l *publisher) attach(a, answer *wire.Attach) (err error) {
 		err = s.channel.Links().CheckTarget(s.ctx, l.to.exchange)
 	}
 	if err == nil && l.to.isQueue() {
-		_, err = l.provideQueue(l.to, target.Durable > 0)
+		_, err = l.provideQueue(l.to)
 	}
 	return err
 }

@@ -132,6 +132,11 @@ func (r *reader) route(s *session, f frame) error {
 		if complete, err := r.join(&f, p); !complete {
 			return err
 		}
+	case *wire.Flow:
+		// The sender may have counted an unfinished message, which its link counts only when it is complete.
+		if p.Handle.Set && r.unfinished[linkID{f.channel, p.Handle.Value}] != nil {
+			p.DeliveryCount.Value--
+		}
 	case *wire.Detach:
 		r.abandon(linkID{f.channel, p.Handle})
 	case *wire.End:

@@ -94,7 +94,7 @@ func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error
 		err = l.declareTemporary()
 	case err != nil:
 	case from.isQueue():
-		q, err = l.provideQueue(from, source.Durable > 0)
+		q, err = l.provideQueue(from)
 	case !from.first || from.exchange == "":
 		err = wire.Errorf(wire.InvalidField, "bad address %.200q: a source is /queues/NAME", source.Address)
 	case len(source.Filter) > 0:

@@ -41,7 +41,7 @@ func (p *Process) chooseKind() {
 		p.kind = newStream(&p.term)
 	case p.opt.Keys != nil:
 		t := &table{term: &p.term, rows: newRows(), letters: &p.letters}
-		p.kind, p.letters.left = t, t.rowLeft
+		p.kind, p.letters.left, p.letters.waits = t, t.rowLeft, t.rowWaits
 	case p.opt.Delays != nil:
 		p.kind = &delayLine{term: &p.term, letters: &p.letters}
 	}

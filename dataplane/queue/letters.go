@@ -71,6 +71,8 @@ type letters struct {
 	stats *statistics
 	// left, if not nil, is told of each message whose letter has ended.
 	left func(seq uint64)
+	// waits, if not nil, is told of each message whose letter has to wait for a target.
+	waits func(seq uint64)
 
 	pending map[uint64]*pendingLetter
 	bytes   int64               // of the bodies of pending
@@ -273,6 +275,9 @@ func (l *letters) park(positions []protocol.Position) {
 			continue
 		}
 		l.leaveWindow(d)
+		if l.waits != nil {
+			l.waits(at.Seq)
+		}
 		if l.isForCopies(d) {
 			toMark = append(toMark, at.Seq)
 		}

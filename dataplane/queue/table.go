@@ -71,6 +71,7 @@ type cause struct {
 	open int
 	// owner is the part of their keys before the first KeySeparator.
 	owner string
+	waits bool // one of the messages has had to wait for a target
 }
 
 // rows is a table as its master has read it so far.
@@ -84,11 +85,14 @@ type rows struct {
 	spent   []backingqueue.Range
 	causes  map[uint64]*cause // by the position of a letter
 	leaving map[string]int    // causes, by owner
+	waiting map[string]int    // those of them that wait
 	// tombstones are the positions of changes that stay because they may concern a lost row.
 	tombstones []uint64
 }
 
-func newRows() *rows { return &rows{causes: map[uint64]*cause{}, leaving: map[string]int{}} }
+func newRows() *rows {
+	return &rows{causes: map[uint64]*cause{}, leaving: map[string]int{}, waiting: map[string]int{}}
+}
 
 // dueRows is a heap of the rows that have a due time, with the earliest on top.
 type dueRows []*row
@@ -321,10 +325,34 @@ func (t *table) rowLeft(seq uint64) {
 		return
 	}
 	t.spend(c.seqs...)
-	t.leaving[c.owner]--
-	if t.leaving[c.owner] == 0 {
-		delete(t.leaving, c.owner)
+	countDown(t.leaving, c.owner)
+	if c.waits {
+		countDown(t.waiting, c.owner)
 	}
+}
+
+func countDown(counts map[string]int, owner string) {
+	if counts[owner]--; counts[owner] == 0 {
+		delete(counts, owner)
+	}
+}
+
+// rowWaits is called when the letter of a released message has to wait for a target that is full, down or silent.
+func (t *table) rowWaits(seq uint64) {
+	if c := t.causes[seq]; c != nil && !c.waits {
+		c.waits = true
+		t.waiting[c.owner]++
+	}
+}
+
+// mostWaiting is how many released messages of one owner may wait for their targets. Beyond it the table holds no further message
+// of that owner's session, or it would store without bound what a full queue refuses.
+const mostWaiting = 100
+
+// holdsBack reports whether a row is a child of a session that has too many messages waiting.
+func (t *table) holdsBack(key string) bool {
+	owner, rest, _ := strings.Cut(key, KeySeparator)
+	return t.waiting[owner] >= mostWaiting && strings.Contains(rest, KeySeparator)
 }
 
 // restoreRecheck is after how many milliseconds an expired row looks again whether its restore is whole.
@@ -385,6 +413,8 @@ func (t *table) admit(_ *originState, m *message.Message) verdict {
 	if old, replaces := t.byKey.Get(key); replaces {
 		growth -= old.size
 	} else if most := t.set.MaxLength; most.Set && int64(t.byKey.Len()) >= most.Value {
+		return refuse
+	} else if change == Hold && t.holdsBack(key) {
 		return refuse
 	}
 	if most := t.set.MaxBytes; most.Set && growth > 0 && t.bytes+growth > most.Value {

@@ -271,6 +271,8 @@ type Token struct {
 type Delivery struct {
 	ConsumerTag string
 	Token       Token // not handed back if the consumer is no-ack
+	// Position is the message's place in its queue, which stays the same when the message is delivered again; 0: it has none.
+	Position    uint64
 	Redelivered bool
 	Message     message.Message
 }
@@ -369,6 +371,8 @@ type Consume struct {
 	Arguments                 Table
 	WindowMessages            int
 	WindowBytes               int64
+	// KeepsUnwritten, with NoAck: a message stays in its queue until Drained says that it was written to the client.
+	KeepsUnwritten bool
 	// Credited: the consumer gets only what LinkBackend.Allow allows.
 	Credited bool
 }

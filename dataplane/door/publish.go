@@ -2,6 +2,7 @@ package door
 
 import (
 	"errors"
+	"time"
 
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
@@ -127,4 +128,18 @@ func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
 		err = Errorf(PreconditionFailed, "%v", err)
 	}
 	return cc, bcc, err
+}
+
+// Retrier is a ChannelBackend that can repeat a publish which a queue has refused.
+type Retrier interface {
+	// RetryRefusals has each later publish offered again to the queues that refuse it, for at most the given time. Only then is
+	// the refusal told.
+	RetryRefusals(time.Duration)
+}
+
+// RetryRefusals is Retrier.RetryRefusals, for a protocol that cannot tell its client of a refusal. It comes before the first publish.
+func (ch *Channel) RetryRefusals(patience time.Duration) {
+	if backend, ok := ch.backend.(Retrier); ok {
+		backend.RetryRefusals(patience)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"time"
 
 	"warren/dataplane/message"
 	"warren/dataplane/mqtt/packet"
@@ -13,6 +14,16 @@ import (
 // maxHeldBytes is how much of a client's messages may be on its way into the device's memory.
 const maxHeldBytes = 8 << 20
 
+// Before MQTT 5, a client cannot be told of a refusal, and repeats a message only in a new connection. So the node repeats the message for
+// refusalPatience, and then closes the connection. It does that after refusalPause, so that a client which reconnects at once
+// causes no storm of connections.
+const (
+	refusalPatience = 10 * time.Second
+	refusalPause    = time.Second
+)
+
+var errRefused = packet.Errorf(packet.BrokerError, "a message was refused: one of its queues is full or down, or the limit of retained messages is reached")
+
 // answers are the PUBACKs and PUBRECs that a client is owed. They are sent in the order of its messages, as the standard demands.
 type answers struct {
 	line      deque.Deque[answer]
@@ -20,6 +31,7 @@ type answers struct {
 	heldBytes int
 	refused   []uint16 // identifiers of messages with QoS 2 that the reader still takes for received
 	warned    bool
+	closing   *time.Timer // ends the connection after a refusal that cannot be told
 }
 
 type answer struct {
@@ -93,7 +105,7 @@ func (o *outbox) Confirm(seqs []uint64, ok bool) {
 	o.wake()
 }
 
-// sendAnswers needs the lock. Before MQTT 5 a refusal cannot be told, so the message gets no answer.
+// sendAnswers needs the lock. Before MQTT 5 a refusal cannot be told, so the message gets no answer, and the connection ends.
 func (o *outbox) sendAnswers() {
 	all := &o.answers
 	for all.line.Len() > 0 && all.line.At(0).waits == 0 {
@@ -107,6 +119,8 @@ func (o *outbox) sendAnswers() {
 		}
 		if !a.reason.Failed() || o.conn.version == packet.V5 {
 			o.push(&packet.Packet{Type: a.kind, ID: a.id, Reason: a.reason})
+		} else if all.closing == nil && o.phase != closed {
+			all.closing = time.AfterFunc(refusalPause, func() { o.conn.end(errRefused) })
 		}
 		signal(o.changed)
 	}

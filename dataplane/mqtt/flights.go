@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 
 	"warren/dataplane/door"
@@ -129,19 +130,40 @@ func (o *outbox) giveUpLeftOver() {
 
 // hasWindow reports whether another exchange may begin. Those that only wait for their queue still need their identifiers.
 func (o *outbox) hasWindow() bool {
-	return o.flights.counted < o.window && len(o.flights.byID) < 0xFFFF
+	return o.flights.counted < o.window && len(o.flights.byID) < positionalIDs
 }
 
-// newFlight gives an exchange an identifier that is free.
-func (o *outbox) newFlight(qos byte, identity string) *flight {
+// A client may answer a message of its session in a later connection, which has no record of the identifiers with QoS 1. So in a
+// lasting session, the identifier of a message from the session's own queue follows from its position, and is the same in every
+// connection. Other messages get the identifiers above positionalIDs, from a random one on.
+const positionalIDs = 1<<15 - 1
+
+// newFlight gives an exchange an identifier that is free. position is that in the session's own queue, or 0.
+func (o *outbox) newFlight(qos byte, identity string, position uint64) *flight {
 	all := &o.flights
-	all.lastID++
-	for all.lastID == 0 || all.byID[all.lastID] != nil {
-		all.lastID++
+	id := uint16(1 + (position-1)%positionalIDs)
+	if !all.lasting || position == 0 || all.byID[id] != nil {
+		id = all.nextID()
 	}
-	f := &flight{Sent: door.Sent{ID: all.lastID, Message: identity}, qos: qos}
+	f := &flight{Sent: door.Sent{ID: id, Message: identity}, qos: qos}
 	all.add(f)
 	return f
+}
+
+// nextID returns the next free identifier that no position stands for. hasWindow has made sure that there is one.
+func (all *flights) nextID() uint16 {
+	lowest := uint16(1)
+	if all.lasting {
+		lowest = positionalIDs + 1
+	}
+	if all.lasting && all.lastID == 0 {
+		all.lastID = lowest + rand.N[uint16](positionalIDs)
+	}
+	for {
+		if all.lastID = max(all.lastID+1, lowest); all.byID[all.lastID] == nil {
+			return all.lastID
+		}
+	}
 }
 
 // launch counts an exchange in the window, and lets its PUBLISH go once that is safe.

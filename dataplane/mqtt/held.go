@@ -128,6 +128,9 @@ func (o *outbox) discard() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.phase = closed
+	if o.answers.closing != nil {
+		o.answers.closing.Stop()
+	}
 	var all outgoing.Tally
 	for o.mailbox.Len() > 0 {
 		new(o.mailbox.Pop()).drop(&all)

@@ -171,6 +171,9 @@ func (c *conn) openVHost(p *packet.Packet) error {
 	}
 	c.device = device
 	channel, err := c.client.OpenChannel(c.ctx, door.ChannelInfo{Connection: about.ID, Number: 1, ID: 1}, front{&c.out})
+	if err == nil && c.version < packet.V5 {
+		channel.RetryRefusals(refusalPatience)
+	}
 	c.calls.Lock()
 	defer c.calls.Unlock()
 	c.channel = channel

@@ -74,6 +74,7 @@ type arrival struct {
 	held
 	from        *source // nil: the device has offered it
 	delivery    uint64  // its tag in outbox.unsettled; 0: none
+	position    uint64  // in its queue
 	redelivered bool
 }
 
@@ -258,7 +259,7 @@ func (o *outbox) Deliver(ds []door.Delivery) {
 	var arrived outgoing.Tally
 	for i := range ds {
 		messages[i] = ds[i].Message
-		a := arrival{held: held{message: &messages[i]}, from: o.sources[ds[i].ConsumerTag], redelivered: ds[i].Redelivered}
+		a := arrival{held: held{message: &messages[i]}, from: o.sources[ds[i].ConsumerTag], position: ds[i].Position, redelivered: ds[i].Redelivered}
 		switch {
 		case a.from == nil || o.phase == closed:
 			continue

@@ -142,7 +142,7 @@ func (o *outbox) prepareRetained() {
 		out.ids = []uint32{s.id}
 	}
 	if out.qos > 0 {
-		out.flight = o.newFlight(out.qos, "")
+		out.flight = o.newFlight(out.qos, "", 0)
 		o.flights.noteRetained(out.flight, s.key)
 		o.launch(out.flight, 0)
 	}
@@ -179,7 +179,10 @@ func (o *outbox) prepareArrival(a arrival) {
 		if out.qos == 2 && !a.redelivered { // all that earlier connections have sent stood before it in the queue
 			o.giveUpLeftOver()
 		}
-		out.flight = o.newFlight(out.qos, out.fingerprint())
+		if a.from == nil || !a.from.own {
+			a.position = 0
+		}
+		out.flight = o.newFlight(out.qos, out.fingerprint(), a.position)
 		o.launch(out.flight, a.delivery)
 	}
 	o.ready.Push(out)

@@ -44,13 +44,11 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	if err := c.mendSession(); err != nil {
 		return err
 	}
-	runs := c.firstPages(retained)
+	runs := c.readRetained(retained, someNew)
 	// Many clients subscribe again at each connect. Their queues have had these messages, so they cost no write here.
 	if someNew {
 		if err := c.markOwed(c.ctx, owedBy(runs)); err != nil {
-			for _, run := range runs {
-				releaseAll(run.page)
-			}
+			releaseRuns(runs)
 			return c.reasonOf(err)
 		}
 	}
@@ -76,6 +74,28 @@ func (c *conn) announce(filters []packet.Filter) (done func()) {
 
 // readAheadBytes is after how many bytes of retained messages a SUBSCRIBE leaves the rest to the writer.
 const readAheadBytes = 1 << 20
+
+// readRetained is firstPages, but a new subscription misses no retained message that was on its way to the table. Usually there is
+// none, so the first reading does not wait to learn that.
+func (c *conn) readRetained(subscriptions []*subscription, someNew bool) []retainedRun {
+	if !someNew {
+		return c.firstPages(subscriptions)
+	}
+	missed := make(chan bool, 1)
+	go func() { missed <- c.device.AwaitRetained(c.ctx) }()
+	runs := c.firstPages(subscriptions)
+	if <-missed {
+		releaseRuns(runs)
+		runs = c.firstPages(subscriptions)
+	}
+	return runs
+}
+
+func releaseRuns(runs []retainedRun) {
+	for _, run := range runs {
+		releaseAll(run.page)
+	}
+}
 
 // firstPages reads retained messages before the SUBACK. One that is published after the SUBACK would otherwise come twice,
 // as a retained and as a live message.

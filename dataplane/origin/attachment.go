@@ -54,6 +54,7 @@ type Attachment struct {
 	credit      protocol.Credit
 	room        int64 // bytes that the link to the master takes now; of this session
 	keptCount   int
+	keptEver    uint64
 	keptBytes   int64
 	unsentBytes int64 // of keptBytes, what was not sent in this session
 	// blocked lists the channels that got ErrBlocked, and are to be told Unblocked.
@@ -198,6 +199,11 @@ func (a *Attachment) Kept() (publishes int, bytes int64, acks int) {
 	return a.keptCount, a.keptBytes, a.keptAcks.Len()
 }
 
+// Publishes returns how many publishes the attachment has ever kept, and how many of those the master has answered.
+func (a *Attachment) Publishes() (all, answered uint64) {
+	return a.keptEver, a.keptEver - uint64(a.keptCount)
+}
+
 // Session is the state of the session with the master: its epoch, and whether the node has attached.
 func (a *Attachment) Session() (epoch uint64, attached bool) { return a.epoch, a.state == open }
 
@@ -279,12 +285,13 @@ func (a *Attachment) Publish(key Channel, m message.Message) (number uint64, err
 	number = o.base + uint64(o.kept.Len())
 	if a.down != 0 {
 		o.base++
-		a.outs = append(a.outs, Output{Kind: Nacked, Channel: key, First: number, Last: number})
+		a.outs = append(a.outs, Output{Kind: Nacked, Channel: key, First: number, Last: number, Refused: []message.Message{m}})
 		return number, nil
 	}
 	size := protocol.Size(&m)
 	o.kept.Push(keptPublish{message: m, size: size})
 	a.keptCount++
+	a.keptEver++
 	a.keptBytes += size
 	a.unsentBytes += size
 	a.unsent.Push(o)

@@ -51,6 +51,7 @@ type Output struct {
 	Channel     Channel               // all but Send
 	Deliveries  []Delivery            // Deliveries
 	First, Last uint64                // Confirmed, Nacked
+	Refused     []message.Message     // Nacked: the messages from First to Last
 	Reply       *Reply                // Replied
 	Tag         string                // Cancelled
 	Code        protocol.Code         // Cancelled, Lettered; Confirmed: ErrDeleted if that is why
@@ -66,6 +67,7 @@ type Delivery struct {
 	NoAck       bool // nothing to acknowledge
 	Redelivered bool
 	Size        int64
+	Position    uint64 // in its queue
 	Message     message.Message
 }
 

@@ -2,6 +2,7 @@ package origin
 
 import (
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
 	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 )
@@ -134,15 +135,17 @@ func (a *Attachment) nack(o *originState, first, last uint64) {
 			n++
 		}
 		from := n
+		var refused []message.Message
 		for n <= last && !o.kept.At(int(n-o.base)).void {
 			k := o.kept.At(int(n - o.base))
+			refused = append(refused, k.message)
 			a.keptBytes -= k.size - protocol.Overhead
 			a.endTurn(&k.turn)
 			*k = keptPublish{size: protocol.Overhead, void: true}
 			n++
 		}
 		if n > from && o.ch != nil {
-			a.outs = append(a.outs, Output{Kind: Nacked, Channel: o.ch.key, First: from, Last: n - 1})
+			a.outs = append(a.outs, Output{Kind: Nacked, Channel: o.ch.key, First: from, Last: n - 1, Refused: refused})
 		}
 	}
 }

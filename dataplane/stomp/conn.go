@@ -61,7 +61,7 @@ type conn struct {
 
 	complaints   int
 	prefetch     uint16
-	declared     map[string]bool // queues of /queue
+	declared     map[string]*door.QueueDeclare // queues of /queue
 	transactions map[string]*transaction
 	uncommitted  door.Uncommitted
 	last         struct { // destination of a SEND

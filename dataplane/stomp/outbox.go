@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/door"
@@ -26,16 +27,20 @@ type outbox struct {
 	changed        chan struct{} // to the reader
 	maxUnconfirmed int
 	account        *outgoing.Account
+	// leaving is set when the channel is about to close. Messages are not written any more, since their queues take them back.
+	leaving atomic.Bool
 
 	mu            sync.Mutex
 	items         []item
 	weight        int
 	closed        bool
+	writing       bool          // the writer has a batch
 	beat          time.Duration // after which an idle writer sends a heart-beat; 0: never
 	subscriptions map[string]*subscription
 	held          map[string][]*holding // by consumer tag, which a later subscription may use again
 	deliveries    uint64
 	published     uint64
+	returned      bool // see takeReturned
 	unconfirmed   map[uint64]unconfirmed
 	shown         info.Channel
 }
@@ -88,6 +93,7 @@ func (o *outbox) is(ok func(*outbox) bool) bool {
 func (o *outbox) hasRoom() bool     { return o.weight <= maxWeight }
 func (o *outbox) mayPublish() bool  { return len(o.unconfirmed) < o.maxUnconfirmed }
 func (o *outbox) allAnswered() bool { return len(o.unconfirmed) == 0 }
+func (o *outbox) writerRests() bool { return !o.writing }
 
 // push needs the lock.
 func (o *outbox) push(f *frame) {
@@ -130,8 +136,17 @@ func (o *outbox) next(spare []item) (items []item, beat time.Duration, closed bo
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	items, o.items, o.weight = o.items, spare[:0], 0
+	o.writing = true
 	signal(o.changed)
 	return items, o.beat, o.closed
+}
+
+// wrote says that the writer has finished the batch of next.
+func (o *outbox) wrote() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.writing = false
+	signal(o.changed)
 }
 
 // expect numbers a publish.
@@ -166,15 +181,32 @@ func (o *outbox) Confirm(seqs []uint64, ok bool) {
 			if u.commit != nil {
 				u.commit.refused++
 			}
-			detail := fmt.Sprintf("A queue of '%s' has refused the message: it is full, or not available.\n", u.destination)
+			detail := fmt.Sprintf("A queue of '%s' has refused the message: it is full, not available, or does not exist.\n", u.destination)
 			o.push(errorFrame("Message refused", detail, u.receipt.header()...))
 		}
 	}
 	signal(o.changed)
 }
 
-// Return implements door.Sink. It is not called, since no message of STOMP is mandatory.
-func (o *outbox) Return(uint16, string, message.Message) {}
+// Return implements door.Sink. It is called within the Publish of a message whose queue does not exist, and keeps the confirm that
+// follows from becoming a receipt.
+func (o *outbox) Return(uint16, string, message.Message) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if u := o.unconfirmed[o.published]; u.commit != nil {
+		u.commit.open--
+	}
+	delete(o.unconfirmed, o.published)
+	o.returned = true
+}
+
+// takeReturned reports whether the last publish has found no queue.
+func (o *outbox) takeReturned() (returned bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	returned, o.returned = o.returned, false
+	return returned
+}
 
 // subscription is nil if there is none with the tag.
 func (o *outbox) subscription(tag string) *subscription {

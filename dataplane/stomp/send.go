@@ -51,7 +51,7 @@ func (c *conn) destination(f *frame) (destination, error) {
 
 // ensureQueue declares the queue of /queue, unless the connection has done so. Later frames need not repeat its settings.
 func (c *conn) ensureQueue(name string, f *frame) error {
-	if c.declared[name] {
+	if c.declared[name] != nil {
 		return nil
 	}
 	d, err := declarationOf(toQueue, f)
@@ -64,9 +64,9 @@ func (c *conn) ensureQueue(name string, f *frame) error {
 		return err
 	}
 	if c.declared == nil || len(c.declared) == maxDeclared {
-		c.declared = map[string]bool{}
+		c.declared = map[string]*door.QueueDeclare{}
 	}
-	c.declared[name] = true
+	c.declared[name] = &d
 	return nil
 }
 
@@ -93,6 +93,7 @@ func (c *conn) send(f *frame) error {
 	if err != nil {
 		return err
 	}
+	publish.Mandatory = to.kind == toQueue || to.kind == toExistingQueue
 	accepted, err := c.channel.Accept(publish, claims)
 	if err != nil {
 		return err
@@ -110,8 +111,28 @@ type sending struct {
 	unconfirmed
 }
 
-// publish asks for a confirm also without a receipt, so that the client learns of a refusal.
+// publish hands a message to the broker. If its queue has been deleted since the connection declared it, publish declares the queue
+// again. A message for any other missing queue is refused.
 func (c *conn) publish(m *sending) error {
+	if err := c.offer(m); err != nil || !c.out.takeReturned() {
+		return err
+	}
+	to, _ := parseDestination(m.destination, c.cfg.TopicExchange) // it was checked when the frame came
+	if d := c.declared[to.key]; d != nil && to.kind == toQueue {
+		c.channel.Flush()
+		if _, err := c.channel.QueueDeclare(c.ctx, *d); err != nil {
+			return err
+		}
+		if err := c.offer(m); err != nil || !c.out.takeReturned() {
+			return err
+		}
+	}
+	c.out.Confirm([]uint64{c.out.expect(m.unconfirmed)}, false)
+	return nil
+}
+
+// offer asks for a confirm also without a receipt, so that the client learns of a refusal.
+func (c *conn) offer(m *sending) error {
 	if err := c.await((*outbox).mayPublish, nil); err != nil {
 		return err
 	}
@@ -148,5 +169,5 @@ func (c *conn) resolveReplyTo(p *property.List) error {
 		return err
 	}
 	p.ReplyTo = q.Name
-	return c.consume(&subscription{tag: namedTag + id, queue: q.Name, mode: ackAuto}, nil, receipt{})
+	return c.consume(&subscription{tag: namedTag + id, queue: q.Name, mode: ackAuto, private: true}, nil, receipt{})
 }

@@ -30,6 +30,7 @@ const (
 type subscription struct {
 	tag, queue, mode string
 	to               destination
+	private          bool // its queue ends with it, so a message that was not written has no place to stay
 
 	// Under the outbox's lock.
 	starting  bool            // its receipt is not queued yet
@@ -116,7 +117,7 @@ func (c *conn) subscribeToQueue(s *subscription, f *frame, args door.Table) erro
 	if s.to.kind != toQueue {
 		return c.consume(s, args, receiptOf(f))
 	}
-	if c.declared[s.queue] && !c.exists(s.queue) { // such as an auto-delete queue after an UNSUBSCRIBE
+	if c.declared[s.queue] != nil && !c.exists(s.queue) { // such as an auto-delete queue after an UNSUBSCRIBE
 		delete(c.declared, s.queue)
 	}
 	if err := c.ensureQueue(s.queue, f); err != nil {
@@ -154,7 +155,7 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table) e
 	if err := c.declareOwn(d); err != nil {
 		return err
 	}
-	s.queue = d.Name
+	s.queue, s.private = d.Name, private && d.AutoDelete
 	err = c.channel.QueueBind(c.ctx, door.Binding{Destination: s.queue, Source: s.to.exchange, RoutingKey: s.to.key})
 	if err == nil {
 		err = c.consume(s, args, receiptOf(f))
@@ -189,7 +190,7 @@ func (c *conn) abandon(d door.QueueDelete) {
 func (c *conn) consume(s *subscription, args door.Table, r receipt) error {
 	others := c.out.add(s)
 	err := c.channel.Consume(c.ctx, door.Consume{
-		Queue: s.queue, Tag: s.tag, NoAck: s.mode == ackAuto, Prefetch: c.prefetch, Arguments: args,
+		Queue: s.queue, Tag: s.tag, NoAck: s.mode == ackAuto, Prefetch: c.prefetch, Arguments: args, KeepsUnwritten: !s.private,
 	}, others)
 	if err != nil {
 		c.out.remove(s)

@@ -9,14 +9,16 @@ import (
 	"warren/dataplane/outgoing"
 )
 
-// drainEvery: window is given back after so many messages, and at the end of a batch.
-const drainEvery = 64
-
 // writer owns the sending side of a connection.
 type writer struct {
 	*conn
 	buf     door.SendBuffer
 	message frame // its memory is used again
+	// withholds is set once a message was left to its queue. No later one may be written, since Drained counts them in their order.
+	withholds bool
+	// runs and gathered are the messages in buf.
+	runs     []run
+	gathered outgoing.Tally
 }
 
 // write sends what the outbox has, until that is closed or a write fails.
@@ -35,6 +37,7 @@ func (c *conn) write() {
 		var beat time.Duration
 		items, beat, closed = c.out.next(items)
 		w.writeAll(items)
+		c.out.wrote()
 		clear(items)
 		if cap(items) > 1024 {
 			items = nil
@@ -49,34 +52,62 @@ func (c *conn) write() {
 	}
 }
 
+// run counts the messages for one subscription that are gathered in the buffer.
+type run struct {
+	to       *subscription
+	messages int
+	bytes    int64
+}
+
 func (w *writer) writeAll(items []item) {
 	if len(items) == 0 {
 		return
 	}
 	w.buf.Begin()
-	var run int // messages for one subscription whose window is not given back yet
-	var bytes int64
-	var written outgoing.Tally
 	for i := range items {
 		it := &items[i]
-		if it.frame != nil {
+		switch {
+		case it.frame != nil:
 			w.frame(it.frame)
-			continue
+		case w.withholds || !it.to.private && w.out.leaving.Load():
+			w.withholds = true
+			w.gathered.Add(&it.message)
+		default:
+			w.frame(w.messageFrame(it))
+			w.count(it)
 		}
-		w.frame(w.messageFrame(it))
-		run++
-		bytes += int64(len(it.message.Body))
-		written.Add(&it.message)
 		it.message, w.message.body = message.Message{}, nil
-		if w.buf.Err() == nil && (run == drainEvery || i+1 == len(items) || items[i+1].to != it.to) {
-			w.client.Held.Release(&written)
-			w.channel.Drained(it.to.tag, run, bytes)
-			run, bytes = 0, 0
+		if len(w.buf.Bytes) == 0 {
+			w.reportWritten()
 		}
 	}
 	w.buf.End()
+	w.reportWritten()
 	clear(w.message.headers)
-	w.message.body = nil
+}
+
+func (w *writer) count(it *item) {
+	if len(w.runs) == 0 || w.runs[len(w.runs)-1].to != it.to {
+		w.runs = append(w.runs, run{to: it.to})
+	}
+	last := &w.runs[len(w.runs)-1]
+	last.messages++
+	last.bytes += int64(len(it.message.Body))
+	w.gathered.Add(&it.message)
+}
+
+// reportWritten is called when the buffer is empty. It gives the windows of the written messages back, which also acknowledges those
+// with ack:auto.
+func (w *writer) reportWritten() {
+	if w.buf.Err() != nil {
+		return
+	}
+	w.client.Held.Release(&w.gathered)
+	for _, r := range w.runs {
+		w.channel.Drained(r.to.tag, r.messages, r.bytes)
+	}
+	clear(w.runs)
+	w.runs = w.runs[:0]
 }
 
 func (w *writer) messageFrame(it *item) *frame {

@@ -4,12 +4,62 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/link"
 	"warren/dataplane/memory"
 	"warren/dataplane/outgoing"
 	"warren/metadata/state"
 )
+
+const (
+	// callAwaitRetained (state.FeatureRelease8) is session.Service.AwaitRetained at another node.
+	callAwaitRetained = "devices.await_retained"
+	// retainedWait bounds that wait, which a table without a master would not end.
+	retainedWait = 5 * time.Second
+)
+
+type awaitRetainedQuestion struct {
+	VHost string `msgpack:"v"`
+}
+
+// AwaitRetained implements door.Device. A message that was routed before a subscription existed reaches its subscriber only through
+// the table, so the subscriber must not read the table before that message is in it. A silent node is not waited for.
+func (d *Device) AwaitRetained(ctx context.Context) (waited bool) {
+	s := d.service
+	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.RetainedTable); !exists {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, retainedWait)
+	defer cancel()
+	var othersKnow bool
+	s.cfg.Node.View(func(st *state.State) { othersKnow = st.FeatureEnabled(state.FeatureRelease8) })
+	var calls sync.WaitGroup
+	var some atomic.Bool
+	for _, n := range s.upNodes() {
+		if !othersKnow || n.Witness || n.Name == s.cfg.Self.Name || s.cfg.Links.Silent(n.Name) {
+			continue
+		}
+		calls.Go(func() {
+			if there, err := link.Ask[bool](ctx, s.cfg.Links, n.Name, callAwaitRetained, awaitRetainedQuestion{d.id.VHost}); there || err != nil {
+				some.Store(true)
+			}
+		})
+	}
+	waited = s.cfg.Sessions.AwaitRetained(ctx, d.id.VHost)
+	calls.Wait()
+	return waited || some.Load()
+}
+
+// answerAwaitRetained is another node's part of AwaitRetained.
+func (s *Service) answerAwaitRetained(ctx context.Context, q awaitRetainedQuestion) (waited bool) {
+	ctx, cancel := context.WithTimeout(ctx, retainedWait)
+	defer cancel()
+	return s.cfg.Sessions.AwaitRetained(ctx, q.VHost)
+}
 
 var errNoRoom = errors.New("retained messages have no room in memory at present")
 

@@ -48,6 +48,8 @@ type Channel struct {
 	// votes are the publishes that are mandatory or went to more than one queue, by sequence number.
 	votes   map[uint64]*vote
 	resends *resends // nil unless ExpectResends was called
+	retries *retries // nil unless RetryRefusals was called
+	closed  bool
 	// held are the publishes that each proxy could not take yet.
 	held  map[*Proxy][]heldPublish
 	rooms map[uint64]*room // by heldPublish.number
@@ -172,6 +174,11 @@ func (c *Channel) Return(p *Proxy, ids []uint64, how origin.Return, unseen bool)
 	c.cork(p)
 }
 
+// MarkUnseen says that deliveries have not reached the client, and will not. See origin.Attachment.MarkUnseen.
+func (c *Channel) MarkUnseen(p *Proxy, ids []uint64) {
+	p.do(func(core *origin.Attachment) { core.MarkUnseen(c.key, ids) })
+}
+
 // RequeueWithoutPenalty says that no consumer is to blame for what the channel gives back from now on, to any queue.
 func (c *Channel) RequeueWithoutPenalty() { c.noPenalty.Store(true) }
 
@@ -216,13 +223,13 @@ func (c *Channel) output(p *Proxy, o *origin.Output) {
 	switch o.Kind {
 	case origin.Confirmed:
 		if o.Code == protocol.ErrDeleted {
-			c.answered(p, o.First, o.Last, answerDeleted)
+			c.answered(p, o, answerDeleted)
 		} else {
-			c.answered(p, o.First, o.Last, answerTaken)
+			c.answered(p, o, answerTaken)
 		}
 
 	case origin.Nacked:
-		c.answered(p, o.First, o.Last, answerRefused)
+		c.answered(p, o, answerRefused)
 	case origin.Deliveries:
 		c.to.Deliver(p, o.Deliveries)
 	case origin.Cancelled:
@@ -247,6 +254,7 @@ func (c *Channel) Close(ctx context.Context) {
 		}
 	}
 	c.mu.Lock()
+	c.endRetries()
 	uses := maps.Clone(c.uses)
 	c.mu.Unlock()
 	for p := range uses {

@@ -32,6 +32,9 @@ type room struct {
 func (c *Channel) publishTo(p *Proxy, h *heldPublish) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if c.joinsRetries(p, h) {
+		return
+	}
 	if len(c.heldFor(p)) > 0 || !c.offer(p, h) {
 		c.hold(p, h)
 	}
@@ -68,6 +71,7 @@ func (c *Channel) hold(p *Proxy, h *heldPublish) {
 		c.held, c.rooms = map[*Proxy][]heldPublish{}, map[uint64]*room{}
 	}
 	c.held[p] = append(c.held[p], *h)
+	p.held++
 	if c.rooms[h.number] == nil {
 		c.rooms[h.number] = &room{closed: make(chan struct{})}
 	}
@@ -92,6 +96,7 @@ func (c *Channel) release(p *Proxy, count int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	line := c.held[p]
+	p.held -= uint64(count)
 	for _, h := range line[:count] {
 		r := c.rooms[h.number]
 		r.missing--

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Proxy is this node's half of one queue.
@@ -24,6 +25,7 @@ type Proxy struct {
 	core     *origin.Attachment
 	channels map[origin.Channel]*Channel
 	deleted  bool
+	held     uint64 // publishes that channels hold because the core has no room
 	replies  map[uint64]chan *origin.Reply
 	settling []settling    // in the order of their counts
 	recovery *time.Timer   // ends the wait for a queue that is down
@@ -49,6 +51,24 @@ func newProxy(t *Table, id backingqueue.ID) *Proxy {
 // Taken says that the client of a consumer has read deliveries: the master may send more.
 func (p *Proxy) Taken(consumer uint64, count, bytes int64) {
 	p.do(func(core *origin.Attachment) { core.Taken(consumer, count, bytes) })
+}
+
+// AwaitPublishes waits until the queue has answered the publishes that this node's channels have made so far, or until ctx ends. It
+// reports whether there were any.
+func (p *Proxy) AwaitPublishes(ctx context.Context) (waited bool) {
+	count := func() (all, answered uint64) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		all, answered = p.core.Publishes()
+		return all + p.held, answered
+	}
+	goal, answered := count()
+	for waited = answered < goal; answered < goal && retry.Sleep(ctx, time.Millisecond); {
+		var all uint64
+		all, answered = count()
+		goal = min(goal, all) // a channel that closes gives its held publishes up
+	}
+	return waited
 }
 
 // do runs f on the core and carries out what follows.

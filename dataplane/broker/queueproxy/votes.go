@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"warren/dataplane/message"
+	"warren/dataplane/origin"
 	"warren/dataplane/queue/deque"
 )
 
@@ -55,18 +56,21 @@ func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 	c.uses[p].published.seqs.Push(numbered{h.seq, h.came})
 }
 
-// answered takes one queue's answer to its publishes first to last. It tells the Receiver of each publish for which all
+// answered takes one queue's answer to the publishes that o names. It tells the Receiver of each publish for which all
 // queues have answered now, and times the confirms. It is called under the proxy's lock.
-func (c *Channel) answered(p *Proxy, first, last uint64, a answer) {
+func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 	c.mu.Lock()
 	q := &c.uses[p].published
 	var taken, refused []uint64
 	timer := confirmTimer{proxy: p}
-	for n := max(first, q.base); n <= last && n < q.base+uint64(q.seqs.Len()); n++ {
+	for n := max(o.First, q.base); n <= o.Last && n < q.base+uint64(q.seqs.Len()); n++ {
 		at := q.seqs.At(int(n - q.base))
 		seq := at.seq
 		at.seq = wasAnswered
 		if seq == 0 || seq == wasAnswered {
+			continue
+		}
+		if a == answerRefused && c.retryLater(p, heldPublish{seq: seq, m: o.Refused[n-o.First], came: at.came}) {
 			continue
 		}
 		complete, all := c.count(p, seq, a)
@@ -101,6 +105,9 @@ func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted())
 
 	v := c.votes[seq]
+	if c.retries != nil && (v == nil || v.missing == 1) {
+		delete(c.retries.deadlines, seq)
+	}
 	if v == nil {
 		return true, ok // it went to one queue
 	}

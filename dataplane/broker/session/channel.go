@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/door"
@@ -120,7 +121,8 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 		}
 		c.unwrittenOf(d.Tag).Push(u)
 		delivery := door.Delivery{
-			ConsumerTag: d.Tag, Token: door.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message,
+			ConsumerTag: d.Tag, Token: door.Token{Ref: from, Pos: d.ID}, Position: d.Position, Redelivered: d.Redelivered,
+			Message: d.Message,
 		}
 		if d.NoAck || c.global.admit(delivery, u.ack != 0) {
 			out = append(out, delivery)
@@ -221,6 +223,27 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 	}
 }
 
+// excuseUnwritten is for a channel that closes. The deliveries that the node would have acknowledged after writing them go back
+// to their queues without losing an attempt, since no client has seen them.
+func (c *channel) excuseUnwritten() {
+	unseen := map[*queueproxy.Proxy][]uint64{}
+	c.mu.Lock()
+	for _, line := range c.unwritten {
+		for i := range line.Len() {
+			if d := line.At(i); d.ack != 0 {
+				unseen[d.from] = append(unseen[d.from], d.ack)
+			}
+		}
+	}
+	c.mu.Unlock()
+	for from, ids := range unseen {
+		c.queues.MarkUnseen(from, ids)
+	}
+}
+
+// RetryRefusals implements door.Retrier.
+func (c *channel) RetryRefusals(patience time.Duration) { c.queues.RetryRefusals(patience) }
+
 // These tables translate a client's decision for the queue. outcomes has the decisions that remove a message, and returns those
 // that give it back.
 var (
@@ -277,6 +300,10 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 	if err := c.replies.name(&p.Message); err != nil && c.into == nil { // a mover's message keeps the name that it has
 		return nil, err
 	}
+	if p.Retain {
+		c.service.retaining.RLock()
+		defer c.service.retaining.RUnlock()
+	}
 	targets, err := c.route(&p.Message)
 	if err != nil {
 		return nil, err
@@ -300,7 +327,7 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 	}
 	var wait <-chan struct{}
 	// A device's publish does not depend on its subscribers.
-	if spoken := c.sess.info.Protocol; p.Mandatory && (spoken == "" || spoken == info.ProtocolAMQP10) {
+	if p.Mandatory && c.sess.info.User.ClientID == "" {
 		wait = c.queues.PublishMandatory(targets, p.Seq, p.Message)
 	} else {
 		wait = c.queues.Publish(targets, p.Seq, p.Message)

@@ -28,8 +28,8 @@ func (c *channel) Consume(ctx context.Context, r door.Consume) error {
 	return refusalOr(ctx, c.consume(ctx, r))
 }
 
-// consume checks a consumer, records it in the channel, and attaches it at the queue's master. Under a global prefetch, a consumer
-// without acknowledgements is attached with them, and the node acknowledges for it; see globalPrefetch.
+// consume checks a consumer, records it in the channel, and attaches it at the queue's master. Under a global prefetch or with
+// KeepsUnwritten, a consumer without acknowledgements is attached with them, and the node acknowledges what it has written.
 func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	q, from, err := c.readable(r.Queue)
 	if err != nil {
@@ -58,7 +58,7 @@ func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	}, from, nil}
 	c.consumers[r.Tag] = k
 	delete(c.selfAcked, r.Tag)
-	if c.global.limit > 0 && r.NoAck {
+	if r.NoAck && (c.global.limit > 0 || r.KeepsUnwritten) {
 		c.selfAcked[r.Tag], args.NoAck, args.Prefetch = true, false, 0
 	}
 	args.Prefetch = c.global.share(args.Prefetch)
@@ -191,6 +191,7 @@ func (c *channel) Close(ctx context.Context) {
 	defer c.sess.closedChannel(c)
 	c.replies.end("")
 	c.endStreams()
+	c.excuseUnwritten()
 	c.queues.Close(ctx)
 	c.endWaiting()
 	c.meters.close()

@@ -90,6 +90,8 @@ type Service struct {
 	replies     replies
 	owners      owners
 	noted       sync.Map // see firstOccurrence
+	// retaining is read-locked from the routing of a retained message until the table's proxy has that message.
+	retaining sync.RWMutex
 }
 
 // New makes a service.

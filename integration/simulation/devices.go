@@ -100,6 +100,10 @@ func (f *fleet) start(seeds *rand.Rand) {
 		rng := fork(seeds)
 		f.senders.Go(func() { device(rng) })
 	}
+	for _, client := range []func(*rand.Rand){f.subscribeDuringBursts, f.takeAutomatically} {
+		rng := fork(seeds)
+		f.all.Go(func() { client(rng) })
+	}
 }
 
 func subscriberName(qos byte) string { return fmt.Sprint("subscriber", qos) }
@@ -107,6 +111,7 @@ func subscriberName(qos byte) string { return fmt.Sprint("subscriber", qos) }
 // receive is a subscriber. That with QoS 0 has a clean session.
 func (f *fleet) receive(qos byte, rng *rand.Rand) {
 	holds := map[uint16]bool{} // identifiers between PUBREC and PUBREL
+	var late []*mqtt.Packet    // PUBACKs that the last connection has not sent
 	for f.done.Err() == nil {
 		f.visit(f.done, rng, deviceLogin(subscriberName(qos), qos == 0), func(c connection) {
 			if qos == 0 && !c.subscribe("data/#", 0) {
@@ -114,6 +119,10 @@ func (f *fleet) receive(qos byte, rng *rand.Rand) {
 			}
 			if qos > 0 && !c.present {
 				f.h.complain("%s has lost its session", subscriberName(qos))
+			}
+			if qos == 1 && (len(late) > 0 || rng.IntN(2) == 0) {
+				late = f.answerLate(c, late, rng)
+				return
 			}
 			// It leaves by itself now and then, in the middle of an exchange.
 			for reply := f.take(c, qos, holds); reply != nil && rng.IntN(150) > 0; reply = f.take(c, qos, holds) {
@@ -123,6 +132,30 @@ func (f *fleet) receive(qos byte, rng *rand.Rand) {
 			}
 		})
 	}
+}
+
+// answerLate acts as libraries do whose application acknowledges from another thread. One connection acknowledges a few messages, and
+// returns the PUBACKs of a few more. The next connection sends those, and ends before its own messages are looked at.
+func (f *fleet) answerLate(c connection, late []*mqtt.Packet, rng *rand.Rand) (unsent []*mqtt.Packet) {
+	if len(late) > 0 {
+		_ = sleep(c.ctx, 100*time.Millisecond) // the messages come again meanwhile
+		for _, reply := range late {
+			_ = c.Send(reply) // the connection ends either way
+		}
+		return nil
+	}
+	for number, inTime := 0, 1+rng.IntN(3); number < inTime+3; number++ {
+		switch reply := f.take(c, 1, nil); {
+		case reply == nil:
+			return unsent
+		case reply.ID == 0:
+		case number < inTime:
+			_ = c.Send(reply) // a failure ends the connection, which take notices
+		default:
+			unsent = append(unsent, reply)
+		}
+	}
+	return unsent
 }
 
 // take carries out a subscriber's next packet and returns its reply, which has no identifier if none is due.

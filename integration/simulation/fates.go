@@ -13,6 +13,8 @@ type fates struct {
 	messages map[string]*fate
 	newest   int          // retained message that was acknowledged
 	doubtful map[int]bool // retained messages without an answer, which may take effect at any later time
+	// owed are the messages that the present round of a client still lacks, by that client.
+	owed map[string]map[string]bool
 }
 
 type fate struct {
@@ -80,7 +82,37 @@ func (l *fates) isStale(number, newest int) bool {
 	return number < newest && !lateRetained.allows(l.doubtful[number])
 }
 
-// judge names the acknowledged messages that a persistent session lacks, and those that have come too often.
+func (l *fates) owe(client, message string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.owed == nil {
+		l.owed = map[string]map[string]bool{}
+	}
+	if l.owed[client] == nil {
+		l.owed[client] = map[string]bool{}
+	}
+	l.owed[client][message] = true
+}
+
+func (l *fates) paid(client, message string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.owed[client], message)
+}
+
+func (l *fates) isOwed(client string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.owed[client]) > 0
+}
+
+func (l *fates) forget(client string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.owed, client)
+}
+
+// judge names the acknowledged messages that a persistent session or a round lacks, and those that have come too often.
 func (l *fates) judge() (missing, doubled []string, acknowledged int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,6 +126,11 @@ func (l *fates) judge() (missing, doubled []string, acknowledged int) {
 		}
 		if m.qos == 2 && m.arrivals[2] > 1 || m.qos != 1 && m.arrivals[0] > 1 {
 			doubled = append(doubled, fmt.Sprintf("%s has QoS %d, and the subscribers got it %v times", body, m.qos, m.arrivals))
+		}
+	}
+	for _, client := range slices.Sorted(maps.Keys(l.owed)) {
+		for _, message := range slices.Sorted(maps.Keys(l.owed[client])) {
+			missing = append(missing, fmt.Sprintf("%s was acknowledged, and %s has not got it", message, client))
 		}
 	}
 	return missing, doubled, acknowledged

@@ -58,7 +58,8 @@ type Channel struct {
 // use is what a channel keeps of a queue that it has used.
 type use struct {
 	published numbering
-	drawn     bool // it has consumed or got from the queue
+	repeated  numbering // of the publishes under Channel.repeatKey
+	drawn     bool      // it has consumed or got from the queue
 }
 
 // maxCorked is how many proxies a channel lets gather at a time.
@@ -77,7 +78,7 @@ func (c *Channel) begin(p *Proxy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.uses[p] == nil {
-		c.uses[p] = &use{published: numbering{base: 1}}
+		c.uses[p] = &use{published: numbering{base: 1}, repeated: numbering{base: 1}}
 	}
 }
 
@@ -138,7 +139,7 @@ func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wai
 	c.published++
 	came := c.arrival(seq)
 	for _, p := range targets {
-		c.publishTo(p, &heldPublish{c.published, seq, m, came})
+		c.publishTo(p, &heldPublish{number: c.published, seq: seq, m: m, came: came})
 		c.cork(p)
 	}
 	if len(c.corked) > maxCorked {

@@ -18,6 +18,7 @@ type heldPublish struct {
 	seq    uint64
 	m      message.Message
 	came   time.Duration // see arrival
+	repeat bool          // the queue has refused it before
 }
 
 // room tracks a publish that was held. missing counts the queues that have not taken it yet, and closed is closed when
@@ -44,7 +45,12 @@ func (c *Channel) publishTo(p *Proxy, h *heldPublish) {
 // as having answered. It is called under the proxy's lock.
 func (c *Channel) offer(p *Proxy, h *heldPublish) bool {
 	p.admit(c)
-	_, err := p.core.Publish(c.key, h.m)
+	key := c.key
+	if h.repeat && !p.deleted {
+		key = c.repeatKey()
+		p.channels[key] = c
+	}
+	_, err := p.core.Publish(key, h.m)
 	switch {
 	case errors.Is(err, origin.ErrBlocked):
 		return false

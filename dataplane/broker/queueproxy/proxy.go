@@ -153,6 +153,10 @@ func (p *Proxy) closeChannel(c *Channel) {
 	}
 	p.core.CloseChannel(c.key)
 	delete(p.channels, c.key)
+	if c.retries != nil {
+		p.core.CloseChannel(c.repeatKey())
+		delete(p.channels, c.repeatKey())
+	}
 	p.carryOut()
 }
 

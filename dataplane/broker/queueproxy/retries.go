@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/origin"
+	"warren/dataplane/queue/protocol"
 )
 
 // retryPause is the time between two attempts to publish a refused message.
@@ -25,6 +26,14 @@ type retries struct {
 // RetryRefusals has refused publishes offered again for at most the given time, before the Receiver is told. It comes before the
 // channel's first publish.
 func (c *Channel) RetryRefusals(patience time.Duration) { c.retries = &retries{patience: patience} }
+
+// repeatKey is the channel's name for what it publishes again. Its mark keeps a queue with reject-publish-dlx from making a dead
+// letter of each attempt. A channel that has this mark itself must not call RetryRefusals.
+func (c *Channel) repeatKey() origin.Channel {
+	key := c.key
+	key.Channel |= protocol.ResendMark
+	return key
+}
 
 // retryLater keeps a publish for the next attempt, and reports whether there is time for one. It is called with mu held.
 func (c *Channel) retryLater(p *Proxy, h heldPublish) bool {

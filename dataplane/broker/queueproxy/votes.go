@@ -21,6 +21,14 @@ type numbered struct {
 	came time.Duration // see arrival
 }
 
+// numbering returns the numbering of the channel's repeats, or that of its other publishes.
+func (u *use) numbering(repeats bool) *numbering {
+	if repeats {
+		return &u.repeated
+	}
+	return &u.published
+}
+
 // wasAnswered stands in the place of a publish that was answered before an earlier one.
 const wasAnswered = ^uint64(0)
 
@@ -53,14 +61,14 @@ func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.uses[p].published.seqs.Push(numbered{h.seq, h.came})
+	c.uses[p].numbering(h.repeat).seqs.Push(numbered{h.seq, h.came})
 }
 
 // answered takes one queue's answer to the publishes that o names. It tells the Receiver of each publish for which all
 // queues have answered now, and times the confirms. It is called under the proxy's lock.
 func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 	c.mu.Lock()
-	q := &c.uses[p].published
+	q := c.uses[p].numbering(o.Channel != c.key)
 	var taken, refused []uint64
 	timer := confirmTimer{proxy: p}
 	for n := max(o.First, q.base); n <= o.Last && n < q.base+uint64(q.seqs.Len()); n++ {
@@ -70,7 +78,7 @@ func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 		if seq == 0 || seq == wasAnswered {
 			continue
 		}
-		if a == answerRefused && c.retryLater(p, heldPublish{seq: seq, m: o.Refused[n-o.First], came: at.came}) {
+		if a == answerRefused && c.retryLater(p, heldPublish{seq: seq, m: o.Refused[n-o.First], came: at.came, repeat: true}) {
 			continue
 		}
 		complete, all := c.count(p, seq, a)

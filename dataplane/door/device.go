@@ -30,9 +30,8 @@ type Device interface {
 	// Retained returns retained messages whose routing keys match a binding key, from a key on. next is "" after the last.
 	// The caller releases them. If they find no room in memory, it waits if mayWait is set, and fails otherwise.
 	Retained(ctx context.Context, pattern, from string, mayWait bool) (page []*outgoing.Parked, next string, err error)
-	// AwaitRetained waits until the retained messages that any node has routed so far are stored. It reports whether there were
-	// any under way, in which case an earlier or concurrent Retained may have missed them. Any goroutine may call it.
-	AwaitRetained(ctx context.Context) (waited bool)
+	// AwaitRetained waits until the retained messages that any node has routed so far are stored.
+	AwaitRetained(ctx context.Context)
 	// ProvideRetained comes before a publish with Publish.Retain.
 	ProvideRetained(ctx context.Context) error
 	// WhenSettled calls then once the deliveries of a token's queue that were settled so far can never come again.

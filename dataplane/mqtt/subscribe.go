@@ -75,20 +75,13 @@ func (c *conn) announce(filters []packet.Filter) (done func()) {
 // readAheadBytes is after how many bytes of retained messages a SUBSCRIBE leaves the rest to the writer.
 const readAheadBytes = 1 << 20
 
-// readRetained is firstPages, but a new subscription misses no retained message that was on its way to the table. Usually there is
-// none, so the first reading does not wait to learn that.
+// readRetained is firstPages, but a new subscription misses no retained message that was on its way to the table. The reading must
+// not begin before the wait has ended: a message may be stored after the reading and before its node is asked.
 func (c *conn) readRetained(subscriptions []*subscription, someNew bool) []retainedRun {
-	if !someNew {
-		return c.firstPages(subscriptions)
+	if someNew {
+		c.device.AwaitRetained(c.ctx)
 	}
-	missed := make(chan bool, 1)
-	go func() { missed <- c.device.AwaitRetained(c.ctx) }()
-	runs := c.firstPages(subscriptions)
-	if <-missed {
-		releaseRuns(runs)
-		runs = c.firstPages(subscriptions)
-	}
-	return runs
+	return c.firstPages(subscriptions)
 }
 
 func releaseRuns(runs []retainedRun) {

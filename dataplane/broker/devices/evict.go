@@ -83,8 +83,10 @@ func Register(handle func(method string, h link.CallHandler), present func() *Se
 		return a, nil
 	}))
 	handle(callAwaitRetained, link.Answer(func(ctx context.Context, q awaitRetainedQuestion) (bool, error) {
-		s := present()
-		return s != nil && s.answerAwaitRetained(ctx, q), nil
+		if s := present(); s != nil {
+			s.answerAwaitRetained(ctx, q)
+		}
+		return true, nil
 	}))
 	registerOlder(handle, present)
 }

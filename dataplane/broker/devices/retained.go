@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"warren/dataplane/broker/queuehost"
@@ -28,37 +27,34 @@ type awaitRetainedQuestion struct {
 
 // AwaitRetained implements door.Device. A message that was routed before a subscription existed reaches its subscriber only through
 // the table, so the subscriber must not read the table before that message is in it. A silent node is not waited for.
-func (d *Device) AwaitRetained(ctx context.Context) (waited bool) {
+func (d *Device) AwaitRetained(ctx context.Context) {
 	s := d.service
 	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.RetainedTable); !exists {
-		return false
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, retainedWait)
 	defer cancel()
 	var othersKnow bool
 	s.cfg.Node.View(func(st *state.State) { othersKnow = st.FeatureEnabled(state.FeatureRelease8) })
 	var calls sync.WaitGroup
-	var some atomic.Bool
 	for _, n := range s.upNodes() {
 		if !othersKnow || n.Witness || n.Name == s.cfg.Self.Name || s.cfg.Links.Silent(n.Name) {
 			continue
 		}
 		calls.Go(func() {
-			if there, err := link.Ask[bool](ctx, s.cfg.Links, n.Name, callAwaitRetained, awaitRetainedQuestion{d.id.VHost}); there || err != nil {
-				some.Store(true)
-			}
+			// A node that does not answer must not fail the subscription.
+			_, _ = link.Ask[bool](ctx, s.cfg.Links, n.Name, callAwaitRetained, awaitRetainedQuestion{d.id.VHost})
 		})
 	}
-	waited = s.cfg.Sessions.AwaitRetained(ctx, d.id.VHost)
+	s.cfg.Sessions.AwaitRetained(ctx, d.id.VHost)
 	calls.Wait()
-	return waited || some.Load()
 }
 
 // answerAwaitRetained is another node's part of AwaitRetained.
-func (s *Service) answerAwaitRetained(ctx context.Context, q awaitRetainedQuestion) (waited bool) {
+func (s *Service) answerAwaitRetained(ctx context.Context, q awaitRetainedQuestion) {
 	ctx, cancel := context.WithTimeout(ctx, retainedWait)
 	defer cancel()
-	return s.cfg.Sessions.AwaitRetained(ctx, q.VHost)
+	s.cfg.Sessions.AwaitRetained(ctx, q.VHost)
 }
 
 var errNoRoom = errors.New("retained messages have no room in memory at present")

@@ -54,8 +54,8 @@ func (p *Proxy) Taken(consumer uint64, count, bytes int64) {
 }
 
 // AwaitPublishes waits until the queue has answered the publishes that this node's channels have made so far, or until ctx ends. It
-// reports whether there were any.
-func (p *Proxy) AwaitPublishes(ctx context.Context) (waited bool) {
+// looks less often the longer it waits, since thousands may wait while the queue has no master.
+func (p *Proxy) AwaitPublishes(ctx context.Context) {
 	count := func() (all, answered uint64) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -63,12 +63,11 @@ func (p *Proxy) AwaitPublishes(ctx context.Context) (waited bool) {
 		return all + p.held, answered
 	}
 	goal, answered := count()
-	for waited = answered < goal; answered < goal && retry.Sleep(ctx, time.Millisecond); {
+	for began := time.Now(); answered < goal && retry.Sleep(ctx, max(time.Since(began)/8, time.Millisecond)); {
 		var all uint64
 		all, answered = count()
 		goal = min(goal, all) // a channel that closes gives its held publishes up
 	}
-	return waited
 }
 
 // do runs f on the core and carries out what follows.

@@ -36,13 +36,14 @@ func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *door.Publish)
 	return c.service.cfg.Node.Calm(), nil
 }
 
-// AwaitRetained waits until the retained messages that this node has routed in a virtual host are stored, or until ctx ends. It
-// reports whether there were any under way.
-func (s *Service) AwaitRetained(ctx context.Context, vhost string) (waited bool) {
+// AwaitRetained waits until the retained messages that this node has routed in a virtual host are stored, or until ctx ends.
+func (s *Service) AwaitRetained(ctx context.Context, vhost string) {
 	s.retaining.Lock()
 	table, exists := s.cfg.Routes.Queue(vhost, state.RetainedTable)
 	s.retaining.Unlock()
-	return exists && s.proxy(table).AwaitPublishes(ctx)
+	if exists {
+		s.proxy(table).AwaitPublishes(ctx)
+	}
 }
 
 // May refuses what the user may not do in the session's virtual host.

@@ -14,6 +14,10 @@ import (
 // maxHeldBytes is how much of a client's messages may be on its way into the device's memory.
 const maxHeldBytes = 8 << 20
 
+// maxRepeatableBytes is how much of a client's messages may be unanswered if the node has to keep them for a repeat. It is twice the
+// window of one queue, so it slows no client whose messages are taken.
+const maxRepeatableBytes = 32 << 20
+
 // Before MQTT 5, a client cannot be told of a refusal, and repeats a message only in a new connection. So the node repeats the message for
 // refusalPatience, and then closes the connection. It does that after refusalPause, so that a client which reconnects at once
 // causes no storm of connections.
@@ -26,26 +30,28 @@ var errRefused = packet.Errorf(packet.BrokerError, "a message was refused: one o
 
 // answers are the PUBACKs and PUBRECs that a client is owed. They are sent in the order of its messages, as the standard demands.
 type answers struct {
-	line      deque.Deque[answer]
-	last      uint64 // the sequence number of the newest
-	heldBytes int
-	refused   []uint16 // identifiers of messages with QoS 2 that the reader still takes for received
-	warned    bool
-	closing   *time.Timer // ends the connection after a refusal that cannot be told
+	line            deque.Deque[answer]
+	last            uint64 // the sequence number of the newest
+	heldBytes       int
+	repeatableBytes int
+	refused         []uint16 // identifiers of messages with QoS 2 that the reader still takes for received
+	warned          bool
+	closing         *time.Timer // ends the connection after a refusal that cannot be told
 }
 
 type answer struct {
-	kind   packet.Type
-	reason packet.Reason
-	id     uint16
-	waits  uint8 // for so many confirms
-	repeat bool  // of the last message with this identifier, whose fate it shares
-	holds  bool  // the device keeps the message for its PUBREL
-	held   int   // bytes
+	kind       packet.Type
+	reason     packet.Reason
+	id         uint16
+	waits      uint8 // for so many confirms
+	repeat     bool  // of the last message with this identifier, whose fate it shares
+	holds      bool  // the device keeps the message for its PUBREL
+	held       int   // bytes
+	repeatable int   // bytes
 }
 
 func (o *outbox) mayPublish() bool {
-	return o.answers.line.Len() < receiveMaximum && o.answers.heldBytes < maxHeldBytes
+	return o.answers.line.Len() < receiveMaximum && o.answers.heldBytes < maxHeldBytes && o.answers.repeatableBytes < maxRepeatableBytes
 }
 
 func (o *outbox) allAnswered() bool { return o.answers.line.Len() == 0 }
@@ -59,10 +65,14 @@ func (o *outbox) expectConfirm(p *packet.Packet, held bool) uint64 {
 	if held {
 		a.waits, a.holds, a.held = 2, true, len(p.Payload)
 	}
+	if o.conn.version < packet.V5 {
+		a.repeatable = len(p.Payload)
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.answers.line.Push(a)
 	o.answers.heldBytes += a.held
+	o.answers.repeatableBytes += a.repeatable
 	o.answers.last++
 	return o.answers.last
 }
@@ -111,6 +121,7 @@ func (o *outbox) sendAnswers() {
 	for all.line.Len() > 0 && all.line.At(0).waits == 0 {
 		a := all.line.Pop()
 		all.heldBytes -= a.held
+		all.repeatableBytes -= a.repeatable
 		if a.repeat && slices.Contains(all.refused, a.id) {
 			a.reason = packet.BrokerError
 		}

@@ -109,7 +109,7 @@ func (c *channel) ConsumerCancelled(tag string, down bool) {
 // A delivery that needs no acknowledgement never waits, because its queue has removed the message and could not take it back.
 func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 	out := make([]door.Delivery, 0, len(ds))
-	c.meters.delivered(from, ds)
+	selfAcked := 0
 	c.mu.Lock()
 	if c.traced() {
 		c.traceDeliveries(ds)
@@ -118,6 +118,7 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 		u := unwritten{from: from, consumer: d.Consumer, size: d.Size}
 		if c.selfAcked[d.Tag] {
 			u.ack = d.ID
+			selfAcked++
 		}
 		c.unwrittenOf(d.Tag).Push(u)
 		delivery := door.Delivery{
@@ -128,6 +129,7 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 			out = append(out, delivery)
 		}
 	}
+	c.meters.delivered(from, ds, selfAcked)
 	if len(c.global.waiting) > 0 { // without the lock, a Settle could hand on the waiting deliveries before these
 		defer c.mu.Unlock()
 	} else {

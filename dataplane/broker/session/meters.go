@@ -92,8 +92,9 @@ func (m *meters) read(s *streamConsumer, d info.Deed, n int) {
 	s.meter.Count(d, n)
 }
 
-// delivered counts a queue's deliveries: those with and without acknowledgement, and the redeliveries among them.
-func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery) {
+// delivered counts a queue's deliveries: those with and without acknowledgement, and the redeliveries among them. selfAcked is how
+// many of them the node acknowledges, which for their client need no acknowledgement.
+func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery, selfAcked int) {
 	if m.fansOut {
 		return
 	}
@@ -108,8 +109,8 @@ func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery) {
 			again++
 		}
 	}
-	m.consumed(from, info.Delivered, acked)
-	m.consumed(from, info.DeliveredNoAck, free)
+	m.consumed(from, info.Delivered, acked-selfAcked)
+	m.consumed(from, info.DeliveredNoAck, free+selfAcked)
 	m.consumed(from, info.Redelivered, again)
 }
 

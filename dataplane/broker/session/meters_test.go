@@ -104,3 +104,20 @@ func TestMeters(t *testing.T) {
 		}
 	})
 }
+
+// The client acknowledges nothing, so deliveries that were counted as waiting for it would never be settled in the statistics.
+func TestDeliveriesThatTheNodeAcknowledgesCountAsAutomatic(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		c := newRig(t).client()
+		c.declare("q", nil)
+		if err := c.Consume(t.Context(), door.Consume{Queue: "q", Tag: "t", NoAck: true, KeepsUnwritten: true}); err != nil {
+			t.Fatal(err)
+		}
+		c.publish(0, "", "q", "1")
+		c.Flush()
+		c.expect("t: 1")
+		if got := counts(c.sess.MessageStats(c.info.ID)); got[info.DeliveredNoAck] != 1 || got[info.Delivered] != 0 {
+			t.Errorf("the channel counts %v", got)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/mqtt/packet"
+	"warren/metadata/state"
 )
 
 // What becomes of the messages of MQTT while one of their queues does not take them.
@@ -26,5 +27,28 @@ func TestMQTTRepeatsOfARefusedMessageMakeNoDeadLetters(t *testing.T) {
 		check(t, <-answer)
 		c.empties("full", "second")
 		c.empties("dead", "second")
+	})
+}
+
+func TestMQTTRepeatsOfARefusedMessageSlowDown(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("full", roomForOne)
+		check(t, c.QueueBind("full", "a", "amq.topic", false, nil))
+		d := n[0].device(hello{id: "d", version: packet.V311}).put(note("a", "first", 1))
+		if d.tryPut(note("a", "second", 1)) == nil {
+			t.Fatal("a full queue has taken a message")
+		}
+		if attempts := n[0].discards("full").Refused; attempts < 10 || attempts > 20 {
+			t.Errorf("the queue has refused one message %d times", attempts)
+		}
+	})
+}
+
+func TestMQTTRetainedMessageWithQoS0BeyondTheLimitIsCounted(t *testing.T) {
+	withMQTT(t, 1, "warren.mqtt_retained_limit = 1", func(t *testing.T, n []*member) {
+		n[0].device(hello{}).put(retained("a", "kept", 1), retained("b", "dropped", 0), retained("a", "replaced", 1))
+		if count := n[0].discards(state.RetainedTable).Refused; count != 1 {
+			t.Errorf("%d refusals are counted", count)
+		}
 	})
 }

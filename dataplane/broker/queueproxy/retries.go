@@ -7,10 +7,12 @@ import (
 
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
+	"warren/retry"
 )
 
-// retryPause is the time between two attempts to publish a refused message.
-const retryPause = 100 * time.Millisecond
+// retryPauses are the times between the attempts to publish a refused message. They grow, because thousands of devices may wait
+// for one queue, and its copies hear of each refusal.
+var retryPauses = retry.Backoff{First: 100 * time.Millisecond, Max: 800 * time.Millisecond}
 
 // retries offers refused publishes again, each to the one queue that has refused it, so that no other queue gets it twice. The
 // channel's mu guards it.
@@ -20,12 +22,15 @@ type retries struct {
 	lines map[*Proxy][]heldPublish
 	// deadlines say, by sequence number, from when on a refusal is final.
 	deadlines map[uint64]time.Time
-	timer     *time.Timer // nil while no line waits
+	timer     *time.Timer   // nil while no line waits
+	pauses    retry.Backoff // they begin anew when a queue takes a repeat
 }
 
 // RetryRefusals has refused publishes offered again for at most the given time, before the Receiver is told. It comes before the
 // channel's first publish.
-func (c *Channel) RetryRefusals(patience time.Duration) { c.retries = &retries{patience: patience} }
+func (c *Channel) RetryRefusals(patience time.Duration) {
+	c.retries = &retries{patience: patience, pauses: retryPauses}
+}
 
 // repeatKey is the channel's name for what it publishes again. Its mark keeps a queue with reject-publish-dlx from making a dead
 // letter of each attempt. A channel that has this mark itself must not call RetryRefusals.
@@ -64,7 +69,7 @@ func (c *Channel) addRetry(p *Proxy, h heldPublish) {
 	}
 	r.lines[p] = slices.Insert(line, at, h)
 	if r.timer == nil {
-		r.timer = time.AfterFunc(retryPause, c.retryAll)
+		r.timer = time.AfterFunc(r.pauses.Next(), c.retryAll)
 	}
 }
 

@@ -68,7 +68,8 @@ func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 // queues have answered now, and times the confirms. It is called under the proxy's lock.
 func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 	c.mu.Lock()
-	q := c.uses[p].numbering(o.Channel != c.key)
+	repeats := o.Channel != c.key
+	q := c.uses[p].numbering(repeats)
 	var taken, refused []uint64
 	timer := confirmTimer{proxy: p}
 	for n := max(o.First, q.base); n <= o.Last && n < q.base+uint64(q.seqs.Len()); n++ {
@@ -84,6 +85,9 @@ func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 		complete, all := c.count(p, seq, a)
 		if a == answerTaken {
 			timer.add(at.came, complete && all)
+		}
+		if a == answerTaken && repeats {
+			c.retries.pauses.Reset()
 		}
 		switch {
 		case !complete:

@@ -52,3 +52,32 @@ func TestMQTTRetainedMessageWithQoS0BeyondTheLimitIsCounted(t *testing.T) {
 		}
 	})
 }
+
+// A queue that is silent during its failover refuses no message with QoS 1 either.
+func TestMQTTQoS2IsNotRefusedWhileItsQueueIsSilent(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].policy("^far", `{"ha-mode":"all"}`)
+		c := n[2].client().declare("far", nil)
+		n[0].awaitMirrors("far", 2)
+		check(t, c.QueueBind("far", "a", "amq.topic", false, nil))
+		d := n[0].device(lasting("d")).put(note("a", "x", 2))
+		n[0].awaitMirrors(state.SessionTable, 2)
+		defer n[2].cutOff()()
+		for range 1000 {
+			d.put(note("a", "x", 2))
+			time.Sleep(5 * time.Millisecond)
+		}
+	})
+}
+
+func TestMQTTQoS2IsStillRefusedForAQueueThatIsFull(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		check(t, n[0].client().declare("full", roomForOne).QueueBind("full", "a", "amq.topic", false, nil))
+		d := n[0].device(lasting("d"))
+		for taken := 0; d.tryPut(note("a", "x", 2)) == nil; taken++ {
+			if taken > 200 {
+				t.Fatal("the limit of the queue does not hold the publisher back")
+			}
+		}
+	})
+}

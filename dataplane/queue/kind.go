@@ -32,6 +32,8 @@ type forwarder interface {
 	has(seq uint64) bool
 	// canForward reports whether forward may be called now. If not, a Flush follows when letters have left.
 	canForward() bool
+	// fails reports whether messages wait for a target that has refused one of them or was down.
+	fails() bool
 }
 
 // chooseKind sets the kind of the queue from its options when a term begins. reset has made it plain.

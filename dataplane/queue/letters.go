@@ -87,6 +87,7 @@ type letters struct {
 	outBytes int64
 	removed  deque.Deque[removedLetter]
 	awaited  bool // see LettersAwaited
+	failing  bool // see LettersFailing
 	// lent is how many records of pending are loans.
 	lent     int
 	overflow overflow
@@ -386,6 +387,12 @@ func (p *Process) LettersAwaited(awaited bool) (changed bool) {
 	changed, p.letters.awaited = p.letters.awaited != awaited, awaited
 	return changed
 }
+
+// LettersFailing says whether parked letters wait for a target that has refused one of them or was down.
+func (p *Process) LettersFailing(failing bool) { p.letters.failing = failing }
+
+// fails implements forwarder.
+func (l *letters) fails() bool { return l.failing }
 
 // LetterLost says, before LettersDone, that no queue has taken a letter.
 func (p *Process) LetterLost(at protocol.Position) {

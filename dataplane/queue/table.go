@@ -347,12 +347,20 @@ func (t *table) rowWaits(seq uint64) {
 
 // mostWaiting is how many released messages of one owner may wait for their targets. Beyond it the table holds no further message
 // of that owner's session, or it would store without bound what a full queue refuses.
-const mostWaiting = 100
+// A target that is only silent, as during a failover, refuses no other publisher either, so mostWaitingInSilence holds then.
+const (
+	mostWaiting          = 100
+	mostWaitingInSilence = 50_000
+)
 
 // holdsBack reports whether a row is a child of a session that has too many messages waiting.
 func (t *table) holdsBack(key string) bool {
 	owner, rest, _ := strings.Cut(key, KeySeparator)
-	return t.waiting[owner] >= mostWaiting && strings.Contains(rest, KeySeparator)
+	most := mostWaitingInSilence
+	if t.letters.fails() {
+		most = mostWaiting
+	}
+	return t.waiting[owner] >= most && strings.Contains(rest, KeySeparator)
 }
 
 // restoreRecheck is after how many milliseconds an expired row looks again whether its restore is whole.

@@ -42,6 +42,7 @@ type line struct {
 	probeAt uint64
 	movedAt uint64 // the interval in which the line was opened, or the target last took a letter
 	logged  bool   // that it has stalled
+	failed  bool   // the target has refused a letter, or was down
 	// smallest is the size of the smallest body that has waited in the line.
 	smallest int64
 }
@@ -110,7 +111,9 @@ func (o *Outbox) again(l *letter, target backingqueue.ID, refused bool) {
 	if refused {
 		place = o.placeAfterRefusal(l, target)
 	}
-	if ln := o.wait(l, target, place); ln.window > 0 {
+	ln := o.wait(l, target, place)
+	ln.failed = true
+	if ln.window > 0 {
 		ln.window, ln.probeAt = 0, o.intervals+uint64(ln.pause)
 		ln.pause = min(2*ln.pause, maxPause)
 	}
@@ -159,6 +162,16 @@ func (o *Outbox) AwaitsSilentTarget() bool {
 	}
 	for f := range o.flights {
 		if f.letter.parked && !f.letter.failed {
+			return true
+		}
+	}
+	return false
+}
+
+// AwaitsFailedTarget reports whether letters wait for a target that has refused one of them or was down, and was not only silent.
+func (o *Outbox) AwaitsFailedTarget() bool {
+	for _, ln := range o.lines {
+		if ln.failed {
 			return true
 		}
 	}

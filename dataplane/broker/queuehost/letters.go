@@ -62,6 +62,7 @@ func (l *letters) report() error {
 			})
 		})
 	}
+	l.c.process.LettersFailing(l.out.AwaitsFailedTarget())
 	if l.c.process.LettersAwaited(l.out.AwaitsSilentTarget()) {
 		l.c.flushAgain = true
 	}

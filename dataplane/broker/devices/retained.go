@@ -34,6 +34,11 @@ func (d *Device) AwaitRetained(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, retainedWait)
 	defer cancel()
+	s.awaitingRetained.share(ctx, d.id.VHost, func() { s.awaitRetained(ctx, d.id.VHost) })
+}
+
+// awaitRetained asks all nodes at once, and waits for their answers.
+func (s *Service) awaitRetained(ctx context.Context, vhost string) {
 	var othersKnow bool
 	s.cfg.Node.View(func(st *state.State) { othersKnow = st.FeatureEnabled(state.FeatureRelease8) })
 	var calls sync.WaitGroup
@@ -43,10 +48,10 @@ func (d *Device) AwaitRetained(ctx context.Context) {
 		}
 		calls.Go(func() {
 			// A node that does not answer must not fail the subscription.
-			_, _ = link.Ask[bool](ctx, s.cfg.Links, n.Name, callAwaitRetained, awaitRetainedQuestion{d.id.VHost})
+			_, _ = link.Ask[bool](ctx, s.cfg.Links, n.Name, callAwaitRetained, awaitRetainedQuestion{vhost})
 		})
 	}
-	s.cfg.Sessions.AwaitRetained(ctx, d.id.VHost)
+	s.cfg.Sessions.AwaitRetained(ctx, vhost)
 	calls.Wait()
 }
 

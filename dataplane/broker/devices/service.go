@@ -71,7 +71,8 @@ type Service struct {
 	cfg    Config
 	remote queuehost.Remote
 
-	announced announcements
+	announced        announcements
+	awaitingRetained rounds
 
 	mu      sync.Mutex
 	claims  *claims

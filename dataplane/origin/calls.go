@@ -305,7 +305,7 @@ func (a *Attachment) deliver(m *protocol.Deliver) {
 func (a *Attachment) newDelivery(item *protocol.DeliverItem) Delivery {
 	a.nextDelivery++
 	return Delivery{
-		ID: a.nextDelivery, Consumer: item.Consumer, Redelivered: item.Redelivered, Position: item.Position.Seq,
+		ID: a.nextDelivery, Consumer: item.Consumer, Redelivered: item.Redelivered, Position: item.Position.Seq + item.Position.Epoch*epochStride,
 		Size: protocol.Size(&item.Message), Message: item.Message,
 	}
 }

@@ -58,6 +58,11 @@ type Output struct {
 	Letter      backingqueue.OriginID // Lettered
 }
 
+// epochStride folds the term of a message's position into its sequence number. Two terms may have used the same sequence numbers, and
+// their messages must differ also in the low 15 bits, from which MQTT makes packet identifiers. The golden section of that range keeps
+// successive terms far apart.
+const epochStride = 20251
+
 // Delivery is one message for a channel. ID names it in Ack, Reject and Requeue; it grows with each delivery of the
 // attachment. Consumer and Size are for Taken.
 type Delivery struct {
@@ -67,7 +72,7 @@ type Delivery struct {
 	NoAck       bool // nothing to acknowledge
 	Redelivered bool
 	Size        int64
-	Position    uint64 // in its queue
+	Position    uint64 // in its queue, as one number; see epochStride
 	Message     message.Message
 }
 

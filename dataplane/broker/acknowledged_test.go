@@ -56,7 +56,9 @@ func TestMQTT311IsDisconnectedWhenAQueueKeepsRefusing(t *testing.T) {
 		d := n[0].device(hello{id: "d", version: packet.V311}).put(note("t", "a", 1))
 		check(t, d.Send(note("t", "b", 1)))
 		time.Sleep(15 * time.Second)
-		if _, err := d.Answer(t.Context(), packet.PubAck); !errors.Is(err, mqtttest.ErrClosed) {
+		ctx, cancel := timeoutContext()
+		defer cancel()
+		if _, err := d.Answer(ctx, packet.PubAck); !errors.Is(err, mqtttest.ErrClosed) {
 			t.Fatalf("got %v, want the end of the connection", err)
 		}
 		c.empties("narrow", "a")

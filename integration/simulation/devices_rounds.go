@@ -15,7 +15,7 @@ import (
 // The clients in this file are owed messages only while their connections do not break. Each works in rounds, and a round whose
 // connection breaks is forgotten. A round that lacks a message never ends, and fates.judge names that message.
 
-// roundSize is how many messages are published in a round.
+// roundSize is how many messages STOMP sends in a round. A burst has up to five times as many.
 const roundSize = 20
 
 // subscribeDuringBursts subscribes to topics while a gateway publishes their retained messages. Each acknowledged message must come,
@@ -29,8 +29,10 @@ func (f *fleet) subscribeDuringBursts(rng *rand.Rand) {
 				defer f.forget(client)
 				var burst sync.WaitGroup
 				pauses := fork(rng)
-				burst.Go(func() { f.publishBurst(gateway, client, prefix, pauses) })
+				subscribing, answered := context.WithCancel(gateway.ctx)
+				burst.Go(func() { f.publishBurst(subscribing, gateway, client, prefix, pauses) })
 				subscribed := panel.subscribe(prefix+"+", 1)
+				answered()
 				burst.Wait()
 				for subscribed && f.isOwed(client) {
 					select {
@@ -48,15 +50,16 @@ func (f *fleet) subscribeDuringBursts(rng *rand.Rand) {
 	}
 }
 
-// publishBurst does not wait for an acknowledgement until it has sent all messages.
-func (f *fleet) publishBurst(c connection, owedTo, prefix string, rng *rand.Rand) {
-	for id := range uint16(roundSize) {
-		p := &mqtt.Packet{Type: mqtt.Publish, ID: id + 1, Topic: fmt.Sprint(prefix, id+1), QoS: 1, Retain: true, Payload: []byte("on")}
-		if sleep(c.ctx, upTo(rng, 2*time.Millisecond)) != nil || c.Send(p) != nil {
+// publishBurst publishes until ctx ends, and only then waits for the acknowledgements.
+func (f *fleet) publishBurst(ctx context.Context, c connection, owedTo, prefix string, rng *rand.Rand) {
+	var id uint16
+	for id < 5*roundSize && sleep(ctx, upTo(rng, time.Millisecond)) == nil {
+		id++
+		if c.Send(&mqtt.Packet{Type: mqtt.Publish, ID: id, Topic: fmt.Sprint(prefix, id), QoS: 1, Retain: true, Payload: []byte("on")}) != nil {
 			return
 		}
 	}
-	for range roundSize {
+	for range id {
 		a := c.answer()
 		if a == nil {
 			return
@@ -88,8 +91,8 @@ func (f *fleet) takeAutomatically(rng *rand.Rand) {
 				}
 			}
 		}
-		if c.Ask(life, "SUBSCRIBE", nil, "destination", destination, "id", "1") != nil ||
-			sleep(life, time.Duration(rng.IntN(2))*upTo(rng, 20*time.Millisecond)) != nil || c.Ask(life, "DISCONNECT", nil) != nil {
+		if c.Tell("SUBSCRIBE", nil, "destination", destination, "id", "1") != nil ||
+			sleep(life, time.Duration(rng.IntN(3))*upTo(rng, 5*time.Millisecond)) != nil || c.Ask(life, "DISCONNECT", nil) != nil {
 			queue++
 			f.forget(client)
 			return

@@ -56,6 +56,7 @@ type conn struct {
 	busy       chan struct{}
 	released   bool
 	readErr    error
+	begun      begunMessages
 	timeout    time.Duration // for a read; 0: none
 	loginTimer *time.Timer
 

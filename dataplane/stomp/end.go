@@ -14,12 +14,9 @@ import (
 // disconnectWait is how long the receipt of a DISCONNECT waits for the confirms of the messages before it.
 const disconnectWait = 30 * time.Second
 
-// writerWait is how long a DISCONNECT waits for a write to a client that does not read.
-const writerWait = time.Second
-
 // disconnect sends its receipt last: every message is confirmed or refused by then, and exclusive queues are gone.
 func (c *conn) disconnect(f *frame) error {
-	c.out.leaving.Store(true)
+	c.begun.stop()
 	var last *frame
 	if r := receiptOf(f); r.wanted {
 		err := c.await((*outbox).allAnswered, time.After(disconnectWait))
@@ -30,10 +27,6 @@ func (c *conn) disconnect(f *frame) error {
 			return err
 		}
 		last = receiptFrame(r.id)
-	}
-	// What the writer is sending must be acknowledged before the channel closes, or it would come again.
-	if err := c.await((*outbox).writerRests, time.After(writerWait)); errors.Is(err, door.ErrGone) {
-		return err
 	}
 	c.readErr = errDisconnect
 	c.release()
@@ -105,8 +98,12 @@ func (c *conn) release() {
 		tx.messages.Drop()
 	}
 	c.released, c.transactions = true, nil
-	c.out.leaving.Store(true)
+	c.begun.stop()
 	if c.channel != nil {
+		// If the socket is sound, the writer finishes what it has begun. Those messages would come again from their queues.
+		if c.failed() != nil || errors.Is(c.readErr, errDisconnect) {
+			c.begun.report(c)
+		}
 		c.channel.Flush()
 		c.channel.Close()
 	}

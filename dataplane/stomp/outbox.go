@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"warren/dataplane/door"
@@ -27,14 +26,11 @@ type outbox struct {
 	changed        chan struct{} // to the reader
 	maxUnconfirmed int
 	account        *outgoing.Account
-	// leaving is set when the channel is about to close. Messages are not written any more, since their queues take them back.
-	leaving atomic.Bool
 
 	mu            sync.Mutex
 	items         []item
 	weight        int
 	closed        bool
-	writing       bool          // the writer has a batch
 	beat          time.Duration // after which an idle writer sends a heart-beat; 0: never
 	subscriptions map[string]*subscription
 	held          map[string][]*holding // by consumer tag, which a later subscription may use again
@@ -93,7 +89,6 @@ func (o *outbox) is(ok func(*outbox) bool) bool {
 func (o *outbox) hasRoom() bool     { return o.weight <= maxWeight }
 func (o *outbox) mayPublish() bool  { return len(o.unconfirmed) < o.maxUnconfirmed }
 func (o *outbox) allAnswered() bool { return len(o.unconfirmed) == 0 }
-func (o *outbox) writerRests() bool { return !o.writing }
 
 // push needs the lock.
 func (o *outbox) push(f *frame) {
@@ -136,17 +131,8 @@ func (o *outbox) next(spare []item) (items []item, beat time.Duration, closed bo
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	items, o.items, o.weight = o.items, spare[:0], 0
-	o.writing = true
 	signal(o.changed)
 	return items, o.beat, o.closed
-}
-
-// wrote says that the writer has finished the batch of next.
-func (o *outbox) wrote() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.writing = false
-	signal(o.changed)
 }
 
 // expect numbers a publish.

@@ -14,10 +14,7 @@ type writer struct {
 	*conn
 	buf     door.SendBuffer
 	message frame // its memory is used again
-	// withholds is set once a message was left to its queue. No later one may be written, since Drained counts them in their order.
-	withholds bool
-	// runs and gathered are the messages in buf.
-	runs     []run
+	// gathered is the memory of the messages in buf.
 	gathered outgoing.Tally
 }
 
@@ -37,7 +34,6 @@ func (c *conn) write() {
 		var beat time.Duration
 		items, beat, closed = c.out.next(items)
 		w.writeAll(items)
-		c.out.wrote()
 		clear(items)
 		if cap(items) > 1024 {
 			items = nil
@@ -52,13 +48,6 @@ func (c *conn) write() {
 	}
 }
 
-// run counts the messages for one subscription that are gathered in the buffer.
-type run struct {
-	to       *subscription
-	messages int
-	bytes    int64
-}
-
 func (w *writer) writeAll(items []item) {
 	if len(items) == 0 {
 		return
@@ -66,15 +55,13 @@ func (w *writer) writeAll(items []item) {
 	w.buf.Begin()
 	for i := range items {
 		it := &items[i]
-		switch {
-		case it.frame != nil:
+		if it.frame != nil {
 			w.frame(it.frame)
-		case w.withholds || !it.to.private && w.out.leaving.Load():
-			w.withholds = true
+		} else {
 			w.gathered.Add(&it.message)
-		default:
-			w.frame(w.messageFrame(it))
-			w.count(it)
+			if w.begun.begin(it) {
+				w.frame(w.messageFrame(it))
+			}
 		}
 		it.message, w.message.body = message.Message{}, nil
 		if len(w.buf.Bytes) == 0 {
@@ -86,28 +73,12 @@ func (w *writer) writeAll(items []item) {
 	clear(w.message.headers)
 }
 
-func (w *writer) count(it *item) {
-	if len(w.runs) == 0 || w.runs[len(w.runs)-1].to != it.to {
-		w.runs = append(w.runs, run{to: it.to})
-	}
-	last := &w.runs[len(w.runs)-1]
-	last.messages++
-	last.bytes += int64(len(it.message.Body))
-	w.gathered.Add(&it.message)
-}
-
-// reportWritten is called when the buffer is empty. It gives the windows of the written messages back, which also acknowledges those
-// with ack:auto.
+// reportWritten is called when the buffer is empty.
 func (w *writer) reportWritten() {
-	if w.buf.Err() != nil {
-		return
+	if w.buf.Err() == nil {
+		w.client.Held.Release(&w.gathered)
+		w.begun.report(w.conn)
 	}
-	w.client.Held.Release(&w.gathered)
-	for _, r := range w.runs {
-		w.channel.Drained(r.to.tag, r.messages, r.bytes)
-	}
-	clear(w.runs)
-	w.runs = w.runs[:0]
 }
 
 func (w *writer) messageFrame(it *item) *frame {

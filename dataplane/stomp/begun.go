@@ -1,0 +1,54 @@
+package stomp
+
+import "sync"
+
+// begunMessages counts the messages that the writer has begun to send and has not reported yet. The report gives their windows back,
+// and acknowledges those with ack:auto. The writer reports after each write. When the connection ends in good order, the reader
+// reports the rest before it closes the channel, which takes all other messages back.
+type begunMessages struct {
+	mu      sync.Mutex
+	runs    []run
+	stopped bool
+	// withholds is set once a message was left to its queue. No later one may be written, since a report counts them in their order.
+	withholds bool
+}
+
+// run counts successive messages for one subscription.
+type run struct {
+	to       *subscription
+	messages int
+	bytes    int64
+}
+
+// begin counts a message, unless it is to stay in its queue because the connection ends.
+func (b *begunMessages) begin(it *item) (send bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.withholds = b.withholds || b.stopped && !it.to.private; b.withholds {
+		return false
+	}
+	if len(b.runs) == 0 || b.runs[len(b.runs)-1].to != it.to {
+		b.runs = append(b.runs, run{to: it.to})
+	}
+	last := &b.runs[len(b.runs)-1]
+	last.messages++
+	last.bytes += int64(len(it.message.Body))
+	return true
+}
+
+// stop says that the channel is about to close.
+func (b *begunMessages) stop() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.stopped = true
+}
+
+func (b *begunMessages) report(c *conn) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, r := range b.runs {
+		c.channel.Drained(r.to.tag, r.messages, r.bytes)
+	}
+	clear(b.runs)
+	b.runs = b.runs[:0]
+}

@@ -1,8 +1,11 @@
 package broker
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"strconv"
 	"testing"
@@ -83,16 +86,20 @@ func TestMQTTLatePubAckMeansTheSameMessage(t *testing.T) {
 func TestMQTTQoS2IsHeldBackByAFullQueue(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		c, d := n[0].client().bindTopic("narrow", 10), n[0].device(lasting("p"))
-		var acknowledged []string
-		for ; d.tryPut(note("t", strconv.Itoa(len(acknowledged)), 2)) == nil; time.Sleep(10 * time.Millisecond) {
-			if acknowledged = append(acknowledged, strconv.Itoa(len(acknowledged))); len(acknowledged) > 150 {
+		var sent []string
+		for err := error(nil); err == nil; time.Sleep(10 * time.Millisecond) {
+			if sent = append(sent, strconv.Itoa(len(sent))); len(sent) > 150 {
 				t.Fatal("the publisher is not held back")
+			}
+			if err = d.tryPut(note("t", sent[len(sent)-1], 2)); errors.As(err, new(*packet.Error)) {
+				t.Fatalf("a refusal, which libraries overlook: %v", err)
 			}
 		}
 		n[0].device(lasting("bystander")).put(note("other", "x", 2))
-		c.empties("narrow", acknowledged...)
-		d.put(note("t", "again", 2))
-		c.empties("narrow", "again")
+		c.empties("narrow", sent[:len(sent)-1]...)
+		received := next(t, d.Answers)
+		d.must(&packet.Packet{Type: packet.PubRel, ID: received.ID}, packet.PubComp)
+		c.empties("narrow", sent[len(sent)-1])
 	})
 }
 
@@ -119,6 +126,31 @@ func TestSTOMPAutomaticAckLeavesUnwrittenMessagesInTheQueue(t *testing.T) {
 			c.empties("q", want[len(got):]...)
 		})
 	}
+}
+
+func TestSTOMPAutomaticAckRepeatsNothingForASlowReader(t *testing.T) {
+	withSTOMP(t, "", func(t *testing.T, m *member) {
+		var want []string
+		for i := range 50 {
+			want = append(want, fmt.Sprintf("%03000d", i))
+		}
+		c := m.client().declare("q", nil)
+		c.publish("q", want...)
+		here, there := net.Pipe() // without a buffer, so the node's write waits for the client
+		m.net.listeners["a:61613"].arrived <- there
+		defer here.Close()
+		go func() {
+			_, _ = io.WriteString(here, "CONNECT\naccept-version:1.2\n\n\x00SUBSCRIBE\nid:1\ndestination:/amq/queue/q\n\n\x00")
+			time.Sleep(time.Second)
+			_, _ = io.WriteString(here, "DISCONNECT\nreceipt:r\n\n\x00") // a failure shows in what is read
+		}()
+		_, err := io.ReadFull(here, make([]byte, 1000))
+		check(t, err)
+		time.Sleep(4 * time.Second)
+		rest, err := io.ReadAll(here)
+		check(t, err)
+		c.empties("q", want[1+bytes.Count(rest, []byte("MESSAGE\n")):]...)
+	})
 }
 
 func TestSTOMPSendToADeletedQueue(t *testing.T) {

@@ -36,6 +36,7 @@ type answers struct {
 	repeatableBytes int
 	refused         []uint16 // identifiers of messages with QoS 2 that the reader still takes for received
 	warned          bool
+	holds           refusedHolds
 	closing         *time.Timer // ends the connection after a refusal that cannot be told
 }
 

@@ -131,6 +131,7 @@ func (o *outbox) discard() {
 	if o.answers.closing != nil {
 		o.answers.closing.Stop()
 	}
+	o.answers.holds.giveUp()
 	var all outgoing.Tally
 	for o.mailbox.Len() > 0 {
 		new(o.mailbox.Pop()).drop(&all)

@@ -52,7 +52,7 @@ func (c *conn) publish(p *packet.Packet) error {
 		return c.reasonOf(err)
 	}
 	if held {
-		c.device.Hold(p.ID, accepted.Message(), func(ok bool) { c.out.Confirm([]uint64{seq}, ok) })
+		c.out.hold(hold{id: p.ID, seq: seq, message: accepted.Message()}, false)
 	}
 	return c.awaitRoom(wait)
 }

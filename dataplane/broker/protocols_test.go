@@ -202,7 +202,7 @@ var rules = []struct {
 		full, want := r.provide("full", roomForOne), "refused"
 		r.client().publish(full, "fits")
 		if r.isMQTT() && r.protocol != "mqtt50" { // it cannot refuse a message
-			want = errNothing.Error()
+			want = "the connection is closed"
 		} else if r.protocol == "amqp10" {
 			want = "rejected"
 		}

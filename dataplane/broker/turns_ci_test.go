@@ -4,6 +4,7 @@ package broker
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,10 +40,15 @@ func TestOnlyDeliveriesUseUpAttempts(t *testing.T) {
 	}
 }
 
-// The active consumer has come first, has the lowest priority, and is on the node that attaches last.
+// The active consumer has come first, and is on the node that attaches last. In a classic queue it also has the lowest priority; in a
+// quorum queue it would be replaced for that.
 func TestActiveConsumerStaysActive(t *testing.T) {
 	eachSingleActive(t, func(t *testing.T, n []*member) {
-		active, second, third := n[2].worker(2, 0), n[2].worker(2, 5), n[1].worker(2, 5)
+		priority := 0
+		if strings.HasSuffix(t.Name(), "quorum") {
+			priority = 5
+		}
+		active, second, third := n[2].worker(2, priority), n[2].worker(2, 5), n[1].worker(2, 5)
 		n[1].moveMaster("ha", n[1]) // it holds nothing yet
 		c := n[1].client()
 		c.publish("ha", numbered(6)...)

@@ -27,6 +27,7 @@ func checkSettings(t *testing.T, c *Config) {
 	for _, x := range []*Config{&want, again} {
 		x.DefaultPassword, x.ClientTLS.Password, x.Management.TLS.Password, x.Prometheus.TLS.Password = "", "", "", ""
 		x.AMQP10.AnonymousPassword = ""
+		x.Unserved = nil // the settings leave out a listener that cannot serve
 		x.STOMP.DefaultPassword, x.STOMP.Web.TLS.Password = "", ""
 		x.MQTT.DefaultPassword, x.MQTT.Web.TLS.Password = "", ""
 		x.DefinitionsServer.TLS.Password, x.VHostDefaults.Users = "", slices.Clone(x.VHostDefaults.Users)

@@ -2,6 +2,7 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -218,9 +219,7 @@ func (r *Request) begin(aside *store.Aside, target string, notesTargets bool) {
 
 // complete fills in what the request does not say, and describes the target.
 func (r *Request) complete(set *store.AsideSet, routes *routing.Table) (target string, err error) {
-	if r.VHost == "" {
-		r.VHost = set.VHost
-	}
+	r.VHost = cmp.Or(r.VHost, set.VHost, "/") // the set of a deleted queue has no virtual host
 	if r.Exchange != "" {
 		return fmt.Sprintf("exchange '%s' in vhost '%s'", r.Exchange, r.VHost), nil
 	}

@@ -89,7 +89,11 @@ func playOutcomes(t *testing.T, sc *Scenario) {
 			c.Nodes[0].sees("moved", "has a synchronised mirror", func(q info.Queue) bool { return len(q.InSync) > 0 })
 		}
 	})
-	if moved.missing > still.missing || moved.refused > still.refused || moved.repeated > still.repeated || moved.longest > still.longest+longestPause {
+	allowed := still.longest + longestPause
+	if load.Postponed { // the move is tried several times, and a worker at its limit does not catch up in between
+		allowed += longestPause
+	}
+	if moved.missing > still.missing || moved.refused > still.refused || moved.repeated > still.repeated || moved.longest > allowed {
 		t.Errorf("planned moves have changed the outcome from %+v to %+v", still, moved)
 	}
 }

@@ -4,19 +4,18 @@ package simulation
 
 import (
 	"regexp"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
-	"warren/ctl/admin"
-	"warren/dataplane/info"
 	"warren/dataplane/vfs"
 )
 
-// A mirror loses its place while its node is away. It keeps its messages only if the master's disk has lost one of them.
+// A mirror loses its place while its node is away. If the master's disk has lost a message, the old copy gives that one back.
 func TestStagedStaleCopyKeepsWhatWasDamaged(t *testing.T) {
-	for name, salvaged := range map[string][]string{"whole": nil, "damaged": {"the first", "the second"}} {
+	for name, salvaged := range map[string][]string{"whole": nil, "damaged": {"the first"}} {
 		t.Run(name, func(t *testing.T) {
 			stageOn(t, 5, func(t *testing.T, c *Cluster) {
 				leader, master, stale := c.roles()
@@ -36,17 +35,14 @@ func TestStagedStaleCopyKeepsWhatWasDamaged(t *testing.T) {
 				leader.delivers(left...)
 				stale.Start()
 				time.Sleep(time.Minute)
-				c.fill(leader, "inspection", 0)
-				stale.salvageAllAs(admin.Salvage{Queue: "inspection", Keep: true})
-				stale.salvageAll()
 				leader.delivers(salvaged...)
 			})
 		})
 	}
 }
 
-// A node returns with a copy that has lost its place in a queue which is down. Its disk fails at one step of setting the messages aside.
-// The node tries again, and an operator can salvage each message once.
+// A node gets its volume back after its queue has continued without it. Its disk fails at one step of setting the messages aside.
+// The node tries again, and gives each message back once.
 func TestStagedSettingAsideFails(t *testing.T) {
 	const inQueue = `/queues/aside/unfinished-\d+`
 	for name, step := range map[string]struct {
@@ -62,13 +58,19 @@ func TestStagedSettingAsideFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			stageOn(t, 5, func(t *testing.T, c *Cluster) {
 				leader, master, stale := c.roles()
-				must(t, setPolicy(leader, placed(master, stale)))
+				must(t, setPolicy(leader, strings.ReplaceAll(placed(master, stale), "when-synced", "always")))
 				c.fill(master, "q", 0)
 				master.store("one", "two", "three")
+				c.powerOffAll()
+				master.unmount(dataDir)
+				mount := stale.unmount(dataDir)
+				for _, n := range c.Nodes {
+					n.PowerOn()
+				}
+				must(t, leader.Connect().Close())
+				leader.seesInSync(1)
 				must(t, stale.Stop())
-				must(t, setPolicy(leader, placed(master)))
-				must(t, master.Stop())
-				leader.sees("q", "is down", func(q info.Queue) bool { return q.State == "down" })
+				mount()
 				var failures atomic.Int32
 				path := regexp.MustCompile(step.path)
 				stale.disk.mem.Fault(func(op vfs.Op) error {
@@ -82,10 +84,7 @@ func TestStagedSettingAsideFails(t *testing.T) {
 				if failures.Load() < 2 {
 					t.Fatalf("the disk has failed %d times, want 2", failures.Load())
 				}
-				master.Start()
-				leader.seesInSync(0)
-				leader.delivers("one", "two", "three")
-				stale.salvageAll()
+				time.Sleep(5 * time.Second)
 				leader.delivers("one", "two", "three")
 			})
 		})

@@ -333,7 +333,7 @@ func TestStagedFailingWorkIsNamed(t *testing.T) {
 }
 
 // Both nodes of a queue are killed while its last message is on one disk only, and that one returns late.
-func TestStagedUnconfirmedEndIsADoubtAndNoLoss(t *testing.T) {
+func TestStagedUnconfirmedEndReturnsAndIsNoLoss(t *testing.T) {
 	t.Parallel()
 	stageOn(t, 3, func(t *testing.T, c *Cluster) {
 		other, master, mirror := c.roles()
@@ -352,23 +352,15 @@ func TestStagedUnconfirmedEndIsADoubtAndNoLoss(t *testing.T) {
 		other.Start()
 		master.delivers("confirmed")
 		mirror.Start()
-		master.seesLost(1)
-		c.reportedHealthy("messages_in_doubt")
-		said := other.findingLines("messages_in_doubt")
-		command := regexp.MustCompile(`^warning .*1 possibly confirmed; rabbitmqctl -n ` + mirror.Name() + ` salvage ([^ }]+)`).FindStringSubmatch(said)
-		if command == nil {
-			t.Fatalf("the doctor says %q", said)
-		}
-		if c.alarming("messages_lost", "q") != 0 || c.alarming("messages_in_doubt", "q") != 1 {
-			t.Error("the queue's metrics take the doubt for a loss")
+		time.Sleep(10 * time.Second)
+		master.delivers("open")
+		if c.alarming("messages_lost", "q") != 0 || c.alarming("messages_in_doubt", "q") != 0 {
+			t.Error("the queue's metrics count a message that has returned")
 		}
 		if page := mirror.page(":15692/metrics"); !strings.Contains(page, "\nwarren_messages_lost_total 0\n") ||
 			!strings.Contains(page, "\nwarren_last_loss_timestamp_seconds 0\n") {
 			t.Error("the critical alert would fire")
 		}
-		_, err := answer(mirror, time.Minute, admin.PublishSalvage, admin.Salvage{Set: command[1]})
-		must(t, err)
-		master.delivers("open")
 		c.reportedHealthy()
 	})
 }

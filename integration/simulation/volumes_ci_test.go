@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"warren/ctl/admin"
 )
 
 // Both nodes of a queue start without their volumes, which are then mounted one after the other.
@@ -33,12 +31,8 @@ func TestStagedVolumesGiveTheirMessagesBackOnce(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		other.delivers("meanwhile", "one", "two")
-
-		must(t, order(b, admin.StopApp, admin.None{}))
-		c.await(time.Minute, "the node is reset", func() error { return order(b, admin.Reset, admin.ResetQuery{}) })
-		must(t, order(b, admin.StartApp, admin.None{}))
-		b.salvageAll() // its quarantine has outlived the reset
-		other.delivers("one", "two")
+		b.salvageAll() // nothing is left in its quarantine
+		other.delivers()
 	})
 }
 

@@ -471,7 +471,12 @@ func consoleWithoutMajority(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.wait("nothing is green", `!/No alarms|All queues are empty|No queue grows/.test(document.querySelector('main').innerText)`)
 	keep("no-majority")
 	for _, screen := range consoleScreens {
-		b.open(screen)
+		if _, err := b.eval(`location.hash = ` + quoted("#/"+screen)); err != nil {
+			t.Fatal(err)
+		}
+		// The screens of users and parameters are refused, since the node cannot know whether the user still has the right.
+		b.wait("the screen is loaded or refused", `!document.querySelector('main .empty[role=status], main .loading') &&
+			(!!document.querySelector('main h1') || document.querySelector('main').innerText.includes("cannot check the user's rights"))`)
 		b.sees("This node has no majority")
 	}
 	b.open("queues")
@@ -479,5 +484,5 @@ func consoleWithoutMajority(t *testing.T, c *cluster.Cluster, b *browser) {
 	keep("queues")
 	b.open("nodes")
 	b.sees("1 of 3 run", "paused", "unreachable")
-	b.clean("no majority", "messages/list")
+	b.clean("no majority", "messages/list", "503")
 }

@@ -18,6 +18,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -215,6 +217,9 @@ func inUse() (heap int64, goroutines int) {
 }
 
 func TestConnectionsLeaveNothingBehind(t *testing.T) {
+	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("120,000 connections take too long under the race detector")
+	}
 	// The smallest connection takes several kilobytes. The tolerance is for the runtime's spare goroutines, and for maps that have grown.
 	const atOnce, connections, tolerance = 500, 2000, 1 << 20
 	conf := allPorts + anonymousGuests + "heartbeat = 10\n" + tlsPorts(t)

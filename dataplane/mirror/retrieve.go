@@ -92,7 +92,8 @@ func (r *Replica) askBack(m gm.Member, v *retrieval) {
 	if v.asked || v.paused || v.after > r.term.persisted || v.storing > r.q.Durable() {
 		return
 	}
-	if v.queued = r.gate.Admit(r.transferFrom(m, v), 0) != Proceed; v.queued {
+	v.queued = r.gate.Admit(r.transferFrom(m, v), 0) != Proceed
+	if v.queued {
 		return
 	}
 	if len(v.rest) == 0 {

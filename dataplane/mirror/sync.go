@@ -282,7 +282,8 @@ func (r *Replica) SyncTick() error {
 		if run == nil || !run.waits() {
 			continue
 		}
-		if run.ticks++; run.ticks > stalledAfter {
+		run.ticks++
+		if run.ticks > stalledAfter {
 			if err := r.leaveOut(run, "it does not answer", pausedFor); err != nil {
 				return err
 			}

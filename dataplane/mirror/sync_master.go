@@ -292,7 +292,7 @@ func (r *Replica) Requested() (n int) {
 // change of the policy or a new master begins for those mirrors. It reports whether there was any.
 func (r *Replica) CancelSync() (bool, error) {
 	p, copying := r.Syncing()
-	if r.role != Master || !copying && r.mirrorWithoutRoom() == "" {
+	if r.role != Master || (!copying && r.mirrorWithoutRoom() == "") {
 		return false, nil
 	}
 	r.env.Report(r.event(SyncCancelled, gm.Member{}, int(p.Sent), ""))

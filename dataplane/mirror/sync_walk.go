@@ -97,7 +97,8 @@ func (w *window) add(seq uint64) (passed bool, err error) {
 	if !w.admitted {
 		size := r.q.BodySize(seq)
 		expected := min(most, int64(min(r.stillLacked(run), w.mostMessages()))*int64(r.averageSize()))
-		if run.verdict = r.gate.Admit(r.transferOf(run), int(max(size, expected))); run.verdict != Proceed {
+		run.verdict = r.gate.Admit(r.transferOf(run), int(max(size, expected)))
+		if run.verdict != Proceed {
 			return false, nil
 		}
 		w.admitted, w.large, most = true, size > most, max(most, size)

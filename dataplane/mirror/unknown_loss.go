@@ -43,7 +43,7 @@ func (r *Replica) takeComplete(node string, incarnation uint64, m *syncMessage) 
 // resolveUnknownLoss removes the mark once the complete copy is synchronised, and has given back what it was asked for.
 func (r *Replica) resolveUnknownLoss() {
 	m := r.term.unknown.complete
-	if m == (gm.Member{}) || r.retrievals[m] != nil || !r.joiners[m].whole && !r.recorded(m) {
+	if m == (gm.Member{}) || r.retrievals[m] != nil || (!r.joiners[m].whole && !r.recorded(m)) {
 		return
 	}
 	r.meta.lost.more, r.term.lossUntold, r.term.unknown = false, true, unknownLoss{}

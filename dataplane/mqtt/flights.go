@@ -160,7 +160,8 @@ func (all *flights) nextID() uint16 {
 		all.lastID = lowest + rand.N[uint16](positionalIDs)
 	}
 	for {
-		if all.lastID = max(all.lastID+1, lowest); all.byID[all.lastID] == nil {
+		all.lastID = max(all.lastID+1, lowest)
+		if all.byID[all.lastID] == nil {
 			return all.lastID
 		}
 	}

@@ -32,7 +32,8 @@ func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 // master could take such a repeat for the return of a later delivery, and delay the message again.
 func (a *Attachment) pauseOrResume(m protocol.Message) {
 	pause, paused := m.(*protocol.Pause)
-	if a.keepsReturns = paused; !paused {
+	a.keepsReturns = paused
+	if !paused {
 		a.sendUnsentReturns()
 		return
 	}

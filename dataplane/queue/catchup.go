@@ -33,7 +33,7 @@ func (p *Process) awaitsConsumers(m *message.Message) bool {
 	if p.now >= p.catchUpUntil {
 		return false
 	}
-	shortLived := p.set.TTL.Set && p.set.TTL.Value <= catchUpMillis || m.Expiry != 0 && m.Expiry <= p.now.Add(catchUpMillis)
+	shortLived := (p.set.TTL.Set && p.set.TTL.Value <= catchUpMillis) || (m.Expiry != 0 && m.Expiry <= p.now.Add(catchUpMillis))
 	if p.state == gathering { // nobody knows yet which messages are ready, and who consumes
 		return shortLived || p.limited()
 	}

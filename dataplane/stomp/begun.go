@@ -24,7 +24,8 @@ type run struct {
 func (b *begunMessages) begin(it *item) (send bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.withholds = b.withholds || b.stopped && !it.to.private; b.withholds {
+	b.withholds = b.withholds || (b.stopped && !it.to.private)
+	if b.withholds {
 		return false
 	}
 	if len(b.runs) == 0 || b.runs[len(b.runs)-1].to != it.to {

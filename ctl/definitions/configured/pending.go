@@ -70,7 +70,7 @@ type Pending struct {
 
 // Outdated reports whether another node has imported a part of what p was going to import for the first time.
 func (f File) Outdated(p Pending, s *state.State) bool {
-	return !p.Unchanged && f.unchanged(s) || !p.KeepsRights && f.keepsRights(s)
+	return (!p.Unchanged && f.unchanged(s)) || (!p.KeepsRights && f.keepsRights(s))
 }
 
 // unchanged reports whether the file was imported before, with its users and permissions.

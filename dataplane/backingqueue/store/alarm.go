@@ -45,7 +45,7 @@ const spareFloors = 4
 func (s *Store) CanSpare(n int64) bool {
 	d := &s.space
 	fits := func() bool { return d.left.Load()+d.floor-s.j.Ahead()-n >= d.alarm()+spareFloors*d.floor }
-	return fits() || s.measure() == nil && fits()
+	return fits() || (s.measure() == nil && fits())
 }
 
 // noteMissing computes how many more bytes must become free to end the disk alarm. Above the limit, an alarm that is still on lacks its

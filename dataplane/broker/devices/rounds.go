@@ -54,7 +54,8 @@ func (all *rounds) enter(vhost string) *round {
 func (all *rounds) leave(vhost string, r *round) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if r.callers--; r.callers == 0 {
+	r.callers--
+	if r.callers == 0 {
 		delete(all.byVHost, vhost)
 	}
 }

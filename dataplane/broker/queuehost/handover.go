@@ -62,7 +62,7 @@ func (m *moves) advance() error {
 		h.end()
 	}
 	postponed, paused := h.asked.IsZero(), time.Since(h.asked)
-	if h.final || h.to != "" && !postponed {
+	if h.final || (h.to != "" && !postponed) {
 		c.process.BeginHandover() // again, since the process may have restarted its term
 	}
 	missing, atRisk := c.process.MissingReceipts()

@@ -21,7 +21,7 @@ func (v *Verifier) checkIssuer(ctx context.Context, claims map[string]any) error
 		return claimed != "" && strings.TrimSuffix(name, "/") == strings.TrimSuffix(claimed, "/")
 	}
 	additional := strings.Fields(v.cfg.AdditionalIssuers)
-	if v.cfg.Issuer != "" && isClaimed(v.cfg.Issuer) || slices.ContainsFunc(additional, isClaimed) {
+	if (v.cfg.Issuer != "" && isClaimed(v.cfg.Issuer)) || slices.ContainsFunc(additional, isClaimed) {
 		return nil
 	}
 	discovered, err := v.keys.discoveredNames(ctx)

@@ -217,11 +217,13 @@ func inUse() (heap int64, goroutines int) {
 }
 
 func TestConnectionsLeaveNothingBehind(t *testing.T) {
-	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("120,000 connections take too long under the race detector")
-	}
 	// The smallest connection takes several kilobytes. The tolerance is for the runtime's spare goroutines, and for maps that have grown.
-	const atOnce, connections, tolerance = 500, 2000, 1 << 20
+	const tolerance = 1 << 20
+	atOnce, connections := 500, 2000
+	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		// The detector is slow, and a few connections are enough to show races and goroutines that stay.
+		atOnce, connections = 10, 10
+	}
 	conf := allPorts + anonymousGuests + "heartbeat = 10\n" + tlsPorts(t)
 	for _, d := range dialogues {
 		for _, port := range []int{d.plain, d.secure, d.web, d.wss} {

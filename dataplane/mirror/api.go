@@ -90,8 +90,8 @@ type Assignment struct {
 	Epoch  uint64
 	// LastLossEpoch is the epoch of the last promotion that counted a loss, 0: none. Equal to Epoch: this one did.
 	LastLossEpoch uint64
-	// Predecessor is the node of the master of the epoch before; "" if this node does not know it.
-	Predecessor string
+	// Predecessor is the master of the epoch before. It is zero if this node does not know that master.
+	Predecessor Predecessor
 	// Recovering: the master was named by RecoverQueue and MasterActing is not committed yet.
 	Recovering bool
 	// Absent: this node is not known to have followed the master of the epoch before until the queue went down.

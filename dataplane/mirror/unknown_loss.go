@@ -9,10 +9,18 @@ import (
 // epoch before knows. If that master returns with a complete copy, then everything has come back or has been set aside to come back,
 // once it is synchronised, and the mark is removed (mirroring.md, Counting losses).
 
+// Predecessor describes the master of the epoch before the current one.
+type Predecessor struct {
+	Node string
+	// LastLossEpoch is what the queue's record said during that master's term. A copy that has not stored that epoch does not know
+	// what was lost then. Later epochs need not be stored: a master that dies before it has stored its epoch has confirmed nothing.
+	LastLossEpoch uint64
+}
+
 // unknownLoss is a master's knowledge of a mark that its own promotion has made.
 type unknownLoss struct {
-	// predecessor is the node that can remove the mark; "": there is no such mark.
-	predecessor string
+	// predecessor can remove the mark. It is zero if there is no such mark.
+	predecessor Predecessor
 	// complete is that node's member once it has said that its copy is complete.
 	complete gm.Member
 }
@@ -30,7 +38,8 @@ func (r *Replica) sayIfComplete(master gm.Member, p *op) {
 
 // takeComplete notes a mirror's syncComplete, if it comes from the master of the epoch before.
 func (r *Replica) takeComplete(node string, incarnation uint64, m *syncMessage) {
-	if r.role != Master || node != r.term.unknown.predecessor || m.epoch != r.term.Epoch || m.id+1 != r.term.Epoch {
+	before := r.term.unknown.predecessor
+	if r.role != Master || node != before.Node || m.epoch != r.term.Epoch || m.id < before.LastLossEpoch || m.id >= r.term.Epoch {
 		return
 	}
 	for _, member := range r.a.View.Members {

@@ -103,8 +103,8 @@ type queueCopy struct {
 	restored    []queue.Barrier // behind the steps of a restore that are under way
 	purges      uint64          // how many RecordPurge has numbered
 	second      *secondCopy     // nil until a confirm has waited for a mirror
-	predecessor string          // see mirror.Assignment
-	restoreTurn uint64          // see snapshot.Progress.Turn
+	predecessor mirror.Predecessor
+	restoreTurn uint64 // see snapshot.Progress.Turn
 
 	damage    damage
 	defects   defects

@@ -61,9 +61,9 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		c.readArguments(q)
 	}
 	if q.Epoch == c.q.Epoch+1 {
-		c.predecessor = c.q.Master
+		c.predecessor = mirror.Predecessor{Node: c.q.Master, LastLossEpoch: c.q.LastLossEpoch}
 	} else if q.Epoch != c.q.Epoch {
-		c.predecessor = ""
+		c.predecessor = mirror.Predecessor{}
 	}
 	c.q = q
 	c.record.Store(q)

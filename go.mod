@@ -39,6 +39,7 @@ require github.com/tidwall/btree v1.8.2
 require (
 	github.com/Azure/go-amqp v1.7.0
 	github.com/hanwen/go-fuse/v2 v2.12.1
+	github.com/prometheus/procfs v0.23.0
 )
 
 require github.com/pandatix/go-abnf v0.5.5 // indirect

@@ -3,20 +3,16 @@ package proc
 import (
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
 
+	"github.com/prometheus/procfs/blockdevice"
 	"golang.org/x/sys/unix"
 )
 
 // DiskOperations counts what a block device has completed since the machine started, for all processes.
 type DiskOperations struct{ Writes, Flushes uint64 }
 
-// Fields of a block device's stat file, from 0.
-const (
-	writesField  = 4
-	flushesField = 15
-)
+// fieldsWithFlushes is the number of fields in a line of /proc/diskstats, if the kernel counts flushes.
+const fieldsWithFlushes = 20
 
 // Disk returns the operations of the block device that holds path. Error: the file system has no such device.
 func Disk(path string) (DiskOperations, error) {
@@ -24,12 +20,24 @@ func Disk(path string) (DiskOperations, error) {
 	if err := unix.Stat(path, &file); err != nil {
 		return DiskOperations{}, fmt.Errorf("find the disk of %s: %w", path, err)
 	}
-	device := uint64(file.Dev)
-	b, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
+	system, err := blockdevice.NewDefaultFS()
 	if err != nil {
 		return DiskOperations{}, fmt.Errorf("read the counters of the disk of %s: %w", path, err)
 	}
-	return parseDisk(string(b))
+	return operationsOf(system, uint64(file.Dev))
+}
+
+func operationsOf(system blockdevice.FS, device uint64) (DiskOperations, error) {
+	disks, err := system.ProcDiskstats()
+	if err != nil {
+		return DiskOperations{}, fmt.Errorf("read the counters of the disks: %w", err)
+	}
+	for _, d := range disks {
+		if unix.Mkdev(d.MajorNumber, d.MinorNumber) == device && d.IoStatsCount >= fieldsWithFlushes {
+			return DiskOperations{Writes: d.WriteIOs, Flushes: d.FlushRequestsCompleted}, nil
+		}
+	}
+	return DiskOperations{}, fmt.Errorf("the kernel counts no flushes for device %d:%d", unix.Major(device), unix.Minor(device))
 }
 
 // Settle has the file system that holds dir write what earlier runs have left in its cache, so that the next run does not pay for that.
@@ -39,18 +47,4 @@ func Settle(dir string) {
 		_ = unix.Syncfs(int(d.Fd())) // a disk that fails shows in the run
 		_ = d.Close()
 	}
-}
-
-func parseDisk(stat string) (ops DiskOperations, err error) {
-	fields := strings.Fields(stat)
-	if len(fields) <= flushesField {
-		return ops, fmt.Errorf("read the counters of a disk: %q has no count of flushes", stat)
-	}
-	if ops.Writes, err = strconv.ParseUint(fields[writesField], 10, 64); err == nil {
-		ops.Flushes, err = strconv.ParseUint(fields[flushesField], 10, 64)
-	}
-	if err != nil {
-		return ops, fmt.Errorf("read the counters of a disk: %w", err)
-	}
-	return ops, nil
 }

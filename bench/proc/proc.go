@@ -1,55 +1,36 @@
 package proc
 
 import (
-	"bytes"
 	"fmt"
-	"os"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
-)
 
-// ticksPerSecond is USER_HZ, which Linux fixes at 100 for /proc.
-const ticksPerSecond = 100
+	"github.com/prometheus/procfs"
+)
 
 // CPU is the CPU time, user and system, that a process has used, in steps of 10 ms. Error: the process is gone.
 func CPU(pid int) (time.Duration, error) {
-	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
-	}
-	end := bytes.LastIndexByte(b, ')') // the name before it may hold anything
-	fields := bytes.Fields(b[end+1:])
-	if end < 0 || len(fields) < 13 {
-		return 0, fmt.Errorf("read the CPU time of process %d: %q", pid, b)
-	}
-	var ticks uint64
-	for _, f := range fields[11:13] {
-		n, err := strconv.ParseUint(string(f), 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * time.Second / ticksPerSecond, nil
+	stat, err := read(pid, procfs.Proc.Stat)
+	return time.Duration(stat.CPUTime() * float64(time.Second)).Round(time.Millisecond), err
 }
 
 // RSS is a process' resident memory in bytes. Error: the process is gone.
 func RSS(pid int) (uint64, error) {
-	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/statm")
+	memory, err := read(pid, procfs.Proc.Statm)
+	return memory.ResidentBytes(), err
+}
+
+// read returns the contents of one of a process's files in /proc.
+func read[T any](pid int, file func(procfs.Proc) (T, error)) (contents T, _ error) {
+	process, err := procfs.NewProc(pid)
+	if err == nil {
+		contents, err = file(process)
+	}
 	if err != nil {
-		return 0, fmt.Errorf("read the memory of process %d: %w", pid, err)
+		return contents, fmt.Errorf("read the counters of process %d: %w", pid, err)
 	}
-	fields := bytes.Fields(b)
-	if len(fields) < 2 {
-		return 0, fmt.Errorf("read the memory of process %d: %q", pid, b)
-	}
-	pages, err := strconv.ParseUint(string(fields[1]), 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("read the memory of process %d: %w", pid, err)
-	}
-	return pages * uint64(os.Getpagesize()), nil
+	return contents, nil
 }
 
 // Self is the CPU time of this process, exactly.

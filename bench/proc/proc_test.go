@@ -2,8 +2,12 @@ package proc
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/prometheus/procfs/blockdevice"
+	"golang.org/x/sys/unix"
 )
 
 func TestWatchSeesWorkAndMemory(t *testing.T) {
@@ -53,12 +57,25 @@ func TestActivityCountsWritesReadsAndSwitches(t *testing.T) {
 	}
 }
 
-func TestParseDisk(t *testing.T) {
-	got, err := parseDisk("402 0 6924 101 554 270 5968 1286 0 1128 2333 0 0 0 0 304 946\n")
+func TestOperationsOfADisk(t *testing.T) {
+	dir := t.TempDir()
+	const diskstats = "8 0 sda 402 0 6924 101 554 270 5968 1286 0 1128 2333\n" +
+		"8 16 sdb 402 0 6924 101 554 270 5968 1286 0 1128 2333 0 0 0 0 304 946\n"
+	if err := os.WriteFile(filepath.Join(dir, "diskstats"), []byte(diskstats), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	system, err := blockdevice.NewFS(dir, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := operationsOf(system, unix.Mkdev(8, 16))
 	if want := (DiskOperations{Writes: 554, Flushes: 304}); err != nil || got != want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
 	}
-	if got, err := parseDisk("402 0 6924 101 554 270 5968 1286 0 1128 2333\n"); err == nil {
+	if got, err := operationsOf(system, unix.Mkdev(8, 0)); err == nil {
 		t.Errorf("a kernel that counts no flushes: %+v", got)
+	}
+	if got, err := operationsOf(system, unix.Mkdev(0, 21)); err == nil {
+		t.Errorf("a file system without a disk: %+v", got)
 	}
 }

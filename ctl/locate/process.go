@@ -1,13 +1,12 @@
 package locate
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
 	"syscall"
+
+	"github.com/prometheus/procfs"
 )
 
 // Process names one process: numbers are used again, the pair with the start time is not. Start is in clock ticks since the
@@ -72,20 +71,10 @@ func hasProc() bool {
 // stat reads a process's start time, and whether it has ended (proc(5)). While a killed process still has other threads than its first,
 // which is a zombie by then, its files are open and its ports taken.
 func stat(pid int) (start uint64, ended bool, err error) {
-	content, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	process, err := procfs.NewProc(pid)
 	if err != nil {
 		return 0, false, err
 	}
-	end := bytes.LastIndexByte(content, ')') // the command's name may hold spaces and brackets
-	fields := strings.Fields(string(content[end+1:]))
-	const stateField, threadsField, startField = 0, 17, 19
-	if end < 0 || len(fields) <= startField {
-		return 0, false, fmt.Errorf("process %d: /proc has an unknown format", pid)
-	}
-	start, err = strconv.ParseUint(fields[startField], 10, 64)
-	if err != nil {
-		return 0, false, fmt.Errorf("process %d: start time: %w", pid, err)
-	}
-	state, threads := fields[stateField], fields[threadsField]
-	return start, state == "X" || state == "Z" && (threads == "0" || threads == "1"), nil
+	s, err := process.Stat()
+	return s.Starttime, s.State == "X" || (s.State == "Z" && s.NumThreads <= 1), err
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -88,22 +87,11 @@ func resolver() []info.NodeText {
 // threads is the processor time of each thread of the process.
 func threads() (out []admin.CPUTime) {
 	const ticks = 100 // per second, of the figures in /proc (USER_HZ)
-	files, _ := filepath.Glob("/proc/self/task/*/stat")
-	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			continue // it ended
-		}
-		_, after, _ := strings.Cut(string(b), ") ")
-		fields := strings.Fields(after)
-		if len(fields) < 13 {
-			continue
-		}
-		user, err1 := strconv.ParseUint(fields[11], 10, 64)
-		system, err2 := strconv.ParseUint(fields[12], 10, 64)
-		if err1 == nil && err2 == nil {
-			name := filepath.Base(filepath.Dir(file))
-			out = append(out, admin.CPUTime{Name: name, User: float64(user) / ticks, System: float64(system) / ticks})
+	for _, thread := range machine.Threads() {
+		if stat, err := thread.Stat(); err == nil { // the thread may have ended
+			out = append(out, admin.CPUTime{
+				Name: strconv.Itoa(thread.PID), User: float64(stat.UTime) / ticks, System: float64(stat.STime) / ticks,
+			})
 		}
 	}
 	return out

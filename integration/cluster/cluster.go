@@ -19,6 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"warren/ctl/localcluster/porttest"
 	"warren/ctl/locate"
 )
@@ -429,16 +431,12 @@ func (c *Cluster) stopped(i int) bool {
 	if err != nil {
 		return false
 	}
-	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	threads, err := procfs.AllThreads(pid)
 	if err != nil || len(threads) == 0 {
 		return false
 	}
-	for _, path := range threads {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return false
-		}
-		if at := strings.LastIndexByte(string(b), ')'); at < 0 || !strings.HasPrefix(string(b[at:]), ") T") {
+	for _, thread := range threads {
+		if stat, err := thread.Stat(); err != nil || stat.State != "T" {
 			return false
 		}
 	}
@@ -516,15 +514,15 @@ func (c *Cluster) ResidentMemory(i int) int {
 	if err != nil {
 		c.t.Fatalf("memory of %s: %v", c.Name(i), err)
 	}
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
+	process, err := procfs.NewProc(pid)
 	if err != nil {
 		c.t.Fatalf("memory of %s: %v", c.Name(i), err)
 	}
-	pages, err := strconv.Atoi(strings.Fields(string(b))[1])
+	memory, err := process.Statm()
 	if err != nil {
-		c.t.Fatalf("memory of %s: %q: %v", c.Name(i), b, err)
+		c.t.Fatalf("memory of %s: %v", c.Name(i), err)
 	}
-	return pages * os.Getpagesize()
+	return int(memory.ResidentBytes())
 }
 
 // Shell makes a command line of the shell in which bin/ holds the programs under test and nodes are found by name.

@@ -1,10 +1,6 @@
 package machine
 
 import (
-	"bytes"
-	"fmt"
-	"os"
-	"strconv"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -20,14 +16,10 @@ func readBootClock(ts *unix.Timespec) error {
 
 // MemoryUsed implements Machine.
 func (Real) MemoryUsed() (uint64, error) {
-	b, err := os.ReadFile("/proc/self/statm")
+	process, err := self()
 	if err != nil {
 		return 0, err
 	}
-	fields := bytes.Fields(b)
-	if len(fields) < 2 {
-		return 0, fmt.Errorf("/proc/self/statm holds %q", b)
-	}
-	pages, err := strconv.ParseUint(string(fields[1]), 10, 64)
-	return pages * uint64(os.Getpagesize()), err
+	memory, err := process.Statm()
+	return memory.ResidentBytes(), err
 }

@@ -1,10 +1,11 @@
 package machine
 
 import (
-	"fmt"
 	"os"
 	"runtime"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"warren/dataplane/cgroup"
 	"warren/dataplane/vitals"
@@ -16,15 +17,22 @@ func ProcessorUse() vitals.ProcessorUse {
 	u := vitals.ProcessorUse{
 		Processors: runtime.GOMAXPROCS(0), Throttled: limits.Stopped, ThrottledPeriods: limits.Periods, ThrottledQuota: limits.Quota,
 	}
-	threads, _ := os.ReadDir("/proc/self/task")
-	for _, thread := range threads {
-		text, _ := os.ReadFile("/proc/self/task/" + thread.Name() + "/schedstat") // it may have ended
-		var run, waited, turns int64
-		if _, err := fmt.Sscan(string(text), &run, &waited, &turns); err == nil {
-			u.Run += time.Duration(run)
-			u.Waited += time.Duration(waited)
-			u.Turns += turns
+	for _, thread := range Threads() {
+		if stat, err := thread.Schedstat(); err == nil { // the thread may have ended
+			u.Run += time.Duration(stat.RunningNanoseconds)
+			u.Waited += time.Duration(stat.WaitingNanoseconds)
+			u.Turns += int64(stat.RunTimeslices)
 		}
 	}
 	return u
+}
+
+// Threads returns the threads of this process, or none on a system without /proc.
+func Threads() procfs.Procs {
+	process, err := self()
+	if err != nil {
+		return nil
+	}
+	threads, _ := procfs.AllThreads(process.PID)
+	return threads
 }

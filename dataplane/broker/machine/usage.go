@@ -2,11 +2,16 @@ package machine
 
 import (
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"syscall"
+
+	"github.com/prometheus/procfs"
 )
+
+// self finds this process in /proc. It does so once, because the alarms read the process's memory several times a second.
+var self = sync.OnceValues(procfs.Self)
 
 // Usage is what a process takes of its computer.
 type Usage struct {
@@ -27,7 +32,9 @@ func (Real) Usage() Usage {
 		HeapInUse: m.HeapInuse, HeapIdle: m.HeapIdle - m.HeapReleased,
 		Stacks: m.StackInuse, Runtime: m.Sys - m.HeapSys - m.StackInuse,
 	}
-	u.Files, u.Sockets = openFiles("/proc/self/fd")
+	if process, err := self(); err == nil {
+		u.Files, u.Sockets = openFiles(process)
+	}
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err == nil {
 		u.FileLimit = files.Cur
@@ -35,16 +42,13 @@ func (Real) Usage() Usage {
 	return u
 }
 
-// openFiles counts the descriptors in a directory of /proc, and those of them that are sockets.
-func openFiles(dir string) (files, sockets uint64) {
-	open, err := os.ReadDir(dir)
-	if err != nil {
-		return 0, 0
-	}
-	for _, e := range open {
-		if to, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil && strings.HasPrefix(to, "socket:") {
+// openFiles counts the descriptors of a process, and those of them that are sockets.
+func openFiles(process procfs.Proc) (files, sockets uint64) {
+	targets, _ := process.FileDescriptorTargets()
+	for _, target := range targets {
+		if strings.HasPrefix(target, "socket:") {
 			sockets++
 		}
 	}
-	return uint64(len(open)), sockets
+	return uint64(len(targets)), sockets
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/renameio/v2"
+
 	"warren/bench/measure"
 	"warren/bench/peer"
 	"warren/bench/report"
@@ -233,27 +235,23 @@ func (s *suite) write(failures []string) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("read the results: %w", err)
 	}
-	page, err := os.CreateTemp(filepath.Dir(s.page), ".page-*")
-	if err != nil {
-		return fmt.Errorf("begin the page: %w", err)
-	}
 	old, _ := os.ReadFile(s.page) // without one, no figure is compared, and the list says so
 	documented := string(old)
 	var measured strings.Builder
+	var page string
 	if s.volume != "" {
 		documented = report.VolumeSection(documented, s.volume)
 		err = report.Volume(&measured, s.volume, machine(), results, failures)
-		if err == nil {
-			_, err = io.WriteString(page, report.VolumesPage(string(old), s.volume, measured.String()))
-		}
+		page = report.VolumesPage(string(old), s.volume, measured.String())
 	} else {
-		err = report.Summary(io.MultiWriter(page, &measured), filepath.Join(filepath.Dir(s.page), "pictures"), results, failures)
+		err = report.Summary(&measured, filepath.Join(filepath.Dir(s.page), "pictures"), results, failures)
+		page = measured.String()
 	}
-	if err = errors.Join(err, page.Chmod(0o644), page.Close()); err == nil {
-		err = os.Rename(page.Name(), s.page)
+	if err == nil {
+		err = renameio.WriteFile(s.page, []byte(page), 0o644, renameio.IgnoreUmask(), renameio.WithTempDir(filepath.Dir(s.page)))
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", s.page, err), os.Remove(page.Name()))
+		return fmt.Errorf("write %s: %w", s.page, err)
 	}
 	fmt.Fprintf(s.stderr, "wrote %s after %.0f s\n", s.page, time.Since(s.started).Seconds())
 	fmt.Fprint(s.stderr, report.Slower(documented, measured.String()))

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/renameio/v2"
+
 	"warren/ctl/admin"
 	"warren/ctl/redact"
 	"warren/dataplane/info"
@@ -97,19 +99,15 @@ func topologyFiles(ctx context.Context, node Client) ([]admin.BundleFile, error)
 }
 
 // writeArchive writes a file that only its owner can read, whole or not at all.
-func writeArchive(file string, files []admin.BundleFile) (err error) {
+func writeArchive(file string, files []admin.BundleFile) error {
 	if existing, err := os.Lstat(file); err == nil && !existing.Mode().IsRegular() {
 		return errors.New("it exists, and is no regular file")
 	}
-	out, err := os.CreateTemp(filepath.Dir(file), ".bundle-*")
+	out, err := renameio.TempFile(filepath.Dir(file), file) // mode 0600
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(out.Name()) // the first error says what went wrong
-		}
-	}()
+	defer out.Cleanup()
 	zipped := gzip.NewWriter(out)
 	archive := tar.NewWriter(zipped)
 	now := time.Now().Truncate(time.Second) // the writer would round it, also into the future
@@ -122,8 +120,8 @@ func writeArchive(file string, files []admin.BundleFile) (err error) {
 			break
 		}
 	}
-	if err = errors.Join(err, archive.Close(), zipped.Close(), out.Close()); err != nil {
+	if err = errors.Join(err, archive.Close(), zipped.Close()); err != nil {
 		return err
 	}
-	return os.Rename(out.Name(), file)
+	return out.CloseAtomicallyReplace()
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/google/renameio/v2"
+
 	"warren/ctl/locate"
 	"warren/ctl/private"
 	"warren/dataplane/textfile"
@@ -135,11 +137,8 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 }
 
 func writePIDFile(file string, p locate.Process) error {
-	temp := file + ".new"
-	if err := os.WriteFile(temp, fmt.Appendf(nil, "%d\n%d\n", p.PID, p.Start), 0o644); err != nil {
-		return fmt.Errorf("write pid file: %w", err)
-	}
-	if err := os.Rename(temp, file); err != nil {
+	content := fmt.Appendf(nil, "%d\n%d\n", p.PID, p.Start)
+	if err := renameio.WriteFile(file, content, 0o644, renameio.WithTempDir(filepath.Dir(file))); err != nil {
 		return fmt.Errorf("write pid file: %w", err)
 	}
 	return nil

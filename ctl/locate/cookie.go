@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/google/renameio/v2"
+
 	"warren/dataplane/textfile"
 )
 
@@ -81,8 +83,7 @@ func SetCookie(file string, secret []byte) ([]byte, error) {
 	if err := CheckCookie(file, secret); err != nil {
 		return nil, err
 	}
-	err := withNewCookie(file, secret, func(temp string) error { return os.Rename(temp, file) })
-	if err != nil {
+	if err := withNewCookie(file, secret, (*renameio.PendingFile).CloseAtomicallyReplace); err != nil {
 		return nil, &CookieError{file, err}
 	}
 	return ReadCookie(file)
@@ -97,23 +98,20 @@ func CheckCookie(file string, secret []byte) error {
 }
 
 // withNewCookie writes secret to a new file beside file, and has place put it there.
-func withNewCookie(file string, secret []byte, place func(temp string) error) error {
+func withNewCookie(file string, secret []byte, place func(*renameio.PendingFile) error) error {
 	dir := filepath.Dir(file)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	temp, err := os.CreateTemp(dir, ".cookie-new-*")
+	temp, err := renameio.NewPendingFile(file, renameio.WithTempDir(dir), renameio.WithStaticPermissions(0o400))
 	if err != nil {
 		return err
 	}
-	err = errors.Join(writeCookie(temp, secret), temp.Close())
-	if err == nil {
-		err = place(temp.Name())
+	defer temp.Cleanup()
+	if _, err := temp.Write(append(secret, '\n')); err != nil {
+		return err
 	}
-	if removeErr := os.Remove(temp.Name()); err == nil && !errors.Is(removeErr, os.ErrNotExist) {
-		err = removeErr
-	}
-	return err
+	return place(temp)
 }
 
 // EnsureCookie returns the cookie, and makes the file (mode 0400, its directory 0700, a random secret) if there is none. Two
@@ -129,22 +127,14 @@ func EnsureCookie(file string) ([]byte, error) {
 	}
 	secret := []byte(hex.EncodeToString(random))
 	// A link fails if somebody was faster, and never shows half a file.
-	err = withNewCookie(file, secret, func(temp string) error { return os.Link(temp, file) })
+	err = withNewCookie(file, secret, func(temp *renameio.PendingFile) error {
+		if err := temp.Sync(); err != nil {
+			return err
+		}
+		return os.Link(temp.Name(), file)
+	})
 	if err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, &CookieError{file, err}
 	}
 	return ReadCookie(file)
-}
-
-func writeCookie(f *os.File, secret []byte) error {
-	if _, err := f.Write(append(secret, '\n')); err != nil {
-		return fmt.Errorf("write: %w", err)
-	}
-	if err := f.Chmod(0o400); err != nil {
-		return fmt.Errorf("protect: %w", err)
-	}
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("sync: %w", err)
-	}
-	return nil
 }

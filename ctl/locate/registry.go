@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/google/renameio/v2"
 )
 
 // TakenError: a node of that name runs already on this machine, for this user.
@@ -114,17 +116,8 @@ func (r Registry) Register(e Entry) (unregister func() error, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("register node %s: %w", e.Node, err)
 	}
-	temp, err := os.CreateTemp(r.dir, ".new-*") // mode 0600
-	if err != nil {
+	if err := renameio.WriteFile(r.file(e.Node), append(content, '\n'), 0o600, renameio.WithTempDir(r.dir)); err != nil {
 		return nil, fmt.Errorf("register node %s: %w", e.Node, err)
-	}
-	_, err = temp.Write(append(content, '\n'))
-	err = errors.Join(err, temp.Close())
-	if err == nil {
-		err = os.Rename(temp.Name(), r.file(e.Node))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("register node %s: %w", e.Node, errors.Join(err, os.Remove(temp.Name())))
 	}
 	return func() error {
 		if now, err := r.read(e.Node); err != nil || now.Process != e.Process {

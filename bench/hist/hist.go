@@ -1,82 +1,53 @@
 package hist
 
 import (
-	"math/bits"
 	"slices"
 	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-const (
-	subBits = 6 // 64 buckets for each power of two: an error of at most 1/64
-	buckets = (64 - subBits) << subBits
-)
+// longest is the greatest duration that has a bucket; longer ones count as this one. With it, a Hist takes 37 kB.
+const longest = time.Hour
 
-// Hist counts durations of a nanosecond up to centuries with a relative error below two percent. The zero Hist is empty and
-// ready. It is for one goroutine; merge several with Add.
+// Hist counts durations with a relative error below one percent. The zero Hist is empty and ready. It is for one goroutine; merge
+// several with Add.
 type Hist struct {
-	counts [buckets]uint64
-	n      uint64
-	max    time.Duration
-	sum    time.Duration
+	counts *hdrhistogram.Histogram // made at the first use
+	max    time.Duration           // exact, unlike the histogram's
 }
 
-func bucket(v uint64) int {
-	if v < 1<<subBits {
-		return int(v)
+func (h *Hist) histogram() *hdrhistogram.Histogram {
+	if h.counts == nil {
+		const significantDigits = 2
+		h.counts = hdrhistogram.New(1, int64(longest), significantDigits)
 	}
-	shift := bits.Len64(v) - subBits - 1
-	return (shift+1)<<subBits + int(v>>shift) - 1<<subBits
-}
-
-// upper is the greatest value that falls into bucket i.
-func upper(i int) uint64 {
-	if i < 1<<subBits {
-		return uint64(i)
-	}
-	shift := i>>subBits - 1
-	return (uint64(i&(1<<subBits-1))+1<<subBits+1)<<shift - 1
+	return h.counts
 }
 
 // Record counts d; a negative one counts as zero.
 func (h *Hist) Record(d time.Duration) {
-	d = max(d, 0)
-	h.counts[min(bucket(uint64(d)), buckets-1)]++
-	h.n++
-	h.sum += d
+	_ = h.histogram().RecordValue(int64(min(max(d, 0), longest))) // only a value out of range is refused
 	h.max = max(h.max, d)
 }
 
 // Add adds what other counted.
 func (h *Hist) Add(other *Hist) {
-	for i, c := range other.counts {
-		h.counts[i] += c
+	if other.counts != nil {
+		h.histogram().Merge(other.counts)
+		h.max = max(h.max, other.max)
 	}
-	h.n += other.n
-	h.sum += other.sum
-	h.max = max(h.max, other.max)
 }
 
 // Count is how many were recorded.
-func (h *Hist) Count() uint64 { return h.n }
+func (h *Hist) Count() uint64 { return uint64(h.histogram().TotalCount()) }
 
 // Max is the longest one, exactly.
 func (h *Hist) Max() time.Duration { return h.max }
 
 // Quantile is a duration that the share q (0 to 1) of all does not exceed; 0 if nothing was recorded.
 func (h *Hist) Quantile(q float64) time.Duration {
-	if h.n == 0 {
-		return 0
-	}
-	want := uint64(q*float64(h.n) + 0.5)
-	want = min(max(want, 1), h.n)
-	var seen uint64
-	for i, c := range h.counts {
-		seen += c
-		if seen >= want {
-			return min(time.Duration(upper(i)), h.max)
-		}
-	}
-	return h.max
+	return min(time.Duration(h.histogram().ValueAtPercentile(100*q)), h.max)
 }
 
 // Series keeps for each slice of time the worst value that was seen in it. It is for one goroutine.

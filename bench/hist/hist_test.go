@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestQuantilesAreWithinTwoPercent(t *testing.T) {
+func TestQuantilesAreWithinOnePercent(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var h, other Hist
 	var all []time.Duration
@@ -25,7 +25,7 @@ func TestQuantilesAreWithinTwoPercent(t *testing.T) {
 	for _, q := range []float64{0.001, 0.5, 0.9, 0.99, 0.999, 1} {
 		want := all[min(max(int(q*float64(len(all))+0.5), 1), len(all))-1]
 		got := h.Quantile(q)
-		if got < want || float64(got) > 1.02*float64(want)+1 {
+		if got < want || float64(got) > 1.01*float64(want)+1 {
 			t.Errorf("quantile %v is %v, exactly it is %v", q, got, want)
 		}
 	}
@@ -34,17 +34,16 @@ func TestQuantilesAreWithinTwoPercent(t *testing.T) {
 	}
 }
 
-func TestBucketsAreContiguous(t *testing.T) {
-	last := -1
-	for v := uint64(0); v < 1<<14; v++ {
-		b := bucket(v)
-		if b != last && b != last+1 {
-			t.Fatalf("bucket of %d is %d after %d", v, b, last)
-		}
-		if upper(b) < v {
-			t.Fatalf("%d is in bucket %d, which ends at %d", v, b, upper(b))
-		}
-		last = b
+func TestDurationsOutOfRangeAreCounted(t *testing.T) {
+	var h Hist
+	if h.Count() != 0 || h.Quantile(0.5) != 0 {
+		t.Errorf("an empty Hist has %d durations with the median %v", h.Count(), h.Quantile(0.5))
+	}
+	h.Record(-time.Second)
+	h.Record(100 * longest)
+	h.Add(new(Hist))
+	if h.Count() != 2 || h.Quantile(0.5) != 0 || h.Quantile(1) < longest || h.Max() != 100*longest {
+		t.Errorf("%d durations, median %v, last quantile %v, longest %v", h.Count(), h.Quantile(0.5), h.Quantile(1), h.Max())
 	}
 }
 

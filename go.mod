@@ -42,6 +42,7 @@ require (
 	github.com/google/renameio/v2 v2.0.2
 	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/prometheus/procfs v0.23.0
+	golang.org/x/term v0.49.0
 )
 
 require github.com/pandatix/go-abnf v0.5.5 // indirect

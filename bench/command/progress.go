@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/term"
 )
 
 // progress shows a progress bar on a terminal; elsewhere it prints a line when a measurement starts.
@@ -17,13 +19,8 @@ type progress struct {
 }
 
 func newProgress(w io.Writer) *progress {
-	p := &progress{w: w}
-	if f, ok := w.(*os.File); ok {
-		if info, err := f.Stat(); err == nil {
-			p.terminal = info.Mode()&os.ModeCharDevice != 0
-		}
-	}
-	return p
+	f, isFile := w.(*os.File)
+	return &progress{w: w, terminal: isFile && term.IsTerminal(int(f.Fd()))}
 }
 
 func (p *progress) say(format string, args ...any) {

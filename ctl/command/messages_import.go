@@ -157,7 +157,7 @@ func twice(in io.Reader) (first, second io.Reader, done func(), _ error) {
 		if at, errOfSeek := f.Seek(0, io.SeekCurrent); err == nil && errOfSeek == nil && info.Mode().IsRegular() {
 			return io.NewSectionReader(f, at, info.Size()-at), io.NewSectionReader(f, at, info.Size()-at), func() {}, nil
 		}
-		if isTerminal(f) {
+		if err == nil && info.Mode()&os.ModeCharDevice != 0 { // a terminal, or the /dev/null of a job that was given no input
 			in = nil
 		}
 	}

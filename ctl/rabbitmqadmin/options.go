@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -145,13 +146,15 @@ func (o *options) configure() error {
 	return nil
 }
 
+// comment begins with a # that follows white space or starts its line, so a password may contain that character.
+var comment = regexp.MustCompile(`(^|\s)#.*`)
+
 // readSection reads the lines NAME = VALUE below [section].
 func readSection(text, section string) (values map[string]string, found bool) {
 	values = map[string]string{}
 	here := false
 	for line := range strings.Lines(text) {
-		line, _, _ = strings.Cut(line, "#")
-		line = strings.TrimSpace(line)
+		line = strings.TrimSpace(comment.ReplaceAllString(line, ""))
 		if strings.HasPrefix(line, "[") {
 			here = strings.Trim(line, "[]") == section
 			found = found || here

@@ -87,13 +87,13 @@ func TestFailures(t *testing.T) {
 
 func TestConfigurationFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "conf")
-	text := "[default]\nhostname = a # the first\n[b]\nhostname = b\nport = 5\nusername = u\nssl = True\ndeclare_vhost = dv\n"
+	text := "[default]\nhostname = a # the first\n[b]\nhostname = b\nport = 5\nusername = u#1\nssl = True\ndeclare_vhost = dv\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
 		"":               "http://a:15672 guest /",
-		"-N b":           "https://b:5 u dv",
+		"-N b":           "https://b:5 u#1 dv",
 		"-N b -u x -P 7": "https://b:7 x dv",
 	} {
 		o, err := readOptions(append(strings.Fields(line), "-c", file))

@@ -192,8 +192,8 @@ type synchronisation struct {
 	MessagesToGo  uint64   `json:"messages_to_go"`
 	Bytes         uint64   `json:"bytes"`
 	BytesToGo     uint64   `json:"bytes_to_go"`
-	Rate          float64  `json:"rate"` // messages per second
-	SecondsToGo   float64  `json:"seconds_to_go"`
+	Rate          float64  `json:"rate"`          // messages per second
+	SecondsToGo   *float64 `json:"seconds_to_go"` // nil without a rate
 	WaitsFor      string   `json:"waits_for"`
 	QueueMessages uint64   `json:"queue_messages"` // that the queue has
 }
@@ -202,7 +202,10 @@ func describeSynchronisation(s admin.Synchronisation) synchronisation {
 	q := s.Queue
 	out := synchronisation{
 		VHost: q.VHost, Queue: q.Name, Node: q.Node, Mirrors: s.Mirrors, Running: q.Syncing, Messages: q.SyncMessages, MessagesToGo: q.SyncToGo,
-		Bytes: q.SyncBytes, BytesToGo: q.SyncBytesToGo, Rate: q.SyncRate, SecondsToGo: q.SyncTimeToGo, QueueMessages: q.Messages,
+		Bytes: q.SyncBytes, BytesToGo: q.SyncBytesToGo, Rate: q.SyncRate, QueueMessages: q.Messages,
+	}
+	if q.SyncRate > 0 {
+		out.SecondsToGo = &q.SyncTimeToGo
 	}
 	switch {
 	case q.Syncing || q.SyncWaitsFor != "":

@@ -69,6 +69,10 @@ func TestSynchronisations(t *testing.T) {
 	if want := `[{"messages":5,"messages_to_go":15,"queue":"q","running":true},{"messages":0,"messages_to_go":0,"queue":"a","running":false}]`; w.Body.String() != want {
 		t.Errorf("%s, want %s", w.Body, want)
 	}
+	w = ask(a, "GET", "/api/synchronisations?columns=seconds_to_go", "management", "")
+	if want := `[{"seconds_to_go":null},{"seconds_to_go":null}]`; w.Body.String() != want {
+		t.Errorf("without a rate: %s, want %s", w.Body, want)
+	}
 }
 
 func TestEvents(t *testing.T) {

@@ -185,7 +185,14 @@ var worstOfMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "mirror_lag_operations", "Operations of the master that the slowest mirror has not received yet", func(q *info.Queue) float64 { return float64(q.MirrorLag) }},
 	{"queue_mirrors", "mirror_lag_seconds", "For how long the slowest mirror is behind its master", func(q *info.Queue) float64 { return q.MirrorLagSeconds }},
 	{"queue_mirrors", "mirror_window_ratio", "Share of the flow-control window in use; at 1 publishers wait", func(q *info.Queue) float64 { return q.MirrorWindow }},
-	{"queue_mirrors", "sync_seconds_to_go", "Time that synchronisations still need", func(q *info.Queue) float64 { return q.SyncTimeToGo }},
+	{"queue_mirrors", "sync_seconds_to_go", "Time that synchronisations still need; NaN while one has no rate yet", syncSecondsToGo},
+}
+
+func syncSecondsToGo(q *info.Queue) float64 {
+	if q.Syncing && q.SyncRate == 0 {
+		return math.NaN()
+	}
+	return q.SyncTimeToGo
 }
 
 // ofEvents are the helps of counters of what happened to queues.

@@ -145,7 +145,7 @@ func (r *Replica) leaveUnshared(p *op, lines []originLine, unshared []backingque
 	case incomparable:
 		return r.quarantine(unshared, Quarantine{Why: WhyIncomparable})
 	}
-	if err := r.keepLateEnd(unshared, lines); err != nil {
+	if err := r.keepLateEnd(unshared, common, lines); err != nil {
 		return err
 	}
 	dropped, _, err := r.drop(unshared)

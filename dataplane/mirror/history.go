@@ -43,21 +43,35 @@ func (h History) Compare(other History) int {
 // outdated reports whether the node has run on another store since this copy was written.
 func (r *Replica) outdated() bool { return r.standing.Extent() == standing.Outdated }
 
+// MayHoldLostMessages reports whether this copy may have messages that its queue lacks, although the record does not know of that. The
+// record's knowledge is of another store if this one is outdated. Once such a copy follows the master, it knows which messages are wanted.
+func (r *Replica) MayHoldLostMessages() bool {
+	return r.outdated() || (!r.Synchronised() && len(r.held(r.meta.lost.wanted)) > 0)
+}
+
 // KeepEnd is called before a copy is deleted that has returned after its queue continued from a shorter copy. It sets aside the
 // messages beyond the position from which the queue continued, since they may have been confirmed.
 func (r *Replica) KeepEnd(late state.LateCopy) error {
-	if !late.Concerns(r.meta.lastEpoch()) {
+	r.a.Late = late
+	if !r.isLate(late.Next) {
 		return nil
 	}
-	r.a.Late = late
-	return r.keepLateEnd([]backingqueue.Range{{First: late.Next, Last: math.MaxUint64}}, nil)
+	return r.keepLateEnd([]backingqueue.Range{{First: late.Next, Last: math.MaxUint64}}, late.Next, nil)
+}
+
+// isLate reports whether this copy may hold confirmed messages from the position on at which its history parts from the queue's. Even
+// a copy that had left the queue epochs before a recovery may, since the disk that continued can have forgotten those epochs whole.
+// The histories then part exactly where that disk ended.
+func (r *Replica) isLate(parting uint64) bool {
+	late, epoch := r.a.Late, r.meta.lastEpoch()
+	return late.Concerns(epoch) || (epoch < late.Epoch && late.Next > 0 && parting == late.Next)
 }
 
 // keepLateEnd sets aside this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued
 // from a disk without comparing it with this copy. It skips the publishes that lines, the master's table of origins, show as
 // settled. Messages that may have been confirmed are owed back to the queue.
-func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) error {
-	late := r.a.Late.Concerns(r.meta.lastEpoch())
+func (r *Replica) keepLateEnd(end []backingqueue.Range, parting uint64, lines []originLine) error {
+	late := r.isLate(parting)
 	if !late && !r.outdated() {
 		return nil
 	}

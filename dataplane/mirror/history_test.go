@@ -63,6 +63,7 @@ func TestEndOfALateCopyIsSetAsideBeforeTheCopyIsDeleted(t *testing.T) {
 		why  string // "": nothing is set aside
 	}{
 		"a disk may have forgotten":        {state.LateCopy{Epoch: 2, Next: 4}, WhyLate},
+		"that disk forgot a whole epoch":   {state.LateCopy{Epoch: 3, Next: 4, Behind: true}, WhyLate},
 		"only one copy was there":          {state.LateCopy{Epoch: 2, Next: 4, Proven: true, Alone: true}, WhyLate},
 		"sound copies were compared":       {state.LateCopy{Epoch: 2, Next: 4, Proven: true}, WhyUnconfirmed},
 		"the copy is no longer":            {state.LateCopy{Epoch: 2, Next: 6}, ""},
@@ -77,7 +78,7 @@ func TestEndOfALateCopyIsSetAsideBeforeTheCopyIsDeleted(t *testing.T) {
 		if why := g.reported(SetAside).Detail; why != c.why || !slices.Equal(g.aside, aside) {
 			t.Errorf("%s: %v are set aside, because %q", name, g.aside, why)
 		}
-		if owed := g.label.Owed; (owed != nil && owed.Since == 2 && g.label.Messages == 2) != (c.why == WhyLate) {
+		if owed := g.label.Owed; (owed != nil && owed.Since == c.late.Epoch && g.label.Messages == 2) != (c.why == WhyLate) {
 			t.Errorf("%s: owed to the queue: %+v", name, owed)
 		}
 	}
@@ -197,4 +198,23 @@ func TestOnlyTheMastersFloorLimitsWhatACopyKeeps(t *testing.T) {
 	g.rep.meta.epochs, g.rep.meta.floor = []epochStart{{1, 1}, {2, 3}, {3, 6}}, floor{epoch: 3}
 	g.rejoin(Assignment{}, nil, op{epoch: 4, seq: 6, oldest: 1, count: 5, epochs: []epochStart{{2, 3}, {4, 6}}})
 	g.holds("the copy", 1, 2, 3, 4, 5)
+}
+
+func TestWhichCopiesMayHoldLostMessages(t *testing.T) {
+	for name, c := range map[string]struct {
+		outdated bool
+		wanted   uint64
+		want     bool
+	}{
+		"an ordinary copy":                       {},
+		"an outdated copy that was not compared": {outdated: true, want: true},
+		"a copy that has a wanted message":       {wanted: 5, want: true},
+		"a copy that lacks the wanted message":   {wanted: 6},
+	} {
+		g := newRig(t, mB2, earlier(t, 5), func(cfg *Config) { cfg.Outdated = c.outdated })
+		g.rep.meta.unreconciled, g.rep.meta.lost.wanted = true, span(c.wanted, c.wanted+1)
+		if got := g.rep.MayHoldLostMessages(); got != c.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
 }

@@ -136,7 +136,8 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 // for a place as a holder instead. Where the queue keeps no holders, those messages are set aside first.
 func (c *queueCopy) leave() error {
 	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
-	if (c.salvage || isLate) && c.q.KeepsHolders() && c.host.release8.Load() {
+	mayHoldLost := c.salvage || isLate || (c.replica != nil && c.replica.MayHoldLostMessages())
+	if mayHoldLost && c.q.KeepsHolders() && c.host.release8.Load() {
 		if asked, err := c.askForReadmission(); asked || err != nil {
 			return err
 		}

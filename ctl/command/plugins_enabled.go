@@ -27,7 +27,7 @@ const metricsPlugin = "rabbitmq_prometheus"
 const trustStorePlugin = "rabbitmq_trust_store"
 
 var (
-	erlangComment = regexp.MustCompile(`%.*`)
+	erlangComment = regexp.MustCompile(`%[^\r\n]*`)
 	pluginName    = regexp.MustCompile(`[a-z][\w@]*`)
 )
 
@@ -75,11 +75,19 @@ func rabbitPlugins(configFile string, env Env) (source string, names []string, l
 	if errors.Is(err, os.ErrNotExist) {
 		return source, nil, false, nil
 	}
-	return source, pluginNames(content), err == nil, err
+	if err == nil {
+		names, err = pluginNames(content)
+	}
+	return source, names, err == nil, err
 }
 
-func pluginNames(content []byte) []string {
-	return pluginName.FindAllString(erlangComment.ReplaceAllString(string(textfile.Decode(content)), ""), -1)
+// pluginNames reads a list of plugins, in RabbitMQ's format or with one name in each line.
+func pluginNames(content []byte) ([]string, error) {
+	text := erlangComment.ReplaceAllString(string(textfile.Decode(content)), "")
+	if err := textfile.CheckValue(text); err != nil {
+		return nil, err
+	}
+	return pluginName.FindAllString(text, -1), nil
 }
 
 // httpPlugins are the plugins that open a port in RabbitMQ, each with those that depend on it.

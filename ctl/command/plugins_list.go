@@ -38,7 +38,11 @@ func (c *call) explicitPlugins() ([]string, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("read the list of enabled plugins: %w", err)
 	}
-	return pluginNames(text), nil
+	names, err := pluginNames(text)
+	if err != nil {
+		return nil, fmt.Errorf("read the list of enabled plugins in %s: %w", file, err)
+	}
+	return names, nil
 }
 
 // savePlugins replaces the built-in plugins of the list.

@@ -109,3 +109,12 @@ func TestPortsWithoutTheirPluginsAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestListsOfPluginsAsEditorsSaveThem(t *testing.T) {
+	if names, err := pluginNames([]byte("\ufeff% a note\r[rabbitmq_mqtt].\r")); err != nil || len(names) != 1 || names[0] != "rabbitmq_mqtt" {
+		t.Errorf("got %q, %v", names, err)
+	}
+	if names, err := pluginNames([]byte("[\x00a\x00b\x00]\x00")); err == nil {
+		t.Errorf("UTF-16 without a mark gives %q", names)
+	}
+}

@@ -59,7 +59,10 @@ func withSecretFiles(getenv func(string) string) (func(string) string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s_FILE: %w; name a file that holds only the value, and that user %d can read", name, err, os.Getuid())
 		}
-		read[name] = strings.TrimRight(string(content), "\r\n")
+		read[name] = strings.TrimRight(string(textfile.Decode(content)), "\r\n")
+		if err := textfile.CheckValue(read[name]); err != nil {
+			return nil, fmt.Errorf("%s_FILE: %s: %w", name, file, err)
+		}
 		if read[name] == "" {
 			return nil, fmt.Errorf("%s_FILE: %s is empty; write the value into it", name, file)
 		}

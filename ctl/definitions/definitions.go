@@ -97,7 +97,7 @@ func checkSyntax(text []byte) error {
 			rest = rest[:end]
 		}
 		fault.Found = strings.TrimSpace(rest)
-		if bytes.Contains(bytes.TrimSpace(text), []byte("\n")) {
+		if bytes.ContainsAny(bytes.TrimSpace(text), "\r\n") {
 			fault.Place = " at " + textfile.Position(text, int(at.Offset)-1)
 		}
 	}

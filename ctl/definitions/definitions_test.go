@@ -50,10 +50,14 @@ func TestEncodings(t *testing.T) {
 	}
 	for name, file := range map[string][]byte{
 		"a mark": []byte("\ufeff" + text), "UTF-16, little": utf(binary.LittleEndian, true), "UTF-16, big": utf(binary.BigEndian, true),
-		"UTF-16, little, no mark": utf(binary.LittleEndian, false), "UTF-16, big, no mark": utf(binary.BigEndian, false),
 	} {
 		if all, err := Parse(file); err != nil || len(all) != 1 || all[0].JSON != `{"name":"Größe 🐇"}` {
 			t.Errorf("%s: %v, %v", name, all, err)
+		}
+	}
+	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if _, err := Parse(utf(order, false)); err == nil || !strings.Contains(err.Error(), "UTF-16 without a byte order mark") {
+			t.Errorf("%v without a mark: %v", order, err)
 		}
 	}
 }

@@ -3,44 +3,64 @@ package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
+	"errors"
 	"fmt"
-	"unicode/utf16"
+	"iter"
+	"strings"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// Decode returns the text without a byte order mark, with line feeds where lines end with a carriage return alone, and in UTF-8 if it
-// was UTF-16. That is recognised without a mark, too, if the text begins with an ASCII character.
+// Decode removes a byte order mark, and converts the text to UTF-8 if the mark is that of UTF-16. A text without a mark stays as it is.
 func Decode(text []byte) []byte {
-	text = bytes.TrimPrefix(fromUTF16(text), []byte("\ufeff"))
-	if bytes.IndexByte(text, '\n') < 0 && bytes.IndexByte(text, '\r') >= 0 {
-		return bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
-	}
-	return text
+	decoded, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), text) // these transformers refuse no input
+	return decoded
 }
 
-func fromUTF16(text []byte) []byte {
-	if len(text) < 2 || len(text)%2 != 0 {
-		return text
+// Lines yields the lines of a text without their ends. A line ends at a carriage return, a line feed, or both. What follows the
+// last end counts as a line, even if it is empty.
+func Lines(text string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		rest := text
+		for {
+			end := strings.IndexAny(rest, "\r\n")
+			if end < 0 {
+				yield(rest)
+				return
+			}
+			if !yield(rest[:end]) {
+				return
+			}
+			rest = strings.TrimPrefix(strings.TrimPrefix(rest[end:], "\r"), "\n")
+		}
 	}
-	var order binary.ByteOrder
+}
+
+// The errors of CheckValue.
+var (
+	ErrNUL     = errors.New("the text has a NUL byte, so it is probably UTF-16 without a byte order mark; save the file as UTF-8")
+	ErrNotUTF8 = errors.New("not UTF-8 text; it is probably in a code page such as Windows-1252: save the file as UTF-8")
+)
+
+// CheckValue refuses a text that is in another encoding than UTF-8. The error does not quote the text, which may be a password.
+func CheckValue(text string) error {
 	switch {
-	case text[0] == 0xff && text[1] == 0xfe, text[0] != 0 && text[1] == 0:
-		order = binary.LittleEndian
-	case text[0] == 0xfe && text[1] == 0xff, text[0] == 0 && text[1] != 0:
-		order = binary.BigEndian
-	default:
-		return text
+	case strings.Contains(text, "\x00"):
+		return ErrNUL
+	case !utf8.ValidString(text):
+		return ErrNotUTF8
 	}
-	units := make([]uint16, len(text)/2)
-	for i := range units {
-		units[i] = order.Uint16(text[2*i:])
-	}
-	return []byte(string(utf16.Decode(units)))
+	return nil
 }
 
-// CheckUTF8 returns an error that names the first byte that is not UTF-8. Which code page such a text has cannot be told.
+// CheckUTF8 returns an error that names the place of a NUL, or of the first byte that is not UTF-8. Which code page such a text has
+// cannot be told.
 func CheckUTF8(text []byte) error {
+	if at := bytes.IndexByte(text, 0); at >= 0 {
+		return fmt.Errorf("%s: %w", Position(text, at), ErrNUL)
+	}
 	if utf8.Valid(text) {
 		return nil
 	}
@@ -56,9 +76,16 @@ func CheckUTF8(text []byte) error {
 		Position(text, at), text[at])
 }
 
+// Locate returns the line and the column at the end of a text. Both count from 1.
+func Locate(before string) (line, column int) {
+	for text := range Lines(before) {
+		line, column = line+1, utf8.RuneCountInString(text)+1
+	}
+	return line, column
+}
+
 // Position is "line L, column C" for an offset into text.
 func Position(text []byte, offset int) string {
-	before := text[:offset]
-	start := bytes.LastIndexByte(before, '\n') + 1
-	return fmt.Sprintf("line %d, column %d", bytes.Count(before, []byte("\n"))+1, utf8.RuneCount(before[start:])+1)
+	line, column := Locate(string(text[:offset]))
+	return fmt.Sprintf("line %d, column %d", line, column)
 }

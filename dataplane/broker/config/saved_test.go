@@ -93,6 +93,30 @@ func TestFilesAsWindowsSavesThem(t *testing.T) {
 	}
 }
 
+// A comment must not swallow the setting after it, whichever way its line ends.
+func TestLinesEndAtEitherCharacter(t *testing.T) {
+	for _, text := range []string{
+		"# a\rheartbeat = 5 # b\r\n# c\nchannel_max = x",
+		"% a\r[{rabbit, [{heartbeat, 5}, % b \xf6\r\n% c\n{channel_max, x}]}].",
+	} {
+		refused(t, text, "f:4: channel_max")
+		if c := mustParse(t, strings.NewReplacer("= x", "= 7", ", x", ", 7").Replace(text)); c.Heartbeat.Seconds() != 5 || c.ChannelMax != 7 {
+			t.Errorf("%q gives %v", text, changed(c))
+		}
+	}
+}
+
+func TestOtherEncodingsAreNamed(t *testing.T) {
+	const unmarked = "UTF-16 without a byte order mark"
+	for _, text := range []string{"# a\nheartbeat = 5\n", "% a\n[{rabbit, []}].", "[]."} {
+		wide := strings.Join(strings.Split(text, ""), "\x00")
+		refused(t, wide+"\x00", unmarked)
+		refused(t, "\x00"+wide, unmarked)
+	}
+	refused(t, "\ndefault_pass = a\x00b", "f:2: the text has a NUL byte")
+	refused(t, "[{rabbit,\r[{default_user, <<\"j\xfcrgen\">>}]}].", "f:2: not UTF-8")
+}
+
 func TestDoubleQuotesStayAndAreReported(t *testing.T) {
 	const hint = "quotation marks are part of the value"
 	for _, value := range []string{`"secret"`, "“secret”"} {

@@ -134,8 +134,11 @@ func parseLines(f File, p *parser) (lines []line) {
 		return termLines(f, p)
 	}
 	n := 0
-	for text := range strings.SplitSeq(string(f.Content), "\n") {
+	for text := range textfile.Lines(string(f.Content)) {
 		n++
+		if strings.Contains(text, "\x00") { // the other lines would only repeat this fault
+			return append(lines, line{place: place{f.Name, n}, err: textfile.ErrNUL})
+		}
 		if pattern, ok := includePattern(text); ok {
 			lines = append(lines, p.include(place{f.Name, n}, pattern)...)
 			continue

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"warren/dataplane/textfile"
 	"warren/metadata/parameter"
 )
 
@@ -34,7 +35,7 @@ func escape(segment string) string { return strings.ReplaceAll(segment, ".", `\.
 //
 // ok is false for an empty line and a comment.
 func parseLine(text string) (s Setting, ok bool, err error) {
-	text = strings.TrimSpace(strings.TrimSuffix(text, "\r"))
+	text = strings.TrimSpace(text)
 	if text == "" || text[0] == '#' {
 		return s, false, nil
 	}
@@ -54,8 +55,8 @@ func parseLine(text string) (s Setting, ok bool, err error) {
 	if err != nil {
 		return s, false, fmt.Errorf("%s: %w", key, err)
 	}
-	if !utf8.ValidString(key + value) { // a comment may be in any code page
-		return s, false, errors.New("not UTF-8 text; it is probably in a code page such as Windows-1252: save the file as UTF-8")
+	if err := textfile.CheckValue(key + value); err != nil { // a comment may be in any code page
+		return s, false, err
 	}
 	return Setting{key, value}, true, nil
 }

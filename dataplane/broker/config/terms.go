@@ -7,7 +7,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode/utf8"
+
+	"warren/dataplane/textfile"
 )
 
 // term is one of Erlang's terms, as rabbitmq.config and advanced.config have them.
@@ -40,16 +41,17 @@ func isTerms(content []byte) bool {
 // readTerms reads a file that is one list with a full stop. The error comes with its line and names its column. It never quotes the file:
 // any part of a broken file may be a password.
 func readTerms(content []byte) (t term, line int, err error) {
-	if !utf8.Valid(content) {
-		return t, 1, errors.New("not UTF-8 text")
+	if at := bytes.IndexByte(content, 0); at >= 0 {
+		line, _ = textfile.Locate(string(content[:at]))
+		return t, line, textfile.ErrNUL
 	}
 	r := termReader{text: string(content), line: 1}
 	if t, err = r.term(0); err == nil {
 		err = r.fullStop()
 	}
 	if err != nil {
-		read := content[:len(content)-len(r.text)]
-		err = fmt.Errorf("%w (column %d)", err, utf8.RuneCount(read[bytes.LastIndexByte(read, '\n')+1:])+1)
+		_, column := textfile.Locate(string(content[:len(content)-len(r.text)]))
+		err = fmt.Errorf("%w (column %d)", err, column)
 	}
 	return t, r.line, err
 }
@@ -74,7 +76,11 @@ type termReader struct {
 
 func (r *termReader) skip(n int) string {
 	skipped := r.text[:n]
-	r.line += strings.Count(skipped, "\n")
+	for i := range n {
+		if r.text[i] == '\n' || (r.text[i] == '\r' && !strings.HasPrefix(r.text[i:], "\r\n")) {
+			r.line++
+		}
+	}
 	r.text = r.text[n:]
 	return skipped
 }
@@ -86,7 +92,7 @@ func (r *termReader) space() {
 		case ' ', '\t', '\r', '\n':
 			r.skip(1)
 		case '%':
-			end := strings.IndexByte(r.text, '\n')
+			end := strings.IndexAny(r.text, "\r\n")
 			if end < 0 {
 				end = len(r.text)
 			}
@@ -200,6 +206,9 @@ func (r *termReader) quoted(quote byte) (string, error) {
 		case '\\':
 			i++
 		case quote:
+			if err := textfile.CheckValue(r.text[:i]); err != nil { // a comment may be in any code page
+				return "", err
+			}
 			text.WriteString(escapes.ReplaceAllStringFunc(r.skip(i + 1)[1:i], unescape))
 			r.space()
 			if quote != '"' || !strings.HasPrefix(r.text, `"`) {

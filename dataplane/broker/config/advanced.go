@@ -44,6 +44,9 @@ func pair(t term) (name string, value term, ok bool) {
 	return t.list[0].text, t.list[1], true
 }
 
+// isEmptyString finds "", which is Erlang's other way to write [].
+func (t term) isEmptyString() bool { return t.quoted && t.text == "" }
+
 type termConverter struct {
 	file  string
 	keys  *parser
@@ -83,7 +86,7 @@ func (c *termConverter) rabbit(t term) {
 		return
 	}
 	lists := []string{"tcp_listeners", "ssl_listeners", "auth_backends", "loopback_users", "default_user_tags", "default_permissions"}
-	if slices.Contains(lists, name) && value.kind != listTerm {
+	if slices.Contains(lists, name) && value.kind != listTerm && !value.isEmptyString() {
 		c.fail(t.line, fmt.Errorf("%s: expected a list in [ ]", name))
 		return
 	}
@@ -140,8 +143,11 @@ func (c *termConverter) plugin(group string, t term) {
 // flatten makes keys with dots of settings within settings, and numbers those of a list.
 func (c *termConverter) flatten(key string, t term) {
 	key = cmp.Or(confNames[key], key)
-	if c.special(key, t) || c.accessTerm(key, t) || c.defaultsTerm(key, t) {
+	if c.special(key, t) || c.accessTerm(key, t) || c.defaultsTerm(key, t) || c.cipherTerms(key, t) {
 		return
+	}
+	if t.kind == listTerm && t.text != "" && c.takesText(key) {
+		t = term{line: t.line, kind: scalarTerm, text: t.text}
 	}
 	if err := c.checkShape(key, t); err != nil {
 		c.fail(t.line, fmt.Errorf("%s: %w", clip(key), err))
@@ -187,11 +193,15 @@ func (c *termConverter) special(key string, t term) bool {
 		c.ignore(t.line, key)
 	case strings.HasSuffix(key, ".formatter") && formatters[first] != "":
 		c.add(key, t, formatters[first])
+	case strings.HasSuffix(key, ".ip") && namedAddresses[t.text] != "":
+		c.add(key, t, namedAddresses[t.text])
 	case (strings.HasSuffix(key, ".ip") || key == "log.syslog.host") && hostOf(t) != "":
 		c.add(key, t, hostOf(t))
 	case (key == "web_stomp.tcp" || key == "web_mqtt.tcp") && empty:
 		c.add(key+".listener", t, "none")
 	case key == "management.cors.allow_origins" && empty:
+		c.replace(key)
+	case strings.HasSuffix(key, "load_definitions") && t.text == "none" && !t.quoted: // RabbitMQ's default
 		c.replace(key)
 	case key == "default_pass" && empty: // Erlang's other way to write ""
 		c.add(key, t, "")
@@ -213,12 +223,24 @@ func (c *termConverter) backend(key string, t term) {
 	}
 }
 
-// hostOf reads "HOST" or {127, 0, 0, 1}; anything else is "".
+// namedAddresses are the atoms that Erlang takes for the address of a socket.
+var namedAddresses = map[string]string{"any": "0.0.0.0", "loopback": "127.0.0.1"}
+
+// hostOf reads "HOST", {127, 0, 0, 1}, or the eight numbers of an IPv6 address; anything else is "".
 func hostOf(t term) string {
+	if t.kind == tupleTerm && len(t.list) == 8 {
+		return ipv6Of(t)
+	}
 	if l := t.list; t.kind == tupleTerm && len(l) == 4 {
 		return l[0].text + "." + l[1].text + "." + l[2].text + "." + l[3].text
 	}
 	return t.text
+}
+
+// takesText reports whether a key has one value, and no keys below it.
+func (c *termConverter) takesText(name string) bool {
+	_, _, own := c.keys.find(splitKey(name))
+	return own && !c.isList(name)
 }
 
 func (c *termConverter) isList(name string) bool {
@@ -242,9 +264,9 @@ func (c *termConverter) checkShape(name string, t term) error {
 	case strings.HasPrefix(name, "log."), name == "cluster_partition_handling": // their tuples are safe to ignore
 		return nil
 	case own && tag == "encrypted":
-		return errEncrypted
+		return unusable(name, errEncrypted)
 	case !own && theirs.harmless != nil && len(theirs.harmless) == 0:
-		return fmt.Errorf("not supported: %s; remove the setting", theirs.why)
+		return unusable(name, fmt.Errorf("not supported: %s; remove the setting", theirs.why))
 	case own || theirs.harmless != nil:
 		return errors.New("expected a single value, such as a number or a quoted string")
 	}

@@ -74,20 +74,20 @@ func TestErlangTermsRefused(t *testing.T) {
 // such as the password guest.
 func TestKnownKeysAreNotIgnored(t *testing.T) {
 	for setting, want := range map[string]string{
-		`{default_pass, {encrypted, <<"c2VjcmV0">>}}`:                          "default_pass: encrypted values are not supported",
-		`{ssl_options, [{password, {encrypted, <<"c2VjcmV0">>}}]}`:             "ssl_options.password: encrypted values are not supported",
-		`{default_pass, [115, 51]}`:                                            "default_pass: expected a single value",
-		`{default_user, [<<"ops">>]}`:                                          "default_user: expected a single value",
-		`{connection_max, #{limit => 5}}`:                                      "connection_max: expected a single value",
-		`{ssl_options, [{verify, [verify_peer]}]}`:                             "ssl_options.verify: expected a single value",
-		`{ssl_options, [{ciphers, [{ecdhe_rsa, aes_256_gcm, aead, sha384}]}]}`: "ssl_options.ciphers.1: expected a single value",
-		`{ssl_options, [{crl_check, {peer}}]}`:                                 "ssl_options.crl_check: expected a single value",
-		`{ssl_options, [{versions, 'tlsv1.3'}]}`:                               "ssl_options.versions: expected a list",
-		`{auth_mechanisms, 'EXTERNAL'}`:                                        "auth_mechanisms: expected a list",
-		`{default_permissions, [<<"^a">>]}`:                                    "default_permissions: expected three patterns",
-		`{loopback_users, [[<<"guest">>]]}`:                                    "loopback_users: expected a name",
+		`{default_pass, {encrypted, <<"c2VjcmV0">>}}`:                         "default_pass: encrypted values are not supported",
+		`{ssl_options, [{password, {encrypted, <<"c2VjcmV0">>}}]}`:            "ssl_options.password: encrypted values are not supported",
+		`{default_pass, [115, 0]}`:                                            "default_pass: expected a single value",
+		`{default_user, [<<"ops">>]}`:                                         "default_user: expected a single value",
+		`{connection_max, #{limit => 5}}`:                                     "connection_max: expected a single value",
+		`{ssl_options, [{verify, [verify_peer]}]}`:                            "ssl_options.verify: expected a single value",
+		`{ssl_options, [{ciphers, [{ecdhe_rsa, aes_256_gcm, [aead], sha}]}]}`: "ssl_options.ciphers.1: expected a single value",
+		`{ssl_options, [{crl_check, {peer}}]}`:                                "ssl_options.crl_check: expected a single value",
+		`{ssl_options, [{versions, 'tlsv1.3'}]}`:                              "ssl_options.versions: expected a list",
+		`{auth_mechanisms, 'EXTERNAL'}`:                                       "auth_mechanisms: expected a list",
+		`{default_permissions, [<<"^a">>]}`:                                   "default_permissions: expected three patterns",
+		`{loopback_users, [[<<"guest">>]]}`:                                   "loopback_users: expected a name",
 	} {
-		refused(t, "[{rabbit, ["+setting+"]}].", want)
+		refusedInUse(t, "[{rabbit, ["+setting+"]}].", want)
 	}
 }
 

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 )
@@ -86,7 +85,7 @@ func (p *parser) finishServiceTLS(group string, t *ServiceTLS) {
 		p.warn("%s.verify = verify_none: passwords go to whoever answers at the service's address; set %[1]s.cacertfile instead", group)
 	}
 	if t.KeyFile != "" && t.CertFile == "" {
-		p.fail(fmt.Errorf("%s.keyfile needs %[1]s.certfile", group))
+		p.failIfUsed(group+".keyfile", "%s.keyfile needs %[1]s.certfile", group)
 	}
 }
 
@@ -98,9 +97,9 @@ func (p *parser) finishRevocation(group string, t *ClientTLS, verified bool) {
 	t.RevocationLists, p.certificates.listsUsed = p.c.RevocationLists, true
 	switch {
 	case !verified:
-		p.fail(fmt.Errorf("%s.crl_check needs %[1]s.verify = verify_peer: revocation is checked of verified certificates only", group))
+		p.failIfUsed(group+".crl_check", "%s.crl_check needs %[1]s.verify = verify_peer: revocation is checked of verified certificates only", group)
 	case len(t.RevocationLists.Directories) == 0 && t.RevocationLists.FetchTimeout == 0:
-		p.fail(fmt.Errorf("%s.crl_check needs revocation lists: set warren.crl.directories.1 or warren.crl.fetch_timeout", group))
+		p.failIfUsed(group+".crl_check", "%s.crl_check needs revocation lists: set warren.crl.directories.1 or warren.crl.fetch_timeout", group)
 	}
 }
 

@@ -115,8 +115,8 @@ func TestProtectionInTermsIsNotDropped(t *testing.T) {
 	for _, tc := range []struct{ application, setting, want string }{
 		{"rabbit", `{ssl_options, [{verify_fun, {pins, check}}]}`, "ssl_options.verify_fun: not supported"},
 		{"rabbit", `{auth_backends, [rabbit_auth_backend_ldap]}`, "ldap needs auth_ldap.servers.1"},
-		{"rabbit", `{tcp_listeners, [{{0,0,0,0,0,0,0,1}, 5672}]}`, `expected PORT or {"ADDRESS", PORT}`},
-		{"rabbitmq_management", `{tcp_config, [{ip, {0,0,0,0,0,0,0,1}}]}`, "management.tcp.ip: expected a single value"},
+		{"rabbit", `{tcp_listeners, [{{0,0,0,0,0,0,1}, 5672}]}`, `expected PORT or {"ADDRESS", PORT}`},
+		{"rabbitmq_management", `{tcp_config, [{ip, {0,0,0,0,0,0,1}}]}`, "management.tcp.ip: expected a single value"},
 		{"rabbitmq_management", `{ssl_config, [{port, 1}, {crl_check, true}]}`, "revocation"},
 		{"rabbitmq_management", `{ssl_config, [{ssl_opts, [{verify_fun, {pins, check}}]}]}`, "management.ssl.verify_fun"},
 		{"rabbitmq_prometheus", `{ssl_config, [{port, 1}, {ssl_opts, [{crl_check, peer}]}]}`, "revocation"},
@@ -126,7 +126,7 @@ func TestProtectionInTermsIsNotDropped(t *testing.T) {
 		{oauth2, `{key_config, [{jwks_url, "http://a"}]}`, "without TLS"},
 		{oauth2, `{resource_servers, #{<<"a">> => []}}`, "a resource server has id"},
 	} {
-		refused(t, fmt.Sprintf("[{%s, [%s]}].", tc.application, tc.setting), tc.want)
+		refusedInUse(t, fmt.Sprintf("[{%s, [%s]}].", tc.application, tc.setting), tc.want)
 	}
 }
 

@@ -180,7 +180,7 @@ func TestParseRefuses(t *testing.T) {
 		{"auth_backends.1 = cache", `f:1: auth_backends.1: cache needs auth_cache.cached_backend, set to a backend other than cache`},
 		{"auth_backends.1 = oauth2\nauth_oauth2.issuer = https://a/", `f: auth_backends: oauth2 needs auth_oauth2.resource_server_id`},
 		{"auth_backends.1 = oauth2\nauth_oauth2.resource_server_id = r", `f: auth_backends: oauth2 needs auth_oauth2.issuer, auth_oauth2.jwks_uri or auth_oauth2.signing_keys.NAME`},
-		{"auth_oauth2.issuer = http://a/", `f:1: auth_oauth2.issuer: "http://a/" does not begin with https://, and without TLS anybody could issue tokens`},
+		{"auth_oauth2.issuer = http://a/\nauth_backends.1 = oauth2\nauth_oauth2.resource_server_id = r\nauth_oauth2.jwks_uri = https://a/", `f:1: auth_oauth2.issuer: "http://a/" does not begin with https://, and without TLS anybody could issue tokens`},
 		{"auth_oauth2.scope_aliases.1.alias = a", `f:1: auth_oauth2.scope_aliases.1: .alias and .scope must be set together`},
 		{"auth_oauth2.algorithms.1 = none", `f:1: auth_oauth2.algorithms.1: "none" is not one of RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA, HS256, HS384, HS512`},
 		{"max_message_size = 0", `f:1: max_message_size: "0" is not a number between 1 and 536870912`},

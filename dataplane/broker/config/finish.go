@@ -29,6 +29,7 @@ func (p *parser) finish() {
 	p.finishRestrictions()
 	p.c.MemoryLimit.Total, p.c.DiskFree.Total = p.c.MemoryTotal, p.c.MemoryTotal
 	p.finishTiming()
+	p.excuseUnused()
 }
 
 func (p *parser) finishTiming() {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -248,8 +247,8 @@ func (p *parser) setForeign(f foreignKey, s Setting) {
 	case f.harmless == nil || slices.Contains(f.harmless, s.Value):
 		p.warn("%s has no effect: %s", keyName(s.Key), f.why)
 	case len(f.harmless) == 0: // the value may be a secret
-		p.fail(fmt.Errorf("%s is not supported: %s; remove the line", keyName(s.Key), f.why))
+		p.failIfUsed(s.Key, "%s is not supported: %s; remove the line", keyName(s.Key), f.why)
 	default:
-		p.fail(fmt.Errorf("%s: %q is not supported: %s; use %s", keyName(s.Key), clip(s.Value), f.why, strings.Join(f.harmless, " or ")))
+		p.failIfUsed(s.Key, "%s: %q is not supported: %s; use %s", keyName(s.Key), clip(s.Value), f.why, strings.Join(f.harmless, " or "))
 	}
 }

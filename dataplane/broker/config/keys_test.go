@@ -25,6 +25,19 @@ func refused(t *testing.T, text, want string) {
 	}
 }
 
+// everythingInUse opens a listener with TLS for each group of keys, and asks each login service.
+const everythingInUse = "listeners.ssl.used = 7001\nssl_options.certfile = c\nmanagement.ssl.port = 7002\nprometheus.ssl.port = 7003\n" +
+	"web_mqtt.ssl.port = 7004\nweb_stomp.ssl.port = 7005\nauth_backends.7 = ldap\nauth_backends.8 = http\nauth_backends.9 = oauth2"
+
+// refusedInUse is refused for a fault that stops a node only if something uses its group of keys.
+func refusedInUse(t *testing.T, text, want string) {
+	t.Helper()
+	_, _, err := Read(Sources{Files: []File{{"f", []byte(text)}, {"use", []byte(everythingInUse)}}})
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%q: %v, want %q", clip(text), err, want)
+	}
+}
+
 // changed are the settings of c that an empty file does not have.
 func changed(c *Config) []Setting {
 	usual := Default().Settings()
@@ -93,7 +106,7 @@ func TestProtectionIsNotDropped(t *testing.T) {
 	for _, line := range []string{
 		"auth_oauth2.resource_servers.1.resource_server_type = a",
 	} {
-		refused(t, line, "is not supported")
+		refusedInUse(t, line, "is not supported")
 	}
 	for _, group := range []string{"management.ssl", "prometheus.ssl"} {
 		listener := fmt.Sprintf("%[1]s.port = 443\n%[1]s.certfile = c\n%[1]s.keyfile = k\n", group)
@@ -156,7 +169,7 @@ func TestAuthBackends(t *testing.T) {
 		"auth_oauth2.jwks_uri = https:///keys":                           "is not the URL of a service",
 		"auth_http.http_method = put":                                    "neither get nor post",
 	} {
-		refused(t, text, want)
+		refusedInUse(t, text, want)
 	}
 }
 

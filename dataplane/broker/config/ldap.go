@@ -122,7 +122,7 @@ func (p *parser) finishLDAP(used, authorises bool) {
 	l.Servers = inOrder(p.ldapServers)
 	p.finishServiceTLS("auth_ldap.ssl_options", &l.TLS)
 	if l.SSL && l.StartTLS {
-		p.fail(errors.New("auth_ldap.use_ssl and auth_ldap.use_starttls are mutually exclusive"))
+		p.failIfUsed("auth_ldap.use_ssl", "auth_ldap.use_ssl and auth_ldap.use_starttls are mutually exclusive")
 	}
 	if !used {
 		return

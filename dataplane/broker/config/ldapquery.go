@@ -78,7 +78,9 @@ func quoteTerm(text string) string {
 // String writes a term so that readTerm reads it.
 func (t term) String() string {
 	inner := strings.Join(texts(t.list), ", ")
-	return map[termKind]string{scalarTerm: quoteTerm(t.text), listTerm: "[" + inner + "]", tupleTerm: "{" + inner + "}", mapTerm: "#{}"}[t.kind]
+	return map[termKind]string{
+		scalarTerm: quoteTerm(t.text), listTerm: "[" + inner + "]", tupleTerm: "{" + inner + "}", mapTerm: "#{}", opaqueTerm: "<<0>>",
+	}[t.kind]
 }
 
 // readTerm reads one term, with or without its full stop.

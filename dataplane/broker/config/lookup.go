@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -16,6 +17,9 @@ var uncheckedByRabbitMQ = regexp.MustCompile(`^(` + strings.Join([]string{
 	`auth_ldap\.timeout|auth_http\.(request|connection)_timeout|auth_oauth2\..*\.depth`,
 }, "|") + `)$`)
 
+// checkedOnlyInUse are the keys of login services whose values RabbitMQ does not look at until it asks the service.
+var checkedOnlyInUse = regexp.MustCompile(`^auth_(ldap\.(user_\w+_pattern|queries\..*)|http\.\w+_path|oauth2\.(issuer|jwks_ur[il]))$`)
+
 // apply gives a setting to the key that it names.
 func (p *parser) apply(s Setting) {
 	parts := splitKey(s.Key)
@@ -23,6 +27,8 @@ func (p *parser) apply(s Setting) {
 		switch err := k.set(p, wild, s.Value); {
 		case err != nil && notPositive(s.Value) && uncheckedByRabbitMQ.MatchString(k.name):
 			p.warn("%s has no effect: %v", k.name, err)
+		case errors.Is(err, errEncrypted), err != nil && checkedOnlyInUse.MatchString(k.name):
+			p.failIfUsed(s.Key, "%s: %w", clip(s.Key), err)
 		case err != nil:
 			p.fail(fmt.Errorf("%s: %w", clip(s.Key), err))
 		}

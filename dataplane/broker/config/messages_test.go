@@ -63,7 +63,7 @@ func TestEveryForeignKey(t *testing.T) {
 		if accepted == nil {
 			accepted = []string{"anything"}
 		} else {
-			refused(t, name+" = anything", f.why)
+			refusedInUse(t, name+" = anything", f.why)
 		}
 		for _, value := range accepted {
 			c, warnings, err := Parse("f", []byte(name+" = "+value))

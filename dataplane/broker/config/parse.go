@@ -129,6 +129,7 @@ type alias struct{ name, scopes string }
 type tlsOffer struct {
 	versions, ciphers []entry[uint16]
 	unknownCipher     bool
+	namesSSL3         bool
 }
 
 // key is one entry of the table of keys: how a file sets it, and how Settings shows it. A name may have one segment "*", whose text set

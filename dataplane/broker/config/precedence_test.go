@@ -112,7 +112,7 @@ func TestNoneWinsWithAWarning(t *testing.T) {
 
 // One start shows the faults of all files, also of lines that are overridden.
 func TestFaultsOfAllFiles(t *testing.T) {
-	_, _, err := readFiles("heartbeat = x", "[\n{rabbit}", "heartbeat = 1\n\nhartbeat = 2\nssl_options.verify = verify_peer")
+	_, _, err := readFiles("heartbeat = x", "[\n{rabbit}", "heartbeat = 1\n\nhartbeat = 2\nauth_backends.1 = http")
 	if err == nil {
 		t.Fatal("accepted")
 	}

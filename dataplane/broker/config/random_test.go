@@ -154,7 +154,7 @@ func randomTerm(r *rand.Rand, b *strings.Builder, depth int) term {
 		}
 		s := scalars[r.IntN(len(scalars))]
 		b.WriteString(s[0])
-		t.text = s[1]
+		t.text, t.quoted = s[1], s[0][0] == '"'
 		return t
 	}
 	t.kind = []termKind{listTerm, tupleTerm}[r.IntN(2)]

@@ -180,8 +180,6 @@ func (c *termConverter) accessTerm(key string, t term) bool {
 		c.add(key, t, second.text)
 	case key == "distribution.listener.interface" && hostOf(t) != "":
 		c.add(key, t, hostOf(t))
-	case key == "distribution.listener.interface" && len(t.list) == 8:
-		c.add(key, t, ipv6Of(t))
 	case strings.HasSuffix(key, ".crl_cache"):
 		c.revocationCache(key, second)
 	default:

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -43,20 +42,33 @@ func tlsKeys(group string, of func(*Config) *ClientTLS) []key {
 		value(group+".fail_if_no_peer_cert", func(c *Config) *bool { return &of(c).FailIfNoPeerCert }, flag()),
 		value(group+".depth", func(c *Config) *int { return &of(c).Depth }, number(0, 255)),
 		revocationKey(group, of),
-		list(group+".versions.*", func(p *parser) *[]entry[uint16] { return &p.offer(group).versions }, parseVersion, func(c *Config) (out []string) {
-			for _, v := range slices.Backward(sslVersions) {
-				if v.version >= of(c).MinVersion && v.version <= of(c).MaxVersion {
-					out = append(out, v.name)
-				}
-			}
-			return out
-		}),
+		versionsKey(group, of),
 		{group + ".ciphers.*", func(p *parser, wild, value string) error { return p.setCipher(group, wild, value) }, func(s *settings, c *Config) {
 			for i, id := range of(c).Ciphers {
 				s.add(fmt.Sprintf("%s.ciphers.%d", group, i+1), tls.CipherSuiteName(id))
 			}
 		}},
 	}
+}
+
+// versionsKey is the list of a group's versions. As in RabbitMQ, sslv3 may be among them, and is never offered.
+func versionsKey(group string, of func(*Config) *ClientTLS) key {
+	k := list(group+".versions.*", func(p *parser) *[]entry[uint16] { return &p.offer(group).versions }, parseVersion, func(c *Config) (out []string) {
+		for _, v := range slices.Backward(sslVersions) {
+			if v.version >= of(c).MinVersion && v.version <= of(c).MaxVersion {
+				out = append(out, v.name)
+			}
+		}
+		return out
+	})
+	return key{k.name, func(p *parser, wild, text string) error {
+		if text != "sslv3" {
+			return k.set(p, wild, text)
+		}
+		p.warn("%s.versions.%s has no effect: SSL 3 is never offered", group, clip(wild))
+		p.offer(group).namesSSL3 = true
+		return nil
+	}, k.show}
 }
 
 func (p *parser) offer(group string) *tlsOffer {
@@ -82,33 +94,6 @@ func parseVersion(s string) (uint16, error) {
 		}
 	}
 	return 0, fmt.Errorf("%q is not one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1", clip(s))
-}
-
-// setCipher takes OpenSSL's and IANA's names. Those that Go has not are left out with a warning; those of TLS 1.3 are always on.
-func (p *parser) setCipher(group, wild, value string) error {
-	name := strings.ToUpper(value)
-	for _, s := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
-		if s.Name == name || openSSLName(s.Name) == name {
-			return add(&p.offer(group).ciphers, entry[uint16]{wild, p.place, s.ID})
-		}
-	}
-	p.offer(group).unknownCipher = true
-	p.warn("%s.ciphers.%s: %s is not supported and is ignored", group, clip(wild), clip(value))
-	return nil
-}
-
-// openSSLName translates IANA's name of a cipher suite: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 is ECDHE-RSA-AES128-GCM-SHA256.
-func openSSLName(name string) string {
-	exchange, rest, old := strings.Cut(strings.TrimPrefix(name, "TLS_"), "_WITH_")
-	if !old {
-		return name
-	}
-	rest = strings.NewReplacer("AES_128_CBC", "AES128", "AES_256_CBC", "AES256", "AES_", "AES", "CHACHA20_POLY1305_SHA256", "CHACHA20_POLY1305").Replace(rest)
-	exchange = exchange + "-"
-	if exchange == "RSA-" {
-		exchange = ""
-	}
-	return strings.ReplaceAll(exchange, "_", "-") + strings.ReplaceAll(strings.Replace(rest, "CHACHA20_POLY1305", "CHACHA20-POLY1305", 1), "_", "-")
 }
 
 // finishSSL checks what the keys of TLS for clients say together.
@@ -155,16 +140,24 @@ func (p *parser) finishOffer(group string, t *ClientTLS) {
 	o := p.offer(group)
 	t.Ciphers = inOrder(o.ciphers)
 	if len(o.ciphers) == 0 && o.unknownCipher {
-		p.fail(fmt.Errorf("%s.ciphers: none of these ciphers is supported; see rabbitmq-diagnostics cipher_suites --all", group))
+		p.failIfUsed(group+".ciphers", "%s.ciphers: none of these ciphers is supported; see rabbitmq-diagnostics cipher_suites --all", group)
 	}
 	if len(o.versions) == 0 {
+		if o.namesSSL3 {
+			p.failIfUsed(group+".versions", "%s.versions: sslv3 is not supported; name tlsv1.3 or tlsv1.2", group)
+		}
 		return
 	}
 	named := inOrder(o.versions)
 	t.MinVersion, t.MaxVersion = slices.Min(named), slices.Max(named)
-	for _, v := range sslVersions {
-		if v.version > t.MinVersion && v.version < t.MaxVersion && !slices.Contains(named, v.version) {
-			p.fail(fmt.Errorf("%s.versions: %s is missing: the versions must be consecutive", group, v.name))
+	for _, v := range slices.Backward(sslVersions) {
+		switch {
+		case v.version <= t.MinVersion || v.version >= t.MaxVersion || slices.Contains(named, v.version):
+		case v.version == tls.VersionTLS12: // Erlang refuses this gap, too
+			p.failIfUsed(group+".versions", "%s.versions: %s is missing: the versions must be consecutive", group, v.name)
+		default:
+			p.warn("%s.versions: %s is missing, so the versions before it are not offered", group, v.name)
+			t.MinVersion = v.version + 1
 		}
 	}
 }
@@ -174,8 +167,8 @@ func (p *parser) checkVerify(group string, t *ClientTLS) {
 	p.finishRevocation(group, t, t.VerifyPeer)
 	switch {
 	case t.VerifyPeer && t.CACertFile == "" && t.TrustStore == "":
-		p.fail(fmt.Errorf("%[1]s.verify = verify_peer needs %[1]s.cacertfile", group))
+		p.failIfUsed(group+".verify", "%[1]s.verify = verify_peer needs %[1]s.cacertfile", group)
 	case t.FailIfNoPeerCert && !t.VerifyPeer:
-		p.fail(fmt.Errorf("%[1]s.fail_if_no_peer_cert = true needs %[1]s.verify = verify_peer", group))
+		p.failIfUsed(group+".verify", "%[1]s.fail_if_no_peer_cert = true needs %[1]s.verify = verify_peer", group)
 	}
 }

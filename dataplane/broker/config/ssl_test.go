@@ -53,16 +53,18 @@ ssl_cert_login_san_index = 1
 }
 
 func TestParseRefusesSSL(t *testing.T) {
+	const listener = "\n" + certAndKey + "listeners.ssl.1 = 5671"
 	for _, tc := range []struct{ text, want string }{
 		{certAndKey + "listeners.ssl.1 = 5672", "f:3: listeners.ssl.1: :5672 already has a listener"},
-		{"ssl_options.verify = verify_peer", "f: ssl_options.verify = verify_peer needs ssl_options.cacertfile"},
+		{"ssl_options.verify = verify_peer" + listener, "f: ssl_options.verify = verify_peer needs ssl_options.cacertfile"},
 		{"ssl_options.verify = maybe", `f:1: ssl_options.verify: "maybe" is neither verify_none nor verify_peer`},
-		{"ssl_options.fail_if_no_peer_cert = true", "f: ssl_options.fail_if_no_peer_cert = true needs ssl_options.verify = verify_peer"},
+		{"ssl_options.fail_if_no_peer_cert = true" + listener, "f: ssl_options.fail_if_no_peer_cert = true needs ssl_options.verify = verify_peer"},
 		{"auth_mechanisms.1 = PLANE", `f:1: auth_mechanisms.1: "PLANE" is not one of PLAIN, AMQPLAIN, EXTERNAL, ANONYMOUS, RABBIT-CR-DEMO`},
-		{"ssl_options.versions.1 = tlsv1.3\nssl_options.versions.2 = tlsv1.1", "f: ssl_options.versions: tlsv1.2 is missing: the versions must be consecutive"},
-		{"ssl_options.versions.1 = sslv3", `f:1: ssl_options.versions.1: "sslv3" is not one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1`},
-		{"ssl_options.ciphers.1 = DHE-RSA-AES256-SHA", "f: ssl_options.ciphers: none of these ciphers is supported; see rabbitmq-diagnostics cipher_suites --all"},
-		{"ssl_options.password = encrypted:x", `f:1: ssl_options.password: encrypted values are not supported; write the password itself, and protect the file`},
+		{"ssl_options.versions.1 = tlsv1.3\nssl_options.versions.2 = tlsv1.1" + listener, "f: ssl_options.versions: tlsv1.2 is missing: the versions must be consecutive"},
+		{"ssl_options.versions.1 = sslv2", `f:1: ssl_options.versions.1: "sslv2" is not one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1`},
+		{"ssl_options.versions.1 = sslv3" + listener, "f: ssl_options.versions: sslv3 is not supported; name tlsv1.3 or tlsv1.2"},
+		{"ssl_options.ciphers.1 = DHE-RSA-AES256-SHA" + listener, "f: ssl_options.ciphers: none of these ciphers is supported; see rabbitmq-diagnostics cipher_suites --all"},
+		{"ssl_options.password = encrypted:x" + listener, `f:1: ssl_options.password: encrypted values are not supported; write the password itself, and protect the file`},
 		{"ssl_cert_login_from = email", `f:1: ssl_cert_login_from: "email" is not one of distinguished_name, common_name, subject_alternative_name`},
 	} {
 		if _, _, err := Parse("f", []byte(tc.text)); err == nil || err.Error() != tc.want {

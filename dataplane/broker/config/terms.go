@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"warren/dataplane/textfile"
 )
@@ -15,8 +16,13 @@ import (
 type term struct {
 	line int
 	kind termKind
-	text string // of a scalar: an atom's name, a string's or binary's text, a number as it is written
-	list []term // of a list or tuple
+	// text is an atom's name, the text of a string or binary, or a number in decimal digits. A list has one if its elements are the codes
+	// of printable characters, since that is what a string is in Erlang.
+	text    string
+	list    []term // the elements of a list or tuple
+	entries []term // the associations of a map, each as a tuple of its key and its value
+	integer bool   // text is an integer
+	quoted  bool   // text was written as a string
 }
 
 type termKind uint8
@@ -25,7 +31,8 @@ const (
 	scalarTerm termKind = iota + 1
 	listTerm
 	tupleTerm
-	mapTerm // no setting here takes one
+	mapTerm
+	opaqueTerm // a function, an improper list, or a binary that is no text; no setting here takes one
 )
 
 // maxDepth is how deep lists and tuples may be within each other.
@@ -89,7 +96,7 @@ func (r *termReader) skip(n int) string {
 func (r *termReader) space() {
 	for r.text != "" {
 		switch r.text[0] {
-		case ' ', '\t', '\r', '\n':
+		case ' ', '\t', '\r', '\n', '\f', '\v':
 			r.skip(1)
 		case '%':
 			end := strings.IndexAny(r.text, "\r\n")
@@ -98,10 +105,16 @@ func (r *termReader) space() {
 			}
 			r.skip(end)
 		default:
-			return
+			if !strings.HasPrefix(r.text, noBreakSpace) {
+				return
+			}
+			r.skip(len(noBreakSpace))
 		}
 	}
 }
+
+// noBreakSpace is white space to Erlang. It comes with settings that were copied from a web page.
+const noBreakSpace = "\u00a0"
 
 func (r *termReader) term(depth int) (term, error) {
 	r.space()
@@ -113,82 +126,73 @@ func (r *termReader) term(depth int) (term, error) {
 	switch {
 	case r.text == "":
 		return t, errors.New("the file ends within a term")
-	case r.text[0] == '[':
-		t.kind = listTerm
-		t.list, err = r.parts(']', depth, r.term)
-	case r.text[0] == '{':
+	case r.take("["):
+		return r.listAfterBracket(t, depth)
+	case r.take("{"):
 		t.kind = tupleTerm
-		t.list, err = r.parts('}', depth, r.term)
-	case strings.HasPrefix(r.text, "#{"):
-		r.skip(1)
+		t.list, err = r.parts("}", depth, r.term)
+	case r.take("#"):
 		t.kind = mapTerm
-		_, err = r.parts('}', depth, r.association)
+		if err = r.expect("{"); err == nil {
+			t.entries, err = r.parts("}", depth, r.association)
+		}
+	case r.take("<<"):
+		return r.binaryAfterBracket(t, depth)
+	case r.take("("):
+		if t, err = r.term(depth + 1); err == nil {
+			err = r.expect(")")
+		}
 	case r.text[0] == '"', r.text[0] == '\'':
+		t.quoted = r.text[0] == '"'
 		t.text, err = r.quoted(r.text[0])
-	case strings.HasPrefix(r.text, "<<"):
-		r.skip(2)
-		r.space()
-		if !strings.HasPrefix(r.text, ">>") {
-			if !strings.HasPrefix(r.text, `"`) {
-				return t, errors.New("expected text in a binary")
-			}
-			if t.text, err = r.quoted('"'); err != nil {
-				return t, err
-			}
-			r.text = strings.TrimPrefix(r.text, "/utf8")
-		}
-		r.space()
-		if !strings.HasPrefix(r.text, ">>") {
-			return t, errors.New("expected \">>\"")
-		}
-		r.skip(2)
 	default:
-		end := strings.IndexFunc(r.text, func(c rune) bool { return !strings.ContainsRune("_@-+.", c) && !alphanumeric(c) })
-		if end < 0 {
-			end = len(r.text)
-		}
-		if word := strings.TrimRight(r.text[:end], "."); word != "" {
-			t.text = r.skip(len(word))
-			return t, nil
-		}
-		return t, errors.New("expected a term")
+		return r.bare(t)
 	}
 	return t, err
+}
+
+// take skips white space and a token, and reports whether the token was there.
+func (r *termReader) take(token string) bool {
+	r.space()
+	found := strings.HasPrefix(r.text, token)
+	if found {
+		r.skip(len(token))
+	}
+	return found
+}
+
+func (r *termReader) expect(token string) error {
+	if !r.take(token) {
+		return fmt.Errorf("expected %q", token)
+	}
+	return nil
 }
 
 func alphanumeric(c rune) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 }
 
-// association reads KEY => VALUE, and returns the value.
+// association reads KEY => VALUE.
 func (r *termReader) association(depth int) (term, error) {
-	if key, err := r.term(depth); err != nil {
+	key, err := r.term(depth)
+	if err == nil {
+		err = r.expect("=>")
+	}
+	if err != nil {
 		return key, err
 	}
-	r.space()
-	if !strings.HasPrefix(r.text, "=>") {
-		return term{}, errors.New("expected \"=>\"")
-	}
-	r.skip(2)
-	return r.term(depth)
+	value, err := r.term(depth)
+	return term{line: key.line, kind: tupleTerm, list: []term{key, value}}, err
 }
 
-// parts reads the elements of a list, tuple or map, with its brackets.
-func (r *termReader) parts(closing byte, depth int, part func(depth int) (term, error)) (all []term, err error) {
-	r.skip(1)
-	for first := true; ; first = false {
-		r.space()
+// parts reads the elements of a list, tuple, map or binary, and its closing bracket.
+func (r *termReader) parts(closing string, depth int, part func(depth int) (term, error)) (all []term, err error) {
+	for first := true; !r.take(closing); first = false {
 		switch {
 		case r.text == "":
-			return nil, fmt.Errorf("the file ends before %q", closing)
-		case r.text[0] == closing:
-			r.skip(1)
-			return all, nil
-		case first:
-		case r.text[0] != ',':
-			return nil, fmt.Errorf("expected a comma or %q", closing)
-		default:
-			r.skip(1)
+			return nil, fmt.Errorf("the file ends before '%s'", closing)
+		case !first && !r.take(","):
+			return nil, fmt.Errorf("expected a comma or '%s'", closing)
 		}
 		t, err := part(depth + 1)
 		if err != nil {
@@ -196,6 +200,42 @@ func (r *termReader) parts(closing byte, depth int, part func(depth int) (term, 
 		}
 		all = append(all, t)
 	}
+	return all, nil
+}
+
+// listAfterBracket reads the rest of a list, which may end with "| TAIL".
+func (r *termReader) listAfterBracket(t term, depth int) (_ term, err error) {
+	tail := term{kind: listTerm}
+	t.kind = listTerm
+	t.list, err = r.parts("]", depth, func(depth int) (term, error) {
+		element, err := r.term(depth)
+		if err != nil || !r.take("|") {
+			return element, err
+		}
+		if tail, err = r.term(depth); err == nil && r.take(",") {
+			err = errors.New("expected ']' after the tail of a list")
+		}
+		return element, err
+	})
+	if tail.kind != listTerm {
+		return term{line: t.line, kind: opaqueTerm}, err
+	}
+	t.list = append(t.list, tail.list...)
+	t.text = characters(t.list)
+	return t, err
+}
+
+// characters returns the text of a list of the codes of printable Latin-1 characters, and "" for any other list.
+func characters(list []term) string {
+	var text strings.Builder
+	for _, t := range list {
+		code, err := strconv.ParseInt(t.text, 10, 32)
+		if err != nil || !t.integer || code > unicode.MaxLatin1 || !unicode.IsPrint(rune(code)) {
+			return ""
+		}
+		text.WriteRune(rune(code))
+	}
+	return text.String()
 }
 
 // quoted reads a string or an atom in quotes. Adjacent strings are one string.
@@ -220,7 +260,9 @@ func (r *termReader) quoted(quote byte) (string, error) {
 	return "", errors.New("the quote is not closed")
 }
 
-var escapes = regexp.MustCompile(`(?s)\\([0-7]{1,3}|x[[:xdigit:]]{2}|x\{[[:xdigit:]]{1,6}\}|\^[A-Za-z]|.)`)
+const escapePattern = `\\(?:[0-7]{1,3}|x[[:xdigit:]]{2}|x\{[[:xdigit:]]{1,6}\}|\^[@-_a-z]|(?s:.))`
+
+var escapes = regexp.MustCompile(escapePattern)
 
 // unescape translates one of escapes. In Erlang, a character without a special meaning stands for itself.
 func unescape(sequence string) string {

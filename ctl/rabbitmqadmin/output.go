@@ -44,8 +44,13 @@ func (o *options) render(text string, columns []string) (string, error) {
 		return strings.TrimSuffix(b.String(), "\n"), err
 	}
 	columns, rows, err := rowsOf(text, columns, o.depth)
-	if err != nil || len(rows) == 0 {
-		return "No items", err
+	switch {
+	case err != nil, len(rows) == 0 && o.quiet:
+		return "", err
+	case len(rows) == 0:
+		return "No items", nil
+	case o.format == "tsv" && o.quiet: // scripts take each line for an item
+		return separated(rows[0], rows[1:]), nil
 	}
 	if o.format == "table" || o.format == "long" { // programs read the others
 		columns = escape(columns, rows)

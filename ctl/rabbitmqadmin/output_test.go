@@ -14,3 +14,11 @@ func TestOnlyFormatsForPeopleEscapeControlCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestQuietPrintsNothingForAnEmptyList(t *testing.T) {
+	for quiet, want := range map[bool]string{false: "No items", true: ""} {
+		if got, err := (&options{format: "table", quiet: quiet}).render("[]", nil); got != want || err != nil {
+			t.Errorf("quiet %t: %q, %v", quiet, got, err)
+		}
+	}
+}

@@ -43,6 +43,7 @@ func TestOutput(t *testing.T) {
 		"list queues":                               "+-----------+----------+\n|   name    | messages |\n+-----------+----------+\n| a         | 5        |\n| long name | 0        |\n+-----------+----------+",
 		"-f tsv list queues a d.rate name":          "a\td.rate\tname\n\t0.5\ta\n\t\tlong name",
 		"-f kvp list queues name durable arguments": "name=\"a\" durable=\"True\" arguments=\"{\"x\": [1, {\"y\": \"z, z\"}]}\"\nname=\"long name\" durable=\"\" arguments=\"\"",
+		"-q -f tsv list queues name":                "a\nlong name",
 		"-f bash list queues":                       "a long name",
 		"-f long list queues name":                  "\n" + strings.Repeat("-", 80) + "\n\nname: a\n\n" + strings.Repeat("-", 80) + "\n\nname: long name\n\n" + strings.Repeat("-", 80) + "\n",
 		"purge queue name=a/b":                      "queue purged",

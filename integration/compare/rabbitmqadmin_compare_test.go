@@ -22,6 +22,7 @@ var adminCommands = []string{
 	"-f kvp list exchanges name type", "-f bash list queues", "-f pretty_json list queues name arguments", "-f raw_json list queues name durable",
 	"-V / list exchanges", "-V none list queues", "-S messages -R list queues name messages", "list bindings", "list users name tags", "list vhosts",
 	"list permissions", "list nodes name running", "list policies", "list parameters", "list operator_policies", "list vhost_limits", "list nothing", "list",
+	"-q -f tsv list queues name", "-q -f tsv list parameters", "-q list parameters", "-q list queues name", "-q -f kvp list queues name",
 	"show overview", "show overview cluster_name", "-d 3 list policies", "declare queue name=NAME", "declare queue", "declare queue name=NAME durable=false",
 	`declare queue name=NAME.args arguments={"x-max-length":5}`, "declare queue name=NAME.args arguments={", "declare queue name=x colour=red", "declare queue x",
 	"declare exchange name=NAME type=topic", "declare binding source=NAME destination=NAME routing_key=a.*", "declare vhost name=NAME",

@@ -25,14 +25,16 @@ import (
 // SystemEnv is the world as it is.
 func SystemEnv() Env {
 	// The packaged service reads the first of these files itself; tools need the name of its node, too.
-	getenv := withEnvFile(os.Getenv, "/etc/default/warren")
-	getenv = withEnvFile(getenv, rabbitEnvFile(getenv, "/etc"))
+	image := withBitnami(Env{Getenv: withEnvFile(os.Getenv, "/etc/default/warren")})
+	getenv := withEnvFile(image.Getenv, rabbitEnvFile(image.Getenv, "/etc"))
 	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
-	d.LastCookie = func(node string) ([]byte, string) { return volumeCookie(node, Env{Getenv: getenv}) }
+	d.LastCookie = func(node string) ([]byte, string) {
+		return volumeCookie(node, Env{Getenv: getenv, bitnami: image.bitnami})
+	}
 	return Env{
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: getenv, Hostname: locate.ShortHostname,
 		Dial: d.Dial, CookieFile: d.CookieFile, LocalNodes: d.Registry.List, Etc: "/etc", StartupGrace: 10 * time.Second,
-		Signals: takeSignals,
+		Signals: takeSignals, bitnami: image.bitnami, bitnamiFault: image.bitnamiFault,
 	}
 }
 

@@ -195,7 +195,10 @@ func logWarnings(s launch.Config, warnings []config.Warning, env Env) {
 			"file", file)
 	}
 	warnUnlisted(s)
-	warnOfVariables(s.Log, env.Getenv)
+	warnOfVariables(s.Log, env)
+	for _, text := range env.bitnami.Omissions(s.Config.Internode.TLS.On()) {
+		s.Log.Warn(text)
+	}
 }
 
 // offlineSettings is serverSettings for a command that starts no node. It logs to standard error only: a log file that root made would be
@@ -220,7 +223,7 @@ func warnUnlisted(s launch.Config) {
 	for _, p := range s.Config.Peers {
 		listed = append(listed, p.Node)
 	}
-	if len(listed) > 0 && !slices.Contains(listed, s.Node) {
+	if len(listed) > 0 && !s.Config.JoinOnly && !slices.Contains(listed, s.Node) {
 		s.Log.Warn("this node is not in its own list of peers (cluster_formation); if one of them is meant, --node must give the same name",
 			"node", s.Node, "listed", listed)
 	}

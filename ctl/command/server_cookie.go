@@ -19,6 +19,9 @@ import (
 // The file's mode does not count, since engines mount secrets for all of a container's users.
 func erlangCookie(env Env) (secret, source string, err error) {
 	secret, source = config.CookieArgument(env.Getenv)
+	if source == "" {
+		secret, source = env.bitnami.Cookie()
+	}
 	if layout, inImage := volume.Of(env.Getenv); source == "" && inImage {
 		content, err := textfile.Read(layout.CookieFile())
 		if errors.Is(err, os.ErrNotExist) {

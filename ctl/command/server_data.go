@@ -73,13 +73,16 @@ func checkData(s *launch.Config, flag string, env Env) error {
 		if volume.IsRabbitMQ(dir) {
 			s.DataNotes = []string{volume.RabbitMQNote(dir)}
 		}
+		if inImage {
+			s.DataMisplaced = layout.OffVolume(dir)
+		}
 		return nil
 	}
 	s.DataNotes, s.DataMisplaced = layout.Notes(node), layout.Misplaced(node)
 	err := layout.Check(node, env.Getenv(volume.IgnoreVariable) == "true")
 	if closed := new(volume.ClosedError); errors.As(err, &closed) {
 		err = fmt.Errorf("%w. Run the image warren:%s-root without naming a user: it takes the directory over and drops its "+
-			"rights. Or give the directory away on the host, with chown -R %d", err, Version, os.Getuid())
+			"rights. Or name the directory's owner as the container's user, or give it away on the host, with chown -R %d", err, Version, os.Getuid())
 	}
 	if err != nil {
 		return configError(err)

@@ -41,7 +41,7 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 		sources.Files = append(sources.Files, config.File{Name: name, Content: content})
 	}
 	var warnings []config.Warning
-	if s.Config, warnings, err = config.Read(sources); err != nil {
+	if s.Config, warnings, err = readWithBitnami(sources, env); err != nil {
 		return nil, configError(err)
 	}
 	ofPlugins, err := readEnabledPlugins(s, env)
@@ -75,7 +75,7 @@ func configFiles(flag string, env Env) (named string, all []string, err error) {
 		more = filepath.Join(more, "*")
 	}
 	patterns := []string{
-		more, cmp.Or(env.Getenv("RABBITMQ_ADVANCED_CONFIG_FILE"), usual("rabbitmq/advanced.config")),
+		env.bitnami.CustomFile(), more, cmp.Or(env.Getenv("RABBITMQ_ADVANCED_CONFIG_FILE"), usual("rabbitmq/advanced.config")),
 		usual("warren/warren.conf"), usual("warren/conf.d/*.conf"),
 	}
 	if main == "" {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/bitnami"
 	"warren/ctl/format"
 	"warren/ctl/locate"
 )
@@ -36,6 +37,10 @@ type Env struct {
 	StartupGrace time.Duration
 	// Signals takes SIGTERM and SIGINT until release is called, so that a second one does not end the process; nil if there are none.
 	Signals func() (signals <-chan os.Signal, release func())
+
+	// bitnami has the variables of Bitnami's image, and bitnamiFault tells of those that cannot be read; see withBitnami.
+	bitnami      bitnami.Environment
+	bitnamiFault error
 }
 
 // Client is a connection to a node; *admin.Client is one.

@@ -4,17 +4,23 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
+	"warren/ctl/bitnami"
 	"warren/ctl/volume"
-	"warren/dataplane/textfile"
 )
 
 // warnOfVariables logs each of RabbitMQ's environment variables that is set and has no effect.
-func warnOfVariables(log *slog.Logger, getenv func(string) string) {
+func warnOfVariables(log *slog.Logger, env Env) {
+	getenv, ignored := env.Getenv, env.bitnami.Ignored()
+	for _, name := range slices.Sorted(maps.Keys(ignored)) {
+		log.Warn("environment variable has no effect", "variable", name, "reason", ignored[name])
+	}
 	for _, group := range []struct{ names, why string }{
 		{"BASE MNESIA_DIR QUORUM_DIR STREAM_DIR FEATURE_FLAGS_FILE", "all data are in the directory of --data, or below RABBITMQ_MNESIA_BASE"},
 		{"FEATURE_FLAGS", "a new cluster has all feature flags"},
@@ -32,7 +38,7 @@ func warnOfVariables(log *slog.Logger, getenv func(string) string) {
 				continue
 			}
 			name = "RABBITMQ_" + name
-			if getenv(name) != "" {
+			if getenv(name) != "" && !env.bitnami.Honours(name) {
 				log.Warn("environment variable has no effect", "variable", name, "reason", group.why)
 			}
 		}
@@ -45,7 +51,9 @@ func warnOfVariables(log *slog.Logger, getenv func(string) string) {
 }
 
 // fileVariables may have their values in a file, which the variable with the suffix _FILE names.
-func fileVariables() []string { return []string{"RABBITMQ_DEFAULT_USER", "RABBITMQ_DEFAULT_PASS"} }
+func fileVariables() []string {
+	return []string{"RABBITMQ_DEFAULT_USER", "RABBITMQ_DEFAULT_PASS", "RABBITMQ_DEFAULT_VHOST"}
+}
 
 // withSecretFiles adds the fileVariables to the environment. A file without a value is an error: guest would stand in.
 func withSecretFiles(getenv func(string) string) (func(string) string, error) {
@@ -55,17 +63,11 @@ func withSecretFiles(getenv func(string) string) (func(string) string, error) {
 		if file == "" || getenv(name) != "" {
 			continue
 		}
-		content, err := textfile.Read(file)
+		value, err := bitnami.ValueInFile(name+"_FILE", file)
 		if err != nil {
-			return nil, fmt.Errorf("%s_FILE: %w; name a file that holds only the value, and that user %d can read", name, err, os.Getuid())
+			return nil, err
 		}
-		read[name] = strings.TrimRight(string(textfile.Decode(content)), "\r\n")
-		if err := textfile.CheckValue(read[name]); err != nil {
-			return nil, fmt.Errorf("%s_FILE: %s: %w", name, file, err)
-		}
-		if read[name] == "" {
-			return nil, fmt.Errorf("%s_FILE: %s is empty; write the value into it", name, file)
-		}
+		read[name] = value
 	}
 	return func(name string) string { return cmp.Or(getenv(name), read[name]) }, nil
 }

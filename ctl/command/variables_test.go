@@ -15,7 +15,7 @@ func TestVariablesOfRabbitMQ(t *testing.T) {
 		return map[string]string{"RABBITMQ_MNESIA_DIR": "/data", "RABBITMQ_PID_FILE": file}[name]
 	}
 	var log strings.Builder
-	warnOfVariables(slog.New(slog.NewTextHandler(&log, nil)), getenv)
+	warnOfVariables(slog.New(slog.NewTextHandler(&log, nil)), Env{Getenv: getenv})
 	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "variable=RABBITMQ_MNESIA_DIR") {
 		t.Errorf("the log has %q", text)
 	}

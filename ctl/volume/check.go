@@ -49,7 +49,7 @@ func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	// What the node cannot look into may hold its data.
 	places := []string{filepath.Join(l.Home, ownDir), l.newBase(node)}
 	if !ignoreRabbitMQ {
-		places = append(places, l.mnesia())
+		places = append(places, l.mnesia(), l.BitnamiDir())
 	}
 	named := slices.DeleteFunc(children(places...), func(dir string) bool { return !strings.Contains(filepath.Base(dir), "@") })
 	for _, dir := range append(places, named...) {
@@ -78,9 +78,21 @@ func RabbitMQNote(dirs ...string) string {
 func (l Layout) Misplaced(node string) string {
 	own, base := l.DataDir(node), l.newBase(node)
 	if strings.HasPrefix(own, strings.TrimSuffix(base, "/"+ownDir)+"/") || filepath.Dir(own) == l.System && l.mounted(l.System) {
-		return ""
+		return l.OffVolume(own)
 	}
 	return fmt.Sprintf("The node's data are in %s, and may be lost with the container. They belong below %s.", own, base)
+}
+
+// OffVolume tells, in whole sentences, that a data directory lies on no volume although one is mounted where an image of RabbitMQ keeps
+// its data. Otherwise it returns "".
+func (l Layout) OffVolume(dir string) string {
+	volumes, resolved := l.volumes(), resolve(dir)
+	onVolume := slices.ContainsFunc(l.Mounts, func(point string) bool { return point != "/" && point != "" && within(resolved, resolve(point)) })
+	if onVolume || len(volumes) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The node's data are in %s, which lies on no volume, so they are lost with the container. A volume is mounted at %s. "+
+		"To use it, move the data there, and remove --data, RABBITMQ_MNESIA_BASE and RABBITMQ_MNESIA_DIR.", dir, volumes[len(volumes)-1])
 }
 
 // Notes tell, in whole sentences, of data that the node does not use.

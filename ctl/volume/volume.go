@@ -1,6 +1,6 @@
 // Package volume finds a node's data on a container's volume, and keeps any node from starting while its volume is missing.
 //
-// A container's volume may be in any of the places that RabbitMQ's image uses. Data go where the volume is, and a node never starts
+// A container's volume may be in any of the places that RabbitMQ's or Bitnami's image uses. Data go where the volume is, and a node never starts
 // empty in silence beside data that look like its own. A [Layout] only reads, so that a node and its tools come to the same answers.
 // A [Guard] notes outside each volume that the node's data are on it.
 package volume
@@ -34,6 +34,7 @@ type Layout struct {
 	Dir    string   // RABBITMQ_MNESIA_DIR, or empty
 	System string   // SystemDir
 	Mounts []string // mount points
+	Root   string   // where the places of Bitnami's image are; empty: at the root
 }
 
 // Of returns the layout of this container. ok is false outside the image.
@@ -58,7 +59,7 @@ func (l Layout) mnesia() string { return filepath.Join(l.Home, "mnesia") }
 
 // rabbitDir is where RabbitMQ would keep the data of a node.
 func (l Layout) rabbitDir(node string) string {
-	return filepath.Clean(cmp.Or(l.Dir, filepath.Join(cmp.Or(l.Base, l.mnesia()), node)))
+	return filepath.Clean(cmp.Or(l.Dir, filepath.Join(cmp.Or(l.Base, l.BitnamiDir(), l.mnesia()), node)))
 }
 
 // PIDFile is where scripts for RabbitMQ's image wait for a node's process id. It is "" if that is beside the volume,
@@ -90,7 +91,7 @@ func (l Layout) newBase(node string) string {
 		return filepath.Clean(l.Base)
 	case l.Dir != "" || l.mounted(theirs):
 		return filepath.Join(theirs, ownDir)
-	case l.Base != "" || l.mounted(l.mnesia()):
+	case l.Base != "" || l.mounted(l.mnesia()) || l.BitnamiDir() != "":
 		return filepath.Join(filepath.Dir(theirs), ownDir)
 	}
 	return usual
@@ -105,7 +106,7 @@ type stored struct {
 // nodes lists the data directories in all places that any mounts or any release would have chosen, the best place first.
 func (l Layout) nodes(node string) (all []stored) {
 	bases := []string{l.newBase(node), l.Base}
-	for _, dir := range slices.Concat([]string{l.Home, l.mnesia(), l.Base}, l.rabbitDirs()) {
+	for _, dir := range slices.Concat([]string{l.Home, l.mnesia(), l.Base}, l.bitnamiDirs(), l.rabbitDirs()) {
 		if dir != "" {
 			bases = append(bases, filepath.Join(dir, ownDir))
 		}
@@ -122,7 +123,7 @@ func (l Layout) nodes(node string) (all []stored) {
 
 // rabbitDirs are the directories that may be those of RabbitMQ's nodes.
 func (l Layout) rabbitDirs() []string {
-	all := children(l.Base, l.mnesia(), l.Home, filepath.Join(l.mnesia(), "mnesia"))
+	all := children(append([]string{l.Base, l.mnesia(), l.Home, filepath.Join(l.mnesia(), "mnesia")}, l.bitnamiDirs()...)...)
 	if dir := filepath.Clean(l.Dir); l.Dir != "" && !slices.Contains(all, dir) {
 		all = append(all, dir)
 	}

@@ -68,3 +68,48 @@ func TestPlaces(t *testing.T) {
 		})
 	}
 }
+
+func TestPlacesOfBitnami(t *testing.T) {
+	const home, theirs, chart = "var/lib/rabbitmq", "bitnami/rabbitmq/mnesia", "opt/bitnami/rabbitmq/.rabbitmq/mnesia"
+	for name, c := range map[string]struct {
+		base, mount, file string
+		want, note        string
+		refused           bool
+	}{
+		"the top":               {mount: "bitnami", want: theirs + "/warren/r@mq"},
+		"the middle":            {mount: "bitnami/rabbitmq", want: theirs + "/warren/r@mq"},
+		"mnesia":                {mount: theirs, want: theirs + "/warren/r@mq"},
+		"the chart's":           {mount: chart, want: chart + "/warren/r@mq"},
+		"only a configuration":  {mount: "bitnami/rabbitmq/conf", want: home + "/warren/r@mq"},
+		"RabbitMQ's data":       {mount: "bitnami", file: theirs + "/rabbit@localhost/schema.DAT", want: theirs + "/warren/r@mq", note: "warren adopt", refused: true},
+		"the same, moved":       {file: home + "/rabbitmq/mnesia/rabbit@localhost/schema.DAT", want: home + "/warren/r@mq", note: "warren adopt", refused: true},
+		"data beside the mount": {mount: "bitnami", file: home + "/warren/r@mq/node", want: home + "/warren/r@mq", note: "may be lost"},
+		"a base on no volume":   {mount: "bitnami", base: "data", want: "data/r@mq", note: "lies on no volume"},
+		"a base on a volume":    {mount: "data", base: "data", want: "data/r@mq"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root := t.TempDir()
+			l := Layout{Root: root, Home: filepath.Join(root, home), Mounts: []string{"/", filepath.Join(root, home)}}
+			if c.mount != "" {
+				l.Mounts = append(l.Mounts, filepath.Join(root, c.mount))
+			}
+			if c.base != "" {
+				l.Base = filepath.Join(root, c.base)
+			}
+			if file := filepath.Join(root, c.file); c.file != "" {
+				if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte("{}"), 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := l.DataDir("r@mq"); got != filepath.Join(root, c.want) {
+				t.Errorf("the data are in %s, want %s", got, c.want)
+			}
+			if notes := l.Misplaced("r@mq") + strings.Join(l.Notes("r@mq"), " "); !strings.Contains(notes, c.note) || (c.note == "" && notes != "") {
+				t.Errorf("the notes are %q, want %q", notes, c.note)
+			}
+			if err := l.Check("r@mq", false); (err != nil) != c.refused {
+				t.Errorf("the check says %v", err)
+			}
+		})
+	}
+}

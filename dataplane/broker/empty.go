@@ -62,7 +62,7 @@ func (n *Node) claimChanged(ctx context.Context) {
 // unused says whether the cluster has nothing but what every new one begins with.
 func (n *Node) unused() (unused bool) {
 	n.meta.View(func(s *state.State) {
-		unused = s.QueueCount() == 0 && len(s.Users()) <= 1 && len(s.Vhosts()) <= 1 && len(s.AllParameters()) == 0 &&
+		unused = s.QueueCount() == 0 && len(s.Users()) <= 1 && len(s.AllParameters()) == 0 &&
 			!slices.ContainsFunc(s.Users(), func(u *state.User) bool { return u.Name != n.cfg.DefaultUser }) &&
 			!slices.ContainsFunc(s.Globals(), func(g *state.Global) bool { return g.Name != "cluster_name" })
 		for _, v := range s.Vhosts() {
@@ -70,7 +70,8 @@ func (n *Node) unused() (unused bool) {
 				return x.Name != "" && !strings.HasPrefix(x.Name, "amq.")
 			})
 			rules := len(s.Bindings(v.Name)) + len(s.Policies(v.Name, false)) + len(s.Policies(v.Name, true))
-			unused = unused && v.Name == n.cfg.DefaultVHost && !declared && rules == 0
+			configured := v.Name == n.cfg.DefaultVHost || slices.Contains(n.cfg.FurtherVHosts, v.Name)
+			unused = unused && configured && !declared && rules == 0
 		}
 	})
 	return unused

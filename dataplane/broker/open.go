@@ -175,7 +175,8 @@ func (n *Node) openMetadata() (err error) {
 		Dir: filepath.Join(n.cfg.DataDir, "raft"), Self: n.cfg.Node, Addr: n.cfg.InternodeAddress(),
 		Cluster: id.Cluster, Identified: id.Identified, SetCluster: n.enterCluster,
 		Founding: func() error { return n.data.SetUp(n.data.Identity().Incarnation) },
-		Stream:   n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), Ask: n.members.Standing, Enter: n.members.Enter,
+		Stream:   n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), JoinOnly: n.cfg.JoinOnly,
+		Ask: n.members.Standing, Enter: n.members.Enter,
 		Claim: n.members.Claim, AddressOf: n.members.Told, Join: id.Joining, Hold: n.members.HoldsBack(), Shunned: id.Shunned,
 		Forward: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, callPropose, request)

@@ -201,6 +201,9 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 		return false, delayed("it lost the metadata of its cluster %q, and no peer that answers has them: start the other members. "+
 			"If there are none, restore the data directory from a backup, or move it away to start empty. "+
 			"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages for the empty node", own)
+	case s.cfg.JoinOnly && len(s.cfg.Peers) > 0 && !slices.Contains(names(s.cfg.Peers), s.cfg.Self):
+		reason := "it is to join the cluster of " + strings.Join(names(s.cfg.Peers), ", ") + ", which does not answer or has none yet"
+		return false, delay{reason + ": start that node, with the same cookie", reason}
 	case len(r.orphaned) > 0 && r.begun == nil:
 		return false, delayed("%s lost the metadata of a cluster that others may still have", strings.Join(r.orphaned, ", "))
 	case len(r.silent) > 0:

@@ -40,6 +40,8 @@ type Config struct {
 	// Peers is the list that a new cluster begins with, this node among them, the same on each of its nodes. Empty: a
 	// cluster of this node alone. It is looked at only while Dir is empty.
 	Peers []Peer
+	// JoinOnly: an empty node that is not among Peers waits until one of them is in a cluster, and forms none with them.
+	JoinOnly bool
 	// Cluster is the id of the cluster that this node belongs to, as far as known. A node that has it and an empty Dir forms no other.
 	Cluster string
 	// Identified: the cluster has enabled state.FeatureIdentity, so that no earlier version will read Dir.

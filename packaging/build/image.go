@@ -124,12 +124,14 @@ func (r release) layer(binary string, docs []item, sh shell, work string) (v1.La
 		{path: "tmp", mode: 0o777 | os.ModeSticky},
 		{path: "plugins", link: "opt/rabbitmq/plugins"},
 		{path: "opt/rabbitmq/sbin", link: "../../usr/local/bin"},
+		{path: "opt/bitnami/rabbitmq/sbin", link: "../../../usr/local/bin"},
 	}
 	items = append(items, sh.items...)
 	// Any user may run the node, as in RabbitMQ's image. A new volume gets the mode of the directory that it covers.
 	for _, dir := range []string{
 		"var/lib/rabbitmq", "var/lib/rabbitmq/mnesia", "var/log/rabbitmq", "etc/rabbitmq", "etc/rabbitmq/conf.d", "etc/warren",
 		"opt/rabbitmq/plugins", "var/lib/warren-volumes",
+		"bitnami", "bitnami/rabbitmq", "bitnami/rabbitmq/mnesia", "opt/bitnami/rabbitmq/.rabbitmq/mnesia",
 	} {
 		items = append(items, item{path: dir, mode: 0o777 | os.ModeSticky, uid: user})
 	}

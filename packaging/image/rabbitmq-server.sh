@@ -23,9 +23,16 @@ if [ "$(id -u)" = 0 ] && [ "$(id -u rabbitmq)" != 0 ]; then
   for dir in /var/log/rabbitmq "${RABBITMQ_MNESIA_BASE:-}" "${RABBITMQ_MNESIA_DIR:-}"; do
     [ -z "$dir" ] || { mkdir -p "$dir" && chown -h rabbitmq "$dir" && take_over "$dir"/*@* "$dir/warren"; } 2>/dev/null || true
   done
+  # The places of Bitnami's image. A volume at /bitnami may also hold other programs' files.
+  for dir in /bitnami /bitnami/rabbitmq /bitnami/rabbitmq/mnesia /opt/bitnami/rabbitmq/.rabbitmq/mnesia; do
+    { chown -h rabbitmq "$dir" && take_over "$dir/warren"; } 2>/dev/null || true
+  done
   take_over /var/lib/rabbitmq /var/lib/warren/*@* 2>/dev/null || true
   pass_secret RABBITMQ_DEFAULT_USER "${RABBITMQ_DEFAULT_USER:-}" "${RABBITMQ_DEFAULT_USER_FILE:-}"
   pass_secret RABBITMQ_DEFAULT_PASS "${RABBITMQ_DEFAULT_PASS:-}" "${RABBITMQ_DEFAULT_PASS_FILE:-}"
+  pass_secret RABBITMQ_USERNAME "" "${RABBITMQ_USERNAME_FILE:-}"
+  pass_secret RABBITMQ_PASSWORD "" "${RABBITMQ_PASSWORD_FILE:-}"
+  pass_secret RABBITMQ_ERL_COOKIE "" "${RABBITMQ_ERL_COOKIE_FILE:-}"
   exec gosu rabbitmq "$0" "$@"
 fi
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -119,19 +120,24 @@ func checkDefaults(cfg *config.Config) (faults error) {
 	return faults
 }
 
-// firstDefinitions are the default user and virtual host of a configuration with Config.ImportsFirstData.
+// firstDefinitions are the default user and virtual hosts of a configuration with Config.ImportsFirstData.
 func firstDefinitions(cfg *config.Config) []admin.Definition {
 	p := cfg.DefaultPermissions
-	return []admin.Definition{
-		Definition(admin.SectionUsers, jsonObject{
-			"name": cfg.DefaultUser, "password": cfg.DefaultPassword, "tags": cfg.DefaultUserTags,
-		}),
-		Definition(admin.SectionVHosts, jsonObject{"name": cfg.DefaultVHost, "description": "Default virtual host"}),
-		Definition(admin.SectionPermissions, jsonObject{
-			"user": cfg.DefaultUser, "vhost": cfg.DefaultVHost, "configure": p.Configure, "write": p.Write,
-			"read": p.Read,
-		}),
+	vhosts := []admin.Definition{Definition(admin.SectionVHosts, jsonObject{"name": cfg.DefaultVHost, "description": "Default virtual host"})}
+	var permissions []admin.Definition
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(cfg.FurtherVHosts, []string{cfg.DefaultVHost})))) {
+		if name != cfg.DefaultVHost {
+			vhosts = append(vhosts, Definition(admin.SectionVHosts, jsonObject{"name": name}))
+		}
+		permissions = append(permissions, Definition(admin.SectionPermissions, jsonObject{
+			"user": cfg.DefaultUser, "vhost": name, "configure": p.Configure, "write": p.Write, "read": p.Read,
+		}))
 	}
+	return slices.Concat([]admin.Definition{defaultUser(cfg)}, vhosts, permissions)
+}
+
+func defaultUser(cfg *config.Config) admin.Definition {
+	return Definition(admin.SectionUsers, jsonObject{"name": cfg.DefaultUser, "password": cfg.DefaultPassword, "tags": cfg.DefaultUserTags})
 }
 
 // Hasher returns what checks a new password, and salts and hashes it. An empty one is a password too, with which nobody

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -34,6 +35,10 @@ func Load(ctx context.Context, cfg *config.Config) ([]admin.Definition, error) {
 		return nil, err
 	}
 	definitions = append(definitions, fetched...)
+	hasUser := slices.ContainsFunc(definitions, func(d admin.Definition) bool { return d.Section == admin.SectionUsers })
+	if cfg.DefinitionsAddUser && cfg.LoadsDefinitions() && !hasUser {
+		definitions = slices.Insert(definitions, 0, defaultUser(cfg))
+	}
 	return definitions, checkDefinitions(definitions, cfg)
 }
 

@@ -106,7 +106,7 @@ func rehearseStart(
 	}
 	warnOfAccessChanges(settings.Log, settings.Config, stored)
 	tolerated := slices.Clone(toleratedAtStart)
-	if stored == nil && (unread != nil || len(settings.Peers) > 1) { // it may join a cluster that has more
+	if stored == nil && (unread != nil || len(settings.Peers) > 1 || settings.JoinOnly) { // it may join a cluster that has more
 		tolerated = append(tolerated, state.CodeNotFound)
 	}
 	s, err := broker.Rehearse(settings, stored)
@@ -132,7 +132,7 @@ func rehearseStart(
 // the list has the node under another name, for which it would wait for ever.
 func checkListed(ctx context.Context, settings broker.Config) error {
 	listed := slices.ContainsFunc(settings.Peers, func(p config.Peer) bool { return p.Node == settings.Node })
-	if len(settings.Peers) == 0 || listed {
+	if len(settings.Peers) == 0 || listed || settings.JoinOnly {
 		return nil
 	}
 	for _, p := range settings.Peers {

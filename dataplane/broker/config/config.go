@@ -59,6 +59,9 @@ type Config struct {
 	DefaultUserTags    []string // sorted
 	DefaultPermissions Permissions
 	DefaultVHost       string
+	FurtherVHosts      []string // in which the default user has the default permissions, too
+	// DefinitionsAddUser: the default user is added to definitions that have no user.
+	DefinitionsAddUser bool
 	// Definitions is a file of definitions, or a directory of them, that is imported at each start; empty: none.
 	Definitions      string
 	DefinitionsSkip  bool   // what is refused of them is left out; else the node does not start
@@ -88,6 +91,8 @@ type Config struct {
 	// Peers are the other (and own) nodes of cluster_formation.classic_config, in the order of their numbers; empty: the node
 	// starts a cluster of its own.
 	Peers []Peer
+	// JoinOnly: an empty node that is not among Peers waits for their cluster, and forms none with them.
+	JoinOnly bool
 	// PartitionHandling is always PauseMinority; another value gives a Warning.
 	PartitionHandling string
 

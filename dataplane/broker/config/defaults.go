@@ -35,10 +35,10 @@ func (d VHostDefault) Pattern(name string) string {
 }
 
 // ImportsFirstData says whether a new cluster begins empty, and then imports its default user and virtual host. That is how the
-// virtual host gets its VHostDefaults.
+// virtual host gets its VHostDefaults, and how the FurtherVHosts are made.
 func (c *Config) ImportsFirstData() bool {
 	d := c.VHostDefaults
-	return !c.LoadsDefinitions() && !c.Witness && len(d.Limits)+len(d.Policies)+len(d.Users) > 0
+	return !c.LoadsDefinitions() && !c.Witness && len(d.Limits)+len(d.Policies)+len(d.Users)+len(c.FurtherVHosts) > 0
 }
 
 func defaultsKeys() (all []key) {

@@ -87,3 +87,12 @@ func (p *parser) finishDefinitions() {
 		*s = unset
 	}
 }
+
+func (p *parser) finishFurtherVHosts() {
+	p.c.FurtherVHosts = inOrder(p.furtherVHosts)
+	if len(p.furtherVHosts) > 0 && p.c.LoadsDefinitions() {
+		p.place = p.furtherVHosts[0].place
+		p.warn("warren.default_vhosts has no effect: a cluster that loads definitions has only their virtual hosts")
+		p.nowhere()
+	}
+}

@@ -116,3 +116,32 @@ func (p *parser) listenerVariables(getenv func(string) string) {
 	}
 	p.c.Listeners = []Listener{l}
 }
+
+// Variable is a setting that an environment variable stands for. Without a Name, it is a default that comes with other variables.
+type Variable struct {
+	Name string
+	Setting
+}
+
+// variableLines are the settings of the variables that the other lines leave in force. A line of a list replaces the whole list.
+func (p *parser) variableLines(variables []Variable, others []line) (lines []line) {
+	for _, v := range variables {
+		at := place{file: "environment"}
+		if v.Name != "" {
+			at = variablePlace(v.Name)
+		}
+		scope := v.Key + "."
+		if k, _, _ := p.find(splitKey(v.Key)); strings.HasSuffix(k.name, ".*") && k.name != "loopback_users.*" {
+			scope = strings.TrimSuffix(k.name, "*")
+		}
+		i := slices.IndexFunc(others, func(l line) bool { return strings.HasPrefix(l.Key+".", scope) })
+		switch {
+		case i < 0:
+			lines = append(lines, line{place: at, Setting: v.Setting, terms: true}) // as in a term, $( is part of the value
+		case v.Name != "" && others[i].Value != v.Value:
+			p.place = at
+			p.warn("%s has no effect: %s sets %s", v.Name, others[i].file, strings.TrimSuffix(scope, "."))
+		}
+	}
+	return lines
+}

@@ -25,6 +25,7 @@ func (p *parser) finish() {
 	p.finishAuth()
 	p.finishLoopback()
 	p.finishDefinitions()
+	p.finishFurtherVHosts()
 	p.warnOfUnusedLists()
 	p.finishRestrictions()
 	p.c.MemoryLimit.Total, p.c.DiskFree.Total = p.c.MemoryTotal, p.c.MemoryTotal

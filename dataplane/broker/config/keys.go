@@ -46,6 +46,9 @@ func clientKeys() []key {
 		value("default_permissions.write", func(c *Config) *string { return &c.DefaultPermissions.Write }, pattern()),
 		value("default_permissions.read", func(c *Config) *string { return &c.DefaultPermissions.Read }, pattern()),
 		value("default_vhost", func(c *Config) *string { return &c.DefaultVHost }, text()),
+		list("warren.default_vhosts.*", func(p *parser) *[]entry[string] { return &p.furtherVHosts }, text().read,
+			func(c *Config) []string { return c.FurtherVHosts }),
+		value("warren.load_definitions.add_default_user", func(c *Config) *bool { return &c.DefinitionsAddUser }, optional(flag())),
 		value("event_exchange.vhost", func(c *Config) *string { return &c.EventVhost }, optional(text())),
 	}
 }
@@ -96,6 +99,7 @@ func clusterKeys() []key {
 				}
 				return out
 			}),
+		value("warren.cluster_formation.join_only", func(c *Config) *bool { return &c.JoinOnly }, optional(flag())),
 		{"cluster_formation.target_cluster_size_hint", (*parser).setSizeHint, nil},
 		{"cluster_partition_handling", (*parser).setPartitionHandling, func(s *settings, c *Config) { s.add("cluster_partition_handling", c.PartitionHandling) }},
 

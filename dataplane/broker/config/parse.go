@@ -50,25 +50,26 @@ type parser struct {
 	fetches       bool // definitions.import_backend is https
 	listeners     []entry[Listener]
 
-	sslListeners []entry[Listener]
-	origins      []entry[string]
-	httpSet      map[*HTTP]bool       // whose port without TLS was given
-	offers       map[string]*tlsOffer // by group of keys
-	mechanisms   []entry[string]
-	backends     []entry[AuthBackend]
-	cached       AuthBackend
-	algorithms   []entry[string]
-	usernames    []entry[string]
-	aliases      []entry[alias]
-	oauth2       oauth2Servers
-	prefixGiven  bool
-	ldapServers  []entry[string]
-	peers        []entry[string]
-	addresses    []entry[string]
-	certificates certificateState
-	restrictions restrictionState
-	stomp        servingState
-	mqtt         mqttState
+	sslListeners  []entry[Listener]
+	origins       []entry[string]
+	httpSet       map[*HTTP]bool       // whose port without TLS was given
+	offers        map[string]*tlsOffer // by group of keys
+	mechanisms    []entry[string]
+	backends      []entry[AuthBackend]
+	cached        AuthBackend
+	algorithms    []entry[string]
+	usernames     []entry[string]
+	aliases       []entry[alias]
+	oauth2        oauth2Servers
+	prefixGiven   bool
+	ldapServers   []entry[string]
+	peers         []entry[string]
+	addresses     []entry[string]
+	furtherVHosts []entry[string]
+	certificates  certificateState
+	restrictions  restrictionState
+	stomp         servingState
+	mqtt          mqttState
 }
 
 // entry is one value of a numbered list.

@@ -15,6 +15,8 @@ type Sources struct {
 	Files []File
 	// Getenv is where $(NAME) is looked up, and the variables that stand above all files (see variables); nil: there are none.
 	Getenv func(string) string
+	// Variables are settings that stand below all files.
+	Variables []Variable
 	// Open reads the files that an include line names; nil: such lines are refused.
 	Open func(pattern string) ([]File, error)
 	// Node is the name of the node. Peers that are found by numbered names are derived from it.
@@ -73,6 +75,7 @@ func Read(from Sources) (*Config, []Warning, error) {
 		lines = append(lines, parseLines(f, p)...)
 	}
 	lines = withOlderListener(dropReplaced(lines))
+	lines = append(p.variableLines(from.Variables, lines), lines...)
 	p.files = strings.Join(names, ", ")
 	values := substitution{getenv: from.Getenv, set: map[string]string{}}
 	for _, l := range lines {

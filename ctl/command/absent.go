@@ -27,7 +27,7 @@ func needless(name string, tools []string, group, summary, usage string, least, 
 			if note == "" {
 				return c.done()
 			}
-			return c.message(note)
+			return c.answer(note, nil)
 		},
 	}
 }

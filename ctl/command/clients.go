@@ -312,7 +312,7 @@ func closeAllConnectionsCommand() command {
 			if err != nil {
 				return err
 			}
-			return c.message(fmt.Sprintf("Closed %d connections", closed))
+			return c.value(fmt.Sprintf("Closed %d connections", closed))
 		}),
 	}
 }

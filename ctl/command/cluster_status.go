@@ -19,7 +19,7 @@ func clusterStatusCommand() command {
 		summary: "Shows the cluster's members, which of them run, their versions, alarms and listeners",
 		usage:   "[--timeout <timeout>]",
 		guides:  []string{"clustering", "cluster-formation", "monitoring"},
-		check:   documentFormat,
+		check:   statusFormat,
 		banner:  func(c *call) []string { return []string{fmt.Sprintf("Cluster status of node %s ...", c.node)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			s, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
@@ -31,13 +31,25 @@ func clusterStatusCommand() command {
 			} else if optional(err) != nil && admin.CodeOf(err) != admin.CodeUnavailable { // as after stop_app
 				return err
 			}
-			if c.format == format.FormatJSON {
-				return c.document(clusterDocument(s))
+			switch c.format {
+			case format.FormatJSON:
+				return c.document(clusterDocument(s, processors(ctx, node)))
+			case format.FormatErlang:
+				return c.term(clusterTerm(s, processors(ctx, node)))
 			}
 			print(c.env.Stdout, c.clusterText(s))
 			return nil
 		}),
 	}
+}
+
+// processors has the number of processors of the node that is asked. A tool cannot ask the other nodes, so they have no entry.
+func processors(ctx context.Context, node Client) format.Map {
+	s, err := admin.Status.Ask(ctx, node, admin.None{})
+	if err != nil || s.Processors == 0 {
+		return nil
+	}
+	return pairs(s.Name, s.Processors)
 }
 
 // members are the names of the nodes that keep is true for.
@@ -150,13 +162,13 @@ func nodeTexts(all []info.NodeText, form string) []string {
 	return texts
 }
 
-func clusterDocument(s admin.Cluster) map[string]any {
+func clusterDocument(s admin.Cluster, processors format.Map) map[string]any {
 	versions, status, listeners := map[string]any{}, map[string]any{}, map[string]any{}
 	for _, n := range s.Nodes {
 		status[n.Name] = maintenance(n)
 		if n.Running() {
 			versions[n.Name] = map[string]any{
-				"rabbitmq_name": "Warren", "rabbitmq_version": announcedRelease(), "warren_version": n.Version,
+				"rabbitmq_name": "Warren", "rabbitmq_version": announcedRelease(), "warren_version": n.Version, "erlang_version": "none",
 			}
 		}
 		var own []info.Listener
@@ -182,7 +194,8 @@ func clusterDocument(s admin.Cluster) map[string]any {
 		partitions[s.Node] = list
 	}
 	return map[string]any{
-		"alarms":             textList(alarmTexts(s.Alarms)),
+		"alarms":             listOf(s.Alarms, alarmDocument),
+		"cpu_cores":          processors,
 		"cluster_name":       s.ClusterName,
 		"disk_nodes":         textList(members(s, func(n info.Node) bool { return !n.Witness })),
 		"doubt":              s.Knowledge.Doubt(),

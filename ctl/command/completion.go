@@ -49,10 +49,7 @@ func autocompleteCommand() command {
 			if n := len(c.args); n > 0 {
 				prefix, before = c.args[n-1], c.args[:n-1]
 			}
-			for _, w := range c.tool.completions(before, prefix) {
-				print(c.env.Stdout, w+"\n")
-			}
-			return nil
+			return c.lines(c.tool.completions(before, prefix))
 		},
 	}
 }

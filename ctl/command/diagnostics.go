@@ -50,17 +50,27 @@ func diagnostic(name, summary, usage string, banner string, run func(context.Con
 const timeoutUsage = "[--timeout <timeout>]"
 
 // unhealthy is a failed check: its text is on standard error alone, unless -s.
-func (c *call) unhealthy(text string) error {
-	if c.set["silent"] {
+func (c *call) unhealthy(text string) error { return c.unhealthyWith(text, nil) }
+
+// unhealthyWith is unhealthy with further keys for a program.
+func (c *call) unhealthyWith(text string, more fields) error {
+	switch {
+	case c.format == format.FormatJSON:
+		return c.failure(exitUnavailable, strings.TrimPrefix(text, "Error:\n"), more)
+	case c.set["silent"]:
 		return &exitError{status: exitUnavailable}
 	}
 	return &exitError{exitUnavailable, text}
 }
 
 // result prints a check's good outcome.
-func (c *call) result(text string) error {
+func (c *call) result(text string) error { return c.resultWith(text, fields{}) }
+
+// resultWith is result with further keys for a program.
+func (c *call) resultWith(text string, more fields) error {
 	if c.format == format.FormatJSON {
-		return c.document(map[string]any{"result": "ok"})
+		more["result"] = "ok"
+		return c.document(more)
 	}
 	if c.set["silent"] {
 		return nil
@@ -74,7 +84,6 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			if err := requireApp(ctx, node); err != nil {
 				return err
 			}
-			var all []string
 			of := ""
 			if local {
 				of = c.node
@@ -83,8 +92,9 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			if err != nil {
 				return err
 			}
-			for _, a := range raised {
-				all = append(all, a.Text)
+			all, byPlace := alarmTexts(raised), fields{
+				"local":  textList(alarmTexts(where(raised, func(a info.Alarm) bool { return a.Node == c.node }))),
+				"global": textList(alarmTexts(where(raised, func(a info.Alarm) bool { return a.Node != c.node }))),
 			}
 			kind := "alarms, local or clusterwide"
 			if local {
@@ -98,6 +108,9 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 				kind = "local alarms"
 			}
 			switch {
+			case !check && c.format == format.FormatJSON && len(all) > 0:
+				byPlace["alarms"] = textList(all)
+				return c.answer(fmt.Sprintf("Node %s reported alarms", c.node), byPlace)
 			case !check && c.format == format.FormatJSON:
 				return c.document(map[string]any{"alarms": textList(all), "node": c.node, "result": "ok"})
 			case len(all) == 0 && check:
@@ -107,9 +120,9 @@ func alarmsCommand(name, summary, which string, check, local bool) command {
 			case !check:
 				return c.message(strings.Join(all, "\n"))
 			case local:
-				return c.unhealthy(fmt.Sprintf("Error:\nNode %s reported the following local alarms:\n%s", c.node, strings.Join(all, "\n")))
+				return c.unhealthyWith(fmt.Sprintf("Error:\nNode %s reported the following local alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
 			}
-			return c.unhealthy(fmt.Sprintf("Error:\nNode %s reported the following alarms:\n%s", c.node, strings.Join(all, "\n")))
+			return c.unhealthyWith(fmt.Sprintf("Error:\nNode %s reported the following alarms:\n%s", c.node, strings.Join(all, "\n")), byPlace)
 		})
 }
 
@@ -175,10 +188,14 @@ func checkPortListenerCommand() command {
 				return err
 			}
 			if port, _ := strconv.ParseUint(c.args[0], 10, 32); health.ListensOn(s.Listeners, port) { // check has seen it
-				return c.result(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node))
+				return c.resultWith(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node),
+					fields{"node": c.node, "port": c.args[0]})
 			}
-			return c.unhealthy(fmt.Sprintf("No listener for port %s is active on node %s. Found listeners that use the following ports: %s",
-				c.args[0], c.node, ports(s.Listeners)))
+			return c.unhealthyWith(fmt.Sprintf("No listener for port %s is active on node %s. Found listeners that use the following ports: %s",
+				c.args[0], c.node, ports(s.Listeners)), fields{
+				"missing": c.args[0], "listeners": listenerDocuments(s.Listeners),
+				"ports": listOf(s.Listeners, func(l info.Listener) int { return int(l.Port) }),
+			})
 		})
 	cmd.least, cmd.most = 1, 1
 	cmd.check = func(c *call) error {
@@ -203,10 +220,12 @@ func checkProtocolListenerCommand() command {
 			}
 			listens, found := health.ListensFor(s.Listeners, c.args[0])
 			if listens {
-				return c.result(fmt.Sprintf("A listener for protocol %s is running on node %s.", health.Protocol(c.args[0]), c.node))
+				return c.resultWith(fmt.Sprintf("A listener for protocol %s is running on node %s.", health.Protocol(c.args[0]), c.node),
+					fields{"node": c.node, "protocol": health.Protocol(c.args[0])})
 			}
-			return c.unhealthy(fmt.Sprintf("Error:\nNo listener for protocol %s is active on node %s. Found listeners for the following protocols: %s",
-				c.args[0], c.node, strings.Join(found, ", ")))
+			return c.unhealthyWith(fmt.Sprintf("Error:\nNo listener for protocol %s is active on node %s. Found listeners for the following protocols: %s",
+				c.args[0], c.node, strings.Join(found, ", ")),
+				fields{"missing": health.Protocol(c.args[0]), "listeners": listenerDocuments(s.Listeners), "protocols": textList(found)})
 		})
 	cmd.least, cmd.most = 1, 1
 	cmd.banner = line(func(c *call) string {
@@ -250,7 +269,8 @@ func checkPortConnectivityCommand() command {
 				return c.unhealthy(fmt.Sprintf("Error:\nConnection to ports of the following listeners on node %s failed: %s",
 					c.node, strings.Join(failed, ", ")))
 			}
-			return c.result(fmt.Sprintf("Successfully connected to ports %s on node %s.", ports(s.Listeners), c.node))
+			return c.resultWith(fmt.Sprintf("Successfully connected to ports %s on node %s.", ports(s.Listeners), c.node),
+				fields{"node": c.node, "listeners": listenerDocuments(s.Listeners)})
 		})
 }
 
@@ -317,6 +337,14 @@ func listenersCommand() command {
 			}
 			if c.format == format.FormatJSON {
 				return c.document(map[string]any{"listeners": listenerDocuments(s.Listeners), "node": c.node, "result": "ok"})
+			}
+			if c.format != format.FormatTable {
+				return table(c, s.Listeners,
+					fixed("node", func(l info.Listener) any { return format.Atom(l.Node) }),
+					fixed("protocol", func(l info.Listener) any { return format.Atom(l.Protocol) }),
+					fixed("interface", func(l info.Listener) any { return l.Interface }),
+					fixed("port", func(l info.Listener) any { return l.Port }),
+					fixed("purpose", func(l info.Listener) any { return l.Purpose }))
 			}
 			for _, l := range s.Listeners {
 				print(c.env.Stdout, fmt.Sprintf("Interface: %s, port: %d, protocol: %s, purpose: %s\n", l.Interface, l.Port, l.Protocol, l.Purpose))
@@ -398,7 +426,7 @@ func erlangVersionCommand() command {
 			if err != nil {
 				return err
 			}
-			return c.message("There is no Erlang; the node's runtime is " + s.GoVersion)
+			return c.value(runtimeText(s))
 		})
 }
 
@@ -412,7 +440,7 @@ func addressFamily(c *call) string {
 func nodeHealthCheckCommand() command {
 	return command{
 		name: "node_health_check", tools: readOnly(), group: "Deprecated", usage: timeoutUsage,
-		summary: "DEPRECATED. Says whether the node has started, is not paused and has no alarm. See https://www.rabbitmq.com/monitoring.html",
+		summary: "DEPRECATED. Says whether the node has started and is not paused; alarms do not count. See https://www.rabbitmq.com/monitoring.html",
 		banner: func(c *call) []string {
 			return []string{
 				"This command is DEPRECATED and will be removed in a future version.",
@@ -428,14 +456,15 @@ func nodeHealthCheckCommand() command {
 			if err != nil {
 				return err
 			}
-			switch {
-			case !s.Running:
+			if !s.Running {
 				return errorf(exitSoftware, "health check failed. Message: the node is %s", s.State)
-			case len(s.Alarms) > 0:
-				return errorf(exitSoftware, "health check failed. Message: %s", strings.Join(s.Alarms, ", "))
+			}
+			// Liveness probes run this command, and a restart would only take the node from the consumers that end its alarm.
+			for _, alarm := range s.Alarms {
+				c.warn(alarm)
 			}
 			c.warnOutOfService(s)
-			return c.message("Health check passed")
+			return c.answer("Health check passed", nil)
 		}),
 	}
 }

@@ -36,6 +36,9 @@ func expressions() []expression {
 		{`rabbit_nodes:is_running(node(),rabbit).`, isRunning},
 		{`rabbit_mnesia:is_clustered().`, cluster(func(s admin.Cluster) string { return strconv.FormatBool(len(s.Nodes) > 1) })},
 		{`node().`, cluster(func(s admin.Cluster) string { return erlangAtom(s.Node) })},
+		// The health script of docker-library/healthcheck
+		{`{true,rabbit_app_booted_and_running}={rabbit:is_booted(node()),rabbit_app_booted_and_running},` +
+			`{[],no_alarms}={rabbit:alarms(),no_alarms},[]/=rabbit_networking:active_listeners(),rabbitmq_node_is_healthy.`, isHealthy},
 	}
 }
 
@@ -58,7 +61,11 @@ func evalCommand() command {
 				if err != nil {
 					return err
 				}
-				return c.message(answer)
+				var value any = strings.Trim(answer, "'")
+				if answer == "true" || answer == "false" {
+					value = answer == "true"
+				}
+				return c.answer(answer, fields{"value": value})
 			}
 			return errorf(exitUnavailable, "%s", erlang)
 		},
@@ -68,7 +75,7 @@ func evalCommand() command {
 var (
 	erlangString = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"`)
 	erlangEscape = regexp.MustCompile(`(?s)\\.`)
-	spaceAtSign  = regexp.MustCompile(`\s*(<<|>>|[(),.:"])\s*`)
+	spaceAtSign  = regexp.MustCompile(`\s*(<<|>>|[(),.:"{}\[\]=/])\s*`)
 	bareAtom     = regexp.MustCompile(`^[a-z][a-zA-Z0-9_@]*$`)
 )
 
@@ -111,6 +118,20 @@ func isRunning(ctx context.Context, node Client, _ []string) (string, error) {
 		running = running || n.Name == s.Node && n.Running()
 	}
 	return strconv.FormatBool(running), err
+}
+
+// isHealthy fails where a match of the expression would: unless the node runs, and while it has an alarm of its own.
+func isHealthy(ctx context.Context, node Client, _ []string) (string, error) {
+	status, err := admin.Status.Ask(ctx, node, admin.None{})
+	switch {
+	case err != nil:
+		return "", err
+	case !status.Running:
+		return "", errorf(exitSoftware, "{:badmatch, {false, :rabbit_app_booted_and_running}}: the node is %s", status.State)
+	case len(status.Alarms) > 0:
+		return "", errorf(exitSoftware, "{:badmatch, :no_alarms}: %s", strings.Join(status.Alarms, ", "))
+	}
+	return "rabbitmq_node_is_healthy", nil
 }
 
 // reachedTargetSize is true once all configured nodes have joined the cluster, and it has a leader.

@@ -26,10 +26,11 @@ func logLocationCommand() command {
 			if err != nil {
 				return err
 			}
-			if len(s.LogFiles) == 0 {
-				return c.message("<stderr>")
+			paths := s.LogFiles
+			if len(paths) == 0 {
+				paths = []string{"<stderr>"}
 			}
-			return c.message(strings.Join(s.LogFiles, "\n"))
+			return c.answer(strings.Join(paths, "\n"), fields{"node_name": c.node, "paths": textList(paths)})
 		})
 	cmd.group, cmd.flags = groupConfiguration, []flag{{"all", 'a', flagBool}}
 	return cmd
@@ -63,7 +64,14 @@ func logTailCommand() command {
 			if err != nil {
 				return badArguments("Invalid options for this command:\n--number : %s", lines(c))
 			}
-			return admin.Log.Each(ctx, node, admin.LogQuery{Lines: n}, c.logLine)
+			if c.format != format.FormatJSON {
+				return admin.Log.Each(ctx, node, admin.LogQuery{Lines: n}, c.logLine)
+			}
+			all, err := admin.Log.All(ctx, node, admin.LogQuery{Lines: n})
+			if err != nil {
+				return err
+			}
+			return table(c, all, fixed("message", func(l admin.LogLine) any { return l.Text }))
 		})
 	cmd.guides = nil
 	cmd.details = []string{"<number>", "number of lines to print. Defaults to 50. A node keeps the last 10000 in memory"}
@@ -120,7 +128,7 @@ func logTailStreamCommand() command {
 			})
 		})
 	cmd.guides, cmd.details = nil, []string{"<duration_in_seconds>", "seconds to run; default: until Ctrl-C"}
-	cmd.flags = []flag{durationFlag}
+	cmd.flags, cmd.streams = []flag{durationFlag}, true
 	cmd.check = func(c *call) error { _, err := c.duration(); return err }
 	cmd.banner = line(func(c *call) string {
 		if d, ok := c.text["duration"]; ok {
@@ -139,7 +147,7 @@ func eventStreamCommand() command {
 				return admin.Events.Each(ctx, node, admin.EventQuery{Pattern: c.text["pattern"], For: d}, c.event)
 			})
 		})
-	cmd.guides, cmd.banner = nil, nil
+	cmd.guides, cmd.banner, cmd.streams = nil, nil, true
 	cmd.details = []string{
 		"<duration_in_seconds>", "seconds to run; default: until Ctrl-C",
 		"<pattern>", "only events whose names match",

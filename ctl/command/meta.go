@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"strings"
 )
 
 // Commands about the tool itself.
@@ -16,19 +17,20 @@ func helpCommand() command {
 		run: func(_ context.Context, c *call) error {
 			switch {
 			case c.set["list-commands"]:
+				var names []string
 				for _, cmd := range c.tool.commands {
-					print(c.env.Stdout, cmd.name+"\n")
+					names = append(names, cmd.name)
 				}
+				return c.lines(names)
 			case len(c.args) == 0:
-				print(c.env.Stdout, c.tool.help())
+				return c.message(strings.TrimSuffix(c.tool.help(), "\n"))
 			default:
 				cmd := c.tool.find(c.args[0])
 				if cmd == nil {
 					return &exitError{exitUsage, c.tool.unknown(c.args[0])}
 				}
-				print(c.env.Stdout, c.tool.helpFor(cmd))
+				return c.message(strings.TrimSuffix(c.tool.helpFor(cmd), "\n"))
 			}
-			return nil
 		},
 	}
 }
@@ -38,8 +40,7 @@ func versionCommand() command {
 		name: "version", tools: []string{toolCtl, toolDiagnostics, toolPlugins}, group: "Help",
 		summary: "Prints the release of RabbitMQ that Warren announces; 'warren version' prints its own",
 		run: func(_ context.Context, c *call) error {
-			print(c.env.Stdout, announcedRelease()+"\n")
-			return nil
+			return c.answer(announcedRelease(), fields{"value": fields{"version": announcedRelease()}})
 		},
 	}
 }

@@ -190,11 +190,7 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 		columns[1] = "Number of streams"
 	}
 	if c.format == format.FormatJSON {
-		value := []any{}
-		for _, n := range counts {
-			value = append(value, []any{[]any{columns[0], n.Node}, []any{columns[1], n.Quorum}, []any{columns[2], n.Masters - n.Quorum}})
-		}
-		return c.document(map[string]any{"node": c.node, "result": "ok", "value": value})
+		return c.document(mastersDocument(c.node, counts, columns[1]))
 	}
 	if len(counts) == 0 {
 		rows := format.NewRows(c.env.Stdout, format.FormatPretty, []string{"Output"}, true, true)
@@ -210,4 +206,12 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 		}
 	}
 	return rows.Close()
+}
+
+// mastersDocument says how many masters each node has. group names the queues that are not classic.
+func mastersDocument(node string, counts []admin.NodeMasters, group string) fields {
+	value := listOf(counts, func(n admin.NodeMasters) []any {
+		return []any{[]any{"Node name", n.Node}, []any{group, n.Quorum}, []any{"Number of replicated classic queues", n.Masters - n.Quorum}}
+	})
+	return fields{"node": node, "result": "ok", "value": value}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/format"
 	"warren/dataplane/info"
 	"warren/metadata/policy"
 )
@@ -40,10 +41,14 @@ func pluginCommands() []command {
 					}
 				}
 				if missing := c.disabledPlugins(ctx, c.args); len(missing) > 0 {
-					return errorf(exitUnavailable, "%s not enabled on node %s. Enabled plugins and dependencies: %s",
+					text := fmt.Sprintf("%s not enabled on node %s. Enabled plugins and dependencies: %s",
 						pluginsAre(missing), c.node, strings.Join(info.Plugins(), ", "))
+					if c.format == format.FormatJSON {
+						return c.failure(exitUnavailable, upperFirst(text), nil)
+					}
+					return errorf(exitUnavailable, "%s", text)
 				}
-				return c.message(fmt.Sprintf("%s enabled on node %s", upperFirst(pluginsAre(c.args)), c.node))
+				return c.answer(fmt.Sprintf("%s enabled on node %s", upperFirst(pluginsAre(c.args)), c.node), nil)
 			},
 		},
 		changePlugins("enable", "Turns on MQTT, STOMP or the event exchange; for other plugins it succeeds if their function is built in", "Enabling"),
@@ -124,7 +129,8 @@ func listPlugins(ctx context.Context, c *call) error {
 			names = append(names, name)
 		}
 	}
-	if c.set["minimal"] {
+	forPrograms := c.format == format.FormatJSON || c.format == format.FormatErlang
+	if c.set["minimal"] && !forPrograms {
 		return c.lines(names)
 	}
 	status, sign, err := pluginStatus(ctx, c)
@@ -139,6 +145,7 @@ func listPlugins(ctx context.Context, c *call) error {
 	for _, name := range names {
 		width = max(width, len(name))
 	}
+	plugins := format.List{}
 	for _, name := range names {
 		sign := sign
 		switch {
@@ -150,8 +157,43 @@ func listPlugins(ctx context.Context, c *call) error {
 			sign = "[E ]"
 		}
 		lines = append(lines, fmt.Sprintf("%s %-*s %s", sign, width, name, Version))
+		plugins = append(plugins, c.pluginRecord(name, sign))
 	}
-	return c.lines(lines)
+	if !forPrograms {
+		return c.lines(lines)
+	}
+	state, detail := "running", "normal"
+	if c.dialled == nil {
+		state = "node_down"
+	}
+	for _, flag := range []string{"verbose", "minimal"} {
+		if c.set[flag] {
+			detail = flag
+		}
+	}
+	all := format.Record(pairs("status", format.Atom(state), "format", format.Atom(detail), "plugins", plugins))
+	if c.format == format.FormatErlang {
+		return c.term(all)
+	}
+	return c.document(all)
+}
+
+// pluginRecord describes a plugin to a program. sign is the one of its line, such as [E*].
+func (c *call) pluginRecord(name, sign string) format.Record {
+	record := pairs("name", format.Atom(name))
+	if c.set["minimal"] {
+		return format.Record(record)
+	}
+	enabled, running := map[byte]format.Atom{'E': "enabled", 'e': "implicit", ' ': "not_enabled"}[sign[1]], sign[2] == '*'
+	runningVersion := ""
+	if running {
+		runningVersion = Version
+	}
+	record = append(record, pairs("enabled", enabled, "running", running, "version", Version, "running_version", runningVersion)...)
+	if c.set["verbose"] {
+		record = append(record, pairs("description", format.Chars("Built into Warren"), "dependencies", format.List{})...)
+	}
+	return format.Record(record)
 }
 
 func changePlugins(name, summary, doing string) command {

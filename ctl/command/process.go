@@ -39,13 +39,6 @@ func aboutProcess(name, group, summary, usage, banner string, show func(*call, a
 	return cmd
 }
 
-func (c *call) lines(all []string) error {
-	for _, l := range all {
-		print(c.env.Stdout, l+"\n")
-	}
-	return nil
-}
-
 func osEnvCommand() command {
 	return aboutProcess("os_env", groupConfiguration, "Shows the environment variables that the node reads", timeoutUsage,
 		"Listing RabbitMQ-specific environment variables defined on node %s...", func(c *call, p admin.ProcessInfo) error {
@@ -84,7 +77,9 @@ func networkInterfacesCommand() command {
 				for _, i := range p.Interfaces {
 					all[i.Name] = map[string]any{"hwaddr": i.Hardware, "addr": textList(i.Addresses), "flags": textList(i.Flags)}
 				}
-				return c.document(map[string]any{"interfaces": all, "node": c.node, "result": "ok"})
+				return c.document(map[string]any{
+					"interfaces": all, "message": "Node " + c.node + " reported network interfaces", "node": c.node, "result": "ok",
+				})
 			}
 			for _, i := range p.Interfaces {
 				lines := []string{c.tool.bold("Interface " + i.Name), ""}
@@ -110,7 +105,8 @@ func resolverInfoCommand() command {
 				for _, r := range p.Resolver {
 					all[strings.ReplaceAll(strings.ToLower(r.Node), " ", "_")] = r.Text
 				}
-				return c.document(map[string]any{"node": c.node, "resolver_settings": all, "result": "ok"})
+				resolver := fields{"hosts_file": all["hosts_file"], "lookup": all["lookup_order"], "resolv_conf": all["resolver_conf_file"]}
+				return c.document(fields{"node": c.node, "resolver": resolver, "resolver_settings": all, "result": "ok"})
 			}
 			lines := []string{c.tool.bold("Hostname Resolver Settings"), ""}
 			for _, r := range p.Resolver {
@@ -133,7 +129,9 @@ func resolveHostnameCommand() command {
 				return err
 			}
 			if c.format == format.FormatJSON {
-				return c.document(map[string]any{"addresses": textList(all), "node": c.node, "result": "ok"})
+				return c.document(fields{
+					"address_family": addressFamily(c), "addresses": textList(all), "hostname": c.args[0], "node": c.node, "result": "ok",
+				})
 			}
 			return c.lines(all)
 		})
@@ -178,6 +176,9 @@ func cookieSourcesCommand() command {
 			file = found
 		}
 		info, err := os.Stat(file)
+		if c.format == format.FormatJSON {
+			return c.document(cookieDocument(c, file, switched))
+		}
 		lines := []string{
 			c.tool.bold("Cookie File"), "", "Effective user: " + c.env.Getenv("USER"), "Cookie file path: " + file,
 			fmt.Sprintf("Cookie file exists? %t", err == nil),
@@ -188,6 +189,21 @@ func cookieSourcesCommand() command {
 		return c.lines(append(lines, "", c.tool.bold("Cookie CLI Switch"), "", fmt.Sprintf("--cookie-file value set? %t", switched)))
 	}
 	return cmd
+}
+
+// cookieDocument has the keys of RabbitMQ's answer. Those about the file are empty if there is none.
+func cookieDocument(c *call, file string, switched bool) fields {
+	variable := c.env.Getenv(cookieVariable)
+	all := fields{
+		"effective_user": c.env.Getenv("USER"), "home_dir": c.env.Getenv("HOME"), "cookie_file_path": file, "cookie_file_exists": false,
+		"cookie_file_type": nil, "cookie_file_access": nil, "cookie_file_size": nil, "switch_cookie_set": switched,
+		"os_env_cookie_set": variable != "", "os_env_cookie_value_length": len(variable),
+	}
+	if info, err := os.Stat(file); err == nil {
+		all["cookie_file_exists"], all["cookie_file_type"], all["cookie_file_size"] = true, "regular", info.Size()
+		all["cookie_file_access"] = info.Mode().Perm().String()
+	}
+	return all
 }
 
 func threadStatsCommand() command {
@@ -294,6 +310,8 @@ func discoverPeersCommand() command {
 			switch {
 			case c.format == format.FormatJSON:
 				return c.document(map[string]any{"nodes": textList(peers), "result": "ok"})
+			case c.format == format.FormatErlang:
+				return c.term(atoms(peers))
 			case len(peers) == 0:
 				return c.message("No peers discovered")
 			}
@@ -311,6 +329,9 @@ func tlsVersionsCommand() command {
 		versions := []string{"tlsv1.3", "tlsv1.2"}
 		if c.format == format.FormatJSON {
 			return c.document(map[string]any{"versions": textList(versions)})
+		}
+		if c.format == format.FormatErlang {
+			return c.term(atoms(versions))
 		}
 		return c.lines(versions)
 	}
@@ -341,6 +362,9 @@ func cipherSuitesCommand() command {
 		}
 		if c.format == format.FormatJSON {
 			return c.document(map[string]any{"cipher_suites": textList(names)})
+		}
+		if c.format == format.FormatErlang {
+			return c.term(charLists(names))
 		}
 		return c.lines(names)
 	}

@@ -39,7 +39,7 @@ func quorumCommands() []command {
 			if _, err := groupMembers(ctx, c, node, "quorum", "This operation is not applicable to %s queues"); err != nil {
 				return err
 			}
-			return c.message("There is nothing to flush: the queue keeps no log in memory")
+			return c.answer("There is nothing to flush: the queue keeps no log in memory", nil)
 		})
 	for _, cmd := range []*command{&status, &reclaim} {
 		cmd.tools, cmd.least, cmd.most = []string{toolQueues, toolDiagnostics}, 1, 1

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
+	"warren/ctl/format"
 	"warren/dataplane/info"
 )
 
@@ -38,7 +39,8 @@ func shovelStatusCommand() command {
 		banner: line(func(c *call) string { return "Shovel status on node " + c.node }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			all, err := admin.ShovelsOfNode.All(ctx, node, admin.None{})
-			if err != nil || len(all) == 0 {
+			wantsList := c.format == format.FormatJSON || c.format == format.FormatErlang
+			if err != nil || (len(all) == 0 && !wantsList) {
 				return err
 			}
 			// Columns that say nothing of any shovel are left out.

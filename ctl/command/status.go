@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -20,7 +21,7 @@ func statusCommand() command {
 		usage:   "[--unit <unit>] [--timeout <timeout>]",
 		details: []string{
 			"--unit <bytes | mb | gb>", "unit of the memory figures",
-			"--formatter <json>", "alternative formatter (JSON)",
+			"--formatter <json | erlang>", "alternative formatter (JSON, Erlang terms)",
 		},
 		guides: []string{"monitoring"},
 		flags:  []flag{{"unit", 0, flagText}},
@@ -28,7 +29,7 @@ func statusCommand() command {
 			if err := checkUnit(c); err != nil {
 				return err
 			}
-			return documentFormat(c)
+			return statusFormat(c)
 		},
 		banner: func(c *call) []string { return []string{fmt.Sprintf("Status of node %s ...", c.node)} },
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
@@ -37,8 +38,11 @@ func statusCommand() command {
 				return err
 			}
 			c.warnOfDoubt(s.Knowledge)
-			if c.format == format.FormatJSON {
-				return c.document(statusDocument(s))
+			switch pluginsFile := enabledPluginsFile("", c.env); c.format {
+			case format.FormatJSON:
+				return c.document(statusDocument(s, pluginsFile))
+			case format.FormatErlang:
+				return c.term(statusTerm(s, pluginsFile))
 			}
 			unit := "gb"
 			if u, ok := c.text["unit"]; ok {
@@ -48,6 +52,14 @@ func statusCommand() command {
 			return nil
 		}),
 	}
+}
+
+// statusFormat is documentFormat for the commands that also print Erlang's terms.
+func statusFormat(c *call) error {
+	if c.format == format.FormatErlang {
+		return nil
+	}
+	return documentFormat(c)
 }
 
 // documentFormat refuses the formats that only lists have.
@@ -186,13 +198,21 @@ func statusResources(s *sections, n admin.NodeStatus, unit string) {
 }
 
 // statusDocument has RabbitMQ's keys where there is something to say, and ours.
-func statusDocument(n admin.NodeStatus) map[string]any {
+func statusDocument(n admin.NodeStatus, pluginsFile string) map[string]any {
 	memory := map[string]any{"total": map[string]any{"rss": n.MemoryTotal}, "strategy": "rss"}
 	for _, share := range n.MemoryBreakdown {
 		memory[share.Name] = share.Bytes
 	}
+	kind, limit := watermarkSetting(n)
 	return map[string]any{
-		"alarms":                           textList(n.Alarms),
+		"active_plugins":                   textList(activePlugins(n)),
+		"alarms":                           listOf(ownAlarms(n), alarmDocument),
+		"crypto_lib_version":               n.GoVersion,
+		"enabled_plugin_file":              pluginsFile,
+		"erlang_version":                   runtimeText(n),
+		"net_ticktime":                     tickTime(n),
+		"processes":                        fields{"used": n.Goroutines, "limit": processLimit},
+		"release_series_support_status":    true,
 		"config_files":                     textList(n.ConfigFiles),
 		"data_directory":                   n.DataDir,
 		"disk_free":                        n.KnownDiskFree(),
@@ -214,11 +234,34 @@ func statusDocument(n admin.NodeStatus) map[string]any {
 		"totals":                           map[string]any{"connection_count": n.Connections, "queue_count": n.Queues, "virtual_host_count": n.VHosts},
 		"uptime":                           int64(n.Uptime.Seconds()),
 		"vm_memory_high_watermark_limit":   n.MemoryLimit,
-		"vm_memory_high_watermark_setting": n.MemoryLimitSetting,
+		"vm_memory_high_watermark_setting": fields{kind: limit},
 		"vm_memory_calculation_strategy":   "rss",
 		"warren_version":                   n.Version,
 		"rabbitmq_version":                 n.RabbitMQ,
 	}
+}
+
+// processLimit stands where RabbitMQ names the limit of Erlang's processes, as in the HTTP API. Monitoring scripts divide by it.
+const processLimit = 1 << 20
+
+func alarmDocument(a info.Alarm) fields {
+	return fields{"type": "resource_limit", "resource": alarmResource(a), "node": a.Node, "text": a.Text}
+}
+
+// runtimeText stands where RabbitMQ names the version of Erlang.
+func runtimeText(n admin.NodeStatus) string {
+	return "There is no Erlang; the node's runtime is " + n.GoVersion
+}
+
+// tickTime is the silence in seconds, rounded up, after which a node is declared down.
+func tickTime(n admin.NodeStatus) int64 { return int64(math.Ceil(n.UnreachableAfter.Seconds())) }
+
+// activePlugins are the plugins whose function a node has without being asked, and those of the protocols that are on.
+func activePlugins(n admin.NodeStatus) []string {
+	if !n.Running {
+		return nil
+	}
+	return slices.Concat(where(info.Plugins(), func(name string) bool { return name != eventPlugin }), n.Plugins)
 }
 
 func fileDescriptors(n admin.NodeStatus) map[string]any {

@@ -149,7 +149,7 @@ func synced(c *call, err error) error {
 	case admin.CodeNotMirrored:
 		return errorf(exitUnavailable, "%s", code)
 	case admin.CodeNotSyncing:
-		return c.message(string(code))
+		return c.value(string(code))
 	}
 	return err
 }

@@ -80,6 +80,7 @@ type command struct {
 	least   int // positional arguments
 	most    int
 	running bool                               // needs a node that runs; this is found out before the banner
+	streams bool                               // prints lines as they come, and perhaps none
 	dryRun  bool                               // has a --dry-run of its own; that of other commands prints the banner alone
 	require func(context.Context, *call) error // what else it needs of the node, found out before the banner
 	limit   time.Duration                      // time limit if -t gives none; 0: defaultLimit
@@ -229,7 +230,7 @@ func (c *call) execute(ctx context.Context) error {
 	if c.command.run == nil {
 		return nil
 	}
-	return c.command.run(ctx, c)
+	return c.runAndAnswer(ctx)
 }
 
 // prepare checks all that can be checked without a node, in the order in which RabbitMQ's tools report it.

@@ -25,7 +25,7 @@ func tracingCommand(name, summary, doing, done string) command {
 			if c.unlessNeeded(err, on) != nil {
 				return err
 			}
-			return c.message(fmt.Sprintf("Trace %s for vhost %s", done, c.vhost))
+			return c.value(fmt.Sprintf("Trace %s for vhost %s", done, c.vhost))
 		}),
 	}
 }

@@ -64,6 +64,9 @@ func postUpgradeCommand() command {
 				return err
 			}
 			c.warnOfStayed(counts)
+			if c.format == format.FormatJSON {
+				return c.document(mastersDocument(c.node, counts, "Number of quorum queues"))
+			}
 			for _, n := range counts {
 				print(c.env.Stdout, fmt.Sprintf("[{\"Node name\", :%s}, {\"Number of quorum queues\", %d}, {\"Number of replicated classic queues\", %d}]\n",
 					n.Node, n.Quorum, n.Masters-n.Quorum))

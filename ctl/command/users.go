@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
+	"warren/ctl/format"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -73,17 +74,17 @@ func addUserCommand() command {
 			} else {
 				err = addHashedUser(ctx, node, c.args[0], password)
 			}
-			if admin.CodeOf(err) == admin.CodeAlreadyExists {
+			exists, asJSON := admin.CodeOf(err) == admin.CodeAlreadyExists, c.format == format.FormatJSON
+			switch {
+			case exists && asJSON:
+				return c.failure(exitUnavailable, "User "+c.args[0]+" already exists", nil)
+			case exists:
 				return errorf(exitSoftware, "User \"%s\" already exists", c.args[0])
-			} else if err != nil {
+			case err != nil, !asJSON && (c.set["quiet"] || c.set["silent"] || c.format.Machine()):
 				return err
 			}
-			if c.set["quiet"] || c.set["silent"] || c.format.Machine() {
-				return c.done()
-			}
-			print(c.env.Stdout, "Done. Don't forget to grant the user permissions to some virtual hosts! "+
-				"See 'rabbitmqctl help set_permissions' to learn more.\n")
-			return nil
+			return c.answer("Done. Don't forget to grant the user permissions to some virtual hosts! "+
+				"See 'rabbitmqctl help set_permissions' to learn more.", fields{"status": "ok"})
 		}),
 	}
 }

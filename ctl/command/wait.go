@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/format"
 	"warren/ctl/locate"
 	"warren/dataplane/textfile"
 )
@@ -41,7 +42,7 @@ func waitCommand() command {
 func waitForStart(ctx context.Context, c *call) error {
 	pid := 0
 	if len(c.args) == 1 {
-		if err := c.message(fmt.Sprintf("Waiting for pid file '%s' to appear", c.args[0])); err != nil {
+		if err := c.step(fmt.Sprintf("Waiting for pid file '%s' to appear", c.args[0])); err != nil {
 			return err
 		}
 		err := waitFor(ctx, func() (bool, error) {
@@ -56,7 +57,7 @@ func waitForStart(ctx context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
-		if err := c.message(fmt.Sprintf("pid is %d", pid)); err != nil {
+		if err := c.step(fmt.Sprintf("pid is %d", pid)); err != nil {
 			return err
 		}
 	} else {
@@ -66,7 +67,7 @@ func waitForStart(ctx context.Context, c *call) error {
 		}
 		pid = n
 	}
-	if err := c.message(fmt.Sprintf("Waiting for erlang distribution on node '%s' while OS process '%d' is running", c.node, pid)); err != nil {
+	if err := c.step(fmt.Sprintf("Waiting for erlang distribution on node '%s' while OS process '%d' is running", c.node, pid)); err != nil {
 		return err
 	}
 	return c.awaitRunningWhile(ctx, pid)
@@ -91,7 +92,7 @@ func (c *call) awaitRunningWhile(ctx context.Context, pid int) error {
 		defer node.Close()
 		if reached.IsZero() {
 			reached = time.Now()
-			if err := c.message(fmt.Sprintf("Waiting for applications 'rabbit_and_plugins' to start on node '%s'", c.node)); err != nil {
+			if err := c.step(fmt.Sprintf("Waiting for applications 'rabbit_and_plugins' to start on node '%s'", c.node)); err != nil {
 				return false, err
 			}
 		}
@@ -106,7 +107,7 @@ func (c *call) awaitRunningWhile(ctx context.Context, pid int) error {
 		if !status.Running {
 			return false, nil
 		}
-		return true, c.message(fmt.Sprintf("Applications 'rabbit_and_plugins' are running on node '%s'", c.node))
+		return true, c.step(fmt.Sprintf("Applications 'rabbit_and_plugins' are running on node '%s'", c.node))
 	})
 	return c.withCause(err, last)
 }
@@ -118,7 +119,7 @@ func (c *call) endsWithoutPeers(ctx context.Context, node Client) (bool, error) 
 	if err != nil || len(absent) == 0 {
 		return false, nil
 	}
-	return true, c.message(fmt.Sprintf("Node '%s' has started empty, and serves no clients yet. It forms its cluster as soon as "+
+	return true, c.step(fmt.Sprintf("Node '%s' has started empty, and serves no clients yet. It forms its cluster as soon as "+
 		"these peers run: %s", c.node, strings.Join(absent, ", ")))
 }
 
@@ -146,4 +147,12 @@ func (c *call) withCause(err error, last admin.NodeStatus) error {
 	}
 	exit := c.describe(err)
 	return &exitError{exit.status, exit.text + "\nThe node was waiting because: " + last.Waiting}
+}
+
+// step tells a person how far the wait has come. A program gets one document at the end instead.
+func (c *call) step(text string) error {
+	if c.format == format.FormatJSON {
+		return nil
+	}
+	return c.message(text)
 }

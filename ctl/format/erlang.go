@@ -28,6 +28,9 @@ func atomTerm(name string) term {
 
 // binaryTerm is a string: as bytes if it has characters that Erlang would not print.
 func binaryTerm(s string) term {
+	if s == "" {
+		return term{leaf: "<<>>"}
+	}
 	for i := range len(s) {
 		if s[i] > '~' || s[i] < ' ' && s[i] != '\t' && s[i] != '\n' && s[i] != '\r' {
 			bytes := make([]string, len(s))
@@ -43,6 +46,9 @@ func binaryTerm(s string) term {
 func listTerm(parts []term) term   { return term{open: "[", close: "]", parts: parts} }
 func tupleTerm(parts ...term) term { return term{open: "{", close: "}", parts: parts} }
 
+// Term writes a value as Erlang prints it, without a final newline.
+func Term(v any) string { return termOf(v).layout(0, 0) }
+
 func termOf(v any) term {
 	switch v := v.(type) {
 	case nil:
@@ -51,6 +57,20 @@ func termOf(v any) term {
 		return binaryTerm(v)
 	case Atom:
 		return atomTerm(string(v))
+	case Chars:
+		return term{leaf: strconv.Quote(string(v))}
+	case Record:
+		parts := make([]term, len(v))
+		for i, p := range v {
+			value, key := termOf(p.Value), atomTerm(p.Name).leaf+" => "
+			if value.open == "" {
+				value.leaf = key + value.leaf
+			} else {
+				value.open = key + value.open
+			}
+			parts[i] = value
+		}
+		return term{open: "#{", close: "}", parts: parts}
 	case PID:
 		return term{leaf: v.short()}
 	case List:
@@ -116,9 +136,9 @@ func (t term) layout(column, after int) string {
 			follows = after + 1
 		}
 		if i > 0 {
-			b.WriteString(",\n" + strings.Repeat(" ", column+1))
+			b.WriteString(",\n" + strings.Repeat(" ", column+len(t.open)))
 		}
-		b.WriteString(p.layout(column+1, follows))
+		b.WriteString(p.layout(column+len(t.open), follows))
 	}
 	return b.String() + t.close
 }

@@ -18,7 +18,7 @@ const (
 	FormatPretty Format = "pretty_table"
 	FormatJSON   Format = "json"
 	FormatCSV    Format = "csv"
-	FormatErlang Format = "erlang" // of lists
+	FormatErlang Format = "erlang"
 )
 
 // Lookup finds a format by its name.

@@ -12,6 +12,12 @@ import (
 // Atom is a symbolic name: written like a string, but never quoted in text.
 type Atom string
 
+// Chars is a text that Erlang keeps as a list of characters. It differs from a string only as a term.
+type Chars string
+
+// Record is a Map that Erlang keeps as a map: #{name => value, …} as a term.
+type Record Map
+
 // List is a list of values: [a, b] in a table, an array in json.
 type List []any
 
@@ -184,6 +190,8 @@ func plain(v any) any {
 		return ""
 	case Atom:
 		return string(v)
+	case Record:
+		return orderedObject(v)
 	case PID:
 		return "#PID" + v.short()
 	case Version:

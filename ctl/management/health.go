@@ -266,7 +266,8 @@ func (r *request) checkClusterSize() (any, error) {
 		map[string]any{"members": len(cluster.Nodes), "online": online, "target": target})
 }
 
-// checkAliveness publishes a message to a queue of its own, and gets it.
+// checkAliveness publishes a message to a queue of its own, and gets it. During an alarm, the publish would wait for the alarm's end, so
+// the check only fetches from the queue. It must pass then: liveness probes would otherwise restart a node that its consumers are emptying.
 func (r *request) checkAliveness() (any, error) {
 	const queue = "aliveness-test"
 	refusals, err := health.Refusals(r.Context(), r.node())
@@ -282,22 +283,21 @@ func (r *request) checkAliveness() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(cluster.Alarms) > 0 { // the test's own publish would wait for the end of the alarm
-		return unhealthy("publishers are blocked: "+cluster.Alarms[0].Text, nil)
-	}
-
 	err = r.withChannel(func(ch *outbound.Channel) error {
 		if _, err := ch.QueueDeclare(door.QueueDeclare{Name: queue}); err != nil {
 			return err
 		}
-		if err := ch.Publish(outbound.Content{RoutingKey: queue, Body: []byte("test_message")}, false); err != nil {
-			return err
+		blocked := len(cluster.Alarms) > 0
+		if !blocked {
+			if err := ch.Publish(outbound.Content{RoutingKey: queue, Body: []byte("test_message")}, false); err != nil {
+				return err
+			}
 		}
 		d, ok, err := ch.Get(queue)
 		if ok {
 			err = ch.Ack(d.Tag, false)
 		}
-		if err == nil && !ok {
+		if err == nil && !ok && !blocked {
 			err = errors.New("the message that was published did not arrive")
 		}
 		return err

@@ -26,15 +26,6 @@ func (n *alarmedNode) Call(ctx context.Context, request string, args any, row fu
 	return n.fakeNode.Self().Call(ctx, request, args, row)
 }
 
-func TestAlivenessNamesTheAlarmOfAnyNode(t *testing.T) {
-	a := New(&alarmedNode{}, Config{Management: config.Default().Management}, slog.New(slog.DiscardHandler))
-	defer a.Close()
-	w := ask(a, http.MethodGet, "/api/aliveness-test/%2F", "administrator", "")
-	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "alarm on node b") {
-		t.Errorf("%d %s", w.Code, w.Body)
-	}
-}
-
 func TestResourceOfAnAlarmDoesNotDependOnItsText(t *testing.T) {
 	a := New(&alarmedNode{}, Config{Management: config.Default().Management}, slog.New(slog.DiscardHandler))
 	defer a.Close()

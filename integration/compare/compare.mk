@@ -29,8 +29,8 @@ compare-amqp10: build ## run shovels of AMQP 1.0 with Qpid Proton and RabbitMQ, 
 	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules
 	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAMQP10(Shovels|Adoption|Restarts|GoClient)' ./integration/compare
 
-compare-ctl: build ## compare what the command line tools print (ten minutes)
-	$(GO) test -tags compare -timeout 60m -count=1 -v -run 'TestCompareWithRabbitMQ|TestCompareRabbitmqadmin' ./integration/compare
+compare-ctl: build ## compare what the command line tools print (twenty minutes)
+	$(GO) test -tags compare -timeout 60m -count=1 -v -run 'TestCompareWithRabbitMQ|TestCompareRabbitmqadmin|TestCompareFormatters' ./integration/compare
 
 # Installs the clients (Debian, npm). CLIENT= and SCENARIO= select some.
 compare-amqp: build ## compare what foreign AMQP clients see

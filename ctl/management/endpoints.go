@@ -99,7 +99,7 @@ func healthEndpoints() []endpoint {
 		}},
 		{"healthchecks/node", []method{get(user, "this node runs and has no alarm", (*request).checkNode)}},
 		{"healthchecks/node/{node}", []method{get(user, "a node runs and has no alarm", (*request).checkNode)}},
-		{"aliveness-test/{vhost}", []method{get(inVHost, "a message can be published and fetched", (*request).checkAliveness)}},
+		{"aliveness-test/{vhost}", []method{get(inVHost, "a message can be published and fetched; passes during an alarm", (*request).checkAliveness)}},
 	}
 }
 

@@ -20,11 +20,24 @@ func withEnvFile(getenv func(string) string, file string) func(string) string {
 	return func(name string) string { return cmp.Or(getenv(name), set[name]) }
 }
 
+// readScript returns the text of a file with a line feed at the end of each line. Only its comments may be in another encoding than UTF-8.
+func readScript(file string) (string, error) {
+	content, err := textfile.Read(file)
+	if err != nil {
+		return "", err
+	}
+	script := strings.Join(slices.Collect(textfile.Lines(string(textfile.Decode(content)))), "\n")
+	if err := textfile.CheckValue(strings.Join(shellLines(script), "\n")); err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
+	return script, nil
+}
+
 // readEnvFile returns the variables of a file, and the names of those whose values would need a shell.
 func readEnvFile(file string) (set map[string]string, unread []string) {
-	content, _ := textfile.Read(file) // most have none; checkEnvFile reports one that cannot be read
+	content, _ := readScript(file) // most have none; checkEnvFile reports one that cannot be read
 	set = map[string]string{}
-	for _, text := range shellLines(string(content)) {
+	for _, text := range shellLines(content) {
 		for _, word := range assignments(text) {
 			name, value, _ := strings.Cut(word.text, "=")
 			name = "RABBITMQ_" + strings.TrimPrefix(name, "RABBITMQ_")
@@ -41,8 +54,8 @@ func readEnvFile(file string) (set map[string]string, unread []string) {
 // skippedCommands returns the first words of a file's commands that a shell would use to set variables. The rest of
 // such a command may be a secret.
 func skippedCommands(file string) (skipped []string) {
-	content, _ := textfile.Read(file) // checkEnvFile reports one that cannot be read
-	for _, command := range shellLines(string(content)) {
+	content, _ := readScript(file) // checkEnvFile reports one that cannot be read
+	for _, command := range shellLines(content) {
 		words := shellWords(command)
 		if len(words) == 0 || len(assignments(command)) > 0 {
 			continue
@@ -139,7 +152,7 @@ func rabbitEnvFile(getenv func(string) string, etc string) string {
 // checkEnvFile refuses a rabbitmq-env.conf of which a part that may restrict access cannot be read.
 func checkEnvFile(env Env) error {
 	file := rabbitEnvFile(env.Getenv, env.Etc)
-	switch _, err := textfile.Read(file); {
+	switch _, err := readScript(file); {
 	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("%w; let the node's user read it, or name another file in RABBITMQ_CONF_ENV_FILE", err)
 	case err != nil && !errors.Is(err, os.ErrNotExist):

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -42,5 +43,24 @@ func TestCommandsOfTheEnvFileThatNeedAShellAreNamed(t *testing.T) {
 	set, _ := readEnvFile(file)
 	if got := skippedCommands(file); !slices.Equal(got, []string{".", "[", ":"}) || set["RABBITMQ_C"] != "3" {
 		t.Errorf("skipped %q, and set %q", got, set)
+	}
+}
+
+func TestEnvFileAsEditorsSaveIt(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "rabbitmq-env.conf")
+	for text, fault := range map[string]string{
+		"\ufeffNODENAME=a\r\n": "", "# \xf6\rNODENAME=a\r": "", "NODENAME=\xf6": "not UTF-8", "N\x00=\x00a\x00": "NUL",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		set, _ := readEnvFile(file)
+		err := checkEnvFile(Env{Getenv: func(name string) string { return map[string]string{"RABBITMQ_CONF_ENV_FILE": file}[name] }})
+		if fault == "" && (err != nil || set["RABBITMQ_NODENAME"] != "a") {
+			t.Errorf("%q sets %q, %v", text, set, err)
+		}
+		if fault != "" && (err == nil || !strings.Contains(err.Error(), fault)) {
+			t.Errorf("%q: %v, want %q", text, err, fault)
+		}
 	}
 }

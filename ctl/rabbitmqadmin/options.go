@@ -1,6 +1,7 @@
 package rabbitmqadmin
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -128,11 +129,18 @@ func (o *options) configure() error {
 	if section == "" {
 		section = "default"
 	}
+	text = textfile.Decode(text)
+	if bytes.IndexByte(text, 0) >= 0 {
+		return fmt.Errorf("*** %s: %w", path, textfile.ErrNUL)
+	}
 	values, found := readSection(string(text), section)
 	if !found && node != "" {
 		return fmt.Errorf("*** %s has no section %s", path, section)
 	}
 	for key, value := range values {
+		if err := textfile.CheckValue(value); err != nil {
+			return fmt.Errorf("*** %s: %s: %w", path, key, err)
+		}
 		name := strings.ReplaceAll(key, "_", "-")
 		if name == "hostname" {
 			name = "host"
@@ -153,7 +161,7 @@ var comment = regexp.MustCompile(`(^|\s)#.*`)
 func readSection(text, section string) (values map[string]string, found bool) {
 	values = map[string]string{}
 	here := false
-	for line := range strings.Lines(text) {
+	for line := range textfile.Lines(text) {
 		line = strings.TrimSpace(comment.ReplaceAllString(line, ""))
 		if strings.HasPrefix(line, "[") {
 			here = strings.Trim(line, "[]") == section

@@ -113,3 +113,18 @@ func TestConfigurationFile(t *testing.T) {
 		t.Errorf("an unknown section: %v", err)
 	}
 }
+
+func TestConfigurationFileAsEditorsSaveIt(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "conf")
+	for text, fault := range map[string]string{
+		"\ufeff[default]\r# \xf6\rusername = u\r": "", "[default]\nusername = \xf6": "not UTF-8", "[\x00d\x00": "NUL",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		o, err := readOptions([]string{"-c", file})
+		if (err == nil) != (fault == "") || !strings.Contains(fmt.Sprint(err), fault) || (err == nil && *o.text["username"] != "u") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}

@@ -316,6 +316,17 @@ func readWithDefaults[T any](d admin.Definition, v T) (T, error) {
 	return v, nil
 }
 
+// requireKeys refuses an entry that omits one of the keys that say which object it is, as RabbitMQ does.
+func requireKeys(d admin.Definition, keys ...string) error {
+	present, err := read[map[string]any](d)
+	for _, key := range keys {
+		if err == nil && present[key] == nil {
+			return admin.Errorf(admin.CodeValidation, "it has no %s", key)
+		}
+	}
+	return err
+}
+
 // subject names an entry. The whole text may hold a password.
 func subject(d admin.Definition) string {
 	var all map[string]any

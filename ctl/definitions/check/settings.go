@@ -240,7 +240,7 @@ func (c *checker) policy(d admin.Definition) error {
 	if err != nil {
 		return err
 	}
-	if err := requirePattern(d); err != nil {
+	if err := cmp.Or(requireKeys(d, "name"), requirePattern(d)); err != nil {
 		return err
 	}
 	return c.setPolicy(subject(d), p, false)

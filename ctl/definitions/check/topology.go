@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"hash/fnv"
@@ -106,7 +107,7 @@ func (c *checker) lacking(o object, err error) error {
 
 func (c *checker) queue(d admin.Definition) error {
 	q, err := ReadQueue(d)
-	if err != nil {
+	if err := cmp.Or(err, requireKeys(d, "name")); err != nil {
 		return err
 	}
 	o := object{q.VHost, state.KindQueue, q.Name}
@@ -170,7 +171,7 @@ func (c *checker) queue(d admin.Definition) error {
 
 func (c *checker) binding(d admin.Definition) error {
 	b, err := read[info.Binding](d)
-	if err != nil {
+	if err := cmp.Or(err, requireKeys(d, "source", "destination")); err != nil {
 		return err
 	}
 	if _, ok := c.s.Vhost(b.VHost); !ok {

@@ -57,3 +57,17 @@ func TestPolicyWithoutAPatternIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestObjectsWithoutTheirNamesAreRefused(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"queues":[{"vhost":"/"}]}`: "it has no name",
+		`{"policies":[{"vhost":"/","pattern":"a","definition":{"max-length":1}}]}`:             "it has no name",
+		`{"bindings":[{"vhost":"/","destination":"amq.topic","destination_type":"exchange"}]}`: "it has no source",
+		`{"bindings":[{"vhost":"/","source":"amq.topic","destination_type":"exchange"}]}`:      "it has no destination",
+	} {
+		r := file(t, cluster(t), text, Options{})
+		if report := strings.Join(printed(&r.Report), "\n"); len(r.Commands) > 0 || !strings.Contains(report, want) {
+			t.Errorf("%s: %d commands, and the report\n%s", text, len(r.Commands), report)
+		}
+	}
+}

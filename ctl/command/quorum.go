@@ -384,6 +384,6 @@ func checkCritical(request admin.Query[admin.None, admin.Critical], words critic
 		if err != nil {
 			return err
 		}
-		return c.unhealthy(string(text))
+		return &exitError{exitUnavailable, string(text)}
 	})
 }

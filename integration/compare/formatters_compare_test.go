@@ -38,7 +38,7 @@ type side struct {
 }
 
 // TestCompareFormatters runs each command of the tools with each formatter on both brokers, and compares the forms of the answers. The
-// differences must be those that compatibility.md lists; -golden writes that list. ANSWERS=DIR keeps what the tools have printed.
+// differences must be those that the manual lists; -golden writes that list. ANSWERS=DIR keeps what the tools have printed.
 func TestCompareFormatters(t *testing.T) {
 	sections, order := readSections(t)
 	theirs, ours := rabbitSide(t), warrenSide(t)

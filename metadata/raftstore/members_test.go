@@ -100,6 +100,25 @@ func TestListsMustBeTheSame(t *testing.T) {
 	c.sameEverywhere()
 }
 
+// A node that is only to join begins no cluster with an empty peer, although it is the first by name and would draw the id.
+func TestNodeThatOnlyJoinsFormsNothing(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	c.askEachOther()
+	ask := c.tune
+	c.tune = func(cfg *Config) {
+		ask(cfg)
+		cfg.Peers = c.peers[1:] // b stays empty, since c never starts
+		if cfg.Self == "a" {
+			cfg.Peers, cfg.JoinOnly = c.peers[1:2], true
+		}
+	}
+	c.start("b", "a")
+	c.eventually("a waits for b", func() bool { return strings.Contains(c.at("a").Waiting(), "it is to join the cluster of b") })
+	if a := c.at("a").Answer(); a.Standing != Empty || a.Cluster != "" {
+		t.Errorf("a is %+v", a)
+	}
+}
+
 // Two nodes of three lost their disks while all were down. They must not begin anew, whether the third is there or not.
 func TestLostMajorityFormsNothing(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")

@@ -113,6 +113,7 @@ func TestFaultsNameTheirVariable(t *testing.T) {
 func TestVariablesWithoutEffectAreReported(t *testing.T) {
 	for variables, want := range map[string]string{
 		"USERNAME=a;PASSWORD=p;NODE_TYPE=queue-disc;CLUSTER_NODE_NAME=r@a": "",
+		"USE_LONGNAME=true": "", "USE_LONGNAME=true;PASSWORD=p": "USE_LONGNAME",
 		"FORCE_BOOT=yes": "FORCE_BOOT", "NODE_TYPE=queue-ram": "NODE_TYPE", "CLUSTER_NODE_NAME=r@a": "CLUSTER_NODE_NAME",
 		"USERNAME=a;DEFAULT_USER=b": "USERNAME", "NODE_NAME=a;NODENAME=b": "NODE_NAME", "LDAP_SERVER=a": "LDAP_SERVER", "SSL_DEPTH=2": "SSL_DEPTH",
 	} {

@@ -18,7 +18,6 @@ var unsupported = map[string]string{
 	"RABBITMQ_SECURE_PASSWORD":            "the password is never written to a file",
 	"RABBITMQ_ULIMIT_NOFILES":             "the node uses the container's hard limit of open files",
 	"RABBITMQ_UPDATE_PASSWORD":            "RABBITMQ_PASSWORD applies to a new cluster only; use 'rabbitmqctl change_password'",
-	"RABBITMQ_USE_LONGNAME":               "a node's name may be short or long",
 }
 
 // Ignored maps each variable that is set and has no effect to the reason.
@@ -33,6 +32,9 @@ func (e Environment) Ignored() map[string]string {
 				ignored[name] = reason
 			}
 		}
+	}
+	if e.meant() && e.getenv(prefix+"USE_LONGNAME") != "" { // RabbitMQ has this variable too, and its operator always sets it
+		ignored[prefix+"USE_LONGNAME"] = "a node's name may be short or long"
 	}
 	for name, given := range e.names {
 		if reason := e.whyIgnored(name); reason != "" {

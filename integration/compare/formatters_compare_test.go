@@ -51,9 +51,11 @@ func TestCompareFormatters(t *testing.T) {
 	for _, section := range order {
 		lines := slices.DeleteFunc(slices.Clone(sections[section]), func(l compared) bool { return l.known != "" })
 		var usual []cluster.Result
-		for _, formatter := range formatters {
+		theirs.enter(t, section)
+		ours.enter(t, section)
+		for _, formatter := range formattersOf(section) {
 			want, got := theirs.play(t, section, formatter, lines), ours.play(t, section, formatter, lines)
-			if formatter == "" {
+			if usual == nil {
 				usual = want
 			}
 			keepAnswers(t, section+"-"+formatter, lines, want, got)
@@ -68,27 +70,40 @@ func TestCompareFormatters(t *testing.T) {
 	found.requireListed(t, "../../docs/reference/compatibility.md")
 }
 
-// play brings a broker into the state of a section, and runs the section's lines with one formatter.
+// formattersOf leaves only json for the commands that stop a node. They have no result that another formatter could write, and each
+// round restarts RabbitMQ.
+func formattersOf(section string) []string {
+	if section == "membership" || section == "stop" || section == "shutdown" {
+		return []string{"json"}
+	}
+	return formatters
+}
+
+// enter brings a broker into the state of a section.
+func (s side) enter(t *testing.T, section string) {
+	t.Helper()
+	switch section {
+	case "stop", "shutdown":
+		s.must(t, "rabbitmqctl -n OTHER await_startup")
+	case "alarm":
+		s.must(t, "rabbitmqctl set_vm_memory_high_watermark 0")
+		s.await(t, "rabbitmq-diagnostics check_local_alarms", func(r cluster.Result) bool { return r.Code != 0 })
+	case "partition":
+		s.must(t, "rabbitmqctl set_vm_memory_high_watermark 0.4")
+		s.await(t, "rabbitmq-diagnostics check_alarms", func(r cluster.Result) bool { return r.Code == 0 })
+		s.partition()
+		s.await(t, "rabbitmqctl cluster_status", func(r cluster.Result) bool { return strings.Contains(r.Stdout, "cannot communicate") })
+	}
+}
+
+// play runs the lines of a section with one formatter.
 func (s side) play(t *testing.T, section, formatter string, lines []compared) []cluster.Result {
 	t.Helper()
 	switch section {
 	case "healthy":
 		declareOfEachType(t, s.uri)
-		s.must(t, "rabbitmqctl set_policy ha ^ha-all '{\"ha-mode\":\"all\"}'")
-	case "alarm":
-		s.must(t, "rabbitmqctl set_vm_memory_high_watermark 0")
-		defer s.must(t, "rabbitmqctl set_vm_memory_high_watermark 0.4")
-		s.await(t, "rabbitmq-diagnostics check_local_alarms", func(r cluster.Result) bool { return r.Code != 0 })
 	case "stop", "shutdown":
 		defer s.restartOther()
-	case "partition":
-		if formatter == formatters[0] {
-			s.partition()
-			s.await(t, "rabbitmqctl cluster_status", func(r cluster.Result) bool { return strings.Contains(r.Stdout, "cannot communicate") })
-		}
-	}
-	if section == "membership" || section == "stop" || section == "shutdown" {
-		s.must(t, "rabbitmqctl -n OTHER await_startup")
 	}
 	var all [][]string
 	for _, line := range lines {

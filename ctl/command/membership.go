@@ -264,9 +264,9 @@ func changeNodeTypeCommand() command {
 		},
 		run: func(_ context.Context, c *call) error {
 			if c.args[0] == "ram" {
-				return c.message(noRAM)
+				return c.value(noRAM)
 			}
-			return c.message("Node type is already disc")
+			return c.value("Node type is already disc")
 		},
 	}
 }
@@ -322,7 +322,7 @@ func updateNodesCommand() command {
 		most:    1,
 		require: requireStopped,
 		run: func(_ context.Context, c *call) error {
-			return c.message("Nothing to be done: a node learns who the members are from the others when it starts")
+			return c.value("Nothing to be done: a node learns who the members are from the others when it starts")
 		},
 	}
 }

@@ -35,6 +35,8 @@ type side struct {
 	run func(lines ...[]string) []cluster.Result
 	// restartOther starts the other node after a command has stopped it, and partition cuts it off.
 	restartOther, partition func()
+	// settledPartition is in the JSON of cluster_status once the broker has taken in the partition.
+	settledPartition string
 }
 
 // TestCompareFormatters runs each command of the tools with each formatter on both brokers, and compares the forms of the answers. The
@@ -92,7 +94,11 @@ func (s side) enter(t *testing.T, section string) {
 		s.must(t, "rabbitmqctl set_vm_memory_high_watermark 0.4")
 		s.await(t, "rabbitmq-diagnostics check_alarms", func(r cluster.Result) bool { return r.Code == 0 })
 		s.partition()
-		s.await(t, "rabbitmqctl cluster_status", func(r cluster.Result) bool { return strings.Contains(r.Stdout, "cannot communicate") })
+		s.await(t, "rabbitmqctl cluster_status --formatter json", func(r cluster.Result) bool {
+			other := s.names.Replace("OTHER")
+			running := regexp.MustCompile(`"running_nodes":\[[^]]*\]`).FindString(r.Stdout)
+			return running != "" && !strings.Contains(running, other) && strings.Contains(r.Stdout, s.settledPartition)
+		})
 	}
 }
 
@@ -156,7 +162,8 @@ func rabbitSide(t *testing.T) side {
 			script("start-node", "2")
 		},
 		// The nodes find each other again at once, and Mnesia then reports the partition.
-		partition: func() { script("ctl", "1", "eval", "erlang:disconnect_node('rmq2@localhost').") },
+		partition:        func() { script("ctl", "1", "eval", "erlang:disconnect_node('rmq2@localhost').") },
+		settledPartition: `"partitions":{"rmq1`,
 	}
 }
 
@@ -221,7 +228,8 @@ func warrenSide(t *testing.T) side {
 			cluster.Eventually(t, harness.Hang, "the node has ended", func() bool { return !c.Runs(3) })
 			c.StartNode(3)
 		},
-		partition: func() { network.Isolate(3) },
+		partition:        func() { network.Isolate(3) },
+		settledPartition: `"partitions":{}`,
 	}
 }
 

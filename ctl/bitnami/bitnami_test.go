@@ -50,6 +50,9 @@ func TestVariablesBecomeSettings(t *testing.T) {
 	const tls = "SSL_CERTFILE=c;SSL_KEY_FILE=k;SSL_CACERTFILE=a"
 	for _, c := range []struct{ variables, file, want string }{
 		{"VHOST=v", "", "default_user=guest default_vhost=v"},
+		{"ERLANG_COOKIE=a-shared-cookie", "", "default_user=guest -loopback_users.user=true"},
+		{"ERLANG_COOKIE=a-shared-cookie;DEFAULT_PASS=p", "", "default_user=guest"},
+		{"ERL_COOKIE=a-shared-cookie;ERLANG_COOKIE=another-cookie", "", "default_user=user"},
 		{"PASSWORD=p", "", "default_user=user -loopback_users.user=true"},
 		{"USERNAME=a.b", "", `default_user=a.b loopback_users.a\.b=true`},
 		{"USERNAME=a", "default_pass = p", "-loopback_users.a=true"},
@@ -113,7 +116,7 @@ func TestFaultsNameTheirVariable(t *testing.T) {
 func TestVariablesWithoutEffectAreReported(t *testing.T) {
 	for variables, want := range map[string]string{
 		"USERNAME=a;PASSWORD=p;NODE_TYPE=queue-disc;CLUSTER_NODE_NAME=r@a": "",
-		"USE_LONGNAME=true": "", "USE_LONGNAME=true;PASSWORD=p": "USE_LONGNAME",
+		"USE_LONGNAME=true": "", "USE_LONGNAME=true;ERLANG_COOKIE=a-shared-cookie": "", "USE_LONGNAME=true;PASSWORD=p": "USE_LONGNAME",
 		"FORCE_BOOT=yes": "FORCE_BOOT", "NODE_TYPE=queue-ram": "NODE_TYPE", "CLUSTER_NODE_NAME=r@a": "CLUSTER_NODE_NAME",
 		"USERNAME=a;DEFAULT_USER=b": "USERNAME", "NODE_NAME=a;NODENAME=b": "NODE_NAME", "LDAP_SERVER=a": "LDAP_SERVER", "SSL_DEPTH=2": "SSL_DEPTH",
 	} {

@@ -71,8 +71,9 @@ func (t *translation) fail(variable, fault string) {
 // meant reports whether the container was surely written for Bitnami's image, and so expects its first user. Other variables, such as
 // RABBITMQ_VHOST, may come from a file that the container shares with its applications.
 func (e Environment) meant() bool {
-	signs := []string{"USERNAME", "PASSWORD", "NODE_TYPE", "ERL_COOKIE", "CLUSTER_NODE_NAME", "MANAGEMENT_ALLOW_WEB_ACCESS"}
-	return e.hasVolume || slices.ContainsFunc(signs, func(name string) bool { return e.values[name] != "" })
+	signs := []string{"USERNAME", "PASSWORD", "NODE_TYPE", "CLUSTER_NODE_NAME", "MANAGEMENT_ALLOW_WEB_ACCESS"}
+	hasOwnCookie := strings.HasPrefix(e.names["ERL_COOKIE"], prefix+"ERL_COOKIE") // the older name, RABBITMQ_ERLANG_COOKIE, is RabbitMQ's too
+	return e.hasVolume || hasOwnCookie || slices.ContainsFunc(signs, func(name string) bool { return e.values[name] != "" })
 }
 
 func (t *translation) firstUser() {

@@ -147,3 +147,23 @@ func TestFilesAndNamesStandInForThoseOfRabbitMQ(t *testing.T) {
 		t.Errorf("the omissions are %q", texts)
 	}
 }
+
+func TestDefaultPasswordStaysOnTheHostUnlessItIsAllowed(t *testing.T) {
+	for _, c := range []struct{ variables, file, want string }{
+		{"PASSWORD=set too late", "", defaultPassword},
+		{"NODE_TYPE=queue-disc;CLUSTER_NODE_NAME=r@a", "", defaultPassword},
+		{"PASSWORD=p;MANAGEMENT_ALLOW_WEB_ACCESS=true", "", ""},
+		{"PASSWORD=" + defaultPassword, "", ""},
+		{"USERNAME=a", "loopback_users.a = false", ""},
+		{"VHOST=v", "", ""},
+	} {
+		e, ofFiles := container(t.TempDir(), c.variables)
+		read, _, err := configuration(t, c.variables, c.file)
+		if err := errors.Join(ofFiles, err); err != nil {
+			t.Fatal(err)
+		}
+		if got := e.LoopbackPassword(read); got != c.want {
+			t.Errorf("%s with %q: got %q, want %q", c.variables, c.file, got, c.want)
+		}
+	}
+}

@@ -111,6 +111,17 @@ func (e Environment) Access(c *config.Config) (settings []config.Variable, warni
 	return t.settings, warning
 }
 
+// LoopbackPassword returns the default password, unless the operator has allowed it from other hosts. A user may have that password
+// whatever this container's variables say: the cluster may have been formed before RABBITMQ_PASSWORD was set, or by another node.
+func (e Environment) LoopbackPassword(c *config.Config) string {
+	t := translation{Environment: e}
+	chosen := c.DefaultPassword == defaultPassword && !slices.Contains(c.LoopbackUsers, c.DefaultUser)
+	if !e.meant() || chosen || t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) {
+		return ""
+	}
+	return defaultPassword
+}
+
 // joins reports whether the node is to join the cluster of another. A node of the type stats, which is the default, joins none.
 func (e Environment) joins() bool {
 	return e.values["CLUSTER_NODE_NAME"] != "" && strings.HasPrefix(e.values["NODE_TYPE"], "queue-")

@@ -87,7 +87,7 @@ func (a accessAdmin) checkLogin(ctx context.Context, l admin.Login) (*rights.Pri
 	if account == nil {
 		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", bounds.LoginName(l.Name))
 	}
-	loopback := rights.Loopback{Users: a.cfg.Config.LoopbackUsers, PrivateGuest: a.cfg.Config.PrivateGuest}
+	loopback := rights.Loopback{Users: a.cfg.Config.LoopbackUsers, PrivateGuest: a.cfg.Config.PrivateGuest, Password: a.cfg.Config.LoopbackPassword}
 	err := loopback.Check(rights.Login{
 		IsUser: account.HasName, Password: l.Password, Address: l.Address,
 		ForeignOrigin: l.ForeignOrigin, OriginsKey: "management.cors.allow_origins",

@@ -279,7 +279,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 		Self: inc.self, Log: inc.log, AMQP: server, Listeners: n.listeners, Sessions: inc.sessions, Cluster: n.Clients, Node: clientNode{inc},
 		Devices:  inc.devices,
 		Accounts: n.Accounts, LoopbackUsers: n.cfg.LoopbackUsers, PrivateGuest: n.cfg.PrivateGuest, Go: inc.tasks.Go, Fail: inc.cancel,
-		BlockedVHosts: n.Quotas.Blocked, Sealed: n.Sealed, Stalls: n.detector.Stalls(),
+		BlockedVHosts: n.Quotas.Blocked, Sealed: n.Sealed, Stalls: n.detector.Stalls(), LoopbackPassword: n.cfg.LoopbackPassword,
 		SpareJobs: func() bool { return n.shortOfMemory() && n.Alarms.All()&alarms.Disk == 0 },
 	}
 }

@@ -47,7 +47,8 @@ func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.Use
 	}
 	login := user.User()
 	login.Address = ipOf(c.Remote)
-	err := rights.Loopback{Users: b.s.cfg.LoopbackUsers, PrivateGuest: b.s.cfg.PrivateGuest}.Check(rights.Login{
+	loopback := rights.Loopback{Users: b.s.cfg.LoopbackUsers, PrivateGuest: b.s.cfg.PrivateGuest, Password: b.s.cfg.LoopbackPassword}
+	err := loopback.Check(rights.Login{
 		IsUser: user.HasName, Password: c.Password, Address: login.Address, Proxy: ipOf(c.Proxy),
 		ForeignOrigin: c.ForeignOrigin, OriginsKey: c.OriginsKey,
 	})

@@ -53,6 +53,8 @@ type Config struct {
 	LoopbackUsers []string
 	// PrivateGuest is config.Config.PrivateGuest.
 	PrivateGuest bool
+	// LoopbackPassword is config.Config.LoopbackPassword.
+	LoopbackPassword string
 	// SpareJobs, if not nil, is asked during an alarm; see door.Door.BlockAllButJobs.
 	SpareJobs func() bool
 	// BlockedVHosts, if not nil, is the argument of door.Door.BlockVHosts.

@@ -80,7 +80,9 @@ type Config struct {
 	// PrivateGuest lifts that rule for guest, who may then connect from private addresses with the password guest, and from
 	// anywhere with another password.
 	PrivateGuest bool
-	Passwords    Passwords
+	// LoopbackPassword, unless it is empty, is a password that everybody knows, and that counts only on the loopback interface. No key sets it.
+	LoopbackPassword string
+	Passwords        Passwords
 	// RevocationLists are used by each group of TLS keys that has crl_check.
 	RevocationLists RevocationLists
 	Quotas          state.Quotas

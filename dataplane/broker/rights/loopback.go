@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -14,6 +15,7 @@ const guest = "guest"
 type Loopback struct {
 	Users        []string
 	PrivateGuest bool
+	Password     string // config.Config.LoopbackPassword
 }
 
 // Login is a login that has been accepted: by its password, by its certificate, or as the anonymous user.
@@ -33,7 +35,7 @@ type Login struct {
 func (l Loopback) Check(login Login) error {
 	i := slices.IndexFunc(l.Users, login.IsUser)
 	if i < 0 {
-		return nil
+		return l.checkPassword(login)
 	}
 	user := l.Users[i]
 	allow := "to allow the login from anywhere, set loopback_users." + strings.ReplaceAll(user, ".", `\.`) + " = false"
@@ -52,6 +54,15 @@ func (l Loopback) Check(login Login) error {
 			user, login.OriginsKey, login.ForeignOrigin)
 	}
 	return nil
+}
+
+// checkPassword keeps the password that everybody knows on the node's host, whichever user has it.
+func (l Loopback) checkPassword(login Login) error {
+	isLocal := parseAddress(login.Address).IsLoopback() && login.ForeignOrigin == ""
+	if l.Password == "" || login.Password != l.Password || isLocal {
+		return nil
+	}
+	return errors.New("a user with the default password can only connect via localhost; set another with 'rabbitmqctl change_password'")
 }
 
 // Exempts reports whether a user of Users may log in from anywhere with a password. That holds only for the image's guest with a secret

@@ -45,3 +45,21 @@ func TestLoopback(t *testing.T) {
 		check(image, "guest", Login{Password: "own", Address: address, ForeignOrigin: "https://news.test"}, "")
 	}
 }
+
+func TestPasswordThatEverybodyKnowsStaysOnTheHost(t *testing.T) {
+	for _, c := range []struct {
+		known    string
+		login    Login
+		admitted bool
+	}{
+		{"known", Login{Password: "known", Address: "10.0.0.1"}, false},
+		{"known", Login{Password: "known", Address: "127.0.0.1", ForeignOrigin: "https://news.test"}, false},
+		{"known", Login{Password: "known", Address: "127.0.0.1"}, true},
+		{"known", Login{Password: "own", Address: "10.0.0.1"}, true},
+		{"", Login{Address: "10.0.0.1"}, true},
+	} {
+		if err := (Loopback{Password: c.known}).Check(c.login); (err == nil) != c.admitted {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -116,10 +116,13 @@ func (e Environment) Getenv(variable string) string {
 }
 
 // file finds a file of the configuration, or returns "". Bitnami's image copies the first of these directories over the second.
+// A directory that cannot be looked into counts as having the file, so that the node reports it and does not start without its settings.
 func (e Environment) file(name string) string {
 	for _, dir := range []string{"bitnami/rabbitmq/conf", "opt/bitnami/rabbitmq/etc/rabbitmq"} {
 		path := filepath.Join(e.root, dir, name)
-		if _, err := os.Lstat(path); e.getenv != nil && err == nil {
+		_, ofDir := os.Stat(filepath.Dir(path))
+		_, err := os.Lstat(path)
+		if e.getenv != nil && ofDir == nil && !errors.Is(err, os.ErrNotExist) {
 			return path
 		}
 	}

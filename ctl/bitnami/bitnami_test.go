@@ -167,3 +167,16 @@ func TestDefaultPasswordStaysOnTheHostUnlessItIsAllowed(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectoryThatCannotBeSearchedIsNotPassedOver(t *testing.T) {
+	root := t.TempDir()
+	dir := filepath.Join(root, "bitnami/rabbitmq/conf")
+	// A file in its place cannot be searched by root either.
+	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o700), os.WriteFile(dir, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	e, err := container(root, "")
+	if got := e.Getenv("RABBITMQ_CONFIG_FILE"); err != nil || got != filepath.Join(dir, "rabbitmq.conf") {
+		t.Errorf("the configuration is %q, %v", got, err)
+	}
+}

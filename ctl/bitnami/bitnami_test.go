@@ -180,3 +180,13 @@ func TestDirectoryThatCannotBeSearchedIsNotPassedOver(t *testing.T) {
 		t.Errorf("the configuration is %q, %v", got, err)
 	}
 }
+
+func TestFaultDoesNotQuoteAFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "definitions.json")
+	if err := os.WriteFile(file, []byte(`{"users":[{"name":"a","password":"hidden"}]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := configuration(t, "LOAD_DEFINITIONS_FILE="+file, ""); err == nil || strings.Contains(err.Error(), "hidden") {
+		t.Errorf("the error is %v", err)
+	}
+}

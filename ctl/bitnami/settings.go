@@ -65,7 +65,11 @@ func (t *translation) yes(variable string, fallback bool) bool {
 }
 
 func (t *translation) fail(variable, fault string) {
-	t.faults = errors.Join(t.faults, fmt.Errorf("environment variable %s: %q %s", t.names[variable], t.values[variable], fault))
+	value := strconv.Quote(t.values[variable])
+	if strings.HasSuffix(t.names[variable], "_FILE") { // RABBITMQ_LOAD_DEFINITIONS_FILE may be taken for the name of a file with passwords
+		value = "the content of its file"
+	}
+	t.faults = errors.Join(t.faults, fmt.Errorf("environment variable %s: %s %s", t.names[variable], value, fault))
 }
 
 // meant reports whether the container was surely written for Bitnami's image, and so expects its first user. Other variables, such as

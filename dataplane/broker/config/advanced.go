@@ -16,6 +16,9 @@ func termLines(f File, p *parser) []line {
 		return []line{{place: place{f.Name, at}, err: err}}
 	}
 	c := termConverter{file: f.Name, keys: p}
+	if all.kind != listTerm {
+		c.fail(all.line, errors.New("expected a comma instead of '|' between the applications"))
+	}
 	for _, application := range all.list {
 		name, value, ok := pair(application)
 		switch {

@@ -92,3 +92,7 @@ func TestFaultsOfUnusedSettingsAreWarnings(t *testing.T) {
 		refused(t, tc.user+tc.fault, key)
 	}
 }
+
+func TestFileThatIsAnImproperListIsRefused(t *testing.T) {
+	refused(t, "[{rabbit, [{default_pass, <<\"p\">>}]} | {kernel, []}].", "expected a comma")
+}

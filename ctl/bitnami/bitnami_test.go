@@ -34,8 +34,7 @@ func configuration(t *testing.T, variables, file string) (*config.Config, []stri
 	if err != nil {
 		return nil, nil, err
 	}
-	access, _ := e.Access(c)
-	sources.Variables = append(settings, access...)
+	sources.Variables = append(settings, e.Access(c)...)
 	if c, _, err = config.Read(sources); err != nil {
 		return nil, nil, err
 	}
@@ -54,7 +53,8 @@ func TestVariablesBecomeSettings(t *testing.T) {
 		{"ERLANG_COOKIE=a-shared-cookie;DEFAULT_PASS=p", "", "default_user=guest"},
 		{"ERL_COOKIE=a-shared-cookie;ERLANG_COOKIE=another-cookie", "", "default_user=user"},
 		{"PASSWORD=p", "", "default_user=user -loopback_users.user=true"},
-		{"USERNAME=a.b", "", `default_user=a.b loopback_users.a\.b=true`},
+		{"USERNAME=a", "", "default_user=a -loopback_users.a=true"},
+		{"USERNAME=a.b;MANAGEMENT_ALLOW_WEB_ACCESS=no", "", `default_user=a.b loopback_users.a\.b=true`},
 		{"USERNAME=a", "default_pass = p", "-loopback_users.a=true"},
 		{"USERNAME=a", "loopback_users.a = false", "-loopback_users.a=true"},
 		{"NODE_TYPE=stats;MANAGEMENT_ALLOW_WEB_ACCESS=true", "", "default_user=user -loopback_users.user=true"},
@@ -149,21 +149,25 @@ func TestFilesAndNamesStandInForThoseOfRabbitMQ(t *testing.T) {
 }
 
 func TestDefaultPasswordStaysOnTheHostUnlessItIsAllowed(t *testing.T) {
-	for _, c := range []struct{ variables, file, want string }{
-		{"PASSWORD=set too late", "", defaultPassword},
-		{"NODE_TYPE=queue-disc;CLUSTER_NODE_NAME=r@a", "", defaultPassword},
-		{"PASSWORD=p;MANAGEMENT_ALLOW_WEB_ACCESS=true", "", ""},
-		{"PASSWORD=" + defaultPassword, "", ""},
-		{"USERNAME=a", "loopback_users.a = false", ""},
-		{"VHOST=v", "", ""},
+	for _, c := range []struct{ variables, file, local, warning string }{
+		{"USERNAME=a", "", defaultPassword, "the user a gets the default password"},
+		{"USERNAME=a", "default_pass = p", defaultPassword, ""},
+		{"PASSWORD=set too late", "", defaultPassword, ""},
+		{"NODE_TYPE=queue-disc;CLUSTER_NODE_NAME=r@a", "", defaultPassword, ""},
+		{"PASSWORD=p", "load_definitions = /d.json", defaultPassword, "RABBITMQ_PASSWORD has no effect"},
+		{"PASSWORD=p;LOAD_DEFINITIONS=yes", "", defaultPassword, ""},
+		{"MANAGEMENT_ALLOW_WEB_ACCESS=true", "", "", ""},
+		{"PASSWORD=" + defaultPassword, "", "", ""},
+		{"VHOST=v", "", "", ""},
 	} {
 		e, ofFiles := container(t.TempDir(), c.variables)
 		read, _, err := configuration(t, c.variables, c.file)
 		if err := errors.Join(ofFiles, err); err != nil {
 			t.Fatal(err)
 		}
-		if got := e.LoopbackPassword(read); got != c.want {
-			t.Errorf("%s with %q: got %q, want %q", c.variables, c.file, got, c.want)
+		local, warning := e.LoopbackPassword(), e.PasswordWarning(read)
+		if local != c.local || (warning == "") != (c.warning == "") || !strings.Contains(warning, c.warning) {
+			t.Errorf("%s with %q: %q is local, and the warning is %q", c.variables, c.file, local, warning)
 		}
 	}
 }

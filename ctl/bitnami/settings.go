@@ -98,32 +98,40 @@ func (t *translation) firstUser() {
 	}
 }
 
-// Access returns the setting that says from where the first user of a configuration may log in, if there is to be one. That user stays on
-// the loopback interface if the variable says so, or if nothing says otherwise and the password is the one that everybody knows.
-func (e Environment) Access(c *config.Config) (settings []config.Variable, warning string) {
+// Access returns the setting that says from where the first user of a configuration may log in, if the variable says so.
+func (e Environment) Access(c *config.Config) []config.Variable {
 	const variable = "MANAGEMENT_ALLOW_WEB_ACCESS"
-	t, key := &translation{Environment: e}, "loopback_users."+strings.ReplaceAll(c.DefaultUser, ".", `\.`)
-	wellKnown := e.meant() && e.values["PASSWORD"] == "" && c.DefaultPassword == defaultPassword && !c.LoadsDefinitions()
-	switch {
-	case e.values[variable] != "":
-		t.add(key, strconv.FormatBool(!t.yes(variable, false)), variable)
-	case wellKnown:
-		t.add(key, "true", variable)
-		warning = fmt.Sprintf("the first user, %s, has the default password of Bitnami's image, and may log in only within the container; "+
-			"set RABBITMQ_PASSWORD before the first start, or RABBITMQ_MANAGEMENT_ALLOW_WEB_ACCESS=true", c.DefaultUser)
+	t := &translation{Environment: e}
+	if e.values[variable] != "" {
+		t.add("loopback_users."+strings.ReplaceAll(c.DefaultUser, ".", `\.`), strconv.FormatBool(!t.yes(variable, false)), variable)
 	}
-	return t.settings, warning
+	return t.settings
 }
 
-// LoopbackPassword returns the default password, unless the operator has allowed it from other hosts. A user may have that password
-// whatever this container's variables say: the cluster may have been formed before RABBITMQ_PASSWORD was set, or by another node.
-func (e Environment) LoopbackPassword(c *config.Config) string {
+// LoopbackPassword returns the default password, unless the operator has chosen it or allowed it from other hosts. The rule is about the
+// password and not about a user, because the variables do not tell which password a user has: the cluster may have been formed with
+// other variables, or by another node.
+func (e Environment) LoopbackPassword() string {
 	t := translation{Environment: e}
-	chosen := c.DefaultPassword == defaultPassword && !slices.Contains(c.LoopbackUsers, c.DefaultUser)
-	if !e.meant() || chosen || t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) {
+	if !e.meant() || e.values["PASSWORD"] == defaultPassword || t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) {
 		return ""
 	}
 	return defaultPassword
+}
+
+// PasswordWarning says why the first user of a new cluster could not log in as the operator may expect, or returns "".
+func (e Environment) PasswordWarning(c *config.Config) string {
+	switch {
+	case e.joins():
+		return ""
+	case c.LoadsDefinitions() && e.values["PASSWORD"] != "" && !c.DefinitionsAddUser:
+		return e.names["PASSWORD"] + " has no effect, because the users come from the definitions; " +
+			"to create the first user as well, set warren.load_definitions.add_default_user = true"
+	case !c.LoadsDefinitions() && c.DefaultPassword == defaultPassword && e.LoopbackPassword() != "":
+		return fmt.Sprintf("in a new cluster, the user %s gets the default password of Bitnami's image, which works only within the container; "+
+			"set RABBITMQ_PASSWORD before the first start, or RABBITMQ_MANAGEMENT_ALLOW_WEB_ACCESS=true", c.DefaultUser)
+	}
+	return ""
 }
 
 // joins reports whether the node is to join the cluster of another. A node of the type stats, which is the default, joins none.

@@ -2,7 +2,6 @@ package command
 
 import (
 	"errors"
-	"slices"
 
 	"warren/ctl/bitnami"
 	"warren/ctl/volume"
@@ -32,15 +31,15 @@ func readWithBitnami(sources config.Sources, env Env) (*config.Config, []config.
 	if err != nil {
 		return nil, nil, err
 	}
-	// From where the first user may log in depends on the name and the password that the files and variables give together.
-	access, warning := env.bitnami.Access(c)
-	if len(access) == 0 {
-		return c, warnings, nil
+	// The key for the first user's access has that user's name, which the files and variables give together.
+	if access := env.bitnami.Access(c); len(access) > 0 {
+		sources.Variables = append(sources.Variables, access...)
+		if c, warnings, err = config.Read(sources); err != nil {
+			return nil, nil, err
+		}
 	}
-	sources.Variables = append(sources.Variables, access...)
-	c, warnings, err = config.Read(sources)
-	if err == nil && warning != "" && slices.Contains(c.LoopbackUsers, c.DefaultUser) {
+	if warning := env.bitnami.PasswordWarning(c); warning != "" {
 		warnings = append(warnings, config.Warning{File: "environment", Text: warning})
 	}
-	return c, warnings, err
+	return c, warnings, nil
 }

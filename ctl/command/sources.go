@@ -44,7 +44,7 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	if s.Config, warnings, err = readWithBitnami(sources, env); err != nil {
 		return nil, configError(err)
 	}
-	s.Config.LoopbackPassword = env.bitnami.LoopbackPassword(s.Config)
+	s.Config.LoopbackPassword = env.bitnami.LoopbackPassword()
 	ofPlugins, err := readEnabledPlugins(s, env)
 	if err != nil {
 		return nil, configError(err)

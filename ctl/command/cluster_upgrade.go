@@ -16,6 +16,7 @@ import (
 	"warren/ctl/disconnect"
 	"warren/ctl/localcluster"
 	"warren/dataplane/info"
+	"warren/metadata/state"
 )
 
 // upgradeStepLimit bounds each wait of an upgrade.
@@ -61,7 +62,7 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	}
 	ctx, cancel := context.WithTimeout(cc.Context, upgradeStepLimit)
 	defer cancel()
-	if err := checkRollback(ctx, r, env); err != nil {
+	if err := checkFlags(ctx, r, env); err != nil {
 		return err
 	}
 	var losses disconnect.Losses
@@ -75,8 +76,12 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	return acceptLosses(env, "upgrade", losses, cc.Bool)
 }
 
-// checkRollback refuses a binary from before a release whose feature flag is enabled: its first node would not start.
-func checkRollback(ctx context.Context, r *localcluster.Runner, env Env) error {
+// firstWithFloor is the first version whose nodes wait for the floor.
+var firstWithFloor = [2]int{0, 8}
+
+// checkFlags refuses a binary whose first node would not come up: one from before a release whose feature flag is enabled, and one that needs the
+// floor in a cluster below it.
+func checkFlags(ctx context.Context, r *localcluster.Runner, env Env) error {
 	release, known := r.Release(ctx)
 	if !known {
 		return nil
@@ -89,7 +94,11 @@ func checkRollback(ctx context.Context, r *localcluster.Runner, env Env) error {
 	if err != nil {
 		return fmt.Errorf("find out which feature flags are enabled: %w", err)
 	}
+	var enabled []string
 	for _, flag := range status.FeatureFlags {
+		if flag.State == "enabled" {
+			enabled = append(enabled, flag.Name)
+		}
 		var since [2]int
 		_, err := fmt.Sscanf(flag.Name, "warren_%d_%d", &since[0], &since[1])
 		if err == nil && flag.State == "enabled" && slices.Compare(release[:], since[:]) < 0 {
@@ -97,6 +106,10 @@ func checkRollback(ctx context.Context, r *localcluster.Runner, env Env) error {
 				"No node was stopped. Name a binary of version %d.%d or later.",
 				r.Binary, release[0], release[1], flag.Name, since[0], since[1])
 		}
+	}
+	if slices.Compare(release[:], firstWithFloor[:]) >= 0 && !state.SupportsFloor(enabled) {
+		return errorf(exitUnavailable, "%s joins only a running cluster of version %s or later with the feature flags of that version. No node was stopped. "+
+			"Upgrade to %[2]s and run rabbitmqctl enable_feature_flag all, or stop all nodes and start them with the new binary.", r.Binary, state.FloorRelease)
 	}
 	return nil
 }

@@ -172,7 +172,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		inc.tasks.Go(inc.askBeforeVoting)
 	}
 	n.serveProbation(starting)
-	switch err := inc.catchUp(starting); {
+	switch err := inc.reachFloor(starting); {
 	case starting.Err() != nil:
 		return interrupted(ctx, inc.ctx)
 	case err != nil:
@@ -275,6 +275,7 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 			inc.log.Info("waiting for a metadata leader", "reason", err)
 			last = text
 		}
+		n.logUpgradeStep()
 		if err := inc.askWhyLeaderless(ctx, attempts == quietAttempts); err != nil {
 			return err
 		}

@@ -108,6 +108,7 @@ type Node struct {
 	backups   snapshot.Sessions
 	probation probation
 	vitals    vitals.Meter
+	floorWait floorWait
 
 	identified atomic.Bool // state.FeatureIdentity is enabled
 	caughtUp   atomic.Bool

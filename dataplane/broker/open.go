@@ -34,6 +34,7 @@ import (
 	"warren/metadata/clock"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
+	"warren/metadata/state"
 )
 
 // open opens the parts of the node that last as long as its process, each after those that it needs.
@@ -61,6 +62,7 @@ func (n *Node) open() (err error) {
 	}
 	links.Hello, links.AcceptV1 = n.hello, n.acceptsV1
 	links.NoDetours, links.Rerouted = n.cfg.Replication.DirectLinksOnly, n.rerouted
+	links.RequiredFeature = state.FloorFeature
 	links.Pinged = n.vitals.Pinged
 	links.Called = func(h link.Hello) { n.members.Called(h) }
 	if n.links, err = link.New(links); err != nil {
@@ -178,6 +180,7 @@ func (n *Node) openMetadata() (err error) {
 		Stream:   n.links.Stream(link.ProtoRaft), Peers: n.cfg.raftPeers(), JoinOnly: n.cfg.JoinOnly,
 		Ask: n.members.Standing, Enter: n.members.Enter,
 		Claim: n.members.Claim, AddressOf: n.members.Told, Join: id.Joining, Hold: n.members.HoldsBack(), Shunned: id.Shunned,
+		Barred: n.links.TooOld,
 		Forward: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, callPropose, request)
 		},

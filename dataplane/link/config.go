@@ -116,6 +116,8 @@ type Config struct {
 	Hello func() Hello
 	// Called, if not nil, is told of each node that knows the cookie and wants a link, also if that is refused. It must not block.
 	Called func(Hello)
+	// RequiredFeature, if not empty, is a feature flag without which a node is too old for a link. See Transport.TooOld.
+	RequiredFeature string
 	// NoDetours: this node's links are direct or missing, and it carries none for others.
 	NoDetours bool
 	// Rerouted, if not nil, is told of a link that another node carries now, or nobody any more. It must not block.

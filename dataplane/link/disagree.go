@@ -13,6 +13,6 @@ func Disagrees(err error) bool {
 	var notTLS tls.RecordHeaderError
 	var alert *net.OpError // package tls does not export the type of the alerts that it receives
 	gotAlert := errors.As(err, &alert) && alert.Op == "remote error"
-	return errors.Is(err, ErrCookie) || errors.Is(err, ErrAuthVersion) || errors.Is(err, ErrUnencrypted) ||
+	return errors.Is(err, ErrCookie) || errors.Is(err, ErrAuthVersion) || errors.Is(err, ErrTooOld) || errors.Is(err, ErrUnencrypted) ||
 		errors.As(err, &certificate) || errors.As(err, &notTLS) || gotAlert
 }

@@ -109,6 +109,7 @@ const (
 	codeStale
 	codeDirection
 	codeMalformed
+	codeTooOld
 )
 
 // RefusedError is a refused peer handshake. It unwraps to the error of this package that names the reason.
@@ -133,6 +134,8 @@ func (e *RefusedError) Unwrap() error {
 		return ErrCluster
 	case codeVersion:
 		return ErrVersion
+	case codeTooOld:
+		return ErrTooOld
 	case codeNameClash:
 		return ErrNameClash
 	case codeWrongNode:

@@ -27,6 +27,7 @@ type peer struct {
 
 	searching  atomic.Bool // for another route
 	exercising atomic.Bool // see exerciseOthers
+	tooOld     atomic.Bool // see Transport.TooOld
 	losses     losses
 	raced      time.Time // guarded by searching
 	toldVia    string    // of the last link; guarded by turn
@@ -228,6 +229,7 @@ func (p *peer) run() {
 			fails = 0
 			continue
 		}
+		p.tooOld.Store(errors.Is(err, ErrTooOld))
 		p.note(err, addr)
 		if err != nil {
 			p.leaveFailedDetour(r)
@@ -341,6 +343,9 @@ func (p *peer) greet(r *route, conn net.Conn, own wireHello) (wireHello, int, er
 		refusal = &RefusedError{Node: p.node, code: codeWrongNode, Text: fmt.Sprintf(
 			"%s expects %s there, but %s answers", own.Node, p.node, other.Node)}
 	}
+	if refusal == nil {
+		refusal = p.t.judgeRelease(other)
+	}
 	if refusal == nil && protocol != reply.Protocol {
 		refusal = &RefusedError{Node: p.node, code: codeVersion, Text: fmt.Sprintf(
 			"%s chose protocol version %d, %s chose %d", other.Node, reply.Protocol, own.Node, protocol)}
@@ -348,6 +353,7 @@ func (p *peer) greet(r *route, conn net.Conn, own wireHello) (wireHello, int, er
 	if refusal != nil {
 		return other, 0, errors.Join(refusal, writeMessage(conn, wireAck{refusal.code, refusal.Text}))
 	}
+	p.tooOld.Store(false)
 	if err := writeMessage(conn, wireAck{}); err != nil {
 		return other, 0, err
 	}
@@ -387,6 +393,9 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 		t.cfg.Called(h.public())
 	}
 	protocol, refusal := judge(own, h)
+	if refusal == nil {
+		refusal = t.judgeRelease(h)
+	}
 	var p *peer
 	if refusal == nil {
 		p, refusal = t.admitPeer(own, h)
@@ -408,6 +417,7 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 	if ack.Code != codeOK {
 		return nil, &RefusedError{Node: h.Node, Remote: true, Text: fmt.Sprintf("%.500s", ack.Text), code: ack.Code}
 	}
+	p.tooOld.Store(false)
 	if h.Via == "" {
 		t.names.note(h.Addr, tc.RemoteAddr(), true)
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,5 +41,24 @@ func Build(t testing.TB, sources, program string, flags ...string) string {
 
 // Install has node i run another binary from its next start on. The tools stay those under test.
 func (c *Cluster) Install(i int, binary string) { c.installed[i] = binary }
+
+// UseTools has Tool, Ctl and Session run the tools of another binary, which only an older release's nodes may understand.
+func (c *Cluster) UseTools(binary string) {
+	c.t.Helper()
+	c.tools = c.t.TempDir()
+	if err := linkTools(c.tools, binary); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// linkTools makes the links by whose names a binary acts as the tools.
+func linkTools(dir, binary string) error {
+	for _, tool := range []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin"} {
+		if err := os.Symlink(binary, filepath.Join(dir, tool)); err != nil {
+			return fmt.Errorf("link %s: %w", tool, err)
+		}
+	}
+	return nil
+}
 
 func (c *Cluster) binaryOf(i int) string { return cmp.Or(c.installed[i], c.bin) }

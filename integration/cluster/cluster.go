@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,12 +58,7 @@ func buildBinary() (string, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build warren: %w\n%s", err, out)
 	}
-	for _, tool := range []string{"rabbitmqctl", "rabbitmq-queues", "rabbitmq-streams", "rabbitmq-diagnostics", "rabbitmq-upgrade", "rabbitmq-plugins", "rabbitmqadmin"} {
-		if err := os.Symlink("warren", filepath.Join(dir, tool)); err != nil {
-			return "", fmt.Errorf("link %s: %w", tool, err)
-		}
-	}
-	return bin, nil
+	return bin, linkTools(dir, "warren")
 }
 
 // Binary is the path of the warren binary under test.
@@ -83,6 +79,7 @@ type Cluster struct {
 	// Provoked is a text of the alarms below that the test causes on purpose.
 	Provoked  string
 	bin       string
+	tools     string         // a directory with tools in the place of those beside bin
 	installed map[int]string // by node: a binary in the place of bin
 	t         testing.TB
 	apart     *Namespaces // nil: all nodes are on the loopback interface
@@ -337,7 +334,7 @@ func (c *Cluster) Session(tool string, i int, stdin string, args ...string) Resu
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	cmd := c.beside(ctx, i, filepath.Join(filepath.Dir(c.bin), tool), args...)
+	cmd := c.beside(ctx, i, filepath.Join(cmp.Or(c.tools, filepath.Dir(c.bin)), tool), args...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdin = strings.NewReader(stdin)
 	cmd.Stdout, cmd.Stderr, cmd.Env = &stdout, &stderr, append(cmd.Env, "RABBITMQ_NODENAME="+c.Name(i))

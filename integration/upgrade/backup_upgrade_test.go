@@ -32,18 +32,20 @@ func runBackup(t *testing.T, c *cluster.Cluster, binary, words string) {
 
 const linkQueue = "federation: events -> site-b"
 
-// backupComesBack restores a release's backup into a cluster of this build that has another name. In between, each of
-// the two adds a backup to the directory and reads the other's, as a nightly job does during an upgrade.
-func backupComesBack(t *testing.T, old string) {
-	c, dir, this := cluster.StartConfiguredWith(t, 1, "cluster_name = old", old), t.TempDir(), cluster.Binary(t)
+// backupComesBack restores a release's backup into a cluster of this build that has another name. If that is the previous release, each of the two
+// first adds a backup to the directory and reads the other's, as a nightly job does during an upgrade.
+func backupComesBack(t *testing.T, old string, isPrevious bool) {
+	c, dir, this := startOld(t, 1, "cluster_name = old", old), t.TempDir(), cluster.Binary(t)
 	storeDefinitions(t, c)
 	storeMessages(t, c)
 	storeWhatImportsChange(t, c)
 	before := definitionsOf(t, c, old)
 	at := fmt.Sprintf(" -q -n %s %s", c.Name(1), dir)
 	runBackup(t, c, old, "create"+at)
-	runBackup(t, c, this, "create"+at)
-	runBackup(t, c, old, "verify "+dir)
+	if isPrevious {
+		runBackup(t, c, this, "create"+at)
+		runBackup(t, c, old, "verify "+dir)
+	}
 	runBackup(t, c, old, "create"+at)
 	c.Kill(1)
 	runBackup(t, c, this, "rehearse -q --work-dir "+t.TempDir()+" "+dir)
@@ -76,11 +78,7 @@ func backupComesBack(t *testing.T, old string) {
 // a default type that its queues do not have.
 func storeWhatImportsChange(t *testing.T, c *cluster.Cluster) {
 	harness.DeclareQueue(t, c, 1, linkQueue)
-	harness.DeclareQueue(t, c, 1, "target")
-	c.Ctl(1, "set_policy", "full", "^target$", `{"max-length":0,"overflow":"reject-publish"}`)
-	c.Ctl(1, "set_parameter", "shovel", "copy",
-		`{"src-uri":"amqp://","src-exchange":"amq.direct","src-exchange-key":"k","dest-uri":"amqp://","dest-queue":"target"}`)
-	cluster.Eventually(t, harness.Hang, "the shovel binds its queue", func() bool { return strings.Contains(c.Ctl(1, "list_bindings"), "amq.direct") })
+	blockShovel(t, c)
 	harness.OnChannel(t, c.URI(1), func(ch *amqp.Channel) error {
 		err := ch.Confirm(false)
 		for _, to := range [][2]string{{"", linkQueue}, {"amq.direct", "k"}, {"amq.direct", "k"}, {"amq.direct", "k"}} {
@@ -92,4 +90,13 @@ func storeWhatImportsChange(t *testing.T, c *cluster.Cluster) {
 		return err
 	})
 	c.Ctl(1, "update_vhost_metadata", "/", "--default-queue-type", "quorum")
+}
+
+// blockShovel sets a shovel from amq.direct to the queue target, which refuses all messages until the policy full is cleared.
+func blockShovel(t *testing.T, c *cluster.Cluster) {
+	harness.DeclareQueue(t, c, 1, "target")
+	c.Ctl(1, "set_policy", "full", "^target$", `{"max-length":0,"overflow":"reject-publish"}`)
+	c.Ctl(1, "set_parameter", "shovel", "copy",
+		`{"src-uri":"amqp://","src-exchange":"amq.direct","src-exchange-key":"k","dest-uri":"amqp://","dest-queue":"target"}`)
+	cluster.Eventually(t, harness.Hang, "the shovel binds its queue", func() bool { return strings.Contains(c.Ctl(1, "list_bindings"), "amq.direct") })
 }

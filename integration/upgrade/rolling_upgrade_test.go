@@ -4,8 +4,6 @@ package upgrade
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -15,38 +13,30 @@ import (
 	"warren/integration/harness"
 )
 
-func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
-
-// firstTellingLimits is the index of 0.3.0 among the releases. Earlier ones do not tell a tool their queues' length limits.
-const firstTellingLimits = 3
-
-// countingLastAttempts is the index of 0.5.0, which shows a tool the last attempts that its drain would end.
-const countingLastAttempts = 5
-
-// TestUpgrades runs the tests of the files *_upgrade_test.go for each release of testdata/releases.txt.
+// TestUpgrades opens the data and the backups of every release. Only the last release is upgraded node by node; clusters of the others are stopped
+// and converted.
 func TestUpgrades(t *testing.T) {
-	releases, err := os.ReadFile(filepath.Join("..", "testdata", "releases.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, release := range strings.Fields(string(releases)) {
+	all := releases(t)
+	for i, release := range all {
 		t.Run(release, func(t *testing.T) {
-			old := cluster.Build(t, cluster.SourcesOf(t, release), "./ctl/warren")
+			old, isPrevious := build(t, release), i == len(all)-1
 			t.Run("data of a stopped node", func(t *testing.T) { dataOpensWhole(t, old, 1, (*cluster.Cluster).StopNode) })
 			t.Run("data of a killed cluster", func(t *testing.T) { dataOpensWhole(t, old, 3, (*cluster.Cluster).Kill) })
+			if hasBackups(t, old) {
+				t.Run("backup", func(t *testing.T) { backupComesBack(t, old, isPrevious) })
+			}
+			if !isPrevious {
+				t.Run("interrupted conversion", func(t *testing.T) { conversionIsInterrupted(t, old) })
+				t.Run("unconverted directory", func(t *testing.T) { toolsReadUnconvertedDirectory(t, old) })
+				return
+			}
 			t.Run("rolling, three nodes", func(t *testing.T) { rollingUpgrade(t, old, 3) })
 			t.Run("rolling, two nodes", func(t *testing.T) { rollingUpgrade(t, old, 2) })
-			if hasBackups(t, old) {
-				t.Run("backup", func(t *testing.T) { backupComesBack(t, old) })
-			}
-			if i >= firstTellingLimits {
-				t.Run("held messages", func(t *testing.T) { heldMessagesStopTheUpgrade(t, old) })
-			}
-			if i == countingLastAttempts {
-				t.Run("last attempt", func(t *testing.T) { lastAttemptStopsTheUpgrade(t, old) })
-			}
+			t.Run("held messages", func(t *testing.T) { heldMessagesStopTheUpgrade(t, old) })
+			t.Run("last attempt", func(t *testing.T) { lastAttemptStopsTheUpgrade(t, old) })
 			t.Run("suspended listeners", func(t *testing.T) { suspendedDuringUpgrade(t, old) })
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
+			t.Run("disabled flag", func(t *testing.T) { nodeWaitsForDisabledFlag(t, build(t, all[i-1]), old) })
 		})
 	}
 }
@@ -152,12 +142,8 @@ func suspendedDuringUpgrade(t *testing.T, old string) {
 	gate := func() cluster.Result { return c.Tool("rabbitmq-queues", 1, "check_if_node_is_quorum_critical") }
 	c.Ctl(2, "suspend_listeners")
 	cluster.Eventually(t, harness.Hang, "the gate counts on node 3", func() bool { return gate().Code == 0 })
-	cannotAnswer := !strings.Contains(c.Ctl(1, "list_feature_flags"), "warren_0_3\tenabled")
-	if r := gate(); strings.Contains(r.Stderr, "not checked: whether the disk of "+c.Name(2)) != cannotAnswer {
-		t.Errorf("the gate must say that a disk is unknown only of nodes before 0.3: %+v", r)
-	}
-	if r := gate(); strings.Contains(r.Stderr, "would let "+c.Name(1)+" in again") != cannotAnswer {
-		t.Errorf("the gate must say that a node cannot try its cookie only of nodes before 0.3: %+v", r)
+	if r := gate(); strings.Contains(r.Stderr, "not checked") {
+		t.Errorf("the gate could not check a node of the previous release: %+v", r)
 	}
 	c.Ctl(3, "suspend_listeners")
 	harness.RefusedWith(t, gate(), 69, "no node would serve clients")

@@ -32,7 +32,7 @@ func newPuppet(t *testing.T) puppet {
 		}
 	}
 	never := func() bool { return false }
-	wire := raft.NewNetworkTransport(layer{newTCP(t), "", never, never}, 0, raftTimeout, io.Discard)
+	wire := raft.NewNetworkTransport(layer{newTCP(t), "", never, never, func(string) bool { return false }}, 0, raftTimeout, io.Discard)
 	t.Cleanup(func() { _ = wire.Close() })
 	return puppet{c.at(name), t, wire}
 }

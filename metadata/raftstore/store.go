@@ -57,6 +57,8 @@ type Config struct {
 	Hold bool
 	// Shunned are nodes that the group was recovered without (Recover): what they say is not heard while they are no members.
 	Shunned []string
+	// Barred reports whether a member's release is too old for this one. Raft exchanges no messages with such a member. May be nil.
+	Barred func(node string) bool
 	// Ask asks a peer for its Answer. May be nil where all nodes are known to be new.
 	Ask func(ctx context.Context, p Peer) (Answer, error)
 	// Enter asks a peer, which belongs to a cluster, to let this empty node in (Admit), and returns the cluster's id. Needed with Ask.
@@ -204,7 +206,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	}
 	empty := !has
 	s.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Logger: hlog, ServerAddressProvider: s,
-		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.hangs, s.mute.Load}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
+		Stream: layer{s.cfg.Stream, addr(s.cfg.Addr), s.hangs, s.mute.Load, s.cfg.Barred}, MaxPool: maxPooled, Timeout: raftTimeout}), s.configured)
 	s.trans.shuns, s.trans.cluster = s.shuns, s.cluster.get
 	s.trans.distant.lease, s.trans.distant.roundTrip = s.cfg.LeaderLease, s.cfg.RoundTrip
 	s.trans.gate.set(!empty || s.cfg.Join, empty)
@@ -254,6 +256,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.RoundTrip == nil {
 		c.RoundTrip = func(string) time.Duration { return 0 }
+	}
+	if c.Barred == nil {
+		c.Barred = func(string) bool { return false }
 	}
 	if c.Interval == nil {
 		c.Interval = func(state.Place) time.Duration { return 0 }
@@ -383,10 +388,13 @@ func (s *Store) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 // shuns says whether a message comes from a node that the group was recovered without.
 func (s *Store) shuns(cmd any) bool {
 	h, ok := cmd.(raft.WithRPCHeader)
-	if !ok || len(s.cfg.Shunned) == 0 {
+	if !ok {
 		return false
 	}
 	header := h.GetRPCHeader()
+	if s.cfg.Barred(string(header.ID)) {
+		return true
+	}
 	if !slices.Contains(s.cfg.Shunned, string(header.ID)) {
 		return false
 	}

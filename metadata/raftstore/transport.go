@@ -23,9 +23,10 @@ type Stream interface {
 // layer makes a Stream a raft.StreamLayer that is known by the configured address.
 type layer struct {
 	Stream
-	addr  addr
-	hangs func() bool // whether this node's disk hangs
-	mute  func() bool // whether nothing may leave any more
+	addr   addr
+	hangs  func() bool // whether this node's disk hangs
+	mute   func() bool // whether nothing may leave any more
+	barred func(node string) bool
 }
 
 // Accept implements net.Listener.
@@ -46,7 +47,7 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return liveConn{conn, func() bool { return l.hangs() || l.mute() }}, nil
+	return liveConn{conn, func() bool { return l.hangs() || l.mute() || l.barred(node) }}, nil
 }
 
 func (l layer) Addr() net.Addr { return l.addr }

@@ -118,6 +118,8 @@ func (s *State) execute(index uint64, cmd Command) Result {
 		return s.forgetNode(index, c)
 	case *EnableFeature:
 		return s.enableFeature(index, c)
+	case *RaiseFloor:
+		return s.raiseFloor(index, c)
 	case *Import:
 		return s.importAll(index, c)
 	case *SetZone:

@@ -42,6 +42,7 @@ var laterCommands = map[string]string{
 	"*state.ReadmitCopy":    "commands-warren_0_8.txt",
 	"*state.NotePurge":      "commands-warren_0_8.txt",
 	"*state.GiveBack":       "commands-warren_0_8.txt",
+	"*state.RaiseFloor":     "commands-floor.txt",
 	"*state.BeginEra":       "commands-warren_0_6.txt",
 	"*state.DismissReserve": "commands-warren_0_6.txt",
 	"*state.CountLateEnd":   "commands-warren_0_5.txt",

@@ -41,7 +41,7 @@ func (*EnableFeature) number() uint16 { return numEnableFeature }
 func lifecycleCommands() []Command {
 	return []Command{
 		&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{},
-		&AddStandIn{}, &ReadmitCopy{}, &NotePurge{}, &GiveBack{},
+		&AddStandIn{}, &ReadmitCopy{}, &NotePurge{}, &GiveBack{}, &RaiseFloor{},
 	}
 }
 

@@ -126,16 +126,21 @@ func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 			return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: name, Detail: "not supported by node " + node}}
 		}
 	}
-	if s.enablesTypes(c) {
-		if r, ok := s.plansFit(c.Vhosts); !ok {
+	return s.switchOn(index, c.Names, c.Vhosts)
+}
+
+// switchOn enables flags, and converts the state to their rules.
+func (s *State) switchOn(index uint64, names []string, plans []VhostPlan) Result {
+	if s.enablesTypes(names) {
+		if r, ok := s.plansFit(plans); !ok {
 			return r
 		}
-		s.adoptTypes(index, c.Vhosts)
+		s.adoptTypes(index, plans)
 	}
-	if slices.Contains(c.Names, FeatureRelease3) && !s.FeatureEnabled(FeatureRelease3) {
+	if slices.Contains(names, FeatureRelease3) && !s.FeatureEnabled(FeatureRelease3) {
 		s.markUnknownPositions()
 	}
-	s.addFeatures(c.Names)
+	s.addFeatures(names)
 	s.changes = append(s.changes, Change{Kind: FeaturesChanged})
 	for _, v := range largeAll(&s.vhosts) {
 		s.addTraceExchange(v.Name)
@@ -148,14 +153,14 @@ func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 	return Result{}
 }
 
-// enablesTypes reports whether the command switches FeatureQueueTypes on.
-func (s *State) enablesTypes(c *EnableFeature) bool {
-	return slices.Contains(c.Names, FeatureQueueTypes) && !s.FeatureEnabled(FeatureQueueTypes)
+// enablesTypes reports whether enabling these flags switches FeatureQueueTypes on.
+func (s *State) enablesTypes(names []string) bool {
+	return slices.Contains(names, FeatureQueueTypes) && !s.FeatureEnabled(FeatureQueueTypes)
 }
 
-// completeTypes matches the queues of all virtual hosts against the policies of their types.
-func (p *Preparation) completeTypes(c *EnableFeature) (Command, error) {
-	s, out := p.image.State(), EnableFeature{Names: c.Names}
+// plansByType matches the queues of all virtual hosts against the policies of their types.
+func (p *Preparation) plansByType() (plans []VhostPlan, _ error) {
+	s := p.image.State()
 	for _, v := range s.Vhosts() {
 		one := &Preparation{
 			vhost: v, policies: s.Policies(v.Name, false), operators: s.Policies(v.Name, true), queues: s.VhostQueues(v.Name),
@@ -165,9 +170,9 @@ func (p *Preparation) completeTypes(c *EnableFeature) (Command, error) {
 		if err != nil {
 			return nil, err
 		}
-		out.Vhosts = append(out.Vhosts, VhostPlan{Name: v.Name, Plan: plan, Rematch: true})
+		plans = append(plans, VhostPlan{Name: v.Name, Plan: plan, Rematch: true})
 	}
-	return &out, nil
+	return plans, nil
 }
 
 // adoptTypes gives the queues that were declared before FeatureQueueTypes their types, and all queues the policies of

@@ -27,7 +27,7 @@ type Preparation struct {
 // so the leader holds such commands back meanwhile (metadata/raftstore).
 func Rematches(cmd Command) bool {
 	switch cmd.(type) {
-	case *SetPolicy, *ClearPolicy, *Import, *EnableFeature:
+	case *SetPolicy, *ClearPolicy, *Import, *EnableFeature, *RaiseFloor:
 		return true
 	}
 	return false
@@ -48,10 +48,9 @@ func Gather(cmd Command, s *State) *Preparation {
 	case *Import:
 		return gatherImport(c, s)
 	case *EnableFeature:
-		if !s.enablesTypes(c) {
-			return nil
-		}
-		return &Preparation{cmd: c, image: s.Image()}
+		return gatherFeatures(c, c.Names, s)
+	case *RaiseFloor:
+		return gatherFeatures(c, c.Names, s)
 	default:
 		return nil
 	}
@@ -65,6 +64,14 @@ func Gather(cmd Command, s *State) *Preparation {
 		p.queues, p.exchanges = s.VhostQueues(vhost), s.Exchanges(vhost)
 	}
 	return p
+}
+
+// gatherFeatures is Gather for a command that enables the named flags.
+func gatherFeatures(cmd Command, names []string, s *State) *Preparation {
+	if !s.enablesTypes(names) {
+		return nil
+	}
+	return &Preparation{cmd: cmd, image: s.Image()}
 }
 
 // Complete matches, and returns the command with the result filled in (a copy). It calls check before each name, and ends with its
@@ -88,7 +95,11 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 	case *Import:
 		return p.completeImport(c)
 	case *EnableFeature:
-		return p.completeTypes(c)
+		plans, err := p.plansByType()
+		return &EnableFeature{Names: c.Names, Vhosts: plans}, err
+	case *RaiseFloor:
+		plans, err := p.plansByType()
+		return &RaiseFloor{Names: c.Names, Vhosts: plans}, err
 	}
 	m, err := p.matcher()
 	if err != nil {

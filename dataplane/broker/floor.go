@@ -1,0 +1,132 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/floor"
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+const (
+	// floorPoll is how often a node looks at its cluster while the metadata are below the floor.
+	floorPoll = 250 * time.Millisecond
+	// conversionDelay is for how long the leader must have heard no older member before it converts the cluster. Links to a running member are tried
+	// at least once a second.
+	conversionDelay = 2 * time.Second
+	// conversionTimeout bounds one attempt, in which the leader may have to match all queues against the policies.
+	conversionTimeout = time.Minute
+)
+
+// floorWait is what a node remembers while it waits for the floor.
+type floorWait struct {
+	below  atomic.Bool // the node has caught up, and the metadata are below the floor
+	logged string      // the missing step that was logged last; only the starting incarnation uses it
+}
+
+// reachFloor catches up with the metadata, and waits until they have reached the floor (upgrades.md, The floor). Meanwhile the node takes part in
+// Raft, but runs no queue, has no clients, and changes the format of no file.
+func (inc *incarnation) reachFloor(ctx context.Context) error {
+	n := inc.node
+	blocked := time.Now() // when something last stood in the way of the conversion
+	for {
+		if err := inc.catchUp(ctx); err != nil {
+			return err
+		}
+		var reached bool
+		n.meta.View(func(s *state.State) { reached = s.AtFloor() })
+		wasBelow := n.floorWait.below.Swap(!reached)
+		if reached {
+			if wasBelow {
+				inc.log.Info("the feature flags of release " + state.FloorRelease + " are enabled; releases before it can no longer open this node's data")
+			}
+			return nil
+		}
+		n.logUpgradeStep()
+		switch members := n.memberReleases(); {
+		case !n.meta.IsLeader() || !members.MayConvert():
+			blocked = time.Now()
+			n.yieldLeadership(ctx, members.Running(floor.Previous))
+		case time.Since(blocked) >= n.links.Timeout(conversionDelay):
+			n.convert(ctx)
+		}
+		if !retry.Sleep(ctx, floorPoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// yieldLeadership lets one of the members lead that still serve by the rules below the floor, which this node does not follow.
+func (n *Node) yieldLeadership(ctx context.Context, to []string) {
+	if len(to) == 0 {
+		return
+	}
+	if err := n.meta.StepDown(ctx, to); err != nil {
+		n.log.Debug("could not hand the leadership to a member of the previous release", "error", err)
+	}
+}
+
+// convert proposes RaiseFloor. After a failure, reachFloor tries again.
+func (n *Node) convert(ctx context.Context) {
+	n.log.Warn("converting the stopped cluster of an older release; there is no way back, and every member must run this release from now on")
+	ctx, cancel := context.WithTimeout(ctx, conversionTimeout)
+	defer cancel()
+	r, err := n.meta.Propose(ctx, &state.RaiseFloor{Names: state.FloorFeatures()})
+	if err == nil {
+		err = r.Refusal()
+	}
+	if err != nil {
+		n.log.Warn("could not convert the cluster, trying again", "error", err)
+	}
+}
+
+// memberReleases says which release each member runs, as far as this node hears it.
+func (n *Node) memberReleases() (all floor.Members) {
+	members, _ := n.meta.Members() // without members, nothing is converted
+	for _, m := range members {
+		one := floor.Member{Name: m.Name, Voter: m.Voter}
+		peer, linked := n.links.Peer(m.Name)
+		switch {
+		case m.Name == n.cfg.Node:
+			one.Release = releaseWith(n.cfg.features())
+		case linked:
+			one.Release = releaseWith(peer.Hello.Features)
+		case n.links.TooOld(m.Name):
+			one.Release = floor.TooOld
+		}
+		n.meta.View(func(s *state.State) {
+			record, known := s.Node(m.Name)
+			one.BlocksFlags = known && !state.SupportsFloor(record.Versions.Features)
+		})
+		all = append(all, one)
+	}
+	return all
+}
+
+// releaseWith tells the release of a node that is not too old from the flags that it supports.
+func releaseWith(features []string) floor.Release {
+	if slices.Contains(features, state.FeatureRelease8) {
+		return floor.Current
+	}
+	return floor.Previous
+}
+
+// upgradeStep says which step of an upgrade this node waits for; "" if it waits for none.
+func (n *Node) upgradeStep() string {
+	if n.caughtUp.Load() {
+		return ""
+	}
+	return n.memberReleases().MissingStep(n.floorWait.below.Load())
+}
+
+// logUpgradeStep logs upgradeStep when it changes.
+func (n *Node) logUpgradeStep() {
+	step := n.upgradeStep()
+	if step != "" && step != n.floorWait.logged {
+		n.log.Warn("node serves no clients yet", "reason", step)
+	}
+	n.floorWait.logged = step
+}

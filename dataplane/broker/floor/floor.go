@@ -1,0 +1,91 @@
+// Package floor decides what a starting node does about members of older releases, and about metadata that lack a feature flag of the previous
+// release: it converts the cluster, or it tells the operator which step is missing (docs/design/upgrades.md, The floor).
+package floor
+
+import (
+	"fmt"
+	"strings"
+
+	"warren/metadata/state"
+)
+
+// Release is what a member runs, as far as this node hears it.
+type Release uint8
+
+const (
+	// Unheard is a member that does not answer.
+	Unheard Release = iota
+	// TooOld is a release before state.FloorRelease.
+	TooOld
+	// Previous is state.FloorRelease.
+	Previous
+	// Current is this release, or a later one.
+	Current
+)
+
+// Member is a member of the cluster.
+type Member struct {
+	Name    string
+	Voter   bool
+	Release Release
+	// BlocksFlags is set if the member was last up with a release before state.FloorRelease. The flags cannot be enabled by hand then.
+	BlocksFlags bool
+}
+
+// Members are all members of the cluster, this node among them.
+type Members []Member
+
+// Running returns the names of the members that run a release.
+func (all Members) Running(r Release) (names []string) {
+	for _, m := range all {
+		if m.Release == r {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// MayConvert reports whether a cluster below the floor counts as stopped for an upgrade: a majority of its voters runs this release, and no older
+// member is heard.
+func (all Members) MayConvert() bool {
+	voters, current := 0, 0
+	for _, m := range all {
+		if m.Release == TooOld || m.Release == Previous {
+			return false
+		}
+		if m.Voter {
+			voters++
+		}
+		if m.Voter && m.Release == Current {
+			current++
+		}
+	}
+	return current > voters/2
+}
+
+const stopAll = "stop all nodes, and start them with this release"
+
+// MissingStep tells the operator what a starting node waits for. below says that the metadata are known to be below the floor. The result is empty if
+// the node waits for no step of an upgrade.
+func (all Members) MissingStep(below bool) string {
+	if old := all.Running(TooOld); len(old) > 0 {
+		return fmt.Sprintf("a release before %s runs on %s: upgrade all nodes to %[1]s first and enable its feature flags, or %[3]s",
+			state.FloorRelease, strings.Join(old, ", "), stopAll)
+	}
+	previous := all.Running(Previous)
+	if !below || len(previous) == 0 {
+		return ""
+	}
+	var blocking []string
+	for _, m := range all {
+		if m.BlocksFlags {
+			blocking = append(blocking, m.Name)
+		}
+	}
+	first := ""
+	if len(blocking) > 0 {
+		first = fmt.Sprintf("start %s with release %s, then ", strings.Join(blocking, ", "), state.FloorRelease)
+	}
+	return fmt.Sprintf("feature flags of release %s are disabled: %srun 'rabbitmqctl -n %s enable_feature_flag all', or %s",
+		state.FloorRelease, first, previous[0], stopAll)
+}

@@ -1,0 +1,26 @@
+package link
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// ErrTooOld means that the other node runs a release that cannot share a cluster with this one.
+var ErrTooOld = errors.New("link: the other node's release is too old")
+
+// judgeRelease refuses a node that lacks Config.RequiredFeature. The older node logs the text, too.
+func (t *Transport) judgeRelease(other wireHello) *RefusedError {
+	required := t.cfg.RequiredFeature
+	if required == "" || slices.Contains(other.Features, required) {
+		return nil
+	}
+	return &RefusedError{Node: other.Node, code: codeTooOld, Text: fmt.Sprintf(
+		"%s runs a release without the feature flag %s, which is too old for the release of %s", other.Node, required, t.cfg.Node)}
+}
+
+// TooOld reports whether a peer has answered the last attempt to link with a release that is too old. Attempts are repeated within Config.RetryMax.
+func (t *Transport) TooOld(node string) bool {
+	p := t.peer(node)
+	return p != nil && p.tooOld.Load()
+}

@@ -66,35 +66,31 @@ type BackupClusterInfo struct {
 	// Addresses are the inter-node addresses, by node.
 	Addresses map[string]string `msgpack:"addresses"`
 	VHosts    []string          `msgpack:"vhosts"`
-	// Time and Calendar are the cluster's. Nodes before version 0.6 tell neither.
+	// Time and Calendar are the cluster's.
 	Time     clock.Even     `msgpack:"time,omitempty"`
 	Calendar clock.Calendar `msgpack:"calendar,omitempty"`
 	// Away are the virtual hosts whose messages an adoption has in the old cluster, or is moving.
 	Away []string `msgpack:"away,omitempty"`
-	// Restores says whether the feature flag that restores need is enabled.
+	// Restores, Counts, Sites, Seals and KeepsSurplus are always true. The tools of 0.7.0 ask for them.
 	Restores bool `msgpack:"restores"`
 	// Adopting: an adoption is not finished, wherever its messages are.
 	Adopting bool `msgpack:"adopting,omitempty"`
 	// Unfinished are the backups whose restores into this cluster have begun and not ended.
 	Unfinished []string `msgpack:"unfinished,omitempty"`
-	// Counts: every node can count the messages of a restore. Nodes before version 0.3 cannot.
-	Counts bool `msgpack:"counts"`
-	// Sites: the feature flag is enabled with which shovels and upstreams have sites and positions.
-	Sites bool `msgpack:"sites"`
+	Counts     bool     `msgpack:"counts"`
+	Sites      bool     `msgpack:"sites"`
 	// DefaultType is the default_queue_type in the configuration of Node.
-	DefaultType string `msgpack:"default_type"`
-	// Seals: the feature flag is enabled that a standby needs.
-	Seals bool       `msgpack:"seals"`
-	Seal  state.Seal `msgpack:"seal"`
-	// KeepsSurplus: every node keeps the messages with which a seal or a restore takes a queue over its length limit.
-	KeepsSurplus bool `msgpack:"keeps_surplus,omitempty"`
+	DefaultType  string     `msgpack:"default_type"`
+	Seals        bool       `msgpack:"seals"`
+	Seal         state.Seal `msgpack:"seal"`
+	KeepsSurplus bool       `msgpack:"keeps_surplus,omitempty"`
 	// Version is that of Node. LoadsDefinitions and StaticShovels are from its configuration.
 	Version          string `msgpack:"version"`
 	LoadsDefinitions bool   `msgpack:"loads_definitions"`
 	StaticShovels    int    `msgpack:"static_shovels"`
 	// Predecessors is the value of PredecessorsParameter.
 	Predecessors []string `msgpack:"predecessors"`
-	// Defaults is BackupDefaults for tools before version 0.5, which expect it only of a cluster that is not in use yet.
+	// Defaults is BackupDefaults of a cluster that is not in use yet, and otherwise empty.
 	Defaults []BackupObject `msgpack:"defaults,omitempty"`
 }
 
@@ -146,7 +142,7 @@ type BackupDefined struct {
 	Targets []BackupQueue `msgpack:"targets"`
 	// Reached answers Origins.
 	Reached []BackupReached `msgpack:"reached"`
-	// Disks answers Sizes, by node. Nodes before version 0.6 do not.
+	// Disks answers Sizes, by node.
 	Disks map[string]BackupDisk `msgpack:"disks,omitempty"`
 }
 

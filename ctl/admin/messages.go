@@ -7,8 +7,7 @@ import (
 	"warren/dataplane/selection"
 )
 
-// Requests about the messages of a queue. Errors: CodeNotFound, CodeRefused, CodeDenied, CodeUnavailable, and
-// CodeUnsupported while the queue's master is on a node of an older version.
+// Requests about the messages of a queue. Errors: CodeNotFound, CodeRefused, CodeDenied and CodeUnavailable.
 const (
 	// SearchMessages does one step of a search; see EachStep.
 	SearchMessages List[selection.Search, FoundPart] = "search_messages"

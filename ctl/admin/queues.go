@@ -53,14 +53,14 @@ const (
 // QueueQuery selects queues. Without Online, Offline and Local all queues of the vhost are meant.
 type QueueQuery struct {
 	VHost   string `msgpack:"vhost"`
-	Name    string `msgpack:"name"`    // only the queue of that name, if not empty; a node of an older version lists all
+	Name    string `msgpack:"name"`    // only the queue of that name, if not empty
 	Online  bool   `msgpack:"online"`  // only those whose master serves
 	Offline bool   `msgpack:"offline"` // only those that are down
 	Local   bool   `msgpack:"local"`   // only those whose master is on the node asked
 	// Figures: the caller wants what only the queue's process knows (messages, consumers, bytes …). Without it a node
 	// may answer from metadata alone, and leave the figures zero.
 	Figures bool `msgpack:"figures"`
-	// MoreVHosts are listed after VHost, and each master's node is waited for once. A node of an older version leaves them out.
+	// MoreVHosts are listed after VHost, and each master's node is waited for once.
 	MoreVHosts []string `msgpack:"more_vhosts"`
 }
 
@@ -94,7 +94,7 @@ type QueueOnNode struct {
 type Critical struct {
 	Alone  bool        `msgpack:"alone"`
 	Queues []QueueName `msgpack:"queues"`
-	// Types has the type of each queue, unless the node is of an earlier version.
+	// Types has the type of each queue.
 	Types []string `msgpack:"types,omitempty"`
 	// Refusing says of each queue whether it would run on below its ha-min-in-sync.
 	Refusing []bool `msgpack:"refusing,omitempty"`
@@ -107,7 +107,7 @@ type Critical struct {
 	Unchecked []string `msgpack:"unchecked,omitempty"`
 	// Last: all other nodes have stopped in good order, so the whole cluster is being stopped.
 	Last bool `msgpack:"last,omitempty"`
-	// Counted: the node has counted the cluster's votes. One of an earlier version has not.
+	// Counted is always true. The tools of 0.7.0 ask for it.
 	Counted bool `msgpack:"counted,omitempty"`
 }
 

@@ -99,8 +99,7 @@ const (
 	RefusalState       = "state" // not running, a witness, or taken out of service
 	RefusalSealed      = "sealed"
 	RefusalNoListener  = "no_listener"
-	RefusalClosed      = "closed"  // the ports of an older version take no connection
-	RefusalUnknown     = "unknown" // an older version whose ports cannot be tried
+	RefusalClosed      = "closed" // the port takes no connection
 	RefusalDescriptors = "descriptors"
 	RefusalLogins      = "logins"
 	RefusalConnections = "connections"
@@ -110,7 +109,6 @@ const (
 	RefusalDisk        = "disk" // it takes clients, but stores nothing that they send
 	RefusalAdoption    = "adoption"
 	RefusalPortFull    = "port_full" // a protocol's own limit of connections
-	RefusalFlag        = "flag"      // the protocol needs a feature flag
 	RefusalDefault     = "default"   // a protocol's default virtual host or exchange does not exist
 	// RefusalLoginService: each entry of auth_backends needs a service that is down.
 	RefusalLoginService = "login_service"
@@ -119,7 +117,7 @@ const (
 // Trouble says whether the node is meant to serve the clients that it turns away. It goes on serving those that it has.
 func (r Refusal) Trouble() bool {
 	switch r.Kind {
-	case RefusalState, RefusalSealed, RefusalNoListener, RefusalClosed, RefusalUnknown:
+	case RefusalState, RefusalSealed, RefusalNoListener, RefusalClosed:
 		return false
 	}
 	return true

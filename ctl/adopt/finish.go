@@ -49,9 +49,6 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	if r.Phase != parameter.Settled {
 		return errors.New("it is moving: wait for the move to finish")
 	}
-	if err := s.currentMover(r.vhost); err != nil {
-		return err
-	}
 	var refusals []error
 	if waiting := s.waitingLinks(r); len(waiting) > 0 {
 		refusals = append(refusals,

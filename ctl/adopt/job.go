@@ -138,7 +138,7 @@ func (j *job) step(ctx context.Context, r record) error {
 		next = r.Adoption
 	case err != nil:
 		// In the other phases, a new version of the record would begin the move, or the cutover's timeout, anew.
-		if _, differs := j.report(r); differs && (r.Phase == parameter.Copying || r.Phase == parameter.Settled) {
+		if _, differs := j.ledger.report(r.Report); differs && (r.Phase == parameter.Copying || r.Phase == parameter.Settled) {
 			return errors.Join(err, j.save(ctx, r))
 		}
 		return err
@@ -150,7 +150,7 @@ func (j *job) step(ctx context.Context, r record) error {
 
 // save writes the record with the results so far. If somebody else has changed it, the next step reads that.
 func (j *job) save(ctx context.Context, r record) error {
-	r.Report, _ = j.report(r)
+	r.Report, _ = j.ledger.report(r.Report)
 	if _, err := j.Propose(ctx, r.update()); !errors.Is(err, state.ErrStale) {
 		return err
 	}
@@ -359,7 +359,7 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 		if err != nil {
 			return err
 		}
-		if _, differs := j.report(r); differs { // the report is complete only when it would outlast this node
+		if _, differs := j.ledger.report(r.Report); differs { // the report is complete only when it would outlast this node
 			return errNewResults
 		}
 		if audited {

@@ -7,7 +7,6 @@ import (
 
 	"warren/ctl/admin"
 	"warren/metadata/parameter"
-	"warren/metadata/state"
 )
 
 // CheckMove answers admin.CheckAdoptionMove.
@@ -46,7 +45,6 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 		return e, err
 	}
 	e, err = survey(ctx, home, has)
-	e.forgetful = !s.enabled(state.FeatureRelease3)
 	if c.Back {
 		e.stranded = s.strandedLinks(r.vhost)
 		if err == nil {

@@ -167,9 +167,6 @@ func (s *Service) sameOffsets(ctx context.Context, r record, settings parameter.
 func (s *Service) markShovels(ctx context.Context, r record) error {
 	var marks []*state.ReplaceParameter
 	s.View(func(st *state.State) {
-		if !st.FeatureEnabled(state.FeatureRelease3) {
-			return
-		}
 		for _, p := range st.Parameters(r.vhost) {
 			settings, ok := link{p.Component, p.Name, []byte(p.Value)}.shovel()
 			_, imported := r.Imported[keyOf(p.Component, p.Name)]

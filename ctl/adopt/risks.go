@@ -53,8 +53,6 @@ type inventory struct {
 	alternates map[string]string
 	// losingAlternate are the exchanges whose alternate exchange the other cluster's policies change.
 	losingAlternate []string
-	// forgetful: Warren cannot note that a shovel has run before.
-	forgetful bool
 	// types are the exchange types of the old cluster, on the way back.
 	types []string
 	// release is that of the old cluster, in step 1 and on the way back.
@@ -223,14 +221,8 @@ func (e inventory) fateOfClients(protocol, kept string) string {
 
 func (e inventory) fateOfStreamShovels() string {
 	const cure = "; with a recent number as x-stream-offset they begin there"
-	switch {
-	case e.back && e.forgetful:
-		return "shovels from a stream lose their offset, and skip messages if they begin at the stream's end" + cure
-	case e.back:
+	if e.back {
 		return "shovels from a stream get a fixed x-stream-offset, and repeat the messages from there whenever RabbitMQ starts them"
-	case e.forgetful:
-		return "shovels from a stream lose their offset, and may skip messages until the feature flag " +
-			state.FeatureRelease3 + " is enabled" + cure
 	}
 	return "shovels from a stream lose their offset, and copy the whole stream again so that they skip nothing" + cure
 }

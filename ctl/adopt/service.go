@@ -94,7 +94,7 @@ func (s *Service) dialer() bridge.Dialer {
 func (s *Service) old(r record) old {
 	return old{
 		vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, searches: &s.searches, outgoing: s.outgoing,
-		takesLinks: !r.Here && s.upToDate(),
+		takesLinks: !r.Here,
 	}
 }
 
@@ -164,11 +164,7 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 
 // Account answers admin.AdoptionAccount.
 func (s *Service) Account(ctx context.Context, vhost string) (admin.NodeAdoption, error) {
-	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Account: true})
-	if older := s.currentMover(vhost); older != nil {
-		account.Faults = append(account.Faults, older.Error())
-	}
-	return account, err
+	return s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Account: true})
 }
 
 // askMover sends a request to the node that moves a virtual host. A node that does not answer is a Problem in the answer,
@@ -219,7 +215,7 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 		return report, err
 	}
 	r, err := s.record(c.VHost)
-	r.Handover = s.upToDate()
+	r.Handover = true
 	switch there := r.Here != c.Back; {
 	case err != nil:
 		return report, err
@@ -235,9 +231,6 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 		report, r.Adoption = s.alignIfPossible(ctx, r), r.SettledAt(!c.Back)
 	case c.Force, there && r.Phase == parameter.Preparing:
 		r.Adoption = r.SettledAt(!c.Back)
-	case there && !s.upToDate():
-		return report, fmt.Errorf("it is moving the other way, and its oldest messages have left. Enable the feature flag %s, "+
-			"or reverse the move with --force, which loses the order of messages", state.FeatureBridges)
 	case r.Phase == parameter.Settled:
 		return s.begin(ctx, r, c)
 	case r.Return == there:
@@ -273,9 +266,6 @@ func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.I
 
 // begin starts a move unless clients are left, or it has a risk that is not accepted.
 func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (report admin.ImportReport, err error) {
-	if err := s.currentMover(r.vhost); err != nil {
-		return report, err
-	}
 	var settings []entry
 	if c.Back {
 		if err := s.noRestore(); err != nil {

@@ -226,10 +226,8 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 	if a.Management, err = managementOf(q.URIs, q.Management); err != nil {
 		return report, err
 	}
-	if s.enabled(state.FeatureRelease3) {
-		if a.Cluster, err = s.old(record{Adoption: a}).id(ctx); err != nil {
-			return report, err
-		}
+	if a.Cluster, err = s.old(record{Adoption: a}).id(ctx); err != nil {
+		return report, err
 	}
 	settings, err := s.old(record{Adoption: a}).settings(ctx)
 	if err != nil {
@@ -329,7 +327,6 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	}
 	e, err := survey(ctx, s.old(r), theirs)
 	e.release, e.mqttPorts, e.tied = v.Release, v.mqttPorts(), r.tiedLinks(e.links)
-	e.forgetful = !s.enabled(state.FeatureRelease3)
 	if err == nil && !r.Here && !fresh { // before the start, Warren may lack the virtual host
 		e.there, err = foresee(ctx, s.old(r), s.here(r), e.queues, r)
 	}

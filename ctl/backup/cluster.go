@@ -14,6 +14,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/metadata/state"
 	"warren/retry"
 )
 
@@ -66,6 +67,11 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 	if err != nil {
 		_ = conn.Close() // the first error says more
 		return nil, unanswered(err)
+	}
+	if !info.KeepsSurplus { // a restore or a switch of sites would lose messages there
+		_ = conn.Close()
+		return nil, admin.Errorf(admin.CodeRefused, "the cluster of %s lacks feature flags of release %s: use the warren of its own release, or upgrade it first",
+			info.Node, state.FloorRelease)
 	}
 	return &cluster{
 		dial: dial, info: info, described: time.Now(),

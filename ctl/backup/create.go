@@ -110,9 +110,6 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 		return nil, err
 	}
 	c.notes = append(c.notes, c.damageNotes()...)
-	if b.Catalog == nil {
-		c.notes = append(c.notes, "the nodes are older than version 0.3, so the backup has only what export_definitions writes")
-	}
 	c.notes = append(c.notes, b.Caveats...)
 	leftOut := func(vhost string) bool { return !b.Covers(vhost) }
 	if b.Complete() && !slices.ContainsFunc(cluster.info.VHosts, leftOut) {
@@ -332,7 +329,7 @@ func (c *creation) noteExpired(ctx context.Context, b *archive.Backup) error {
 		ids, err = admin.BackupExpired.Ask(ctx, n, admin.None{})
 		return err
 	})
-	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+	if err != nil {
 		c.notes = append(c.notes, fmt.Sprintf("the cluster did not say which queues have expired, so prune keeps their backups: %v", err))
 	}
 	return c.dir.NoteExpired(b, ids)

@@ -35,7 +35,7 @@ var (
 // has the blocks of the backup, or some queue has a fault and the cut must be repeated. With last, it is completed for the
 // other queues despite faults.
 func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error {
-	earlier, _, err := catalogIfAny(ctx, c.cluster)
+	earlier, err := exportCatalog(ctx, c.cluster)
 	if err != nil {
 		return err
 	}

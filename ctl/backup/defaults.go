@@ -44,16 +44,12 @@ func (s *objectSet) clearDefaults(ctx context.Context) error {
 	return nil
 }
 
-// defaultsOf lists the objects that the cluster has only from its configuration. Older nodes have sent them with their
-// description.
+// defaultsOf lists the objects that the cluster has only from its configuration.
 func defaultsOf(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
 	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		all, err = admin.BackupDefaults.All(ctx, n, admin.None{})
 		return err
 	})
-	if admin.Unsupported(err) {
-		return c.info.Defaults, nil
-	}
 	return all, err
 }
 
@@ -68,15 +64,12 @@ func overrules(all, wanted []catalog.Object, o catalog.Object) bool {
 	return slices.ContainsFunc(wanted, isVHost) && (o.Kind != catalog.Permission || slices.ContainsFunc(all, isUser))
 }
 
-// clearDefault removes one default object. A user is overwritten with the backup's instead, if the node can do that.
+// clearDefault removes one default object. A user is overwritten with the backup's instead.
 func clearDefault(ctx context.Context, n admin.Node, o catalog.Object, wanted []catalog.Object) error {
 	switch o.Kind {
 	case catalog.User: // a deletion would take its permissions in virtual hosts that are not restored now
 		i := slices.IndexFunc(wanted, func(of catalog.Object) bool { return of.Kind == catalog.User && of.Name == o.Name })
-		if err := admin.BackupPutUser.Do(ctx, n, wanted[i]); !admin.Unsupported(err) {
-			return err
-		}
-		return admin.DeleteUser.Do(ctx, n, admin.Named{Name: o.Name})
+		return admin.BackupPutUser.Do(ctx, n, wanted[i])
 	case catalog.Permission:
 		return admin.ClearPermissions.Do(ctx, n, info.Permission{User: o.Name, VHost: o.VHost})
 	case catalog.OperatorPolicy:

@@ -110,9 +110,8 @@ func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earli
 	if b.Definitions, err = EncodeDefinitions(all, b.VHosts, c.Version); err != nil {
 		return err
 	}
-	objects, has, err := catalogIfAny(ctx, c.cluster)
-	b.Catalog = nil
-	if !has {
+	objects, err := exportCatalog(ctx, c.cluster)
+	if err != nil {
 		return err
 	}
 	if err := catalog.SetPositions(objects, earlier); err != nil {
@@ -120,4 +119,16 @@ func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earli
 	}
 	b.Catalog, err = catalog.Pack(catalog.OfVHosts(objects, b.VHosts))
 	return err
+}
+
+// exportCatalog returns all objects of the cluster.
+func exportCatalog(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
+	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		all, err = admin.BackupObjects.All(ctx, n, admin.None{})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("export the metadata: %w", err)
+	}
+	return all, nil
 }

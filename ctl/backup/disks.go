@@ -27,9 +27,6 @@ func (q *destination) diskNeeded() int64 {
 
 // judgeDisks names the nodes whose disk alarm would stop the restore, unless consumers take messages meanwhile.
 func (a *attempt) judgeDisks(disks map[string]admin.BackupDisk) {
-	if a.Sealed && len(disks) == 0 && !a.cluster.info.KeepsSurplus {
-		a.announce("nodes before version 0.6 do not say whether their disks can take the messages (look at their free space)")
-	}
 	for _, node := range slices.Sorted(maps.Keys(disks)) {
 		switch d := disks[node]; {
 		case !d.Known:

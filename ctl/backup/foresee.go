@@ -219,7 +219,7 @@ func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin
 // keepsExpiry reports whether a queue leaves the expiry of the backup's messages alone. It does unless its time to live is shorter
 // than the original's, which did not apply to messages that are older than its policy either.
 func (a *attempt) keepsExpiry(q *destination, rules admin.BackupQueue) bool {
-	return a.cluster.info.KeepsSurplus && !a.ResetExpiry && q.source.TTL != nil && noLower(rules.TTL, q.source.TTL)
+	return !a.ResetExpiry && q.source.TTL != nil && noLower(rules.TTL, q.source.TTL)
 }
 
 // foreseeExpiry warns of messages that have expired since the backup, and of those to which the queue's message-ttl gives

@@ -166,9 +166,6 @@ func (r *restoration) perform(ctx context.Context, sh *candidates) (_ *Restored,
 		return nil, err
 	}
 	defer r.cluster.close()
-	if err := checkVersion(r.cluster.info); err != nil {
-		return nil, err
-	}
 	r.meter, r.announced = r.start(), map[string]bool{}
 	if err := r.run.find(ctx, sh); err != nil {
 		return nil, err

@@ -144,31 +144,10 @@ func (c *creation) digests(ctx context.Context, q *source, blocks []archive.Bloc
 		return err
 	})
 	switch {
-	case admin.Unsupported(err):
-		return c.digestsOfOlder(ctx, q, blocks, throttled)
 	case err == nil && len(sums) != len(blocks):
 		err = errAnswer
 	case err == nil && throttled && !c.following: // a backup's limit also spares the disks; a follower's is for the line
 		err = c.meter.throttle(ctx, size)
 	}
 	return sums, err
-}
-
-// digestsOfOlder is digests for a node before version 0.5. It reads the messages, and computes the digests here.
-func (c *creation) digestsOfOlder(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (sums [][]byte, _ error) {
-	for _, b := range blocks {
-		digest := snapshot.NewDigest()
-		for left := b.Positions; len(left) > 0; {
-			live, err := c.read(ctx, q, left)
-			if err == nil && throttled {
-				err = c.meter.throttle(ctx, len(live.Data))
-			}
-			if err = cmp.Or(err, snapshot.Decode(live.Data, live.Positions, digest.Add)); err != nil {
-				return nil, err
-			}
-			left = left.Without(snapshot.Between(0, live.Next))
-		}
-		sums = append(sums, digest.Sum())
-	}
-	return sums, nil
 }

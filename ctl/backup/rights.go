@@ -21,11 +21,6 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	for _, grant := range catalog.Grants(absent, present, related, s.out.Resumed) {
 		s.tell("%s", grant)
 	}
-	if !own.Sites {
-		for _, sentence := range catalog.Unguarded(absent) {
-			s.tell("%s", sentence)
-		}
-	}
 	whole := len(s.VHosts) == 0 && len(b.VHosts) == 0
 	if whole && !s.rehearsal {
 		s.out.Notes = append(s.out.Notes, catalog.Strangers(s.wanted, present)...)

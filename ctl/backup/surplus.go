@@ -16,7 +16,7 @@ import (
 // sealed cluster it is always so, and also for a queue below its limit whose consumers held some.
 func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	keepsOthers := q.occupied > 0 && !a.purges(q)
-	if !a.cluster.info.KeepsSurplus || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
+	if cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
 		state.IsHoldingQueue(q.Name.Name) || keepsOthers {
 		return nil
 	}

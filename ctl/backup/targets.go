@@ -129,7 +129,7 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 
 // shelters reports whether a target is to take dead letters beyond its length limit.
 func (w *targetWatch) shelters(q admin.BackupQueue) bool {
-	return w.cluster.info.KeepsSurplus && (w.Sealed || !w.AllowOverflow) && !isStream(q.Type) && !state.IsHoldingQueue(q.Name) &&
+	return (w.Sealed || !w.AllowOverflow) && !isStream(q.Type) && !state.IsHoldingQueue(q.Name) &&
 		cmp.Or(q.MaxLength, q.MaxBytes, q.FullLength, q.FullBytes) != nil
 }
 

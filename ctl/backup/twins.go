@@ -62,16 +62,11 @@ func (k *twinPlanner) planSites() error {
 			k.lose("%s is in the cluster already with another source, so nothing empties its queue %q; %s",
 				subject, buffer, twinCure)
 			continue
-		case named && !own.Sites && !renames && t.Saved.Site != own.Name:
-			k.lose("%s is in the cluster already, and cannot take over its queue %q; run rabbitmqctl "+
-				"enable_feature_flag %s, and restore again with --if-not-empty skip",
-				subject, buffer, state.FeatureRelease3)
-			continue
 		case named && !t.Orphans():
 			k.tell("%s is in the cluster already, and takes over its queue %q", subject, buffer)
 		case !t.Orphans() || k.out.Backup.Cluster == own.ID:
 			continue
-		case (renames || !k.hasOwnSite(t)) && !k.run.owes(t.Object), !own.Sites && !renames:
+		case (renames || !k.hasOwnSite(t)) && !k.run.owes(t.Object):
 			k.lose("%s is in the cluster already, and does not use its queues at other brokers, "+
 				"which are named after %q; %s", subject, t.Saved.Site, twinCure)
 			continue

@@ -137,9 +137,6 @@ func (c *call) sayAdoption(a info.Adoption) {
 	if o := a.Old; o.Known {
 		c.say("  old cluster: %d queues, %d messages, %d bytes; %d clients left, %d through Warren", o.Queues, o.Messages, o.Bytes, o.Clients, o.Passed)
 	}
-	if a.Old.Labels == nil { // the node runs an earlier release
-		a.Old.Labels = a.Old.Named
-	}
 	for _, name := range a.Old.Labels {
 		c.say("    left: %s", name)
 	}
@@ -254,7 +251,7 @@ func checkMoves(ctx context.Context, node Client, change admin.AdoptionChange, a
 	var refusals *admin.Error
 	for _, a := range all {
 		change.VHost = a.VHost
-		err := optional(admin.CheckAdoptionMove.Do(ctx, node, change))
+		err := admin.CheckAdoptionMove.Do(ctx, node, change)
 		change.Earlier = append(change.Earlier, a.VHost)
 		switch refusal, refused := errors.AsType[*admin.Error](err); {
 		case refused && refusals == nil:

@@ -15,7 +15,7 @@ const remainderCure = "Adopt it with warren adopt start --vhost, delete it in th
 
 // remainder prints the notes on what the old cluster has beside the adoptions, and returns what would be lost with it.
 func (c *call) remainder(ctx context.Context, node Client) (faults []string) {
-	r, err := c.unadopted(ctx, node)
+	r, err := admin.Unadopted.Ask(ctx, node, admin.AdoptionChange{IgnoreClients: c.set["ignore-clients"]})
 	if err != nil {
 		return []string{"it is unknown whether the old cluster has other virtual hosts: " + err.Error()}
 	}

@@ -73,17 +73,11 @@ func (l protocolListing) run(ctx context.Context, c *call, node Client) error {
 		c.args, shown = nil, headers(l.columns())
 	}
 	return streamed(c, l.columns(), shown, func(row func(info.Connection) error) error {
-		found := false
-		err := admin.ListConnections.Each(ctx, node, admin.None{}, func(conn info.Connection) error {
+		return admin.ListConnections.Each(ctx, node, admin.None{}, func(conn info.Connection) error {
 			if conn.Protocol != l.protocol && !slices.Contains(l.plugins, info.PluginOf(conn.Protocol)) {
 				return nil
 			}
-			found = true
 			return row(conn)
 		})
-		if err != nil || found || l.plugins == nil {
-			return err
-		}
-		return c.requireProtocol(ctx, node, l.protocol)
 	})
 }

@@ -28,7 +28,7 @@ func clusterStatusCommand() command {
 			}
 			if all, err := admin.ListListeners.All(ctx, node, admin.None{}); err == nil {
 				s.Listeners = all
-			} else if optional(err) != nil && admin.CodeOf(err) != admin.CodeUnavailable { // as after stop_app
+			} else if admin.CodeOf(err) != admin.CodeUnavailable { // as after stop_app
 				return err
 			}
 			switch c.format {

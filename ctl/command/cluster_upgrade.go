@@ -70,7 +70,7 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 		losses, err = plan.Losses(ctx, node)
 		return err
 	})
-	if optional(err) != nil && !cc.Bool("force") {
+	if err != nil && !cc.Bool("force") {
 		return fmt.Errorf("find out what the consumers hold (--force goes on without that): %w", err)
 	}
 	return acceptLosses(env, "upgrade", losses, cc.Bool)
@@ -140,13 +140,12 @@ func upgradeNode(ctx context.Context, r *localcluster.Runner, env Env, n localcl
 			return critical.Queues, err
 		})
 	})
-	if err := lacking(r, n, "await_online_synchronized_mirror", err); err != nil {
+	if err != nil {
 		return err
 	}
 	r.Progress("%s: draining", n.Name)
 	err = withNode(ctx, env, n, func(node Client) error { return admin.Drain.Do(ctx, node, admin.None{}) })
-	drained := err == nil
-	if err := lacking(r, n, "drain", err); err != nil {
+	if err != nil {
 		return err
 	}
 	if err := r.StopNode(ctx, n); err != nil {
@@ -156,12 +155,10 @@ func upgradeNode(ctx context.Context, r *localcluster.Runner, env Env, n localcl
 		return fmt.Errorf("%w\nThe nodes after it run as before. If it has ended, start it with 'cluster start-node' "+
 			"of the binary that it ran, and end its maintenance with 'rabbitmq-upgrade revive'", err)
 	}
-	if drained {
-		r.Progress("%s: reviving", n.Name)
-		err := withNode(ctx, env, n, func(node Client) error { return admin.Revive.Do(ctx, node, admin.None{}) })
-		if err := lacking(r, n, "revive", err); err != nil {
-			return err
-		}
+	r.Progress("%s: reviving", n.Name)
+	err = withNode(ctx, env, n, func(node Client) error { return admin.Revive.Do(ctx, node, admin.None{}) })
+	if err != nil {
+		return err
 	}
 	r.Progress("%s: waiting for its mirrors", n.Name)
 	return withNode(ctx, env, n, func(node Client) error {

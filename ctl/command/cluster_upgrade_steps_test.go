@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/localcluster"
 	"warren/dataplane/info"
-	"warren/metadata/state"
 )
 
 // An upgrade names the queues that keep it waiting, while it waits and when it gives up.
@@ -35,17 +33,6 @@ func TestUpgradeNamesQueues(t *testing.T) {
 			t.Error(err)
 		}
 	})
-}
-
-// A node that refuses to be drained for the cluster's sake must not be stopped.
-func TestUpgradeSkipsOnlyWhatTheVersionLacks(t *testing.T) {
-	r := &localcluster.Runner{Progress: func(string, ...any) {}}
-	flag := &state.Error{Code: state.CodeFeature, Kind: state.KindFeature, Name: state.FeatureLifecycle, Detail: "not enabled"}
-	for text, skipped := range map[string]bool{flag.Error(): true, "the cluster would lose its majority": false} {
-		if err := lacking(r, localcluster.Node{}, "drain", admin.Errorf(admin.CodeRefused, "%s", text)); (err == nil) != skipped {
-			t.Errorf("%s: %v", text, err)
-		}
-	}
 }
 
 func TestUpgradeDoesNotWaitForAStandIn(t *testing.T) {

@@ -253,7 +253,7 @@ func checkPortConnectivityCommand() command {
 			}
 			// The system completes a connection that the node has no descriptor for.
 			short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: s.Name})
-			if optional(err) != nil {
+			if err != nil {
 				return err
 			}
 			if len(short) > 0 && !short[0].Silent {
@@ -311,7 +311,7 @@ func checkVirtualHostsCommand() command {
 func checkInServiceCommand() command {
 	return diagnostic("check_in_service", "Fails unless a load balancer should send clients to the node, as is-in-service does",
 		timeoutUsage, "Checking if node %s is in service ...", func(ctx context.Context, c *call, node Client) error {
-			s, err := health.InService(ctx, node)
+			s, err := admin.InService.Ask(ctx, node, admin.None{})
 			switch {
 			case err != nil:
 				return err

@@ -97,16 +97,11 @@ func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Clie
 		return diagnosis, nil, err
 	}
 	diagnosis, err = admin.Examine.Ask(ctx, node, admin.Scope{Production: c.set["production"]})
-	examined := err == nil && diagnosis.Cluster != "" // a node whose application is stopped says only that
-	if examined && c.set["production"] && !diagnosis.Production {
-		return diagnosis, nil, errorf(exitUnavailable, "%s runs an earlier version, which cannot check the checklist for production. "+
-			"Ask a node that is upgraded with --node, or leave out --production", c.node)
-	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		return doctor.Unavailable(c.node, "It closed the connection before it answered, so it has stopped or is restarting.",
 			"Read in its log why, or ask another node with --node.", "journalctl --unit warren"), nil, nil
 	}
-	return c.diagnosisOrOlder(diagnosis, node, err)
+	return diagnosis, node, err
 }
 
 // localNode is a node on this machine that may stand in for the default one; "" if the user has named a node.

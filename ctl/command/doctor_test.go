@@ -6,12 +6,6 @@ import (
 	"warren/dataplane/info"
 )
 
-func TestOlderNodeDoesNotPassTheChecklistUnchecked(t *testing.T) {
-	s := newSession(t)
-	s.run("warren", "doctor").want(t, exitOK, "rmq1@localhost finds nothing wrong in cluster shop.\n", "")
-	s.run("warren", "doctor", "--production").want(t, exitUnavailable, "", "cannot check the checklist for production")
-}
-
 func TestStatusAndWhyAreCommandsOfWarren(t *testing.T) {
 	s := newSession(t)
 	for _, args := range [][]string{{"status"}, {"why", "orders"}} {

@@ -71,6 +71,11 @@ func (f *fakeNode) node() admin.Node {
 	}, []admin.Handler{
 		admin.HandleAction(admin.SetPolicy, f.setPolicy),
 		admin.HandleQuery(admin.PolicySingleCopies, f.policySingleCopies),
+		admin.HandleQuery(admin.PolicyTies, nothing[admin.PolicyTrial, []admin.PolicyTie]),
+		admin.HandleQuery(admin.PolicyWarnings, nothing[admin.PolicyTrial, []string]),
+		admin.HandleQuery(admin.ClearingWarnings, nothing[admin.PolicyTrial, []string]),
+		admin.HandleList(admin.ShortOfDescriptors, nothing[admin.Named, []admin.Shortage]),
+		admin.HandleAction(admin.SetEventExchange, func(context.Context, admin.Switch) error { return nil }),
 		admin.HandleAction(admin.ClearPolicy, f.clearPolicy),
 		admin.HandleList(admin.ListPolicies, f.listPolicies),
 		admin.HandleAction(admin.SetOperatorPolicy, f.setOperatorPolicy),
@@ -94,6 +99,9 @@ func (f *fakeNode) node() admin.Node {
 		admin.HandleQuery(admin.PublishSalvage, f.publishSalvage),
 	})
 }
+
+// nothing answers a request with the zero value.
+func nothing[Q, A any](context.Context, Q) (zero A, _ error) { return zero, nil }
 
 func (f *fakeNode) nodeStatus(ctx context.Context, _ admin.None) (admin.NodeStatus, error) {
 	if f.hang {

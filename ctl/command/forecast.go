@@ -113,3 +113,10 @@ func (c *call) reportFailovers(lose admin.Fates, node string) {
 		c.warn(fmt.Sprintf("%d more queues may have lost messages; 'warren doctor' lists them", more))
 	}
 }
+
+// foresee asks for a forecast, and warns of what the forecast has to assume.
+func (c *call) foresee(ctx context.Context, node admin.Node, plan admin.Plan) (admin.StopOutcome, error) {
+	outcome, err := admin.Forecast.Ask(ctx, node, plan)
+	c.warnOfUnchecked(outcome.Unchecked)
+	return outcome, err
+}

@@ -207,11 +207,8 @@ func forgetNodeCommand() command {
 			if err != nil {
 				return err
 			}
-			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.Named{Name: target}) // an older node does not say
-			cost, err := admin.Forecast.Ask(ctx, node, admin.Plan{Remove: []string{target}})
-			if err := c.guardOlderNode(ctx, node, target, err); err != nil {
-				return err
-			}
+			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.Named{Name: target}) // ForgetNode reports what is wrong
+			cost, _ := admin.Forecast.Ask(ctx, node, admin.Plan{Remove: []string{target}})
 			err = admin.ForgetNode.Do(ctx, node, admin.Removal{Name: target, Force: c.set["force"]})
 			switch admin.CodeOf(err) {
 			case admin.CodeNotFound:

@@ -43,7 +43,7 @@ func transferCommand() command {
 // describedQueue is a queue with its figures, for a warning. It is the zero value if the queue cannot be found or asked.
 func describedQueue(ctx context.Context, node Client, vhost, name string) info.Queue {
 	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: vhost, Name: name, Figures: true})
-	for _, q := range queues { // a node of an older version lists all
+	for _, q := range queues {
 		if q.Name == name {
 			return q
 		}

@@ -166,5 +166,5 @@ func (c *call) switchEventExchange(ctx context.Context, on bool) error {
 		}
 		return nil
 	}
-	return c.unlessNeeded(admin.SetEventExchange.Do(ctx, c.dialled, admin.Switch{On: on}), on)
+	return admin.SetEventExchange.Do(ctx, c.dialled, admin.Switch{On: on})
 }

@@ -96,7 +96,7 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 	_, before := c.enabledProtocols(ctx)
 	on, err := admin.SwitchPlugins.Ask(ctx, c.dialled, change)
 	if err != nil {
-		return c.unlessNeeded(err, len(change.Enable) > 0)
+		return err
 	}
 	if unsaved != nil && (len(byName) > 0 || !slices.Equal(before, on)) {
 		c.warn("the change lasts until the node stops, since the list of plugins cannot be written")

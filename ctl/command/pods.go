@@ -11,7 +11,6 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin"
-	"warren/ctl/health"
 	"warren/ctl/kubernetes"
 )
 
@@ -61,7 +60,7 @@ func fillSecret(ctx context.Context, name string, env Env) error {
 func checkReadyCommand() command {
 	return diagnostic("check_ready", "Fails unless the node is in service and, since its start, has got the copies that running masters send it",
 		timeoutUsage, "Checking if node %s is ready ...", func(ctx context.Context, c *call, node Client) error {
-			service, err := health.InService(ctx, node)
+			service, err := admin.InService.Ask(ctx, node, admin.None{})
 			if err != nil {
 				return err
 			}

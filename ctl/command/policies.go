@@ -110,7 +110,7 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 // askForWarnings comes before the change, since the node compares with what the queues have.
 func askForWarnings(ctx context.Context, node Client, q admin.Query[admin.PolicyTrial, []string], t admin.PolicyTrial) []string {
 	warnings, err := q.Ask(ctx, node, t)
-	if optional(err) != nil {
+	if err != nil {
 		return []string{"what it does to its queues could not be checked: " + admin.TextOf(err)}
 	}
 	return warnings
@@ -119,7 +119,7 @@ func askForWarnings(ctx context.Context, node Client, q admin.Query[admin.Policy
 // warnOfTies warns that another policy of the same priority matches the same queue.
 func warnOfTies(ctx context.Context, c *call, node Client, t admin.PolicyTrial) {
 	ties, err := admin.PolicyTies.Ask(ctx, node, t)
-	if optional(err) != nil {
+	if err != nil {
 		print(c.env.Stderr, fmt.Sprintf("Warning: the policy is set, but its priority could not be compared with that of others: %v\n", err))
 	}
 	for _, tie := range ties {

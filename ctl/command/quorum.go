@@ -233,7 +233,7 @@ func shrinkCommand() command {
 
 // resized prints what grow or shrink did. It fails if a queue did not change: a script must not go on as if all had.
 func (c *call) resized(queues []admin.Resized, err error) error {
-	switch admin.CodeOf(optional(err)) {
+	switch admin.CodeOf(err) {
 	case "":
 	case admin.CodeNotFound:
 		return badArguments("node %s is not a member of the cluster", c.args[0])

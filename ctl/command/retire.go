@@ -267,8 +267,7 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 		if err := admin.Drain.Do(ctx, node, admin.None{}); err != nil {
 			return false, err
 		}
-		// A version that lacks the request stays in maintenance over a restart anyway.
-		if err := admin.MarkRetiring.Do(ctx, node, admin.None{}); optional(err) != nil {
+		if err := admin.MarkRetiring.Do(ctx, node, admin.None{}); err != nil {
 			return false, err
 		}
 		queues, err := r.masters(ctx, there.node)
@@ -315,7 +314,7 @@ func (r retirement) moveMirrors(ctx context.Context, there *call, _ Client) erro
 		case errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout:
 			return errorf(exitTempFail, "time is up, and the copies that take the place of those on %s are not complete yet; "+
 				"they go on being filled", there.node)
-		case optional(err) != nil: // foresee says that
+		case err != nil:
 			return err
 		}
 	}

@@ -78,7 +78,6 @@ func acceptLosses(env Env, action string, losses disconnect.Losses, given func(o
 	check(losses.Transient, "discard-transient")
 	check(losses.Exclusive, "discard-transient")
 	check(losses.Restart, "discard-transient")
-	check(losses.LastAttempt, "force")
 	check(losses.Overflow, "allow-overflow")
 	check(losses.Expiry, "discard-expired")
 	if len(refused) == 0 {

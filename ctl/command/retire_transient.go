@@ -192,7 +192,7 @@ func clearOperatorPolicies(ctx context.Context, node Client, name string) error 
 	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 	for _, v := range vhosts {
 		policies, listing := admin.ListOperatorPolicies.All(ctx, node, admin.Named{VHost: v.Name})
-		err = errors.Join(err, optional(listing))
+		err = errors.Join(err, listing)
 		if slices.ContainsFunc(policies, func(p info.Policy) bool { return p.Name == name }) {
 			err = errors.Join(err, admin.ClearOperatorPolicy.Do(ctx, node, admin.Named{VHost: v.Name, Name: name}))
 		}

@@ -22,7 +22,7 @@ func tracingCommand(name, summary, doing, done string) command {
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			on := name == "trace_on"
 			err := admin.SetTracing.Do(ctx, node, info.VHost{Name: c.vhost, Tracing: on})
-			if c.unlessNeeded(err, on) != nil {
+			if err != nil {
 				return err
 			}
 			return c.value(fmt.Sprintf("Trace %s for vhost %s", done, c.vhost))

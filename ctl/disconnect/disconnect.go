@@ -36,7 +36,7 @@ func (l Loss) String() string {
 }
 
 // Losses has a Loss for each cause.
-type Losses struct{ Deletion, Transient, Exclusive, Restart, Overflow, Expiry, Pause, Stranded, LastAttempt Loss }
+type Losses struct{ Deletion, Transient, Exclusive, Restart, Overflow, Expiry, Pause, Stranded Loss }
 
 // addDeleted counts the backlog of an auto-delete queue that loses its last consumer. byMove says that the move of its master cancels
 // that consumer.
@@ -89,9 +89,6 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 			cause: "their time to live is within the pause of about " + admin.Span(p.Pause), Remedy: "Let the queues get empty, add a dead letter exchange",
 		},
 		Stranded: Loss{cause: "they expire into queues that are not durable", Remedy: "Let the queues get empty, route their dead letters to durable ones"},
-		LastAttempt: Loss{
-			cause: "consumers hold them on their last attempt, which a node before 0.6.0 counts", Remedy: "Let the consumers finish, add a dead letter exchange",
-		},
 	}
 	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
 	for i := 0; err == nil && i < len(vhosts); i++ {
@@ -112,8 +109,8 @@ func (p Plan) judgeVHost(ctx context.Context, n admin.Node, vhost string, all *L
 		if q.Messages > 0 && q.Consumers+q.MessagesUnacknowledged > 0 {
 			consumed = append(consumed, q)
 		}
-		if err == nil && q.ReturnLoss == nil {
-			err = p.estimateOlder(ctx, n, q, all)
+		if q.ReturnLoss == nil {
+			q.ReturnLoss = &info.ReturnLoss{}
 		}
 	}
 	if err == nil {

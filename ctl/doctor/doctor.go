@@ -81,7 +81,7 @@ var Kinds = []string{
 	"node_unavailable", "no_majority", "sealed", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
 	"two_clusters", "alarm", "disk_filling", "deliveries_waiting", "vhost_quota",
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
-	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
+	"queue_limit", "majority_endangered", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"processor_throttled", "disk_slow", "link_slow", "clock_wrong",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",

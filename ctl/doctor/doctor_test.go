@@ -102,7 +102,6 @@ func TestFindings(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			f.Outlook.Features = []string{state.FeatureQueueTypes}
 			f.Policies = []*state.Policy{{Vhost: "/", Name: "p", ApplyTo: "all", Definition: keys}}
 		}, "warning policy_unmet"},
 		{func(f *Facts) {
@@ -133,7 +132,6 @@ func TestFindings(t *testing.T) {
 		{refusing(admin.Refusal{Kind: admin.RefusalAdoption, VHost: "/"}, "a", "b", "c"), "critical adoption_refusing"},
 		{refusing(admin.Refusal{Kind: admin.RefusalNoListener}, "b"), "note no_listener"},
 		{refusing(admin.Refusal{Kind: admin.RefusalClosed}, "a", "b", "c"), "critical no_service, warning node_suspended"},
-		{refusing(admin.Refusal{Kind: admin.RefusalUnknown}, "a", "b", "c"), "warning node_suspended"},
 		{reporting(func(r *admin.NodeReport) { r.Status.FilesUsed, r.Status.SocketsLimit = 81, 100 }), "warning clients_refused"},
 		{func(f *Facts) { f.ConnectionLimits = map[string]int64{"/": 1} }, ""},
 		{func(f *Facts) { f.ConnectionLimits = map[string]int64{"/": 0} }, "warning vhost_full"},

@@ -2,12 +2,10 @@ package doctor
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 
@@ -15,7 +13,6 @@ import (
 const recentDrop = time.Minute
 
 func (e *examination) mqtt() {
-	e.mqttDisabled()
 	e.nearCeiling(queueCeiling{
 		kind: "mqtt_session_limit", what: "queues of MQTT sessions", key: state.SessionLimit, count: e.SessionQueues,
 		cure: "Delete the queues of devices that are gone for good", limit: func(s *admin.NodeStatus) int { return s.MQTT.SessionLimit },
@@ -28,19 +25,6 @@ func (e *examination) mqtt() {
 	if !e.Limited { // a node counts for all virtual hosts together
 		e.slowSubscribers()
 	}
-}
-
-// mqttDisabled finds ports at which every CONNECT is refused.
-func (e *examination) mqttDisabled() {
-	open := e.nodesThat(func(n info.Node) bool { return slices.Contains(e.Reports[n.Name].Status.Plugins, info.PluginMQTT) })
-	if len(open) == 0 || e.Cluster.Knowledge.Age < 0 || slices.Contains(e.Outlook.Features, state.FeatureRelease3) {
-		return
-	}
-	e.add(admin.Finding{
-		Kind: "mqtt_disabled", Severity: admin.SeverityCritical, Summary: "All MQTT clients are refused",
-		Cause: "MQTT is turned on at " + strings.Join(open, ", ") + ", but needs the feature flag " + state.FeatureRelease3 + ".",
-		Cure:  "Upgrade all nodes, and enable the flag.", Command: e.ctl("enable_feature_flag", state.FeatureRelease3),
-	})
 }
 
 // retainedLimits finds the tables of retained messages that are full, or nearly. The limits are those of the master's node.

@@ -24,7 +24,6 @@ func TestFindingsOfMQTT(t *testing.T) {
 		change func(*Facts)
 		want   string
 	}{
-		{func(f *Facts) { f.Outlook.Features = nil }, "critical mqtt_disabled"},
 		{func(f *Facts) { f.SessionQueues = 89 }, ""},
 		{func(f *Facts) { f.SessionQueues = 90 }, "note mqtt_session_limit"},
 		{func(f *Facts) { f.SessionQueues = 100 }, "critical mqtt_session_limit"},
@@ -39,7 +38,6 @@ func TestFindingsOfMQTT(t *testing.T) {
 		{overflowed(0), ""},
 	} {
 		f := healthy()
-		f.Outlook.Features = []string{state.FeatureRelease3}
 		f.Reports["a"] = admin.NodeReport{Status: admin.NodeStatus{
 			Running: true, Plugins: []string{info.PluginMQTT}, MQTT: admin.MQTTStatus{SessionLimit: 100, RetainedLimit: 100, RetainedBytes: 1000},
 		}}

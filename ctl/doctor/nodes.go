@@ -75,7 +75,7 @@ func (e *examination) serves(n info.Node) bool {
 	report := e.Reports[n.Name]
 	all := slices.Concat(health.RefusalsOfState(report.Status), report.Refusals)
 	return !n.Witness && !slices.ContainsFunc(all, func(r admin.Refusal) bool {
-		return r.VHost == "" && r.Kind != admin.RefusalUnknown && r.Kind != admin.RefusalDisk && r.Kind != admin.RefusalLoginService
+		return r.VHost == "" && r.Kind != admin.RefusalDisk && r.Kind != admin.RefusalLoginService
 	})
 }
 

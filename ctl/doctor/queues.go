@@ -259,7 +259,7 @@ func (e *examination) policies() {
 // uselessPolicy reports a policy whose keys no single type of queue has, so that it applies to none.
 func (e *examination) uselessPolicy(p *state.Policy) {
 	reasons := check.PassedOver(p, nil)
-	if len(reasons) == 0 || !slices.Contains(e.Outlook.Features, state.FeatureQueueTypes) {
+	if len(reasons) == 0 {
 		return
 	}
 	e.add(admin.Finding{

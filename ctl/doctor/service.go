@@ -30,7 +30,7 @@ func (e *examination) refuses(node, kind string) bool {
 func (e *examination) sees(vhost string) bool { return !e.Limited || slices.Contains(e.VHosts, vhost) }
 
 // withOwnFinding are the refusals that other findings report.
-var withOwnFinding = []string{admin.RefusalState, admin.RefusalSealed, admin.RefusalDisk, admin.RefusalLoginService, admin.RefusalFlag}
+var withOwnFinding = []string{admin.RefusalState, admin.RefusalSealed, admin.RefusalDisk, admin.RefusalLoginService}
 
 // ports finds the ports that turn clients away, unless a finding about their whole node has said so.
 func (e *examination) ports() {
@@ -98,9 +98,6 @@ func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
 		f.Kind, f.Severity, f.Summary = "node_suspended", admin.SeverityWarning, node+" takes no new connections"
 		f.Cure = "If an operator has run suspend_listeners, open its listeners again. Otherwise look at connection_max and at firewalls."
 		f.Command = Command("rabbitmqctl", node, "resume_listeners")
-	case admin.RefusalUnknown:
-		f.Kind, f.Severity, f.Summary = "node_suspended", admin.SeverityWarning, "Whether "+node+" takes new connections is unknown"
-		f.Cure, f.Command = "Try its ports on its own host, or upgrade it.", Command("rabbitmq-diagnostics", node, "check_port_connectivity")
 	}
 	return f
 }

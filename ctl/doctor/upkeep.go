@@ -9,7 +9,6 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/why"
-	"warren/dataplane/info"
 )
 
 // oldBackup is the age at which a nightly backup has been missed; the alert WarrenBackupOld has the same.
@@ -265,10 +264,6 @@ func (e *examination) versions() {
 		}
 		if len(nodes) == 1 {
 			parts = append(parts, "some of these builds lack feature flags that others have")
-		}
-		noProbe := func(n info.Node) bool { return e.Reports[n.Name].Sections[admin.ReportDisk].Unsupported }
-		if untried := e.nodesThat(noProbe); len(untried) > 0 {
-			parts = append(parts, "whether the disk of "+strings.Join(untried, " and of ")+" takes writes is unknown")
 		}
 		e.add(admin.Finding{
 			Kind: "mixed_versions", Severity: admin.SeverityWarning, Summary: "The nodes run different versions",

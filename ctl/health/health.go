@@ -16,7 +16,7 @@ import (
 func Alarms(ctx context.Context, node admin.Node, of string) ([]info.Alarm, admin.Knowledge, error) {
 	began := time.Now()
 	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: of})
-	if err != nil && !admin.Unsupported(err) {
+	if err != nil {
 		return nil, admin.Knowledge{}, err
 	}
 	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // after the wait for the peers, so that it is current
@@ -119,7 +119,7 @@ func (v Verdict) Safe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
 // Critical asks a node what forbids stopping it: admin.CriticalQueues or admin.QuorumCritical. Nothing does if the cluster has no
 // other node.
 func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (Verdict, error) {
-	critical, err := askCritical(ctx, node, request)
+	critical, err := request.Ask(ctx, node, admin.None{})
 	if err != nil || critical.Alone {
 		return Verdict{Critical: admin.Critical{Alone: critical.Alone}}, err
 	}

@@ -8,33 +8,6 @@ import (
 	"warren/dataplane/info"
 )
 
-// earlierNode answers as a node that neither counts votes nor knows quorum queues. third is the status of node c.
-func earlierNode(third string, queues ...info.Queue) admin.Node {
-	return admin.NewHandlers(nil, []admin.Handler{
-		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
-		admin.HandleList(admin.ListQueues, func(context.Context, admin.QueueQuery) ([]info.Queue, error) { return queues, nil }),
-		admin.HandleQuery(admin.CriticalQueues, func(context.Context, admin.None) (admin.Critical, error) { return admin.Critical{}, nil }),
-		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
-			return admin.Cluster{Node: "a", Nodes: []info.Node{
-				{Name: "a", Status: "running", Voter: true},
-				{Name: "b", Status: "running", Voter: true},
-				{Name: "c", Status: third, Voter: true},
-			}}, nil
-		}),
-	})
-}
-
-func TestVotesOfAnEarlierNodeAreCounted(t *testing.T) {
-	for third, safe := range map[string]bool{"running": true, "down": false} {
-		for _, request := range []admin.Query[admin.None, admin.Critical]{admin.CriticalQueues, admin.QuorumCritical} {
-			verdict, err := Critical(t.Context(), earlierNode(third), request)
-			if err != nil || verdict.Safe() != safe {
-				t.Errorf("with a third node that is %s: %+v, %v", third, verdict, err)
-			}
-		}
-	}
-}
-
 // The peer falls silent just before the check, so the node does not count it as silent yet.
 func TestAlarmsOfAPeerThatDidNotAnswerAreUnknown(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
@@ -49,24 +22,9 @@ func TestAlarmsOfAPeerThatDidNotAnswerAreUnknown(t *testing.T) {
 	}
 }
 
-func TestQueuesOfAnEarlierNodeAreJudgedByItsListing(t *testing.T) {
-	mirrors := []info.PID{{Node: "a"}, {Node: "c"}}
-	node := earlierNode("running",
-		info.Queue{Name: "strict", Type: "classic", Node: "b", InSync: mirrors, SynchronisedCopies: 3, MinCopies: 3},
-		info.Queue{Name: "spare", Type: "classic", Node: "b", InSync: mirrors, SynchronisedCopies: 3, MinCopies: 2},
-		info.Queue{Name: "elsewhere", Type: "classic", Node: "b", InSync: mirrors[1:], SynchronisedCopies: 2, MinCopies: 2},
-		info.Queue{Name: "waits", Type: "classic", Node: "c", State: "down", Mirrored: true},
-		info.Queue{Name: "alone", Type: "classic", Node: "c", State: "down"})
-	if v, err := Critical(t.Context(), node, admin.CriticalQueues); err != nil || len(v.Queues) != 1 || v.Queues[0].Name != "strict" {
-		t.Errorf("the stop is forbidden by %+v, %v", v.Queues, err)
-	}
-	if waiting, err := AwaitedBy(t.Context(), node, "c"); err != nil || len(waiting) != 1 || waiting[0].Name != "waits" {
-		t.Errorf("%+v wait for the node, %v", waiting, err)
-	}
-}
-
 func TestAlarmOfANodeThatIsDownIsMarkedAsOld(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
+		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.Named) ([]admin.Shortage, error) { return nil, nil }),
 		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{
 				Nodes:  []info.Node{{Name: "a", Status: "running"}, {Name: "b", Status: "down"}},

@@ -14,7 +14,6 @@ var obstacles = map[clients.Obstacle]string{
 	clients.PortClosed:     admin.RefusalClosed,
 	clients.HandshakeFails: admin.RefusalCertificate,
 	clients.PortFull:       admin.RefusalPortFull,
-	clients.FlagDisabled:   admin.RefusalFlag,
 	clients.DefaultMissing: admin.RefusalDefault,
 }
 

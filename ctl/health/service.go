@@ -29,7 +29,7 @@ func VHostTrouble(ctx context.Context, node admin.Node, s admin.NodeStatus) (str
 	if !s.Running {
 		return "the node is " + s.State, nil
 	}
-	all, err := Refusals(ctx, node)
+	all, err := admin.Refusals.All(ctx, node, admin.None{})
 	if i := slices.IndexFunc(all, admin.Refusal.Trouble); i >= 0 {
 		return "the node turns clients away: " + all[i].Text, err
 	}

@@ -105,9 +105,8 @@ func (s Survey) ownCuts() (cuts []forecast.Cut) {
 	return cuts
 }
 
-// Unchecked says what a forecast has to assume. It forbids no stop, or no upgrade could get past an older node.
-func (s Survey) Unchecked() []string {
-	all := s.untriedDisks()
+// Unchecked says what a forecast has to assume. It forbids no stop.
+func (s Survey) Unchecked() (all []string) {
 	if c := s.Complete(forecast.Cluster{}); len(c.Open) > 0 && len(c.NoLogins) == len(c.Open) {
 		all = append(all, "whether the clients of a node that stops can log in again: "+
 			"no node that is in service can use all login services")

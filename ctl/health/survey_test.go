@@ -18,7 +18,6 @@ func TestSurveyCountsOnNothingUnknown(t *testing.T) {
 	}{
 		{admin.ReportDisk, admin.Outcome{State: admin.OutcomeFine}, "[] [] 0"},
 		{admin.ReportDisk, admin.Outcome{}, "[b] [] 0"},
-		{admin.ReportDisk, older, "[] [] 1"},
 		{admin.ReportKnowledge, admin.Outcome{}, "[b] [] 0"},
 		{admin.ReportRefusals, failed, "[] [b] 0"},
 		{admin.ReportLogins, admin.Outcome{}, "[] [b] 0"},

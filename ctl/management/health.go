@@ -218,7 +218,7 @@ func (r *request) checkCertificates() (any, error) {
 
 // checkInService answers load balancers, which have no credentials.
 func (r *request) checkInService() (any, error) {
-	s, err := health.InService(r.Context(), r.node())
+	s, err := admin.InService.Ask(r.Context(), r.node(), admin.None{})
 	switch {
 	case err != nil || len(s.Refusals) == 0:
 		return healthyUnless(err)
@@ -233,7 +233,7 @@ func (r *request) checkConnections() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	refusals, err := health.Refusals(r.Context(), r.node())
+	refusals, err := admin.Refusals.All(r.Context(), r.node(), admin.None{})
 	limit := uint64(r.api.cfg.ConnectionMax)
 	for _, refusal := range refusals {
 		if refusal.Kind == admin.RefusalDescriptors || refusal.Kind == admin.RefusalConnections && s.Connections < limit {
@@ -270,7 +270,7 @@ func (r *request) checkClusterSize() (any, error) {
 // the check only fetches from the queue. It must pass then: liveness probes would otherwise restart a node that its consumers are emptying.
 func (r *request) checkAliveness() (any, error) {
 	const queue = "aliveness-test"
-	refusals, err := health.Refusals(r.Context(), r.node())
+	refusals, err := admin.Refusals.All(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return nil, err
 	}

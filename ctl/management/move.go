@@ -69,8 +69,5 @@ func (r *request) move() (any, error) {
 	}
 	t, err := admin.MoveMessages.Ask(r.Context(), r.node(), o)
 	result := moved{t.Done, t.Failed, t.Uncertain, t.Spared}
-	if admin.CodeOf(err) == admin.CodeUnsupported && !o.DryRun {
-		result, err = r.moveAsClient(count, to)
-	}
 	return result, r.audit("move_messages", messageFault(err))
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -75,8 +74,6 @@ func messageFault(err error) error {
 		return exceptionFault(door.Errorf(door.AccessRefused, "%s", admin.TextOf(err)))
 	case admin.CodeNotFound:
 		return missing(admin.TextOf(err))
-	case admin.CodeUnsupported:
-		return &fault{status: http.StatusNotImplemented, kind: "older_version", reason: admin.TextOf(err)}
 	}
 	return err
 }

@@ -10,7 +10,6 @@ import (
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/door"
-	"warren/dataplane/link"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -36,10 +35,7 @@ func (a *adapter) caughtUp() error {
 func (a *adapter) peer(name string) admin.Node {
 	return admin.Over(func(ctx context.Context, request []byte) ([]byte, error) {
 		answer, err := a.n.AskPeer(ctx, name, request)
-		switch {
-		case errors.Is(err, link.ErrUnknownMethod):
-			return nil, admin.Errorf(admin.CodeUnsupported, "%s runs an older version", name)
-		case err != nil:
+		if err != nil {
 			return nil, admin.Errorf(admin.CodeUnreachable, "%v", err)
 		}
 		return answer, nil
@@ -136,7 +132,7 @@ func accessRefusal(err error) error {
 	return refusal(err)
 }
 
-// execute has all commands executed or none. A single one needs no Import, which older nodes do not know.
+// execute has all commands executed or none. A single one needs no Import.
 func (a *adapter) execute(ctx context.Context, cmds []state.Command) error {
 	switch len(cmds) {
 	case 0:

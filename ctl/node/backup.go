@@ -67,14 +67,7 @@ func addressed[A interface{ Addressee() string }, R any](
 
 func (a backupAdmin) restoreStep(b queuehost.Backups, ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
 	var q *state.Queue
-	enabled := false
-	a.n.View(func(s *state.State) {
-		q, _ = s.QueueByID(r.Queue)
-		enabled = s.FeatureEnabled(state.FeatureBackup)
-	})
-	if !enabled { // an older master would take the restore's origin for a dead letter's, and forget it
-		return snapshot.Progress{}, admin.Errorf(admin.CodeRefused, "the feature flag %s is not enabled", state.FeatureBackup)
-	}
+	a.n.View(func(s *state.State) { q, _ = s.QueueByID(r.Queue) })
 	p, err := b.Restore(ctx, r)
 	if errors.Is(err, backingqueue.ErrTooLarge) {
 		return p, admin.Errorf(admin.CodeRefused, "a message is too large for the disk of %s", a.cfg.Node)
@@ -100,13 +93,10 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 		c = admin.BackupClusterInfo{
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
-			Restores: s.FeatureEnabled(state.FeatureBackup), Sites: s.FeatureEnabled(state.FeatureRelease3),
-			DefaultType: a.cfg.Config.QueueTypes.Default, Seals: s.FeatureEnabled(state.FeatureRelease5), Seal: s.Seal(),
+			Restores: true, Counts: true, Sites: true, Seals: true, KeepsSurplus: true,
+			DefaultType: a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
 			Version: a.cfg.Version, LoadsDefinitions: a.cfg.Config.LoadsDefinitions(), StaticShovels: len(a.cfg.Config.Shovels),
 		}
-		_, older := s.Unsupported(state.FeatureRelease3)
-		c.Counts, c.Predecessors = !older, analysis.Predecessors(s)
-		c.KeepsSurplus = s.FeatureEnabled(state.FeatureRelease6) // until then, a rollback would drop it
 		for _, n := range s.Nodes() {
 			c.Addresses[n.Name] = n.Addresses.Internode
 		}

@@ -9,7 +9,7 @@ import (
 	"warren/metadata/state"
 )
 
-// The manual and list_feature_flags explain every flag.
+// list_feature_flags explains every flag, and the manual those above the floor.
 func TestGeneratedFlags(t *testing.T) {
 	flags := ownFlags()
 	names := state.SupportedFeatures()
@@ -20,7 +20,9 @@ func TestGeneratedFlags(t *testing.T) {
 		if !known {
 			t.Errorf("ownFlags does not explain %s", name)
 		}
-		table += recorded.Row("`"+name+"`", flag.since, flag.text)
+		if !slices.Contains(state.FloorFeatures(), name) {
+			table += recorded.Row("`"+name+"`", flag.since, flag.text)
+		}
 	}
 	recorded.Section(t, "../../docs/reference/feature-flags.md", "feature flags", table)
 }

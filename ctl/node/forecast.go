@@ -172,3 +172,12 @@ func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) m
 	}
 	return out
 }
+
+// markDeparting does nothing for a node that is up or gone.
+func (a forecaster) markDeparting(ctx context.Context, node string, on bool) error {
+	_, err := a.n.Propose(ctx, &state.MarkDeparting{Node: node, On: on})
+	if errors.Is(err, state.ErrNotFound) || errors.Is(err, state.ErrInUse) {
+		return nil
+	}
+	return refusal(err)
+}

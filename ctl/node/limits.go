@@ -128,11 +128,6 @@ func (a parameterAdmin) setGlobalParameter(ctx context.Context, p info.Parameter
 	if err != nil {
 		return refusal(err)
 	}
-	if cmd.Name == state.ClusterNameParameter {
-		if err := a.mayRename(ctx, cmd.Text); err != nil {
-			return err
-		}
-	}
 	return a.propose(ctx, cmd)
 }
 

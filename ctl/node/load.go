@@ -64,11 +64,6 @@ func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Defini
 			a.cfg.Log.Info("definitions imported", "node", a.cfg.Node, "objects", len(pending.Definitions),
 				"users_and_permissions", !pending.KeepsRights)
 			return nil
-		case errors.As(err, &missing) && missing.Code == state.CodeFeature:
-			pause = time.Minute // an upgrade is under way, which needs this node to serve
-			a.n.AdmitClients()
-			a.cfg.Log.Warn("the definitions wait for a feature flag", "node", a.cfg.Node, "error", err)
-			continue
 		case ctx.Err() != nil:
 			return nil
 		case errors.As(err, &refused) && refused.Code != admin.CodeUnavailable,

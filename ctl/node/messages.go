@@ -12,7 +12,6 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/history"
 	"warren/ctl/past/recorder"
-	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/triage"
 	"warren/dataplane/door"
 	"warren/dataplane/selection"
@@ -53,8 +52,6 @@ func triageRefusal(err error) error {
 	switch exception, refused := errors.AsType[*door.Error](err); {
 	case refused && exception.Code == door.AccessRefused:
 		return admin.Errorf(admin.CodeDenied, "%s", exception.Text)
-	case errors.Is(err, queuehost.ErrOldPeer):
-		return admin.Errorf(admin.CodeUnsupported, "%v", err)
 	case errors.Is(err, triage.ErrUnavailable):
 		return admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
@@ -124,7 +121,7 @@ func (a messageAdmin) tasks(
 			mu.Lock()
 			defer mu.Unlock()
 			all = append(all, some...)
-			if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+			if err != nil {
 				silence = admin.Errorf(admin.CodeUnavailable, "%s does not answer, so its tasks may go on; try again", n.Name)
 			}
 		})

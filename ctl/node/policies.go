@@ -219,13 +219,8 @@ func displacedMirrors(ctx context.Context, s *state.State, p *state.Policy) []st
 func (a policyAdmin) passedOver(p *state.Policy) (sentences []string) {
 	var queues []*state.Queue
 	var nodes []*state.Node
-	byType := false
-	a.n.View(func(s *state.State) {
-		queues, nodes, byType = s.VhostQueues(p.Vhost), s.Nodes(), s.FeatureEnabled(state.FeatureQueueTypes)
-	})
-	if byType {
-		sentences = check.PassedOver(p, queues)
-	}
+	a.n.View(func(s *state.State) { queues, nodes = s.VhostQueues(p.Vhost), s.Nodes() })
+	sentences = check.PassedOver(p, queues)
 	if sentence, fatal := check.Unmet(p, nodes); fatal {
 		sentences = append(sentences, sentence)
 	}

@@ -119,11 +119,7 @@ func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *
 // policiesPassedOver names the policies that would apply to a queue if it were of another type.
 func (a replicaAdmin) policiesPassedOver(q *state.Queue) (sentences []string) {
 	var policies []*state.Policy
-	a.n.View(func(s *state.State) {
-		if s.FeatureEnabled(state.FeatureQueueTypes) {
-			policies = s.Policies(q.Vhost, false)
-		}
-	})
+	a.n.View(func(s *state.State) { policies = s.Policies(q.Vhost, false) })
 	for _, p := range policies {
 		reason := check.ForeignKey(p, q.Type)
 		if reason == "" || !p.ApplyTo.Covers(q.Type.PolicyKind()) {

@@ -153,7 +153,6 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 		background.Go(func() { a.notify(loading) })
 		background.Go(func() { a.announce(loading) })
 	}
-	background.Go(func() { a.reportPatterns(loading) })
 	background.Go(func() { a.prober.WatchDisk(loading) })
 	defer background.Wait()
 	loaded := make(chan error, 1)

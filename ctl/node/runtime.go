@@ -40,7 +40,6 @@ func (p process) handlers() []admin.Handler {
 		admin.HandleList(admin.Resolve, p.resolve),
 		admin.HandleQuery(admin.Process, p.describe),
 		admin.HandleList(admin.Certificates, p.certificates.List),
-		admin.HandleList(admin.RevocationLists, p.certificates.RevocationLists),
 	}
 }
 

@@ -134,7 +134,7 @@ func (a topologyAdmin) setEventExchange(ctx context.Context, to admin.Switch) er
 	return refusal(err)
 }
 
-// setTracing proposes nothing if there is nothing to change, so that turning tracing off needs no feature flag.
+// setTracing proposes nothing if there is nothing to change.
 func (a topologyAdmin) setTracing(ctx context.Context, to info.VHost) error {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return refusal(err)

@@ -9,10 +9,6 @@ import (
 // group says how many members a quorum queue or stream has, and why.
 func group(queue admin.Named, r admin.RingInfo) []Reason {
 	kind := map[string]string{"quorum": "a quorum queue", "stream": "a stream"}[r.Type]
-	if r.Voters == 0 {
-		return []Reason{{Kind: Warn, Cure: &Cure{Enable, "rabbitmqctl enable_feature_flag warren_queue_types"},
-			Text: fmt.Sprintf("Queue '%s' was declared as %s, and does not wait for a majority until the cluster has queue types.", queue.Name, kind)}}
-	}
 	all := []Reason{{Kind: OK, Text: fmt.Sprintf("Queue '%s' is %s: a confirm needs %d of %d members.", queue.Name, kind, r.MinCopies, r.Voters)}}
 	if n := len(r.Members); r.Status == "running" && n < r.Count {
 		all = append(all, Reason{Kind: Warn, Text: fmt.Sprintf("It is to have %d members, and has nodes for %d.", r.Count, n)})

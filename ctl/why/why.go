@@ -30,7 +30,6 @@ const (
 	Synchronise = "sync"    // copy to the mirrors what they lack
 	Mirror      = "mirror"  // set a policy that mirrors the queue
 	Promote     = "promote" // go on from the copy of a mirror
-	Enable      = "enable"  // enable a feature flag
 	Examine     = "examine" // find out what is wrong with the cluster
 )
 

@@ -18,8 +18,6 @@ import (
 type Config struct {
 	Node, Platform string
 	ClusterName    func() string
-	// Unavailable says why no client is served yet; nil if they are.
-	Unavailable func() error
 	// Mechanisms are those of auth_mechanisms. PLAIN and EXTERNAL count here.
 	Mechanisms []string
 	// Anonymous is the login of a client that names no user; without a Username such clients are refused.
@@ -30,8 +28,6 @@ type Config struct {
 	// Heartbeat is how often clients are asked to send something; 0 or less: never.
 	Heartbeat time.Duration
 	Convert   convert.Options
-	// KeepsTypes reports whether all nodes know the headers of property.AnnotationPrefix.
-	KeepsTypes func() bool
 }
 
 // TakeOver serves a connection on another protocol's port, of which that one has read the first bytes. It returns nil

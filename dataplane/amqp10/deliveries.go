@@ -231,7 +231,7 @@ func (d *delivering) annotate(r receipt, annotations wire.Map, released bool) er
 		headers[property.Releases] = r.releases + 1
 	}
 	delete(headers, "CC") // a consumer has no right to route
-	if len(annotations) > 0 && d.session.conn.cfg.KeepsTypes() {
+	if len(annotations) > 0 {
 		typed := maps.Clone(headers)
 		convert.KeepTypes(typed, annotations)
 		if links.Annotate(r.token, typed) == nil {

@@ -122,9 +122,7 @@ func (c *conn) credentials(init *wire.SASLInit) (cred door.Credentials, err erro
 
 func (c *conn) open(o *wire.Open) error {
 	idle := time.Duration(o.IdleTimeout) * time.Millisecond
-	switch err := c.cfg.Unavailable(); {
-	case err != nil:
-		return wire.Errorf(wire.NotAllowed, "%v", err)
+	switch {
 	case o.MaxFrameSize < wire.MinFrameSize:
 		return wire.Errorf(wire.InvalidField, "max-frame-size must be at least %d", wire.MinFrameSize)
 	case idle > 0 && idle < shortestIdleTimeout:

@@ -143,17 +143,6 @@ func TestAMQP10ManagementLink(t *testing.T) {
 	})
 }
 
-func TestAMQP10NeedsItsFeatureFlag(t *testing.T) {
-	withComputers(t, 1, "", func(t *testing.T, n []*member) {
-		n[0].config.Features = slices.DeleteFunc(slices.Clone(state.SupportedFeatures()), func(f string) bool { return f == state.FeatureRelease4 })
-		log := n[0].recordLog()
-		startAll(n...)
-		_, err := speakAMQP10(n[0], login{"guest", "guest", "/"})
-		fails(t, err, "EOF")
-		until(t, "the log has the cause", func() bool { return log.count("needs the feature flag warren_0_4") > 0 })
-	})
-}
-
 func TestAMQP10AndMQTTAnswerEachOther(t *testing.T) {
 	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
 		c, d := n[0].linkClient(), n[0].device(hello{}).on("answers/me", 1)

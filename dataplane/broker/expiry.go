@@ -14,7 +14,7 @@ import (
 	"warren/metadata/state"
 )
 
-// callAwaited (state.FeatureRelease5) asks whether a client of the node waits for the master of a queue.
+// callAwaited asks whether a client of the node waits for the master of a queue.
 const callAwaited = "queue.awaited"
 
 // awaitedTimeout is how long a node has to answer it, beyond the round trip.
@@ -42,7 +42,7 @@ func (n *Node) mayBeAwaited(ctx context.Context, q *state.Queue) bool {
 	var others []string
 	n.meta.View(func(s *state.State) {
 		for _, o := range s.Nodes() {
-			if o.Status.Up() && !o.Witness && o.Name != n.cfg.Node && s.FeatureEnabled(state.FeatureRelease5) {
+			if o.Status.Up() && !o.Witness && o.Name != n.cfg.Node {
 				others = append(others, o.Name)
 			}
 		}

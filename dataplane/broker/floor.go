@@ -114,19 +114,30 @@ func releaseWith(features []string) floor.Release {
 	return floor.Previous
 }
 
-// upgradeStep says which step of an upgrade this node waits for; "" if it waits for none.
-func (n *Node) upgradeStep() string {
+// UpgradeStep says which step of an upgrade this node waits for; "" if it waits for none.
+func (n *Node) UpgradeStep() string {
 	if n.caughtUp.Load() {
 		return ""
 	}
 	return n.memberReleases().MissingStep(n.floorWait.below.Load())
 }
 
-// logUpgradeStep logs upgradeStep when it changes.
+// logUpgradeStep logs UpgradeStep when it changes.
 func (n *Node) logUpgradeStep() {
-	step := n.upgradeStep()
+	step := n.UpgradeStep()
 	if step != "" && step != n.floorWait.logged {
 		n.log.Warn("node serves no clients yet", "reason", step)
 	}
 	n.floorWait.logged = step
+}
+
+// followFlags lets the store of messages use the formats that the enabled flags allow. Below the floor, it writes what every release reads.
+func (n *Node) followFlags(s *state.State) {
+	if !s.AtFloor() {
+		return
+	}
+	n.storage.Store().UsePacks()
+	if s.FeatureEnabled(state.FeatureRelease8) {
+		n.storage.Store().IndexPriorities()
+	}
 }

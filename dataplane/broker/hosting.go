@@ -260,9 +260,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	}
 	server.Clock, server.Admit, server.QueueTimeout = n.detector, inc.gate.Admit, inc.sessions.ConsumerTimeout
 	server.Silent = func(vhost, client string, silence time.Duration) {
-		if inc.queues.KnowsRelease7() { // an older node would copy the entry of the history, and show it as an incident
-			n.Events.Publish("connection.heartbeats.missed", "node", n.cfg.Node, "vhost", vhost, "client", client, "silence", silence.String())
-		}
+		n.Events.Publish("connection.heartbeats.missed", "node", n.cfg.Node, "vhost", vhost, "client", client, "silence", silence.String())
 	}
 	server.AwaitAwake = inc.stall.await
 	server.CheckCertificate = n.listeners.CheckCertificate

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -9,8 +8,6 @@ import (
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
-
-	"warren/metadata/state"
 )
 
 // One node's lack of memory blocks publishers on all, also on one that comes later, and ends with that node.
@@ -195,18 +192,6 @@ func TestLocalRandomFollowsTheMasters(t *testing.T) {
 			n[1].client().empties("ha", n[1].queue("ha").Master)
 			stopAll(n[0])
 			n = n[1:]
-		}
-	})
-}
-
-func TestLocalRandomNamesItsFeatureFlag(t *testing.T) {
-	withComputers(t, 1, "", func(t *testing.T, n []*member) {
-		startWithout(n, state.FeatureRelease4)
-		upgradeAll(n)
-		err := n[0].client().ExchangeDeclare("near", "x-local-random", true, false, false, false, nil)
-		refusal, ok := errors.AsType[*rabbit.Error](err)
-		if !ok || refusal.Code != rabbit.PreconditionFailed || !strings.Contains(refusal.Reason, state.FeatureRelease4) {
-			t.Errorf("got %v", err)
 		}
 	})
 }

@@ -88,7 +88,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.queues = queuehost.New(ctx, host)
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{
 		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
-		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin, TakesRepeats: inc.queues.KnowsRelease7,
+		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin,
 	})
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
@@ -99,7 +99,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.jobs = bridge.NewRunner(inc.log)
 	inc.relay = relay.Local{
 		Self: inc.self, Masters: inc.queues, Proxies: inc.proxies, Replies: inc.sessions, Relay: n.relay,
-		Pools: n.Alarms.Pools, Resume: inc.queues.Resume, MayHold: inc.queues.KnowsRelease4,
+		Pools: n.Alarms.Pools, Resume: inc.queues.Resume,
 	}
 	return inc
 }
@@ -227,7 +227,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	n.wasUp.Store(true)
 	n.absenceNoted.Store(false)
 	n.updateCalendar(starting) // before a message needs its era
-	return n.data.SetMember(n.identified.Load())
+	return n.data.SetMember()
 }
 
 // askBeforeVoting lets the node take part in the metadata group once another member has been asked about its disk.
@@ -438,9 +438,6 @@ func (inc *incarnation) queueDeleted(id backingqueue.ID) {
 
 // linkUp and linkDown are told of each peer link, in order.
 func (inc *incarnation) linkUp(id protocol.NodeID) {
-	if info, ok := inc.node.links.Peer(id.Name); ok && info.Limited() {
-		inc.proxies.Largest(id, info.LargestMessage())
-	}
 	inc.proxies.LinkUp(id)
 	inc.queues.LinkUp(id)
 }

@@ -68,7 +68,7 @@ func (n *Node) AbsentPeers(ctx context.Context) []string { return n.members.Abse
 
 // Waiting says what keeps a node that starts from being up, if it knows: the text is for operators. "" otherwise.
 func (n *Node) Waiting() string {
-	if what := n.upgradeStep(); what != "" {
+	if what := n.UpgradeStep(); what != "" {
 		return what
 	}
 	if what := n.meta.Waiting(); what != "" {

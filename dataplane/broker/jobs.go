@@ -67,7 +67,7 @@ func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 	}
 	fed := federation.Config{
 		Dialer: cfg.Dialer, Cluster: cfg.Cluster, OwnSite: cfg.OwnSite, Doubt: cfg.Doubt, View: cfg.View, Note: cfg.Note, Sources: cfg.Sources,
-		Demand: inc.queues.Demand, RabbitNames: s.FeatureEnabled(state.FeatureBridges),
+		Demand: inc.queues.Demand,
 	}
 	for _, l := range links {
 		all = append(all, fed.Job(l))

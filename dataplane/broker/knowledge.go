@@ -3,7 +3,6 @@ package broker
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -175,8 +174,8 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 	dialling.Wait()
 	faults := map[string]error{}
 	for i, m := range members {
-		// The first versions take the cookie and then refuse the protocol. A node that has gone meanwhile is Silent.
-		if err := failures[i]; err != nil && !errors.Is(err, link.ErrProtoUnknown) && n.Hears(m.Name) {
+		// A node that has gone meanwhile is Silent.
+		if err := failures[i]; err != nil && n.Hears(m.Name) {
 			faults[m.Name] = err
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"warren/dataplane/broker/relay"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )
 
@@ -33,8 +32,7 @@ const (
 // Calls between nodes that the parts do not answer themselves.
 const (
 	callPropose  = "metadata.forward"
-	callCluster  = "metadata.has-cluster" // asked by the first versions; see package membership
-	callOperator = "operator.request"     // one of package admin, in a call of its own
+	callOperator = "operator.request" // one of package admin, in a call of its own
 )
 
 func (n *Node) hello() link.Hello {
@@ -66,12 +64,6 @@ func register(n *Node) {
 		return n.meta.HandleForward(ctx, body)
 	})
 	n.links.HandleCall(callAwaited, link.Answer(n.awaited))
-	n.links.HandleCall(callCluster, func(context.Context, link.PeerID, []byte) ([]byte, error) {
-		if n.meta.Standing() == raftstore.Settled {
-			return []byte{1}, nil
-		}
-		return []byte{0}, nil
-	})
 	if n.cfg.Answer != nil {
 		n.links.HandleCall(callOperator, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 			return n.cfg.Answer(ctx, n, body)

@@ -110,14 +110,13 @@ type Node struct {
 	vitals    vitals.Meter
 	floorWait floorWait
 
-	identified atomic.Bool // state.FeatureIdentity is enabled
-	caughtUp   atomic.Bool
-	admitted   atomic.Bool // AdmitClients was called
-	abandoned  atomic.Bool // the node stops in order to return to its old cluster
-	next       atomic.Uint32
-	positions  shovel.Memory
-	stopAsked  chan struct{} // closed by Stop
-	stopOnce   sync.Once
+	caughtUp  atomic.Bool
+	admitted  atomic.Bool // AdmitClients was called
+	abandoned atomic.Bool // the node stops in order to return to its old cluster
+	next      atomic.Uint32
+	positions shovel.Memory
+	stopAsked chan struct{} // closed by Stop
+	stopOnce  sync.Once
 
 	// applyMu orders the metadata's changes and the beginning and end of incarnations.
 	applyMu   sync.Mutex

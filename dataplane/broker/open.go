@@ -60,7 +60,7 @@ func (n *Node) open() (err error) {
 		n.linkChain = links.ServerTLS.Certificates[0].Certificate
 		n.linkAuthorities = links.ServerTLS.ClientCAs
 	}
-	links.Hello, links.AcceptV1 = n.hello, n.acceptsV1
+	links.Hello = n.hello
 	links.NoDetours, links.Rerouted = n.cfg.Replication.DirectLinksOnly, n.rerouted
 	links.RequiredFeature = state.FloorFeature
 	links.Pinged = n.vitals.Pinged
@@ -136,7 +136,6 @@ func (n *Node) takeIdentity(messages string) error {
 	if err := n.data.SetOldMetadataAside(); err != nil {
 		return err
 	}
-	n.identified.Store(id.Identified)
 	_, err := n.data.NextIncarnation()
 	return err
 }
@@ -165,7 +164,7 @@ func (n *Node) openMetadata() (err error) {
 		Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
 		Disk: judgedDisk{n}, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
 		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
-		Links: judgedLinks{n}, Members: func() []string { return group.MemberNames() },
+		Links: judgedLinks{n}, Members: func() []string { return group.MemberNames() }, Cure: n.UpgradeStep,
 	})
 	n.peers.Serve(n.detector)
 	n.Traffic.Clock = n.detector

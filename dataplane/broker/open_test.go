@@ -13,7 +13,6 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/membership"
 	"warren/dataplane/broker/offline"
-	"warren/dataplane/link"
 	"warren/dataplane/vfs"
 	"warren/metadata/state"
 )
@@ -142,27 +141,6 @@ func TestResetLeavesTheCluster(t *testing.T) {
 			t.Errorf("a reset that is repeated: %v", err)
 		}
 		fails(t, membership.Leave(t.Context(), n[0].links, "b:25672", "rabbit@a"), "the node is up")
-	})
-}
-
-// The older handshake can be relayed by anybody. A new cluster refuses it, also before it has read its metadata again.
-func TestOlderHandshake(t *testing.T) {
-	withComputers(t, 3, "", func(t *testing.T, n []*member) {
-		a := n[0]
-		a.launch()
-		if !a.acceptsV1(link.ProtoRaft) || a.acceptsV1(link.ProtoAdmin) {
-			t.Error("an empty node must be able to join an older cluster, and must take no older tool")
-		}
-		startAll(n[1:]...)
-		until(t, "it serves", a.Ready)
-		if a.acceptsV1(link.ProtoRaft) {
-			t.Error("accepted in a new cluster")
-		}
-		stopAll(n...)
-		a.launch()
-		if a.acceptsV1(link.ProtoRaft) || a.acceptsV1(link.ProtoAdmin) {
-			t.Error("accepted after a restart")
-		}
 	})
 }
 

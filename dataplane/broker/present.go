@@ -67,7 +67,6 @@ func (p present) salvage() (salvage.Incarnation, bool) {
 	}
 	up := salvage.Incarnation{Context: inc.ctx, Number: inc.self.Incarnation, Routes: inc.routes, Proxies: inc.proxies}
 	p.meta.View(func(s *state.State) {
-		up.NotesTargets, up.Spares = s.FeatureEnabled(state.FeatureRelease3), s.FeatureEnabled(state.FeatureRelease5)
 		up.GivesBack = s.FeatureEnabled(state.FeatureRelease8)
 	})
 	return up, true

@@ -61,11 +61,7 @@ func (n *Node) serveProbation(ctx context.Context) {
 // linksAreSteady says whether this node and those whose links pass a trial are a majority without some nodes.
 func (n *Node) linksAreSteady(ctx context.Context, trial func(ctx context.Context, node string) bool, without ...string) bool {
 	var nodes []*state.Node
-	n.meta.View(func(s *state.State) {
-		if s.FeatureEnabled(state.FeatureRelease5) {
-			nodes = s.Nodes()
-		}
-	})
+	n.meta.View(func(s *state.State) { nodes = s.Nodes() })
 	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(time.Second))
 	defer cancel()
 	var steady atomic.Int64

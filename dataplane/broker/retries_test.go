@@ -114,22 +114,6 @@ func TestDrainTakesNoLastAttemptOfAQuorumQueue(t *testing.T) {
 	})
 }
 
-func TestRetriesWaitForTheFlag(t *testing.T) {
-	withComputers(t, 1, "", func(t *testing.T, n []*member) {
-		startWithout(n, state.FeatureRelease5)
-		upgradeAll(n)
-		c := n[0].client().declare("q", retryAfterAMinute("all"))
-		c.publish("q", "job")
-		in := c.consume("q")
-		check(t, next(t, in).Reject(true))
-		d := comesAt(t, in, time.Now(), 0)
-		n[0].do(&state.EnableFeature{Names: []string{state.FeatureRelease5}})
-		time.Sleep(time.Second)
-		check(t, d.Reject(true))
-		comesAt(t, in, time.Now().Add(time.Minute), 1)
-	})
-}
-
 func delayStep(to string) rabbit.Table {
 	return rabbit.Table{"x-message-ttl": 30_000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": to}
 }

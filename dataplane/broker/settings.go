@@ -159,7 +159,7 @@ func (c Config) links() (out link.Config, err error) {
 
 // DeclareNode is what declarations need to know of the node.
 func (c Config) DeclareNode() declare.Node {
-	return declare.Node{Name: c.Node, Locator: c.QueueMasterLocator, Types: typeSettings(c.QueueTypes), QuorumAsMirrored: c.QuorumAsMirrored}
+	return declare.Node{Name: c.Node, Locator: c.QueueMasterLocator, Types: typeSettings(c.QueueTypes)}
 }
 
 // typeSettings is what the configuration says about types of queues.
@@ -167,6 +167,6 @@ func typeSettings(types config.QueueTypes) declare.TypeSettings {
 	usual, _ := state.ParseQueueType(types.Default)
 	return declare.TypeSettings{
 		Default: usual, Relaxed: types.Relaxed, GroupSize: types.GroupSize,
-		RefuseQuorum: types.QuorumAsMirrored == "false", QuorumAsMirrored: types.QuorumAsMirrored == "true",
+		RefuseQuorum: types.QuorumAsMirrored == "false",
 	}
 }

@@ -126,8 +126,5 @@ func TestShovel10SetsSections(t *testing.T) {
 		if got != "guest a/b g map[k:v] w s true\n" {
 			t.Errorf("got %s", got)
 		}
-		if flag := state.FeatureOf(n[0].checkedShovel(from10 + to091)); flag != state.FeatureRelease4 {
-			t.Errorf("such a shovel needs the flag %s", flag)
-		}
 	})
 }

@@ -25,44 +25,6 @@ func awaitBlockedShovel(n []*member) (runner *member) {
 	return runner
 }
 
-// Without the flag the next node cannot know the offset, also if the flag comes before it reaches the stream.
-func TestShovelFromAStreamsEndSkipsNothingWithoutTheFlag(t *testing.T) {
-	for _, flagFirst := range []bool{false, true} {
-		withComputers(t, 1, "", func(t *testing.T, n []*member) {
-			startWithout(n, state.FeatureRelease3)
-			c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", roomForOne)
-			c.publish("events", "0")
-			source := sourceElsewhere + `,"src-queue":"events","src-prefetch-count":1,"reconnect-delay":1`
-			setShovel(n, source)
-			c.publish("events", "1", "2", "3")
-			awaitBlockedShovel(n)
-			setShovel(n, source+`,"ack-mode":"on-confirm"`) // an edit keeps the offset
-			time.Sleep(10 * time.Second)
-			for _, want := range []string{"1", "2"} {
-				d := c.take("ha.to")
-				check(t, d.Ack(false))
-				if string(d.Body) != want {
-					t.Fatalf("got %q, want %q", d.Body, want)
-				}
-			}
-			c.empties("ha.to", "3")
-			n[0].do(&state.SetParameter{
-				Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
-				Value: `{"src-uri":"amqp://nobody:x@a","src-queue":"events","dest-uri":"amqp://"}`,
-			})
-			until(t, "the shovel's login is refused", func() bool { return strings.Contains(n[0].shovelStatus().Reason, "ACCESS_REFUSED") })
-			c.publish("events", "4")
-			upgradeAll(n)
-			if flagFirst {
-				n[0].do(&state.EnableFeature{Names: []string{state.FeatureRelease3}})
-				upgradeAll(n)
-			}
-			setShovel(n, source)
-			n[0].client().empties("ha.to", "0", "1", "2", "3", "4")
-		})
-	}
-}
-
 func TestShovelWaitsForAStreamThatWasDeleted(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", nil)

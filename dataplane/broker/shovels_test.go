@@ -93,23 +93,6 @@ func without(n []*member, gone *member) []*member {
 	return slices.DeleteFunc(slices.Clone(n), func(m *member) bool { return m == gone })
 }
 
-// startWithout starts nodes as those of a release that lacks feature flags.
-func startWithout(n []*member, flags ...string) {
-	for _, m := range n {
-		m.config.Features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return slices.Contains(flags, f) })
-	}
-	startAll(n...)
-}
-
-// upgradeAll restarts nodes with all feature flags, and enables none.
-func upgradeAll(n []*member) {
-	stopAll(n...)
-	for _, m := range n {
-		m.config.Features = nil
-	}
-	startAll(n...)
-}
-
 func TestShovelKeepsItsQueueWhenTheClusterIsRenamed(t *testing.T) {
 	for _, source := range []string{sourceHere, sourceElsewhere} {
 		inCluster(t, 1, "", func(t *testing.T, n []*member) {
@@ -159,55 +142,6 @@ func TestLinkKeepsItsQueueWhenTheClusterIsRenamed(t *testing.T) {
 	})
 }
 
-// Without the feature flag nothing records the old name, so the next node would not find a queue that still had it.
-func TestJobsReplaceTheirQueuesWhenTheClusterIsRenamedWithoutTheFlag(t *testing.T) {
-	for prefix, begin := range map[string]func(*testing.T, []*member, *client){
-		"shovel: ":     func(_ *testing.T, n []*member, _ *client) { setShovel(n, sourceElsewhere+fromFanout) },
-		"federation: ": federateFanout,
-	} {
-		withComputers(t, 1, "", func(t *testing.T, n []*member) {
-			startWithout(n, state.FeatureRelease3)
-			c := n[0].client().declare("ha.to", nil)
-			begin(t, n, c)
-			for _, name := range []string{"second", "third"} {
-				c.broadcast("before")
-				n[0].rename(name)
-				until(t, "the only queue has the new name", func() bool {
-					now := n[0].queuesNamed(prefix)
-					return len(now) == 1 && strings.Contains(now[0], name)
-				})
-				c.broadcast("after")
-				c.empties("ha.to", "before", "after")
-			}
-		})
-	}
-}
-
-// The release before has a quorum queue under the cluster's name, or under one that the cluster once had.
-func TestShovelTakesOverTheQueueOfTheLastRelease(t *testing.T) {
-	for _, renamed := range []bool{false, true} {
-		withComputers(t, 1, "", func(t *testing.T, n []*member) {
-			startWithout(n, state.FeatureRelease3)
-			c := n[0].client().declare("ha.to", roomForOne)
-			setShovel(n, sourceHere+fromFanout)
-			c.broadcast("1", "2", "3")
-			if renamed {
-				n[0].rename("other")
-			}
-			upgradeAll(n)
-			awaitShovel(n)
-			n[0].do(&state.EnableFeature{Names: []string{state.FeatureRelease3}})
-			time.Sleep(3 * time.Second)
-			c = n[0].client()
-			c.broadcast("4")
-			c.empties("ha.to", "1", "2", "3", "4")
-			until(t, "only the new queue is left", func() bool {
-				return slices.Equal(n[0].queuesNamed("shovel: "), []string{"shovel: s -> (local):/"})
-			})
-		})
-	}
-}
-
 // A shovel of the same name in another cluster has a queue here, and is not connected at the moment.
 func TestShovelLeavesTheQueueOfAnotherCluster(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
@@ -219,33 +153,6 @@ func TestShovelLeavesTheQueueOfAnotherCluster(t *testing.T) {
 		c.broadcast("2")
 		c.empties("ha.to", "2")
 		c.empties(theirs, "1", "2")
-	})
-}
-
-// A shovel that runs gets its durable queue when the flag is enabled, also while its destination is full.
-func TestShovelGetsItsQueueWithTheFlag(t *testing.T) {
-	withComputers(t, 1, "", func(t *testing.T, n []*member) {
-		startWithout(n, state.FeatureBridges, state.FeatureRelease3)
-		n[0].client().declare("ha.to", roomForOne)
-		setShovel(n, sourceHere+fromFanout)
-		upgradeAll(n)
-		awaitShovel(n)
-		c := n[0].client()
-		c.broadcast("1", "2", "3")
-		n[0].do(&state.EnableFeature{Names: state.SupportedFeatures()})
-		time.Sleep(3 * time.Second)
-		c.broadcast("4", "5", "6")
-		for _, want := range []string{"1", "2", "3"} {
-			d := c.take("ha.to")
-			check(t, d.Ack(false))
-			if string(d.Body) != want {
-				t.Fatalf("got %q, want %q", d.Body, want)
-			}
-		}
-		time.Sleep(10 * time.Second)
-		stopAll(n...)
-		startAll(n...)
-		n[0].client().empties("ha.to", "4", "5", "6")
 	})
 }
 
@@ -335,4 +242,22 @@ func TestLinkRefusesAStreamForItsQueue(t *testing.T) {
 			t.Errorf("the link has %q, or the log names no cure", left)
 		}
 	})
+}
+
+// Releases before 0.3 have left a quorum queue under the cluster's name, or under one that the cluster once had.
+func TestShovelTakesOverItsQueueOfAnOldRelease(t *testing.T) {
+	for _, site := range []string{"here", "former"} {
+		inCluster(t, 1, "cluster_name = here", func(t *testing.T, n []*member) {
+			old := "shovel: s -> " + site + ":/"
+			c := n[0].client().declare("ha.to", roomForOne).declare(old, quorumArgs(nil))
+			check(t, c.QueueBind(old, "", "amq.fanout", false, nil))
+			c.broadcast("1", "2", "3")
+			setShovel(n, sourceHere+fromFanout)
+			c.broadcast("4")
+			c.empties("ha.to", "1", "2", "3", "4")
+			until(t, "only the new queue is left", func() bool {
+				return slices.Equal(n[0].queuesNamed("shovel: "), []string{"shovel: s -> (local):/"})
+			})
+		})
+	}
 }

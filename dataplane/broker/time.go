@@ -41,9 +41,6 @@ func (n *Node) updateCalendar(ctx context.Context) {
 		return
 	}
 	offset, due := n.detector.NextEra()
-	if due {
-		n.View(func(s *state.State) { due = s.FeatureEnabled(state.FeatureRelease6) })
-	}
 	if !due {
 		return
 	}

@@ -48,26 +48,3 @@ func TestFirehose(t *testing.T) {
 		c.empties("trace")
 	})
 }
-
-func TestTraceExchangeComesWithItsFlag(t *testing.T) {
-	withComputers(t, 1, "", func(t *testing.T, n []*member) {
-		exists := func(vhost string) (ok bool) {
-			n[0].View(func(s *state.State) { _, ok = s.Exchange(vhost, state.TraceExchange) })
-			return ok
-		}
-		n[0].config.Features = []string{state.FeatureLifecycle, state.FeatureOperators}
-		startAll(n...)
-		stopAll(n...)
-		n[0].config.Features = nil
-		startAll(n...)
-		_, err := n[0].Propose(t.Context(), &state.SetTracing{Vhost: "/", On: true})
-		fails(t, err, state.FeatureTracing)
-		if exists("/") {
-			t.Error("the exchange exists, though older nodes would not have created it")
-		}
-		n[0].do(&state.EnableFeature{Names: []string{state.FeatureTracing}}, &state.AddVhost{Name: "new"})
-		if !exists("/") || !exists("new") {
-			t.Errorf("the old vhost has the exchange: %t; the new one: %t", exists("/"), exists("new"))
-		}
-	})
-}

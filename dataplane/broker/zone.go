@@ -14,18 +14,14 @@ const zonePause = 5 * time.Second
 
 // recordZone has the metadata name the zone that this node's configuration names.
 func (inc *incarnation) recordZone(ctx context.Context) error {
-	n, recorded, enabled := inc.node, "", false
+	n, recorded := inc.node, ""
 	n.meta.View(func(s *state.State) {
 		if self, ok := s.Node(inc.self.Name); ok {
 			recorded = self.Zone
 		}
-		enabled = s.FeatureEnabled(state.FeatureZones)
 	})
-	switch {
-	case recorded == n.cfg.Replication.Zone:
+	if recorded == n.cfg.Replication.Zone {
 		return nil
-	case !enabled:
-		return errors.New("the feature flag " + state.FeatureZones + " is not enabled; enable it with enable_feature_flag")
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(zonePause))
 	defer cancel()

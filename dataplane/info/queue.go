@@ -116,7 +116,7 @@ type Figures struct {
 	OldestAge        int64      `json:"-" msgpack:"oldest_age"`
 	OldestAgeAtLeast bool       `json:"oldest_message_age_at_least,omitempty"`
 
-	// Work is nil for an empty queue, and if the master's version cannot tell. Holdings are there only if asked for.
+	// Work is nil for an empty queue. Holdings are there only if asked for.
 	Work     *Work     `json:"-" msgpack:"work"`
 	Holdings []Holding `json:"-" msgpack:"holdings"`
 

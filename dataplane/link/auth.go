@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// authVersion is the version of the handshake that both sides speak; version 1 (older.go) is for nodes and tools before it.
+	// authVersion is the version of the handshake that both sides speak. Only the first release has spoken version 1.
 	authVersion = 2
 	authLabel   = "warren-auth-2\x00"
 	nonceSize   = 32
@@ -170,9 +170,6 @@ func belowTLS(proto Proto, conn net.Conn) net.Conn {
 	return conn
 }
 
-// errOldServer: the server speaks version 1 of the handshake only.
-var errOldServer = errors.New("link: the other side speaks an older handshake")
-
 // clientAuth proves the cookie and the own identity to a server and has the server prove its own, for one protocol. The connection
 // returned takes the place of conn.
 func clientAuth(conn net.Conn, proto Proto, cookie []byte, own Identity) (net.Conn, error) {
@@ -188,8 +185,8 @@ func clientAuth(conn net.Conn, proto Proto, cookie []byte, own Identity) (net.Co
 	if _, err := io.ReadFull(conn, answer); err != nil {
 		return nil, fmt.Errorf("link: read the challenge: %w", err)
 	}
-	if answer[0] == authVersion1 && answer[1] == statusVersion {
-		return nil, errOldServer
+	if answer[0] < authVersion && answer[1] == statusVersion {
+		return nil, fmt.Errorf("%w (%w): it speaks an older handshake", ErrTooOld, ErrAuthVersion)
 	}
 	if answer[0] != authVersion {
 		return nil, fmt.Errorf("%w: the other side answers %d, this one speaks %d", ErrAuthVersion, answer[0], authVersion)
@@ -279,9 +276,7 @@ type acceptor struct {
 	cookies  func() [][]byte
 	identity func() Identity
 	served   func(net.Conn, Proto) bool // whether a protocol is served on a connection
-	// older says whether version 1 of the handshake is still accepted, which proves neither cluster nor node and can be relayed.
-	older func(Proto) bool
-	cert  tls.Certificate // of the connections that are sealed
+	cert     tls.Certificate            // of the connections that are sealed
 }
 
 // accept does the handshake and returns the connection that takes the place of conn, and its protocol.
@@ -299,9 +294,6 @@ func (a *acceptor) accept(conn net.Conn) (net.Conn, Proto, error) {
 		return nil, proto, fmt.Errorf("link: read the challenge: %w", err)
 	}
 	version, nonceC := rest[0], rest[1:]
-	if version == authVersion1 && a.older(proto) {
-		return conn, proto, a.acceptV1(conn, proto, nonceC)
-	}
 	answer := make([]byte, 2+nonceSize)
 	answer[0] = authVersion
 	switch {
@@ -377,12 +369,9 @@ func (d Dialer) Authenticated(ctx context.Context, addr string, proto Proto, coo
 	return d.open(ctx, addr, proto, cookie, Identity{}, tlsConf)
 }
 
-// open connects and authenticates, with the older handshake where the other side knows no other.
+// open connects and authenticates.
 func (d Dialer) open(ctx context.Context, addr string, proto Proto, cookie []byte, own Identity, tlsConf *tls.Config) (net.Conn, error) {
 	conn, err := d.try(ctx, addr, tlsConf, func(c net.Conn) (net.Conn, error) { return clientAuth(c, proto, cookie, own) })
-	if errors.Is(err, errOldServer) {
-		conn, err = d.try(ctx, addr, tlsConf, func(c net.Conn) (net.Conn, error) { return c, clientAuthV1(c, proto, cookie) })
-	}
 	if err != nil {
 		return nil, fmt.Errorf("link: protocol %q at %s: %w", byte(proto), addr, err)
 	}

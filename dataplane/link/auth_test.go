@@ -213,58 +213,6 @@ func TestIdentityIsProved(t *testing.T) {
 	}
 }
 
-// A node of the version before is spoken with as it expects; whether one may come in is the caller's to say.
-func TestOlderHandshake(t *testing.T) {
-	accept := true
-	n := start(t, "a@h", func(c *Config) { c.AcceptV1 = func(Proto) bool { return accept } })
-	n.Handle(ProtoAdmin, func(c net.Conn) { _ = c.Close() })
-	old := func() error {
-		c, err := net.Dial("tcp", n.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		return clientAuthV1(c, ProtoAdmin, []byte(testCookie))
-	}
-	if err := old(); err != nil {
-		t.Errorf("accepted: %v", err)
-	}
-	accept = false
-	if err := old(); !errors.Is(err, ErrAuthVersion) {
-		t.Errorf("refused: %v", err)
-	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var wg sync.WaitGroup
-	wg.Go(func() { // a server of that version
-		a := acceptor{cookies: testCookies, served: func(net.Conn, Proto) bool { return true }}
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			hello := make([]byte, 2+nonceSize)
-			_, _ = io.ReadFull(c, hello)
-			if hello[1] == authVersion1 {
-				_ = a.acceptV1(c, Proto(hello[0]), hello[2:])
-			} else {
-				_, _ = c.Write(append([]byte{authVersion1, statusVersion}, hello[2:]...))
-			}
-			_ = c.Close()
-		}
-	})
-	c, err := DialAuthenticated(t.Context(), ln.Addr().String(), ProtoAdmin, []byte(testCookie), nil)
-	if err != nil {
-		t.Errorf("an older server: %v", err)
-	} else {
-		_ = c.Close()
-	}
-	_ = ln.Close()
-	wg.Wait()
-}
-
 // Somebody who connects and says nothing is thrown out after HandshakeTimeout.
 func TestSilentConnectionIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -284,7 +232,7 @@ func testCookies() [][]byte { return [][]byte{[]byte(testCookie)} }
 
 func testAcceptor() *acceptor {
 	return &acceptor{cookies: testCookies, identity: func() Identity { return Identity{"c1", "a@h", ""} },
-		served: func(_ net.Conn, p Proto) bool { return p == ProtoPeer }, older: func(Proto) bool { return true }}
+		served: func(_ net.Conn, p Proto) bool { return p == ProtoPeer }}
 }
 
 func TestDialContextEnds(t *testing.T) {
@@ -312,7 +260,7 @@ func (s scripted) Write(b []byte) (int, error) { return s.out.Write(b) }
 
 func FuzzServerAuth(f *testing.F) {
 	f.Add([]byte{'L', authVersion})
-	f.Add(bytes.Repeat([]byte{'L', authVersion1, 0xff}, 40))
+	f.Add(bytes.Repeat([]byte{'L', 1, 0xff}, 40))
 	f.Add(bytes.Repeat([]byte{'L', authVersion, 0xff}, 40))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		out := new(bytes.Buffer)
@@ -364,4 +312,12 @@ func FuzzReadMessage(f *testing.F) {
 		var r wireReply
 		_ = readMessage(bytes.NewReader(in), &r)
 	})
+}
+
+func TestServerOfTheFirstReleaseIsTooOld(t *testing.T) {
+	answer := append([]byte{1, statusVersion}, make([]byte, nonceSize)...)
+	_, err := clientAuth(scripted{in: bytes.NewReader(answer), out: new(bytes.Buffer)}, ProtoAdmin, []byte(testCookie), Identity{})
+	if !errors.Is(err, ErrTooOld) {
+		t.Errorf("got %v", err)
+	}
 }

@@ -19,7 +19,6 @@ type PeerInfo struct {
 	ID        PeerID
 	Hello     Hello
 	Protocol  int // the version that the pair speaks
-	MaxFrame  int // the largest body that the peer takes
 	Remote    net.Addr
 	Encrypted bool
 	Via       string // the nodes that carry the link; "": it is direct
@@ -199,7 +198,7 @@ func (s *session) serveCall(c callFrame) {
 		case err != nil:
 			code, text := callCode(err)
 			s.reply(c.id, code, []byte(text))
-		case len(out) > s.maxFrame-20:
+		case len(out) > s.t.cfg.MaxFrame-20:
 			s.reply(c.id, CodeFailed, fmt.Appendf(nil, "answer of %d bytes is over the limit", len(out)))
 		default:
 			s.reply(c.id, 0, out)

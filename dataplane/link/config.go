@@ -37,11 +37,8 @@ const FirstUserKind FrameKind = 16
 
 // Protocol versions of the peer link that this build speaks (design/upgrades.md).
 const (
-	MinProtocol = 1
+	MinProtocol = 2
 	MaxProtocol = 2
-
-	protocolPieces = 2        // from which on a frame may come in pieces
-	wholeFrame     = 16 << 20 // the largest body before
 )
 
 // HandshakeTimeout bounds each step of a new connection: connecting; the proof of the cookie, TLS included; the hello.
@@ -124,8 +121,6 @@ type Config struct {
 	Rerouted func(node, via string)
 	// Pinged, if not nil, is told of each round trip that was measured. It must not block.
 	Pinged func(node string, took time.Duration)
-	// AcceptV1 says whether connections with version 1 of the cookie handshake are accepted (doc.go). Default: never.
-	AcceptV1 func(Proto) bool
 	// ServerTLS and ClientTLS, both or none, wrap every connection of every protocol. For mutual authentication set
 	// ClientAuth and ClientCAs in the first, Certificates and RootCAs in the second.
 	ServerTLS, ClientTLS *tls.Config
@@ -134,7 +129,7 @@ type Config struct {
 	// Timeout is the time after which a link that receives nothing is closed. Default 10 s.
 	Timeout time.Duration
 	// MaxFrame is the largest body of a frame in bytes, in both directions. Default 640 MiB: the largest message, and what goes
-	// with it. Peers of protocol version 1 take 16 MiB at most.
+	// with it.
 	MaxFrame int
 	// MaxCalls limits the own calls that wait for an answer, per peer, and the calls of peers that wait for a
 	// goroutine, per method. Default 4096.
@@ -169,9 +164,6 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Cookies == nil {
 		c.Cookies = func() [][]byte { return [][]byte{c.Cookie} }
-	}
-	if c.AcceptV1 == nil {
-		c.AcceptV1 = func(Proto) bool { return false }
 	}
 	defaultTo(&c.Keepalive, time.Second)
 	defaultTo(&c.Timeout, 10*time.Second)

@@ -122,23 +122,19 @@ func (p *peer) failing() bool {
 	return p.brokenFor(detourAfter) || (lossy && !p.losses.busy())
 }
 
-// SeekDetours has broken links take detours from now on, unless Config.NoDetours is set. Before, the node only follows
-// those that its peers have found.
-func (t *Transport) SeekDetours() { t.seeksDetours.Store(!t.cfg.NoDetours) }
-
 // LacksRoute says whether a node is silent although this one seeks detours.
-func (t *Transport) LacksRoute(node string) bool { return t.seeksDetours.Load() && t.Silent(node) }
+func (t *Transport) LacksRoute(node string) bool { return !t.cfg.NoDetours && t.Silent(node) }
 
 // watchRoute starts a search for another route in the background if the link is failing or congested, and no search is under way. If the link is
 // failing or its ping is late, it also sends test packets on the other links, since the fault may be this node's own.
 func (p *peer) watchRoute() {
 	broken := p.failing()
 	_, missing := p.t.live(p.node)
-	if missing == nil && (broken || p.trips.overdue(detourAfter/2)) && p.t.seeksDetours.Load() {
+	if missing == nil && (broken || p.trips.overdue(detourAfter/2)) && !p.t.cfg.NoDetours {
 		p.exerciseOthers(broken)
 	}
 	healthy := !broken && !p.trips.congested()
-	if healthy || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
+	if healthy || p.t.cfg.NoDetours || p.searching.Swap(true) {
 		return
 	}
 	p.t.spawn(func() {
@@ -276,8 +272,7 @@ func (t *Transport) hears(_ context.Context, from PeerID, node []byte) ([]byte, 
 	return []byte(info.Via), nil
 }
 
-// openEcho makes a connection on which the peer sends back what it receives. A node of an older version refuses it, and
-// so is never given a detour.
+// openEcho makes a connection on which the peer sends back what it receives.
 func (p *peer) openEcho(ctx context.Context, via string) (net.Conn, error) {
 	return p.t.openTunnel(ctx, p.t.dialer(p.node, via), p.node, tunnelRequest{})
 }

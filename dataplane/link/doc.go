@@ -45,12 +45,9 @@
 // 4 too many connections in handshake, 5 another cluster, 6 another node than the one expected. All sizes are limited; the whole
 // handshake, TLS included, has [HandshakeTimeout].
 //
-// Version 1, that of earlier releases, proves the cookie alone (older.go). A client falls back to it where the server knows no
-// other; a server accepts it only as [Config.AcceptV1] says.
-//
 // # Peer links
 //
-// A node asks for 'E' or 'L' as [Transport.SetEncryption] says, and for the other one if it gets status 2. After [Transport.RequireEncryption] it
+// A node asks for 'E' or 'L' as [Transport.SetEncryption] says, and for the other one if it gets status 2. It
 // neither serves nor asks for 'L' where it wants encryption, so nobody in between can force clear text.
 //
 // On an 'L' or 'E' connection three messages follow, each a uint32 length (big endian, at most 16 KiB) and a msgpack map whose
@@ -72,7 +69,7 @@
 //
 //	length:4 (big endian; of kind and body)  kind:1  body
 //
-// Kinds below 16 belong to this package: 0 keepalive (empty), 1 call, 2 answer, 3 goodbye (text), and from protocol version 2 on
+// Kinds below 16 belong to this package: 0 keepalive (empty), 1 call, 2 answer, 3 goodbye (text), and
 // the pieces of a frame, between which other frames may stand: 4 first piece, 5 further piece. Kinds from 16 are the callers'.
 //
 //	call           id uvarint, timeout in milliseconds uvarint (0: none), method length:1, method, body

@@ -23,29 +23,11 @@ const (
 	EncryptNever
 )
 
-// ErrUnencrypted means that the peer cannot encrypt the link, and RequireEncryption was called.
+// ErrUnencrypted means that the peer cannot encrypt a link that SetEncryption wants encrypted.
 var ErrUnencrypted = errors.New("link: the other side does not encrypt, and this node requires it")
 
 // SetEncryption says which links are encrypted; the default is EncryptBetweenHosts. Call it before Start.
 func (t *Transport) SetEncryption(e Encryption) { t.encryption.Store(uint32(e)) }
-
-// RequireEncryption ends the tolerance for older peers: from now on a link that SetEncryption wants encrypted is encrypted or not made.
-// Links that were made without are made again. It does not wait, and may be called many times.
-func (t *Transport) RequireEncryption() {
-	if t.encryptionRequired.Swap(true) {
-		return
-	}
-	for _, p := range t.peerList() {
-		if s, err := t.live(p.node); err == nil && s.mustBeEncrypted() {
-			s.close(Cause{Kind: CauseReset, Err: ErrUnencrypted}, true)
-		}
-	}
-}
-
-// mustBeEncrypted reports whether the link is in clear text, and may not stay so.
-func (s *session) mustBeEncrypted() bool {
-	return !s.info.Encrypted && !s.t.allowsClearText(s.conn)
-}
 
 // wantsEncryption reports whether SetEncryption asks the handshake to add TLS to a peer link on this connection.
 func (t *Transport) wantsEncryption(conn net.Conn) bool {
@@ -54,11 +36,6 @@ func (t *Transport) wantsEncryption(conn net.Conn) bool {
 	}
 	e := Encryption(t.encryption.Load())
 	return e == EncryptAlways || (e == EncryptBetweenHosts && !sameHost(conn))
-}
-
-// allowsClearText reports whether a peer link on this connection may do without the handshake's TLS. Before RequireEncryption, every link may.
-func (t *Transport) allowsClearText(conn net.Conn) bool {
-	return !t.encryptionRequired.Load() || !t.wantsEncryption(conn)
 }
 
 // sameHost reports whether a connection's packets stay on this host. When in doubt, they do not.
@@ -80,7 +57,7 @@ func (t *Transport) dialPeer(r *route, node, addr string) (tc *trackedConn, conn
 				switch {
 				case t.wantsEncryption(c) == preferred:
 					return clientAuth(c, protoEncryptedPeer, cookie, own)
-				case t.allowsClearText(c):
+				case !t.wantsEncryption(c):
 					return clientAuth(c, ProtoPeer, cookie, own)
 				}
 				return nil, ErrUnencrypted
@@ -89,14 +66,6 @@ func (t *Transport) dialPeer(r *route, node, addr string) (tc *trackedConn, conn
 	}
 	if conn, err = attempt(true); errors.Is(err, ErrProtoUnknown) {
 		conn, err = attempt(false)
-	}
-	if errors.Is(err, errOldServer) {
-		conn, err = dial.try(ctx, addr, t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
-			if !t.allowsClearText(c) {
-				return nil, ErrUnencrypted
-			}
-			return c, clientAuthV1(c, ProtoPeer, t.cfg.Cookies()[0])
-		})
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("link: protocol %q at %s: %w", byte(ProtoPeer), addr, err)

@@ -50,19 +50,16 @@ func farAway(cfg *Config, wire *lockedBuffer) {
 	}
 }
 
-// end describes a node of a test. older: it stands for a version that does not know encrypted links.
+// end describes a node of a test. refuses: it serves no encrypted links.
 type end struct {
-	encryption      Encryption
-	required, older bool
+	encryption Encryption
+	refuses    bool
 }
 
 func (e end) start(t *testing.T, node string, edit func(*Config)) *testNode {
 	n := start(t, node, edit)
 	n.SetEncryption(e.encryption)
-	if e.required {
-		n.RequireEncryption()
-	}
-	if e.older {
+	if e.refuses {
 		n.SetEncryption(EncryptNever)
 		n.auth.served = func(_ net.Conn, p Proto) bool { return p == ProtoPeer }
 	}
@@ -75,21 +72,18 @@ func connect(a, b *testNode) {
 }
 
 func TestWhichLinksAreEncrypted(t *testing.T) {
-	usual, off := end{required: true}, end{encryption: EncryptNever, required: true}
+	usual, off := end{}, end{encryption: EncryptNever}
 	for name, tc := range map[string]struct {
 		dialer, acceptor end
 		far, want        bool
 	}{
 		"different hosts":         {usual, usual, true, true},
-		"before the flag":         {end{}, end{}, true, true},
 		"one host":                {usual, usual, false, false},
 		"always, at the dialer":   {end{encryption: EncryptAlways}, usual, false, true},
-		"always, at the acceptor": {usual, end{encryption: EncryptAlways, required: true}, false, true},
+		"always, at the acceptor": {usual, end{encryption: EncryptAlways}, false, true},
 		"off at both ends":        {off, off, true, false},
 		"off at the dialer":       {off, usual, true, true},
 		"off at the acceptor":     {usual, off, true, true},
-		"older acceptor":          {end{}, end{older: true}, true, false},
-		"older dialer":            {end{older: true}, end{}, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -131,19 +125,13 @@ func (n *testNode) waitFrame(t *testing.T, body []byte) {
 	n.rec.wait(t, fmt.Sprintf("a frame of %d bytes", len(body)), func() bool { return slices.Contains(n.rec.events, want) })
 }
 
-func TestRequiredEncryptionEndsAndRefusesClearText(t *testing.T) {
+func TestRequiredEncryptionRefusesClearText(t *testing.T) {
 	log := &lockedBuffer{}
 	a := end{}.start(t, "a@h", func(cfg *Config) {
 		farAway(cfg, &lockedBuffer{})
 		cfg.Log = slog.New(slog.NewTextHandler(log, nil))
 	})
-	b := end{older: true}.start(t, "b@h", func(*Config) {})
-	connect(a, b)
-	a.rec.waitUps(t, 1)
-	a.RequireEncryption()
-	if cause := a.rec.waitDowns(t, 1); !errors.Is(cause.Err, ErrUnencrypted) {
-		t.Errorf("the link ended with %v, want %v", cause, ErrUnencrypted)
-	}
+	b := end{refuses: true}.start(t, "b@h", func(*Config) {})
 	if _, _, err := a.dialPeer(a.newRoute(""), "b@h", b.Addr().String()); !errors.Is(err, ErrUnencrypted) {
 		t.Errorf("dial a peer that does not encrypt: got %v, want %v", err, ErrUnencrypted)
 	}

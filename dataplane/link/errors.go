@@ -37,7 +37,7 @@ var (
 	ErrHandshake = errors.New("link: malformed handshake")
 	// ErrNotConnected: there is no link to that node, or not the one named.
 	ErrNotConnected = errors.New("link: not connected")
-	// ErrTooLarge: the body is larger than Config.MaxFrame, or than the peer takes. Nothing was sent.
+	// ErrTooLarge: the body is larger than Config.MaxFrame. Nothing was sent.
 	ErrTooLarge = errors.New("link: frame over the size limit")
 	// ErrClosed: the Transport, or the stream listener, was closed.
 	ErrClosed = errors.New("link: closed")

@@ -29,8 +29,7 @@ const (
 // and would keep all that shares that memory. Small bodies are read in bulk and copied; large ones are read into place.
 type frameReader struct {
 	r          io.Reader
-	max        int  // largest body
-	pieces     bool // the link's protocol knows them
+	max        int // largest body
 	bodies     *recycled
 	buf        []byte
 	start, end int
@@ -54,7 +53,7 @@ func (f *frameReader) next() (FrameKind, []byte, error) {
 			return 0, nil, fmt.Errorf("%w: %d bytes of kind %d, at most %d are allowed", ErrTooLarge, n-1, kind, f.max)
 		}
 		size := int(n) - 1
-		if f.pieces && (kind == kindFirst || kind == kindNext) {
+		if kind == kindFirst || kind == kindNext {
 			if whole, body, err := f.piece(kind, size); body != nil || err != nil {
 				return whole, body, err
 			}

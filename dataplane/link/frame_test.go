@@ -77,7 +77,7 @@ func TestKeptFrameDoesNotKeepItsNeighbours(t *testing.T) {
 // Frames that a scheduler cuts in pieces arrive whole, however the stream is cut.
 func TestPiecesBecomeFrames(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	s := fair.New(20_000, false)
+	s := fair.New(20_000)
 	out := outgoing{pool: &sync.Pool{New: func() any { b := make([]byte, 0, chunkSize); return &b }}}
 	want := map[byte][]byte{}
 	for i := range byte(100) {
@@ -99,7 +99,7 @@ func TestPiecesBecomeFrames(t *testing.T) {
 		t.Errorf("%d bytes, counted %d", len(in), stream.size)
 	}
 	for name, r := range map[string]io.Reader{"whole": bytes.NewReader(in), "halves": iotest.HalfReader(bytes.NewReader(in)), "bytes": iotest.OneByteReader(bytes.NewReader(in))} {
-		f := frameReader{r: r, max: 1 << 20, pieces: true}
+		f := frameReader{r: r, max: 1 << 20}
 		for range want {
 			kind, body, err := f.next()
 			if err != nil || kind != testKind || !bytes.Equal(body, want[body[0]]) {
@@ -124,7 +124,7 @@ func TestMalformedPieces(t *testing.T) {
 		"unknown stream":  {0, 0, 0, 3, 5, 1, 'a'},
 		"begun twice":     {0, 0, 0, 5, 4, 1, 20, 2, 'a', 0, 0, 0, 5, 4, 1, 20, 2, 'a'},
 	} {
-		f := frameReader{r: bytes.NewReader(in), max: 1000, pieces: true}
+		f := frameReader{r: bytes.NewReader(in), max: 1000}
 		if _, _, err := f.next(); causeOf(err).Kind != CauseProtocol {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -138,7 +138,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 5, 4, 1, 20, 2, 'a', 0, 0, 0, 3, 5, 1, 'b'})
 	f.Fuzz(func(t *testing.T, in []byte) {
 		const limit = 4096
-		pieces := frameReader{r: bytes.NewReader(in), max: limit, pieces: true}
+		pieces := frameReader{r: bytes.NewReader(in), max: limit}
 		for {
 			if _, body, err := pieces.next(); err != nil {
 				break
@@ -149,6 +149,9 @@ func FuzzFrames(f *testing.F) {
 		r := frameReader{r: iotest.HalfReader(bytes.NewReader(in)), max: limit}
 		at := 0
 		for {
+			if at+4 < len(in) && (FrameKind(in[at+4]) == kindFirst || FrameKind(in[at+4]) == kindNext) {
+				return
+			}
 			kind, body, err := r.next()
 			if err != nil {
 				return

@@ -163,7 +163,7 @@ func TestRefusals(t *testing.T) {
 		text []string
 	}{
 		"cluster": {edit: func(h *Hello) { h.Cluster = "c2" }, want: ErrCluster, text: []string{`"c1"`, `"c2"`, "a@h", "b@h"}},
-		"version": {edit: func(h *Hello) { h.Min, h.Max = 7, 9 }, want: ErrVersion, text: []string{"1 to 2", "7 to 9", "a@h", "b@h"}},
+		"version": {edit: func(h *Hello) { h.Min, h.Max = 7, 9 }, want: ErrVersion, text: []string{"2 to 2", "7 to 9", "a@h", "b@h"}},
 		"name":    {node: "a@h", want: ErrNameClash, text: []string{"a@h"}},
 		"other":   {node: "c@h", dial: "b@h", want: ErrWrongNode, text: []string{"a@h", "b@h", "c@h"}},
 	}
@@ -271,8 +271,8 @@ func rawDial(t *testing.T, to *testNode, h Hello) (net.Conn, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &peer{node: to.Node()}
-	_, _, err = p.greet(to.newRoute(""), conn, wireHello{Cluster: h.Cluster, Node: "a@h", Incarnation: h.Incarnation, Lo: 1, Hi: 1})
+	p := &peer{t: to.Transport, node: to.Node()}
+	_, _, err = p.greet(to.newRoute(""), conn, wireHello{Cluster: h.Cluster, Node: "a@h", Incarnation: h.Incarnation, Lo: MinProtocol, Hi: MaxProtocol})
 	if err != nil {
 		_ = conn.Close()
 	}
@@ -471,28 +471,6 @@ func TestHugeFrame(t *testing.T) {
 		t.Error("the small frame came after the huge one")
 	}
 	<-got
-}
-
-// A peer of protocol version 1 gets whole frames, of the size that it takes.
-func TestOldPeerGetsWholeFrames(t *testing.T) {
-	a, b := start(t, "a@h", nil), start(t, "b@h", nil)
-	b.setHello(Hello{Cluster: "c1", Incarnation: 1, Min: 1, Max: 1})
-	a.SetPeers([]Peer{b.peer()})
-	b.SetPeers([]Peer{a.peer()})
-	a.rec.waitUps(t, 1)
-	id := a.rec.link(0)
-	big := bytes.Repeat([]byte{'x'}, 5<<20)
-	if _, err := a.Queue(id, Flow{Queue: 1}, testKind, big); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := a.Queue(id, Flow{Queue: 1}, testKind, make([]byte, 17<<20)); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("a frame that the peer does not take: %v", err)
-	}
-	a.Flush(id)
-	b.rec.wait(t, "the frame", func() bool { return len(b.rec.events) == 2 })
-	if b.rec.all()[1] != "frame "+string(big) {
-		t.Error("the frame was changed")
-	}
 }
 
 func TestStreamPair(t *testing.T) {

@@ -472,7 +472,7 @@ func (p *peer) asked(h wireHello) {
 }
 
 // serve makes s the peer's session and runs it until it ends. It first closes the previous session and waits for its LinkDown. It drops s if s has
-// become outdated meanwhile: by a newer connection, a revocation, Rehello, another route, or RequireEncryption.
+// become outdated meanwhile: by a newer connection, a revocation, Rehello, or another route.
 func (p *peer) serve(s *session) {
 	p.mu.Lock()
 	p.ticket++
@@ -485,7 +485,7 @@ func (p *peer) serve(s *session) {
 	<-p.turn
 	defer func() { p.turn <- struct{}{} }()
 	p.mu.Lock()
-	if p.ticket != ticket || !p.declared || s.gen != p.t.gen.Load() || s.route.ctx.Err() != nil || s.route != p.route || s.mustBeEncrypted() {
+	if p.ticket != ticket || !p.declared || s.gen != p.t.gen.Load() || s.route.ctx.Err() != nil || s.route != p.route {
 		p.mu.Unlock()
 		s.cancel()
 		_ = s.conn.Close()

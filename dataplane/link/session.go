@@ -36,8 +36,7 @@ type session struct {
 	silent atomic.Bool   // frames are not delivered any more
 	read   atomic.Uint64 // bytes
 
-	awaited  time.Time // since when the reader waits for bytes
-	maxFrame int       // largest body that the peer takes
+	awaited time.Time // since when the reader waits for bytes
 
 	restartWarning sync.Once // see reportFailedRestart
 
@@ -75,19 +74,16 @@ func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Co
 		done:   make(chan struct{}),
 		calls:  map[uint64]chan answer{},
 		urgent: outgoing{pool: &t.chunks}, next: outgoing{pool: &t.chunks},
-		maxFrame: t.cfg.MaxFrame, onTheWay: newFlight(conn.Conn, t.cfg.Timeout),
+		onTheWay: newFlight(conn.Conn, t.cfg.Timeout),
 	}
 	s.records = recordsOf(data)
 	if s.records != nil {
 		s.data = data
 		s.records.hold()
 	}
-	if protocol < protocolPieces {
-		s.maxFrame = min(s.maxFrame, wholeFrame)
-	}
 	s.writeSize = fair.LeastWrite
-	s.waiting = fair.New(s.writeSize/2, protocol < protocolPieces)
-	s.info = PeerInfo{ID: s.id, Hello: other.public(), Protocol: protocol, Remote: conn.RemoteAddr(), MaxFrame: s.maxFrame, Via: r.via}
+	s.waiting = fair.New(s.writeSize / 2)
+	s.info = PeerInfo{ID: s.id, Hello: other.public(), Protocol: protocol, Remote: conn.RemoteAddr(), Via: r.via}
 	s.info.Encrypted = s.records != nil || t.cfg.ClientTLS != nil
 	s.ctx, s.cancel = context.WithCancel(t.ctx)
 	t.mu.RLock()
@@ -179,7 +175,7 @@ func (d deadlineReader) Read(b []byte) (int, error) {
 
 // readLoop reads and dispatches frames until the link fails or the peer says goodbye. It always returns an error.
 func (s *session) readLoop() error {
-	r := frameReader{r: deadlineReader{s}, max: s.maxFrame, pieces: s.info.Protocol >= protocolPieces, bodies: &s.t.bodies}
+	r := frameReader{r: deadlineReader{s}, max: s.t.cfg.MaxFrame, bodies: &s.t.bodies}
 	defer r.makers.Wait()
 	for {
 		kind, body, err := r.next()

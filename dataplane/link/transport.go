@@ -45,9 +45,7 @@ type Transport struct {
 	relayed    atomic.Int64 // see Work
 	probeKinds []FrameKind
 
-	encryption         atomic.Uint32 // an Encryption
-	encryptionRequired atomic.Bool
-	seeksDetours       atomic.Bool
+	encryption atomic.Uint32 // an Encryption
 
 	mu       sync.RWMutex
 	closed   bool
@@ -87,7 +85,7 @@ func New(cfg Config) (*Transport, error) {
 	if err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
-	t.auth = acceptor{cookies: cfg.Cookies, identity: t.identity, served: t.serves, older: cfg.AcceptV1, cert: cert}
+	t.auth = acceptor{cookies: cfg.Cookies, identity: t.identity, served: t.serves, cert: cert}
 	t.calls = callPool{limit: cfg.MaxHandlers, queueLimit: cfg.MaxCalls, wg: &t.wg, methods: map[string]*methodCalls{}}
 	t.chunks.New = func() any { b := make([]byte, 0, chunkSize); return &b }
 	t.names.t, t.names.byName, t.cfg.Dial = t, cfg.Dial, t.names.dial
@@ -286,7 +284,7 @@ func (t *Transport) serve(tc *trackedConn, place *places.Place) {
 func (t *Transport) serves(conn net.Conn, p Proto) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	clearLink := p == ProtoPeer && t.allowsClearText(conn)
+	clearLink := p == ProtoPeer && !t.wantsEncryption(conn)
 	return p == protoEncryptedPeer || clearLink || t.handlers[p] != nil
 }
 

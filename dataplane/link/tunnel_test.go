@@ -42,7 +42,6 @@ func TestLinkThroughATunnel(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a, b, carrier := triangle(t, edit)
-			b.SeekDetours()
 			for began := time.Now(); len(a.Connected()) < 2; time.Sleep(20 * time.Millisecond) {
 				b.Measure("a@h")
 				if time.Since(began) > time.Minute {

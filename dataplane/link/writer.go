@@ -60,8 +60,8 @@ func (s *session) measure(kind FrameKind, parts [][]byte) (size int, err error) 
 	for _, p := range parts {
 		size += len(p)
 	}
-	if size > s.maxFrame {
-		return size, fmt.Errorf("%w: %d bytes of kind %d for %s, at most %d are allowed", ErrTooLarge, size, kind, s.id.Node, s.maxFrame)
+	if size > s.t.cfg.MaxFrame {
+		return size, fmt.Errorf("%w: %d bytes of kind %d for %s, at most %d are allowed", ErrTooLarge, size, kind, s.id.Node, s.t.cfg.MaxFrame)
 	}
 	return size, nil
 }

@@ -106,8 +106,6 @@ type Assignment struct {
 	Repaired, Temporary []string
 	// TwoDisks: a persistent message is confirmed only when a mirror has it, too, unless Replica.ConfirmAlone says otherwise.
 	TwoDisks bool
-	// StoreReturns: how often messages were given back is kept on disk, also without Config.Pages.
-	StoreReturns bool
 }
 
 // Term is a master's time in office.
@@ -255,10 +253,6 @@ type Config struct {
 	// MayFill reports whether a synchronisation may add so many bytes to the disk of this copy, as a mirror. It is asked only with
 	// warren_0_8, since an older master cannot be told to wait. nil: a synchronisation may take all that the store admits.
 	MayFill func(bytes int) bool
-	// Pages, if not nil, reports whether warren_0_5 is enabled, which counts with times (storedcounts.go) and consumer statistics need.
-	Pages func() bool
-	// Release7, if not nil, reports whether warren_0_7 is enabled, which records of lost positions need (storedwanted.go).
-	Release7 func() bool
 	// Release8, if not nil, reports whether warren_0_8 is enabled, which lists of held and lacking positions need (lacking.go).
 	Release8 func() bool
 	// Calendar may be nil: the copy then notes no ages.

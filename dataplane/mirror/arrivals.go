@@ -14,8 +14,6 @@ import (
 type Calendar interface {
 	// Now is the cluster's time. It is asked for each message.
 	Now() clock.Even
-	// SharesAges reports whether ages may go to the disk and to other nodes.
-	SharesAges() bool
 }
 
 // arrivals records when the queue's messages arrived (mirroring.md, Ages). Each mark covers the messages from its position on.
@@ -74,7 +72,7 @@ func (r *Replica) mayHold(first, end uint64) bool {
 }
 
 // dateUnmarked gives messages that have no mark, such as those of an older version, a mark that says "arrived no later than now".
-// It also stores the marks that could not be stored before the feature flag was enabled.
+// It also stores the marks that are not stored yet.
 func (r *Replica) dateUnmarked() error {
 	if r.cfg.Calendar == nil {
 		return nil
@@ -94,7 +92,7 @@ func (r *Replica) dateUnmarked() error {
 func (r *Replica) storeArrivals() error {
 	a := &r.arrivals
 	a.changed = false
-	if !r.cfg.Durable || r.cfg.Calendar == nil || !r.cfg.Calendar.SharesAges() {
+	if !r.cfg.Durable || r.cfg.Calendar == nil {
 		return nil
 	}
 	for n := range max(len(a.table), len(a.stored)) {
@@ -119,7 +117,7 @@ func (r *Replica) storeArrivals() error {
 // tellArrivals broadcasts the master's marks after a Position, because the mirrors that begin there have not seen the older
 // messages arrive.
 func (r *Replica) tellArrivals() error {
-	if r.cfg.Calendar == nil || r.q.Stats().Messages == 0 || !r.cfg.Calendar.SharesAges() {
+	if r.cfg.Calendar == nil || r.q.Stats().Messages == 0 {
 		return nil
 	}
 	table := r.arrivals.table

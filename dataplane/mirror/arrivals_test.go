@@ -10,12 +10,10 @@ import (
 
 // playedCalendar is a Calendar whose time the test sets.
 type playedCalendar struct {
-	now    clock.Even
-	shares bool
+	now clock.Even
 }
 
 func (c *playedCalendar) Now() clock.Even       { return c.now }
-func (c *playedCalendar) SharesAges() bool      { return c.shares }
 func (c *playedCalendar) configure(cfg *Config) { cfg.Calendar = c }
 
 const minute = 60_000
@@ -42,7 +40,7 @@ func (g *rig) wantArrivals(who string, positions ...uint64) {
 }
 
 func TestAgesOutliveARestartAndThoseOfConsumedMessagesAreDropped(t *testing.T) {
-	calendar := &playedCalendar{shares: true}
+	calendar := &playedCalendar{}
 	p := dated(t, calendar, 20)
 	for n := uint64(21); n <= 40; n++ {
 		p.remove(n - 20)
@@ -62,43 +60,30 @@ func TestAgesOutliveARestartAndThoseOfConsumedMessagesAreDropped(t *testing.T) {
 }
 
 func TestMirrorTakesTheAgesOfOlderMessagesFromItsMaster(t *testing.T) {
-	for _, shares := range []bool{true, false} {
-		calendar := &playedCalendar{shares: shares}
-		p := dated(t, calendar, 3)
-		calendar.now = 4 * minute
-		p.join(SyncPolicy{}, nil, calendar.configure)
-		joined := ages.Arrival{To: calendar.now}
-		for n := uint64(4); n <= 8; n++ {
-			calendar.now = clock.Even(n * minute)
-			p.a.publish(n, queue.TakenNew)
-			p.ring()
-		}
-		p.b.wantArrivals("the mirror", 4, 8)
-		if shares {
-			p.b.wantArrivals("the mirror, which lacks these messages", 1, 2, 3)
-			p.b.reopen(member3("b", 3, 13), calendar.configure).wantArrivals("the mirror after a restart", 1, 3, 8)
-		} else if got := p.b.rep.Arrivals().Of(1, calendar.now); got != joined {
-			t.Errorf("without the master's word, the first message has come at %+v", got)
-		}
+	calendar := &playedCalendar{}
+	p := dated(t, calendar, 3)
+	calendar.now = 4 * minute
+	p.join(SyncPolicy{}, nil, calendar.configure)
+	for n := uint64(4); n <= 8; n++ {
+		calendar.now = clock.Even(n * minute)
+		p.a.publish(n, queue.TakenNew)
+		p.ring()
 	}
+	p.b.wantArrivals("the mirror", 4, 8)
+	p.b.wantArrivals("the mirror, which lacks these messages", 1, 2, 3)
+	p.b.reopen(member3("b", 3, 13), calendar.configure).wantArrivals("the mirror after a restart", 1, 3, 8)
 }
 
-// Older versions could not read the ages, and have stored none.
-func TestAgesAreStoredOnceAllNodesCanReadThem(t *testing.T) {
-	for _, enabledLater := range []bool{true, false} {
-		calendar := &playedCalendar{}
-		p := dated(t, calendar, 2)
-		calendar.shares = enabledLater
-		p.a.must(p.a.rep.Close())
-		p.a.store.Flush()
-		calendar.now = 10 * minute
-		a2 := member3("a", 2, 12)
-		g := newRig(t, a2, p.a.store, calendar.configure)
-		g.assign(12, 2, a2, 1, a2)
-		if enabledLater {
-			g.wantArrivals("after a restart", 1, 2)
-		} else if got := g.rep.Arrivals().Of(1, 20*minute); got != (ages.Arrival{To: 10 * minute}) {
-			t.Errorf("a message without a stored age has come at %+v", got)
-		}
+// Releases before 0.5 have stored no ages.
+func TestMessagesWithoutAStoredAgeCountFromTheRestart(t *testing.T) {
+	calendar := &playedCalendar{now: 10 * minute}
+	p := alone(t, 2)
+	p.a.must(p.a.rep.Close())
+	p.a.store.Flush()
+	a2 := member3("a", 2, 12)
+	g := newRig(t, a2, p.a.store, calendar.configure)
+	g.assign(12, 2, a2, 1, a2)
+	if got := g.rep.Arrivals().Of(1, 20*minute); got != (ages.Arrival{To: 10 * minute}) {
+		t.Errorf("a message without a stored age has come at %+v", got)
 	}
 }

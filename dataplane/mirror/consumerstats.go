@@ -32,9 +32,9 @@ func servedFlag(stats queue.ConsumerStats) uint64 {
 	return 0
 }
 
-// tellConsumerStats stores and broadcasts new statistics, once all nodes can read them.
+// tellConsumerStats stores and broadcasts new statistics.
 func (r *Replica) tellConsumerStats() error {
-	if !r.consumerStats.untold || r.role != Master || r.cfg.Pages == nil || !r.cfg.Pages() {
+	if !r.consumerStats.untold || r.role != Master {
 		return nil
 	}
 	stats := r.consumerStats.ConsumerStats

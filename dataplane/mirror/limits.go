@@ -63,8 +63,7 @@ type Limits struct {
 	// RefusedRanges is how many runs of refused publishes are remembered, for all origins together. Beyond them, a repeat
 	// is nacked unless its message is held.
 	RefusedRanges int
-	// WantedRanges is how many runs of lost positions the meta names. Further runs go into records of their own. Before
-	// warren_0_7 they are joined instead, and consumed messages between them may come back after a restart.
+	// WantedRanges is how many runs of lost positions the meta names. Further runs go into records of their own.
 	WantedRanges int
 	// LackingRanges is how many runs of lacking positions the meta of an unsynchronised mirror names. Further runs are joined. If
 	// such a copy continues the queue after a restart, consumed messages between them may come back.

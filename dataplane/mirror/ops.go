@@ -34,10 +34,9 @@ const (
 	opNeedPosition
 	opSyncStart
 	opSyncEnd
-	// Only streams have the following, and so only clusters with the feature flag of queue types.
+	// Only streams have the following.
 	opSafe
 	opSkip
-	// With state.FeatureRelease5:
 	opArrivals
 	opConsumerStats
 	// With state.FeatureRelease8:
@@ -150,7 +149,7 @@ func encodeDelivered(rs []backingqueue.Range) []byte {
 }
 
 // encodeReturns encodes delivery counts as a Delivered without ranges, so that versions which keep no counts skip them. Retry
-// times follow only if there are any, and so only with warren_0_5.
+// times follow only if there are any.
 func encodeReturns(counts []returnCount) []byte {
 	fields := 3
 	if slices.ContainsFunc(counts, func(c returnCount) bool { return c.due != 0 }) {

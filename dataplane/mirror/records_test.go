@@ -32,8 +32,7 @@ const releasedPage = "\x01\x01\xcd\x03\xe8" + "\x02\xcc\xc8\xf6" + "\x3f\x03\xd1
 
 type fixedCalendar struct{}
 
-func (fixedCalendar) Now() clock.Even  { return 5000 }
-func (fixedCalendar) SharesAges() bool { return true }
+func (fixedCalendar) Now() clock.Even { return 5000 }
 
 func TestRecordsAreWrittenAsReleased(t *testing.T) {
 	g := newRig(t, mB, nil)
@@ -46,12 +45,10 @@ func TestRecordsAreWrittenAsReleased(t *testing.T) {
 	r.arrivals.table = releasedMarks
 	g.must(r.storeArrivals())
 
-	r.a.StoreReturns = true
 	for _, c := range releasedAlone {
 		r.returns.set(c)
 	}
-	g.must(r.storeReturns())
-	r.cfg.Pages = func() bool { return true }
+	g.storeAsSingleCounts()
 	for _, c := range releasedPaged {
 		r.returns.set(c)
 	}

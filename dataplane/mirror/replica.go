@@ -346,7 +346,7 @@ func (r *Replica) Flush() error {
 // Close ends the copy and keeps what it has on disk.
 func (r *Replica) Close() error {
 	if r.role != Idle && r.err == nil {
-		_ = r.dateUnmarked() // the feature flag may have come while the queue was idle; a failure costs only the ages
+		_ = r.dateUnmarked() // a release before 0.5 has stored no ages; a failure costs only the ages
 	}
 	if r.role == Slave && r.standing.Follows() && r.meta.unreconciled {
 		_ = r.saveMeta() // it lacks less than when it began; after a failure the older, higher number counts

@@ -61,12 +61,11 @@ func (r *Replica) askAll(lost []backingqueue.Range) {
 	if len(lost) == 0 || r.role != Master {
 		return
 	}
-	allGive := r.cfg.Pages != nil && r.cfg.Pages() // no node is of a version that does not know Want
 	for _, m := range r.a.View.Members {
 		j, joins := r.joiners[m]
 		switch {
 		case m == r.self:
-		case j.gives, allGive && r.recorded(m):
+		case j.gives, r.recorded(m):
 			r.retrieve(m, lost)
 		case joins && (j.whole || lost[len(lost)-1].Last >= j.baseline):
 			r.beginAnew(m) // then it offers all that it holds

@@ -61,7 +61,6 @@ func TestDeathMarksAreDurableWithTheNextRemoval(t *testing.T) {
 	g := newRig(t, mB, nil)
 	g.mirror(1)
 	g.sync()
-	g.rep.a.StoreReturns = true
 	g.hear(mA, encodeReturns([]returnCount{mark}))
 	g.flush()
 	if g.persisted[mA] == g.from[mA] {

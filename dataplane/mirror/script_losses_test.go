@@ -136,38 +136,33 @@ func TestCrashAtABaselineLeavesNoHoleInAWholeHistory(t *testing.T) {
 // Every other message is damaged, and the meta has room for two runs.
 func TestLostPositionsOutliveARestart(t *testing.T) {
 	const messages = 4 * runsPerRecord
-	for _, release7 := range []bool{true, false} {
-		g := newRig(t, mA, nil)
-		limits := Limits{WantedRanges: 2}.WithDefaults()
-		g.rep.limits, g.rep.cfg.Release7 = &limits, func() bool { return release7 }
-		g.assign(1, 1, mA, 1, mA)
-		g.attach(1)
-		var damaged []backingqueue.Range
-		for seq := uint64(1); seq <= messages; seq++ {
-			g.publish(seq, queue.TakenNew)
-			if seq%2 == 0 {
-				damaged = extend(damaged, seq)
-				g.must(g.rep.DiskDamaged())
-				g.rot(seq)
-			}
+	g := newRig(t, mA, nil)
+	limits := Limits{WantedRanges: 2}.WithDefaults()
+	g.rep.limits = &limits
+	g.assign(1, 1, mA, 1, mA)
+	g.attach(1)
+	var damaged []backingqueue.Range
+	for seq := uint64(1); seq <= messages; seq++ {
+		g.publish(seq, queue.TakenNew)
+		if seq%2 == 0 {
+			damaged = extend(damaged, seq)
+			g.must(g.rep.DiskDamaged())
+			g.rot(seq)
 		}
-		g.sync()
-		g.must(g.rep.DiskDamaged())
-		g.crashes(mA, func(h *rig) {
-			h.must(h.rep.AcceptDamage())
-			lost, unknown := h.rep.Losses()
-			if forgotten := subtract(damaged, h.rep.meta.lost.wanted); lost < messages/2 && !unknown || len(forgotten) > 0 {
-				t.Errorf("after a crash, %d messages count as lost, and %v are not wanted", lost, forgotten)
-			}
-		})
-		h := g.reopen(mA)
+	}
+	g.sync()
+	g.must(g.rep.DiskDamaged())
+	g.crashes(mA, func(h *rig) {
+		h.must(h.rep.AcceptDamage())
 		lost, unknown := h.rep.Losses()
-		if exact := slices.Equal(h.rep.meta.lost.wanted, damaged); lost != messages/2 || exact != release7 || unknown == release7 {
-			t.Errorf("warren_0_7 %t: %d messages count as lost (unknown: %t), at %s", release7, lost, unknown, h.rep.LostPositions())
+		if forgotten := subtract(damaged, h.rep.meta.lost.wanted); lost < messages/2 && !unknown || len(forgotten) > 0 {
+			t.Errorf("after a crash, %d messages count as lost, and %v are not wanted", lost, forgotten)
 		}
-		if records := len(h.rep.storedWanted.lists); !release7 && records > 0 {
-			t.Errorf("it has written %d records that an older version cannot read", records)
-		}
+	})
+	h := g.reopen(mA)
+	lost, unknown := h.rep.Losses()
+	if exact := slices.Equal(h.rep.meta.lost.wanted, damaged); lost != messages/2 || !exact || unknown {
+		t.Errorf("%d messages count as lost (unknown: %t), at %s", lost, unknown, h.rep.LostPositions())
 	}
 }
 
@@ -185,7 +180,6 @@ func TestSynchronisedMirrorRemembersWhatItIsOwed(t *testing.T) {
 			t.Error("after a restart it does not want the message")
 		}
 	})
-	g.rep.cfg.Pages = func() bool { return true }
 	g.assign(9, 2, mB, 2, mB, mC)
 	g.closed(mA)
 	g.progress(g.number, g.number)

@@ -405,7 +405,6 @@ func (n *simNode) open() {
 	n.rep, err = New(Config{
 		Queue: simQueue, Name: "q", VHost: "/", Node: n.name, Incarnation: n.inc, Durable: true, Store: watchedStore{q, n}, Recovery: rec, Env: n,
 		Limits: &n.s.limits, Outdated: rec.Found && n.s.rec().member(n.id).join < n.outdatedBefore,
-		Pages: func() bool { return true }, Release7: func() bool { return n.s.mode.release7 },
 		Release8: func() bool { return n.s.mode.release8 },
 	})
 	if err != nil {

@@ -54,7 +54,6 @@ type simMode struct {
 	damage    bool // disks lose messages that another copy has
 	ruin      bool // disks lose any messages, also while they run, without knowing which, or by being replaced
 	reserve   bool // ha-min-in-sync: 2
-	release7  bool // warren_0_7 is enabled
 	release8  bool // warren_0_8 is enabled
 }
 
@@ -108,8 +107,7 @@ func newSim(seed uint64) *sim {
 	}
 	s.mode.ruin = s.chance(40)
 	s.mode.reserve = !s.mode.policies && s.chance(35)
-	s.mode.release7 = s.chance(80)
-	s.mode.release8 = s.mode.release7 && seed%4 != 0
+	s.mode.release8 = s.chance(80) && seed%4 != 0
 	s.limits = smallLimits(seed)
 	for i := range s.mode.nodes {
 		n := &simNode{s: s, id: i, name: fmt.Sprintf("n%d", i), store: backingqueue.NewMemory()}

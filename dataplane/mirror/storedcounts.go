@@ -10,7 +10,7 @@ import (
 )
 
 // storedReturns knows which records of counts the store has. On disk, delivery counts are grouped into pages. The doubt line has
-// a record of its own, and so has each count without Config.Pages.
+// a record of its own, and so has each count that a release before 0.5 has stored.
 type storedReturns struct {
 	sizes map[countKey]int // the bytes of a page; 0 for a single count
 	bytes int
@@ -81,16 +81,11 @@ func (r *Replica) storeReturns() error {
 		return nil
 	}
 	t.changed = nil
-	paged := r.cfg.Durable && r.cfg.Pages != nil && r.cfg.Pages()
-	if !paged && !r.a.StoreReturns {
+	if !r.cfg.Durable {
 		return nil
 	}
-	store := t.storeSingly
-	if paged {
-		store = t.storePage
-	}
 	for _, number := range slices.Sorted(maps.Keys(changed)) {
-		if err := store(r.records(), number, changed[number]); err != nil {
+		if err := t.storePage(r.records(), number, changed[number]); err != nil {
 			return r.failed("store a delivery count", err)
 		}
 	}

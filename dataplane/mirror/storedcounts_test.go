@@ -2,6 +2,8 @@ package mirror
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"testing"
 
 	"warren/dataplane/backingqueue"
@@ -12,13 +14,12 @@ import (
 func TestAHundredThousandDeliveryCountsAreStored(t *testing.T) {
 	const limit = 100_000
 	g := newRig(t, mB, nil)
-	g.rep.a.StoreReturns = true
 	for seq := range uint64(limit + 1) {
 		g.rep.returns.set(returnCount{seq + 1, 1, 0})
 	}
-	g.must(g.rep.storeReturns())
+	g.storeAsSingleCounts()
 	g.rep.returns.set(returnCount{1, 2, 0}) // a stored count goes on at the limit
-	g.must(g.rep.storeReturns())
+	g.storeAsSingleCounts()
 
 	restarted, err := New(g.rep.cfg)
 	g.must(err)
@@ -33,13 +34,11 @@ func TestAHundredThousandDeliveryCountsAreStored(t *testing.T) {
 func TestPagesReplaceSingleCounts(t *testing.T) {
 	messages := 2 * uint64(defaultLimits.CountRecords)
 	g := newRig(t, mB, nil)
-	g.rep.a.StoreReturns = true
 	of := func(seq uint64) returnCount { return returnCount{seq, int(1 + seq%5), clock.Even(seq%3) << 40} }
 	g.rep.returns.set(of(queue.DoubtLine))
 	g.rep.returns.set(returnCount{seq: 7, count: 99})
-	g.must(g.rep.storeReturns())
+	g.storeAsSingleCounts()
 
-	g.rep.cfg.Pages = func() bool { return true }
 	for seq := range uint64(messages) {
 		g.rep.returns.set(of(seq + 1))
 	}
@@ -62,7 +61,7 @@ func TestRewritingAPageOfCountsUsesUpNoRoom(t *testing.T) {
 	limits := defaultLimits
 	limits.CountBytes = 20
 	g := newRig(t, mB, nil, func(cfg *Config) {
-		cfg.Pages, cfg.Limits = func() bool { return true }, &limits
+		cfg.Limits = &limits
 	})
 	for count := range 20 {
 		g.rep.returns.set(returnCount{seq: 1, count: count + 1})
@@ -87,7 +86,6 @@ func (refusedRecords) SetOrigin(backingqueue.Origin) (backingqueue.LSN, error) {
 
 func TestCopyFailsIfADeathMarkCannotBeStored(t *testing.T) {
 	g := alone(t, 2).a
-	g.rep.a.StoreReturns = true
 	g.sync()
 	g.rep.q = refusedRecords{g.rep.q}
 	g.rep.Backing().SetReturns(1, queue.DeathMark+int(queue.ReasonRejected))
@@ -95,4 +93,13 @@ func TestCopyFailsIfADeathMarkCannotBeStored(t *testing.T) {
 	if err := g.rep.Flush(); !errors.Is(err, backingqueue.ErrFull) {
 		t.Errorf("the error is %v", err)
 	}
+}
+
+// storeAsSingleCounts writes the changed counts as releases before 0.5 have.
+func (g *rig) storeAsSingleCounts() {
+	counts := &g.rep.returns
+	for _, number := range slices.Sorted(maps.Keys(counts.changed)) {
+		g.must(counts.storeSingly(g.rep.records(), number, counts.changed[number]))
+	}
+	counts.changed = nil
 }

@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/message/wire"
 )
 
-// The meta has room for only Limits.WantedRanges runs of wanted positions. Beyond that it holds a coarse account. With
-// warren_0_7, the exact one then stands in records: lists of runs, and a head. The head is deleted before anything else
+// The meta has room for only Limits.WantedRanges runs of wanted positions. Beyond that it holds a coarse account. The
+// exact one then stands in records: lists of runs, and a head. The head is deleted before anything else
 // changes, and is written last. So after a crash at any point, either the exact account is whole or the coarse one counts.
 
 // runsPerRecord is how many runs one list has.
@@ -26,12 +26,11 @@ type wantedHead struct {
 	more  bool // lostMessages.more, which is always set in a coarse account
 }
 
-// exactRecords returns the records that hold the exact list of lost positions. There are none if the meta has room for the list,
-// or before warren_0_7.
+// exactRecords returns the records that hold the exact list of lost positions. There are none if the meta has room for the list.
 func (r *Replica) exactRecords() (records wantedRecords) {
 	lost := &r.meta.lost
 	fits := !r.limits.Hit("WantedRanges", len(lost.wanted) > r.limits.WantedRanges)
-	if fits || r.cfg.Release7 == nil || !r.cfg.Release7() {
+	if fits {
 		return records
 	}
 	for runs := range slices.Chunk(lost.wanted, runsPerRecord) {

@@ -22,8 +22,6 @@ type Config struct {
 	// Short, if not nil, reports whether the node has no room for small deliveries. A consumer that has read all of them
 	// then says so at once, which earns it another memory.Allowance.
 	Short func() bool
-	// TakesRepeats, if not nil, reports whether every master knows returns that are repeated within its term (returns.go).
-	TakesRepeats func() bool
 }
 
 // Attachment is this node's half of one queue. See the package comment for how to drive it.
@@ -36,7 +34,6 @@ type Attachment struct {
 	session uint64
 	state   sessionState
 	links   map[protocol.NodeID]bool
-	largest map[protocol.NodeID]int64 // of nodes of older versions: bytes of a message
 	// down is why the queue cannot be used, or 0. With ErrDown it has no master, and none is expected soon.
 	down protocol.Code
 	// paused is set if the queue has no master, but publishes and consumers wait for one. With awaited, calls wait too.

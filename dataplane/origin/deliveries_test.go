@@ -133,21 +133,15 @@ func TestClosingChannelStopsItsConsumersBeforeItsMessagesGoBack(t *testing.T) {
 }
 
 func TestOnlyTheLatestReturnsThatCountAreRepeated(t *testing.T) {
-	for _, takesRepeats := range []bool{true, false} {
-		r := newRig(t, Config{Limits: Limits{RecentReturns: 3}, TakesRepeats: func() bool { return takesRepeats }})
-		consumer := r.consume(one, "t")
-		ids := r.deliverTo(consumer, 1, 2, 3, 4, 5, 6)
-		r.MarkUnseen(one, ids[4:5])
-		r.Requeue(one, ids[:5])
-		r.RequeueWithoutPenalty(one)
-		r.Requeue(one, ids[5:])
-		r.deliverTo(consumer, 3)
-		r.Taken(consumer, 7, 1400)
-		r.relink()
-		if takesRepeats {
-			r.want("return 2 4", "consumer t", "holds 3", "attached")
-		} else {
-			r.want("consumer t", "holds 3", "attached")
-		}
-	}
+	r := newRig(t, Config{Limits: Limits{RecentReturns: 3}})
+	consumer := r.consume(one, "t")
+	ids := r.deliverTo(consumer, 1, 2, 3, 4, 5, 6)
+	r.MarkUnseen(one, ids[4:5])
+	r.Requeue(one, ids[:5])
+	r.RequeueWithoutPenalty(one)
+	r.Requeue(one, ids[5:])
+	r.deliverTo(consumer, 3)
+	r.Taken(consumer, 7, 1400)
+	r.relink()
+	r.want("return 2 4", "consumer t", "holds 3", "attached")
 }

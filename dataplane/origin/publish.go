@@ -21,8 +21,7 @@ func (a *Attachment) newOrigin(ch *channel) *originState {
 }
 
 // pump sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes
-// while there is credit, oldest first. A message that waits for its turn (turns.go) stops those behind it. A publish
-// that is too large for a master of an older version is nacked, and is sent as void.
+// while there is credit, oldest first. A message that waits for its turn (turns.go) stops those behind it.
 func (a *Attachment) pump() {
 	if a.state != open {
 		return
@@ -41,10 +40,6 @@ func (a *Attachment) pump() {
 		}
 		a.unsent.Pop()
 		a.nameOrigin(o)
-		if most := a.largest[a.master]; most > 0 && k.size > most {
-			a.unsentBytes -= k.size - protocol.Overhead
-			a.nack(o, o.base+uint64(o.sent), o.base+uint64(o.sent))
-		}
 		if a.openPublish == nil || a.publishBatchFull(a.openPublish, a.openBytes) {
 			a.openPublish, a.openBytes = &protocol.Publish{Header: a.head(), Items: make([]protocol.PublishItem, 0, a.openItems)}, 0
 			a.send(a.openPublish)

@@ -73,16 +73,6 @@ func TestEachPublishIsAnsweredOnce(t *testing.T) {
 	r.wantKept(0, 0)
 }
 
-func TestPublishThatIsTooLargeForAnOlderMasterIsNacked(t *testing.T) {
-	r := newRig(t, Config{Limits: Limits{Unsent: 400}})
-	r.Largest(master, 300)
-	r.publish(one, 300, 301)
-	r.want("origin 1", "publish 1.1 1.2 void", "nacked 2-2")
-	r.Room(master, 0)
-	r.publish(one, 200, 199, 200) // the nacked one does not count as unsent
-	r.wantBlocked(one)
-}
-
 func TestOriginOfAClosedChannelEndsWithItsLastAnswer(t *testing.T) {
 	r := newRig(t, Config{})
 	r.publish(one, 200, 200)

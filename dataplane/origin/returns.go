@@ -75,14 +75,10 @@ func (r *recentReturns) add(at protocol.Position, cause protocol.Cause, limits *
 
 // repeatReturns sends the latest returns of the previous session again, since they may have been lost. It is called before the
 // node names the deliveries that it holds, and leaves out the messages that are among those.
-//
-// A master of 0.6.0 or earlier gets no repeats within its term. It would take a repeat for the return of a later delivery that was
-// lost with the link, and the delivery limit could then end a message one attempt too early.
 func (a *Attachment) repeatReturns(held []heldDelivery) {
 	recent := a.recent
 	a.recent = recentReturns{epoch: a.epoch}
-	takesRepeats := recent.epoch != a.epoch || (a.cfg.TakesRepeats != nil && a.cfg.TakesRepeats())
-	if !takesRepeats || recent.list.Len() == 0 {
+	if recent.list.Len() == 0 {
 		return
 	}
 	cameAgain := make(map[protocol.Position]bool, len(held))

@@ -17,7 +17,7 @@ import (
 // A delivery to a shovel, a link or a mover is no attempt: it processes nothing, and gives back only what it could not
 // pass on.
 //
-// Without Settings.CountDeliveries an attempt is counted when the message comes back, as older versions expect.
+// Without Settings.CountDeliveries an attempt is counted when the message comes back.
 
 // DoubtLine is a position that no message has. Its count is the position below which marks may have been made in doubt.
 const DoubtLine = 0

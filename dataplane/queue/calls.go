@@ -151,7 +151,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 	p.noteUse()
 	r := &protocol.Reply{Header: n.head(), ID: m.ID}
 	var e backingqueue.Entry
-	ok := !p.set.Paused && p.fits(n) // if not, the queue is empty for that node
+	ok := !p.set.Paused
 	t := taker{node: n}
 	if ok {
 		e, ok = p.plain.next(&t)

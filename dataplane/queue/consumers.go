@@ -256,7 +256,7 @@ func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 }
 
 // dispatch delivers ready messages to the consumers with room, by priority and in turn. A consumer that cannot take the
-// next message, for lack of memory or because its node's version is too old, is passed over until the next call.
+// next message, for lack of memory, is passed over until the next call.
 // dispatch reports whether it stopped only because it has done enough for one Flush.
 func (p *Process) dispatch() (more bool) {
 	if p.turns.begin() {
@@ -276,10 +276,6 @@ func (p *Process) dispatch() (more bool) {
 			c.keepPlace()
 			more = true
 			break
-		}
-		if !p.fits(c.node) {
-			p.consumers.passed = append(p.consumers.passed, c)
-			continue
 		}
 		t := taker{node: c.node, unacked: c.unacked, overdrawn: c.overdrawn}
 		e, ok := p.plain.next(&t)

@@ -121,7 +121,7 @@ func (p *Process) CancelHandover() {
 // CompleteHandover stores death marks for the waiting dead letters, whose reasons only this master knows. It comes
 // right before the Backing hands the queue over.
 func (p *Process) CompleteHandover() error {
-	p.letters.markWhere(p.letters.isForCopies)
+	p.letters.markWhere(func(d *pendingLetter) bool { return !d.lent })
 	return p.err
 }
 

@@ -279,21 +279,6 @@ func TestExpiredLettersDoNotFillTheQueueAfterAFailover(t *testing.T) {
 	r.wantHeld("m1 m2 m3 m4 m5")
 }
 
-// A master of 0.6.0 would show the mark as a delivery count.
-func TestQueueWithRetriesIsMarkedOnlyWithTheFlag(t *testing.T) {
-	for _, flag := range []bool{false, true} {
-		r := newRig(t, queue.Options{})
-		settings := retrying()
-		settings.DeadLetter, settings.DeathMarks, settings.MaxLength = true, flag, limit(0)
-		r.set(settings)
-		r.pub("b", 1, "m")
-		r.must(r.proc.CompleteHandover())
-		if marked := r.b.Returns(1) > queue.DeathMark; marked != flag {
-			t.Errorf("with the flag %t, the message is marked: %t", flag, marked)
-		}
-	}
-}
-
 func TestMoveWaitsForNoNodeWhoseLinkIsDown(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.consume("c", 1, origin.Consume{})
@@ -417,4 +402,16 @@ func TestMoveWaitsForDeliveriesFromBeforeARestartedTerm(t *testing.T) {
 		r.proc.CancelHandover()
 		r.want("c1 m1", "c1 m2")
 	})
+}
+
+func TestHandoverMarksTheLettersOfAQueueWithRetries(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	settings := retrying()
+	settings.DeadLetter, settings.MaxLength = true, limit(0)
+	r.set(settings)
+	r.pub("b", 1, "m")
+	r.must(r.proc.CompleteHandover())
+	if r.b.Returns(1) <= queue.DeathMark {
+		t.Error("the message is not marked")
+	}
 }

@@ -267,7 +267,7 @@ func (l *letters) leaveWindow(d *pendingLetter) {
 func (p *Process) LettersParked(positions []protocol.Position) { p.letters.park(positions) }
 
 // park takes letters that wait for their targets out of the window, so that others can be sent. Since they may wait for
-// long, they get death marks where isForCopies allows that.
+// long, they get death marks unless they are lent.
 func (l *letters) park(positions []protocol.Position) {
 	var toMark []uint64
 	for _, at := range positions {
@@ -279,7 +279,7 @@ func (l *letters) park(positions []protocol.Position) {
 		if l.waits != nil {
 			l.waits(at.Seq)
 		}
-		if l.isForCopies(d) {
+		if !d.lent {
 			toMark = append(toMark, at.Seq)
 		}
 	}

@@ -20,17 +20,6 @@ func (l *letters) mark(seq uint64, reason Reason) bool {
 	return true
 }
 
-// isForCopies reports whether a letter that has to wait should get a death mark on all copies. A master of 0.6.0 or
-// earlier ignores marks in a classic queue, and shows them as delivery counts if that queue has retries. While there
-// may be such a master, a node keeps its rejection for as long as it can, and a classic queue with retries gets no
-// marks that it can do without.
-func (l *letters) isForCopies(d *pendingLetter) bool {
-	everyMasterReads := l.set.DeathMarks || (l.set.KeepLetters && l.set.Majority)
-	takenForCount := l.opt.Attempts == nil && l.counter() != nil
-	harmless := !d.rejection.current() && !takenForCount
-	return !d.lent && (everyMasterReads || harmless)
-}
-
 // markPending marks pending letters, and lets their rejections become stable with the marks.
 func (l *letters) markPending(seqs []uint64) {
 	var all []*pendingLetter

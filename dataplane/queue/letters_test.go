@@ -177,13 +177,11 @@ func TestConfirmThatBecomesPossibleAfterAFlushAsksForTheNext(t *testing.T) {
 	wantEqual(t, "due after the confirm", r.proc.Due(), false)
 }
 
-// Before the feature flag, only the masters of quorum queues with at-least-once dead-lettering all read death marks. For any other
-// queue the node must keep its rejection.
-func TestDeathMarkReplacesARejectionOnlyIfEveryMasterReadsIt(t *testing.T) {
+func TestDeathMarkReplacesARejection(t *testing.T) {
 	for _, atLeastOnce := range []bool{false, true} {
 		r := rejectOne(t, queue.Options{}, queue.Settings{DeadLetter: true, Majority: true, KeepLetters: atLeastOnce})
 		r.proc.LettersParked(positions(r.letters[0]))
 		r.stable()
-		r.wantKeptAcks("b", map[bool]int{false: 1, true: 0}[atLeastOnce])
+		r.wantKeptAcks("b", 0)
 	}
 }

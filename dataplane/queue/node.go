@@ -198,3 +198,9 @@ func (a *ackRef) unblock() {
 	}
 	a.ack = 0
 }
+
+// askForHello takes the place of a Pause while a node may run 0.7.0. The node leaves its session, and its Hello is its receipt.
+func (n *node) askForHello() {
+	n.owesHello = true
+	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})
+}

@@ -87,10 +87,9 @@ type Process struct {
 	progress  progress
 
 	// up lists the nodes that the metadata count as up, sorted.
-	up      []protocol.NodeID
-	largest map[protocol.NodeID]int64 // see Largest
-	nodes   map[protocol.NodeID]*node
-	order   []*node // by name, then incarnation
+	up    []protocol.NodeID
+	nodes map[protocol.NodeID]*node
+	order []*node // by name, then incarnation
 
 	origins map[backingqueue.OriginID]*originState
 	// missing holds what nodes have said about messages that this master lacks (ack.go).

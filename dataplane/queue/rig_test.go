@@ -53,7 +53,7 @@ func newRig(t *testing.T, opt queue.Options) *rig {
 	}
 	for _, n := range []string{"a", "b", "c"} {
 		r.atts[n] = origin.New(origin.Config{
-			Self: nid(n), Limits: origin.Limits{Publishes: 8, Bytes: 1 << 20}, TakesRepeats: func() bool { return true },
+			Self: nid(n), Limits: origin.Limits{Publishes: 8, Bytes: 1 << 20},
 		})
 		for _, m := range []string{"a", "b", "c"} {
 			r.atts[n].LinkUp(nid(m))

@@ -70,7 +70,7 @@ type Settings struct {
 	CountDeliveries bool
 	// DeadLetter: what is rejected, expired or dropped goes through the owner as a Letter first.
 	DeadLetter bool
-	// DeathMarks: all nodes run a version whose masters read the death marks of every queue (letters_marks.go).
+	// DeathMarks has no effect. It stays because package declare, which is offered for import, shows it.
 	DeathMarks bool
 	// Receipts: all nodes run a version that knows protocol.Pause.
 	Receipts bool

@@ -21,28 +21,24 @@ func (r *rig) letter(n string, position uint64, body string) {
 
 // The consumer acknowledges far more than UnstableAcks behind a rejection whose letter never arrives.
 func TestRejectionHoldsUpNoAcknowledgements(t *testing.T) {
-	for _, marks := range []bool{false, true} {
-		t.Run(fmt.Sprint("marks=", marks), func(t *testing.T) {
-			r := rejectOne(t, queue.Options{Limits: queue.Limits{UnstableAcks: 4}}, queue.Settings{DeadLetter: true, DeathMarks: marks})
-			r.proc.LettersParked(positions(r.letters[0]))
-			r.stable()
-			r.wantKeptAcks("b", map[bool]int{false: 1, true: 0}[marks])
-			r.consume("b", 2, origin.Consume{Prefetch: 1})
-			for i := range 10 {
-				body := fmt.Sprint("n", i)
-				r.seen = nil
-				r.pub("c", 1, body)
-				r.want("b2 " + body)
-				r.ack("b", 2, body)
-				r.stable()
-			}
-			r.wantKeptAcks("b", 0)
-			r.seen = nil
-			r.failover("c", len(r.b.log), true)
-			r.stable()
-			r.want(fmt.Sprint("letter m ", queue.ReasonRejected))
-		})
+	r := rejectOne(t, queue.Options{Limits: queue.Limits{UnstableAcks: 4}}, queue.Settings{DeadLetter: true})
+	r.proc.LettersParked(positions(r.letters[0]))
+	r.stable()
+	r.wantKeptAcks("b", 0)
+	r.consume("b", 2, origin.Consume{Prefetch: 1})
+	for i := range 10 {
+		body := fmt.Sprint("n", i)
+		r.seen = nil
+		r.pub("c", 1, body)
+		r.want("b2 " + body)
+		r.ack("b", 2, body)
+		r.stable()
 	}
+	r.wantKeptAcks("b", 0)
+	r.seen = nil
+	r.failover("c", len(r.b.log), true)
+	r.stable()
+	r.want(fmt.Sprint("letter m ", queue.ReasonRejected))
 }
 
 func TestWaitingLetterHoldsUpNoNacks(t *testing.T) {

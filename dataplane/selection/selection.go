@@ -47,7 +47,7 @@ func Mark(clusterID string) uint64 {
 	return leastMark + binary.BigEndian.Uint64(sum[:])%(8*leastMark)
 }
 
-// Marked is false for an id from before state.FeatureRelease6.
+// Marked is false for an id that a release before 0.6 has shown.
 func (id ID) Marked() bool { return id.Queue >= leastMark }
 
 // ParseID reads what String has written.

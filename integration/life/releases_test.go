@@ -12,11 +12,11 @@ import (
 const (
 	program = "./ctl/warren"
 	// The life begins on the previous release, and enables the feature flag of this one.
-	previousName   = "0.6.0"
-	previousCommit = "5b0809c8"
-	featureFlag    = "warren_0_7"
+	previousName   = "0.7.0"
+	previousCommit = "ff26f7bf"
+	featureFlag    = "warren_0_8"
 	// newMetric is a metric that the previous release lacks.
-	newMetric = "warren_protocol_defects_total"
+	newMetric = "warren_messages_expired_with_queue_total"
 )
 
 // release has a binary for the node with the wrong clock, and one for the others.

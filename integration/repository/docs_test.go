@@ -49,17 +49,3 @@ func TestKnownLimitsAreNumberedThrough(t *testing.T) {
 		}
 	}
 }
-
-// The messages and alerts of released versions name these pages and sections.
-func TestReleasedPagesStay(t *testing.T) {
-	pages := UsersPages(t)
-	for _, named := range [][2]string{
-		{"backup.md", "# "}, {"moving.md", "# "}, {"restore.md", "# "}, {"troubleshooting.md", "# "},
-		{"monitoring.md", "## What to alert on\n"},
-		{"operations.md", "## Silent and slow nodes\n"}, {"operations.md", "## Zones and balance\n"},
-	} {
-		if !strings.Contains(pages[named[0]], named[1]) {
-			t.Errorf("docs/%s is gone, or lacks %q", named[0], named[1])
-		}
-	}
-}

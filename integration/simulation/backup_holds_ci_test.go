@@ -3,7 +3,6 @@
 package simulation
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 	snap "warren/dataplane/snapshot"
-	"warren/metadata/state"
 )
 
 func TestShovelsOfEveryPastSkipNothing(t *testing.T) {
@@ -144,30 +142,5 @@ func TestRestoreNamesWhatTheOldClusterHad(t *testing.T) {
 		b.node.purge("q")
 		b.create()
 		says(t, b.restore(backup.RestoreOptions{Selection: backup.Selection{Queue: "q"}}).Notes, "--id "+old+" chooses")
-	})
-}
-
-func TestRestoreWithoutTheFlagNamesTheGuardsThatAreLost(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := serving(t, 1, 1, named("old"))
-		n := c.Nodes[0]
-		const buffer = "shovel: copy -> old:/" // as the release before declares it
-		declareQueue(t, n.channel(), buffer, nil)
-		must(t, n.channel().QueueBind(buffer, "", "amq.fanout", false, nil))
-		b := tool{node: n, dir: t.TempDir()}
-		b.create()
-		c.close()
-
-		b.node = New(t, Options{Seed: 2, Nodes: 1, Configure: named("old")}).Nodes[0]
-		b.node.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease3 })
-		b.node.Start()
-		must(t, b.node.Connect().Close())
-		must(t, b.node.Stop())
-		b.node.features = nil // upgraded, with the flag still off
-		b.node.Start()
-		must(t, b.node.Connect().Close())
-		var told []string
-		b.restore(backup.RestoreOptions{Change: func(sentence string) { told = append(told, sentence) }})
-		says(t, told, `may hold messages of the exchanges ["amq.fanout"]`)
 	})
 }

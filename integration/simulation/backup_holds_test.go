@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"warren/ctl/backup"
 	"warren/dataplane/broker/config"
 	snap "warren/dataplane/snapshot"
-	"warren/metadata/state"
 )
 
 // Shovels and links that somebody else defines while a restore is unfinished, and backups that do not know their past.
@@ -22,14 +20,7 @@ const (
 )
 
 // pasts are the ways in which a backup knows or lacks the past of its shovels.
-var pasts = map[string]struct {
-	flag   bool
-	create func(tool)
-}{
-	"flag":    {true, func(b tool) { b.create() }},
-	"no flag": {false, func(b tool) { b.create() }},
-	"JSON":    {false, tool.createOld},
-}
+var pasts = map[string]func(tool){"catalog": func(b tool) { b.create() }, "JSON": tool.createOld}
 
 // backUpLagging returns a tool at a new cluster, with a backup in which a shovel has not moved the numbers 0 to 4.
 // Each of the others is a further queue with messages.
@@ -38,9 +29,6 @@ func backUpLagging(t *testing.T, past, shovel string, others ...string) tool {
 		c.DiskFree, c.ClusterName = config.Limit{Absolute: 1}, "old"
 	}})
 	n := c.Nodes[0]
-	if !pasts[past].flag {
-		n.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease3 })
-	}
 	n.Start()
 	must(t, n.Connect().Close())
 	n.putPolicy("full", "^copy$", 0, `{"max-length":0,"overflow":"reject-publish"}`)
@@ -51,7 +39,7 @@ func backUpLagging(t *testing.T, past, shovel string, others ...string) tool {
 	must(t, n.channel().QueueBind("log", "", "amq.fanout", false, nil))
 	fanOutNumbers(t, n, 0, 5)
 	b := tool{node: n, dir: t.TempDir()}
-	pasts[past].create(b)
+	pasts[past](b)
 	c.close()
 	b.node = serving(t, 2, 1, named("new")).Nodes[0]
 	return b
@@ -65,9 +53,9 @@ func (n *Node) defineLagging(shovel string) {
 }
 
 func TestRestoredShovelsSkipNothing(t *testing.T) {
-	restoreLagging(t, "flag", "stream", "in between")
+	restoreLagging(t, "catalog", "stream", "in between")
 	restoreLagging(t, "JSON", "stream", "never")
-	restoreLagging(t, "no flag", "exchange", "before")
+	restoreLagging(t, "JSON", "exchange", "before")
 }
 
 // restoreLagging restores a shovel that was behind. defined is when the new cluster gets the shovel from elsewhere.
@@ -83,7 +71,7 @@ func restoreLagging(t *testing.T, past, source, defined string) {
 				b.node.defineLagging(shovel)
 			}
 			r := b.restore(backup.RestoreOptions{})
-			if source == "stream" && past != "flag" {
+			if source == "stream" && past != "catalog" {
 				says(t, r.Notes, "the shovel copies it again")
 			}
 			must(t, order(b.node, admin.ClearPolicy, admin.Named{VHost: "/", Name: "full"}))

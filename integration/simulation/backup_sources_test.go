@@ -3,6 +3,7 @@ package simulation
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -47,33 +48,19 @@ func (n *Node) countsAsLost(queue string, messages uint64, positions string) {
 	}))
 }
 
-// withoutCatalog is a connection to a node of a release before 0.3.
-type withoutCatalog struct{ backup.Connection }
-
-func (c withoutCatalog) Call(ctx context.Context, request string, args any, row func(any) error) error {
-	if request == string(admin.BackupObjects) {
-		return admin.Errorf(admin.CodeUnsupported, "this node does not know the request")
-	}
-	return c.Connection.Call(ctx, request, args, row)
-}
-
-// createOld makes a backup that has only the JSON definitions.
+// createOld makes a backup as a release before 0.3 has: with only the JSON definitions, and with the cluster's name in the names of shovels' queues.
 func (b tool) createOld() {
-	t := b.node.c.t
+	t, old := b.node.c.t, b.create().Backup
 	t.Helper()
 	dir, err := archive.OpenForWriting(b.dir, true)
 	must(t, err)
 	defer dir.Close()
-	created, err := backup.Create(context.Background(), dir, backup.CreateOptions{
-		Dial: func(ctx context.Context, node, address string) (backup.Connection, error) {
-			conn, err := b.dial(ctx, node, address)
-			return withoutCatalog{conn}, err
-		},
-	})
-	must(t, err)
-	if created.Catalog != nil || !created.Complete() {
-		t.Fatalf("the backup has a catalog, or lacks %v", created.Missing)
+	old.Catalog, old.Definitions = nil, bytes.ReplaceAll(old.Definitions, []byte("(local)"), []byte(old.ClusterName))
+	for i := range old.Queues {
+		old.Queues[i].Name.Name = strings.ReplaceAll(old.Queues[i].Name.Name, "(local)", old.ClusterName)
 	}
+	old.ID, err = dir.NewID(time.Now())
+	must(t, errors.Join(err, dir.Commit(old)))
 }
 
 // An import of definitions would leave out or change each of these queues.

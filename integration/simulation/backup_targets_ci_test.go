@@ -5,7 +5,6 @@ package simulation
 import (
 	"context"
 	"fmt"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/dataplane/info"
 	snap "warren/dataplane/snapshot"
-	"warren/metadata/state"
 )
 
 // What becomes of restored definitions, and of messages that were passed on, before a restore ends.
@@ -94,14 +92,6 @@ func withTarget(t *testing.T, args rabbit.Table, own int) tool {
 	})
 }
 
-// beforeTheFlag begins the tool's cluster anew, as one whose queues take nothing beyond their limits.
-func (b tool) beforeTheFlag() tool {
-	b.node.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease6 })
-	b.node.wipe()
-	b.node.c.ensureAll()
-	return b
-}
-
 func TestRestoreOverflowsNoTarget(t *testing.T) {
 	for _, overflow := range []string{"drop-head", "reject-publish"} {
 		t.Run(overflow, func(t *testing.T) {
@@ -144,15 +134,15 @@ func TestAccountHasWhatTargetsDrop(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				r, said := withTarget(t, c.args, c.own).beforeTheFlag().foretold(backup.RestoreOptions{})
+				r, said := withTarget(t, c.args, c.own).foretold(backup.RestoreOptions{AllowOverflow: name != "stream"})
 				says(t, said, "can reach it all at once")
 				if len(r.Targets) != 1 || !r.Targets[0].Known || r.Targets[0].Dropped != c.dropped {
 					t.Errorf("the targets are %+v, want %d dropped", r.Targets, c.dropped)
 				}
-				if name != "ttl" {
+				if name == "stream" { // the others take the messages beyond their limits unless the operator accepts the loss
 					says(t, r.Overflows, fmt.Sprintf("has dropped %d messages at its length limit", c.dropped))
 				} else if len(r.Overflows) > 0 {
-					t.Errorf("expiry counts as %q", r.Overflows)
+					t.Errorf("a loss that was accepted counts as %q", r.Overflows)
 				}
 			})
 		})
@@ -171,7 +161,7 @@ func TestRepeatDoesNotVouchForTargets(t *testing.T) {
 
 func TestRehearsalCountsWhatTargetsDrop(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		b := withTarget(t, rabbit.Table{"x-max-length": 1}, 0).beforeTheFlag()
+		b := withTarget(t, rabbit.Table{"x-max-length-bytes": 1, "x-queue-type": "stream"}, 0)
 		dir, err := archive.Open(b.dir)
 		must(t, err)
 		defer dir.Close()
@@ -181,7 +171,7 @@ func TestRehearsalCountsWhatTargetsDrop(t *testing.T) {
 			Warn:  func(text string) { said = append(said, text) },
 		})
 		must(t, err)
-		says(t, said, `queue "target" in vhost "/" has max-length 1`)
+		says(t, said, `queue "target" in vhost "/" has max-length-bytes 1`)
 		says(t, r.Overflows, "has dropped 2 messages at its length limit")
 		if len(r.Targets) != 1 || r.Targets[0].Dropped != 2 {
 			t.Errorf("the targets are %+v, want 2 dropped", r.Targets)

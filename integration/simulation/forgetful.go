@@ -59,7 +59,7 @@ func (n *Node) spoilEnd(rng *rand.Rand) {
 
 // badBlackout is a power failure of all nodes in which one disk forgets its last synced writes, or damages the very last.
 func badBlackout(n *Node, rng *rand.Rand) (mend func()) {
-	if n.c.older { // its copies are not compared before the flag is enabled
+	if n.c.older { // before its flag is enabled, a confirm may rest on one disk
 		return blackout(n, rng)
 	}
 	harm := func() { n.spoilEnd(rng) }

@@ -19,7 +19,6 @@ import (
 	"warren/ctl/backup/standby"
 	"warren/ctl/history"
 	"warren/dataplane/broker/config"
-	"warren/metadata/state"
 )
 
 // eitherWay runs a test with clocks that are ahead, and with some that are behind.
@@ -97,25 +96,19 @@ func (n *Node) datesEverything() {
 }
 
 func TestInstantsFollowCorrectedClocks(t *testing.T) {
-	without := slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease6 })
-	for name, features := range map[string][]string{"with the flag": nil, "before it": without} {
-		eitherWay(t, name, func(t *testing.T, wrong time.Duration) {
-			c := serving(t, 1, 3, stamping)
-			for _, n := range c.Nodes {
-				n.features = features
-			}
-			c.beginAnew(wrong)
-			n := c.Nodes[1]
-			n.holdsMortals()
-			c.stepClocks(0)
-			n.datesEverything()
-			n.holdsInAll("mortal", 3)
-			if got := n.readFrom("log", "first"); got != 3 {
-				t.Errorf("the stream has kept %d of its 3 messages", got)
-			}
-			matches(t, "the doctor", n.findingLines("clock_wrong"), "^$")
-		})
-	}
+	eitherWay(t, "corrected", func(t *testing.T, wrong time.Duration) {
+		c := serving(t, 1, 3, stamping)
+		c.beginAnew(wrong)
+		n := c.Nodes[1]
+		n.holdsMortals()
+		c.stepClocks(0)
+		n.datesEverything()
+		n.holdsInAll("mortal", 3)
+		if got := n.readFrom("log", "first"); got != 3 {
+			t.Errorf("the stream has kept %d of its 3 messages", got)
+		}
+		matches(t, "the doctor", n.findingLines("clock_wrong"), "^$")
+	})
 }
 
 func TestOneWrongClockIsNamedAndChangesNothing(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/info"
+	"warren/metadata/state"
 )
 
 // The only synchronised copy returns with damage. It continues whatever the policy says, though a mirror that fell behind is older, and
@@ -151,23 +152,26 @@ func TestStagedPromotedMirrorHasLostItsDisk(t *testing.T) {
 
 // Only the processes have died, so a bad end of the journal is damage, although no digest says that it was written.
 func TestStagedLastWriteIsDamaged(t *testing.T) {
-	for _, features := range comparingOrNot {
-		stageWith(t, 3, features, func(t *testing.T, c *Cluster) {
-			leader, master, mirror := c.roles()
-			must(t, setPolicy(leader, placed(master, mirror)))
-			c.fill(master, "q", 0)
-			master.seesInSync(1)
-			master.store("early")
-			setBack := master.snapshotOf("digests")
-			master.store("in the last write")
-			c.crashAll(func() {
-				setBack()
-				master.spoil("in the last write")
-			})
-			leader.seesInSync(1)
-			leader.delivers("early", "in the last write")
-		})
-	}
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, mirror := c.roles()
+		must(t, setPolicy(leader, placed(master, mirror)))
+		c.fill(master, "q", 0)
+		master.seesInSync(1)
+		master.store("early")
+		setBack := master.snapshotOf("digests")
+		master.store("in the last write")
+		for _, n := range c.Nodes {
+			n.Kill()
+		}
+		setBack()
+		master.spoil("in the last write")
+		leader.Start()
+		master.Start()
+		leader.seesQueueWait()
+		mirror.Start()
+		leader.seesInSync(1)
+		leader.delivers("early", "in the last write")
+	})
 }
 
 // The disk has forgotten the last write, so the journal looks as if the process had died before it.
@@ -185,4 +189,13 @@ func TestStagedLastWriteIsForgotten(t *testing.T) {
 		leader.seesInSync(1)
 		leader.delivers("early", "in the last write")
 	})
+}
+
+// seesQueueWait checks that the queue q is still down when a whole copy would have stopped waiting for the others.
+func (n *Node) seesQueueWait() {
+	n.c.t.Helper()
+	time.Sleep(4 * n.conf.Timing.RecoveryWait)
+	if q, _ := n.metadataNow().Queue("/", "q"); q.Status != state.QueueDown {
+		n.c.t.Errorf("the queue has continued on %s without its only whole copy", q.Master)
+	}
 }

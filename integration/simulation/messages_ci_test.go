@@ -15,7 +15,6 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/messagefile"
 	"warren/dataplane/selection"
-	"warren/metadata/state"
 )
 
 // TestSortingHistories plays an operator who moves and deletes messages by selection, beside a consumer.
@@ -268,35 +267,6 @@ func TestStagedRouteMoveTakesTheNextDeliveries(t *testing.T) {
 			}
 		}
 		n.gives("to", "902 905 901")
-	})
-}
-
-// The target has to remember each message that the absent copy could send again.
-func TestStagedMoveOutOfAQueueThatLacksCopiesIsBounded(t *testing.T) {
-	keepingReserve := slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease6 })
-	stageWith(t, 3, keepingReserve, func(t *testing.T, c *Cluster) {
-		const messages, toAlone = 24_000, `{"select":{},"to":"alone"}`
-		n := c.Nodes[0]
-		must(t, setPolicy(n, `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":3}`))
-		c.fill(n, "q", 0)
-		c.fill(n, "alone", 0)
-		n.seesInSync(2)
-		ch := n.channel()
-		for range messages - 1 {
-			must(t, ch.Publish("", "q", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent}))
-		}
-		publish(t, ch, "q", 0, 1)
-		c.Nodes[2].Kill()
-		n.seesInSync(1)
-		if task := n.ends(n.begins("move", toAlone), "aborted", "too few synchronised copies"); task.Done == 0 || task.Uncertain > 0 {
-			t.Errorf("with a copy away: %+v", task)
-		}
-		c.Nodes[2].Start()
-		n.seesInSync(2)
-		n.ends(n.begins("move", toAlone), "finished")
-		if left, moved := n.figuresOf("q").Messages, n.figuresOf("alone").Messages; left != 0 || moved != messages {
-			t.Errorf("%d are left, and %d have moved", left, moved)
-		}
 	})
 }
 

@@ -39,9 +39,8 @@ func TestStagedLostQueueIsNotTakenForNew(t *testing.T) {
 
 // A node returns on a snapshot from before a queue was declared. Its copy looks as if it was never written, and must not replace the others.
 func TestStagedOldSnapshotDoesNotEmptyANewerQueue(t *testing.T) {
-	for i := range 6 {
-		set := i % 3
-		stageWith(t, 3, comparingOrNot[i/3], func(t *testing.T, c *Cluster) {
+	for set := range 3 {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
 			leader, _, _ := c.roles()
 			must(t, setPolicy(leader, mirrored))
 			restore := c.Nodes[set].snapshotDisk()
@@ -105,6 +104,28 @@ func TestStagedNewQueuesOutliveALostDisk(t *testing.T) {
 			}
 		})
 	}
+}
+
+// No comparison of the copies corrects the judgement of the old snapshot here, since the other copy is away.
+func TestStagedOldSnapshotWaitsForTheOtherCopy(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, old, whole := c.roles()
+		must(t, setPolicy(leader, placed(old, whole)))
+		restore := old.snapshotDisk()
+		c.fill(old, "q", 0)
+		leader.seesInSync(1)
+		leader.store("one", "two")
+		for _, n := range c.Nodes {
+			n.Kill()
+		}
+		restore()
+		leader.Start()
+		old.Start()
+		leader.seesQueueWait()
+		whole.Start()
+		leader.seesInSync(1)
+		leader.delivers("one", "two")
+	})
 }
 
 // One node returns on a snapshot from before a queue was declared, the other with a damaged message. The empty copy must not pass for whole,

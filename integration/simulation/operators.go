@@ -60,8 +60,8 @@ func leave(n *Node, rng *rand.Rand) (mend func()) {
 	}
 }
 
-// olderFeatures are those of the version that some clusters begin with: it writes the first format of messages.
-var olderFeatures = []string{state.FeatureIncarnations, state.FeatureLifecycle, state.FeatureOperators}
+// olderFeatures are those of the previous release, which some clusters begin with.
+var olderFeatures = state.FloorFeatures()
 
 // upgrade restarts a node with the present version. Before that, the new feature flags cannot be enabled.
 func (n *Node) upgrade() {

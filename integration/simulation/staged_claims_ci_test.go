@@ -4,15 +4,11 @@ package simulation
 
 import (
 	"fmt"
-	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"warren/dataplane/broker/config"
 	"warren/dataplane/mqtt/mqtttest"
 	mqtt "warren/dataplane/mqtt/packet"
-	"warren/metadata/state"
 )
 
 func isConnected(t *testing.T, c *mqtttest.Client) bool {
@@ -107,25 +103,6 @@ func TestStagedLateSessionIsDiscarded(t *testing.T) {
 		}
 		if m := <-newer.Messages; m == nil || m.Topic != "new" {
 			t.Errorf("the newer connection gets %+v", m)
-		}
-	})
-}
-
-// Until the flag is enabled, a question ends all connections. Its late answer counts, too.
-func TestStagedClaimDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := New(t, Options{Nodes: 3, Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 1} }})
-		for _, n := range c.Nodes {
-			n.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease4 })
-			n.Start()
-		}
-		_, near, far := c.roles()
-		older := far.device(sensor("a"))
-		c.delay(far.touches, farthest)
-		time.Sleep(5 * time.Second)
-		if newer := near.device(sensor("a")); isConnected(t, older) || !isConnected(t, newer) {
-			t.Error("the newer connection is not the only one")
 		}
 	})
 }

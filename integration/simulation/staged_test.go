@@ -3,7 +3,6 @@ package simulation
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,29 +12,18 @@ import (
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
-	"warren/metadata/state"
 )
 
 // These tests stage what once went wrong. A seed is no regression test: it fixes the choices of a history, but not the order of goroutines.
 
 // stageOn runs a test on a cluster that serves.
 func stageOn(t *testing.T, nodes int, test func(*testing.T, *Cluster)) {
-	stageWith(t, nodes, nil, test)
-}
-
-// comparingOrNot are the feature flags of a cluster that compares its copies after an outage, and of one that does not yet. The
-// comparison makes up for a wrong judgement of one disk, so a test of that judgement needs both.
-var comparingOrNot = [][]string{nil, slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease5 })}
-
-// stageWith is stageOn for a version with these feature flags; nil: all.
-func stageWith(t *testing.T, nodes int, features []string, test func(*testing.T, *Cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(t, Options{
 			Nodes: nodes, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}, DiskSize: 64 << 20,
 			Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 1} },
 		})
 		for _, n := range c.Nodes {
-			n.features = features
 			n.Start()
 		}
 		for _, n := range c.Nodes {

@@ -5,7 +5,6 @@ package simulation
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -310,32 +309,6 @@ func TestStandbyDryRunNamesWhatThePauseWouldCost(t *testing.T) {
 			s.mustPromote(standby.PromoteOptions{DiscardExpired: true, DiscardTransient: true})
 		})
 	}
-}
-
-func TestStandbyNamesWhatOverflowsBeforeTheFlag(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		s := twoSites(t, 1, 1, 1)
-		old := s.primary.Nodes[0]
-		old.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease6 })
-		old.wipe()
-		s.primary.ensureAll()
-		s.primary.overfill(old)
-		s.follow()
-		s.awaitCut()
-		const loss = "up to 17 messages are dropped" // 4 by each length, and all 5 by the bytes
-		s.refuses(standby.PromoteOptions{}, loss)
-		status, err := standby.Look(s.dir)
-		must(t, err)
-		says(t, status.Notes, "a switch needs the feature flag")
-		planned, err := s.promote(standby.PromoteOptions{Force: true, DryRun: true}, nil)
-		must(t, err)
-		if planned.Cut.Messages != 4*overfull-17 {
-			t.Errorf("the dry run promises %d messages", planned.Cut.Messages)
-		}
-		s.said = nil
-		s.mustPromote(standby.PromoteOptions{Force: true})
-		says(t, s.said, loss)
-	})
 }
 
 // declareDelayed declares "wait", whose messages go on to "work" after 30 seconds. That has room for three.

@@ -31,7 +31,7 @@ func (s *stage) storm(storm Storm) {
 		case traits&Operated != 0:
 			operated = append(operated, mend)
 		case traits&Corrupting != 0 && s.c.older:
-			mend() // damage in the first format may cost the rest of a file, and so what this node alone stores after the next fault
+			mend() // before the newest flag, a confirm may rest on this disk alone after the next fault
 		default:
 			mends = append(mends, mend)
 		}

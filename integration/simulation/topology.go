@@ -151,7 +151,7 @@ var topology = Topology{
 	},
 }
 
-// newer are the routes and queues that need the feature flags of the present version.
+// newer are the routes and queues that a history adds once all its nodes run the present version.
 var newer = Topology{
 	Routes: []Route{
 		{Name: importsRoute, Key: "voted", Queues: []string{"voted"}, Transient: true},

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -41,8 +42,20 @@ func conversionOnFullDisk(t *testing.T, old string) {
 	storeDefinitions(t, c)
 	storeMessages(t, c)
 	c.StopNode(1)
+	const spare = 4 << 20
+	if err := os.WriteFile(filepath.Join(disk, "spare"), make([]byte, spare), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	fill(t, filepath.Join(disk, "filler"))
 	install(c, cluster.Binary(t), 1)
+	if _, err := os.Stat(filepath.Join(disk, "queues", "RESERVED")); err != nil { // the first releases have kept no space for a start
+		if out := c.StartFails(1); !strings.Contains(out, "no space left on device") {
+			t.Errorf("the start does not name the cause: %s", out)
+		}
+		if err := os.Remove(filepath.Join(disk, "spare")); err != nil {
+			t.Fatal(err)
+		}
+	}
 	c.StartNode(1)
 	awaitStored(t, c)
 	takeAllStored(t, c, 1)

@@ -33,12 +33,12 @@ func awaitLog(t *testing.T, c *cluster.Cluster, text string, nodes ...int) {
 	})
 }
 
-// awaitMissingStep waits until a node of this build names a step in its log and its status, and checks that the node takes no client.
+// awaitMissingStep waits until a node of this build names a step in its log and in cluster_status, and checks that the node takes no client.
 func awaitMissingStep(t *testing.T, c *cluster.Cluster, node int, step string) {
 	t.Helper()
 	awaitLog(t, c, step, node)
 	cluster.Eventually(t, harness.Hang, "the status names the step", func() bool {
-		out, _ := c.Shell("bin/rabbitmqctl status -n " + c.Name(node)).CombinedOutput() // the output is what counts
+		out, _ := c.Shell("bin/rabbitmqctl cluster_status -n " + c.Name(node)).CombinedOutput() // the output is what counts
 		return strings.Contains(string(out), step)
 	})
 	if conn, err := amqp.Dial(c.URI(node)); err == nil {
@@ -50,7 +50,7 @@ func awaitMissingStep(t *testing.T, c *cluster.Cluster, node int, step string) {
 // conversionIsInterrupted first upgrades one node of a running cluster, which waits and can go back. Then two of the three nodes convert the
 // cluster, and are killed while they do so and afterwards. The third node returns with its old release, and finally with this build.
 func conversionIsInterrupted(t *testing.T, old string) {
-	c, this := startOld(t, 3, "cluster_name = old", old), cluster.Binary(t)
+	c, this := startOld(t, 3, "cluster_name = old\nwarren.quorum_queues_as_mirrored = true", old), cluster.Binary(t)
 	storeDefinitions(t, c)
 	storeMessages(t, c)
 	hasQuorum, hasShovel := storeQuorumQueue(t, c), storeShovelBacklog(t, c)
@@ -179,7 +179,7 @@ func toolsReadUnconvertedDirectory(t *testing.T, old string) {
 	if out, err := check.CombinedOutput(); err != nil {
 		t.Errorf("check-config: %v\n%s", err, out)
 	}
-	runBackup(t, c, this, fmt.Sprintf("create -q %s --from-data %s", backups, c.DataDir(1)))
+	runMaybePartial(t, c, fmt.Sprintf("create -q %s --from-data %s", backups, c.DataDir(1)))
 	if r := c.Recover(1, c.Name(2)); r.Code != 0 {
 		t.Fatalf("warren recover: %+v", r)
 	}
@@ -187,8 +187,18 @@ func toolsReadUnconvertedDirectory(t *testing.T, old string) {
 	takeAllStored(t, c, 1)
 
 	restored := cluster.Start(t, 1)
-	runBackup(t, restored, this, fmt.Sprintf("restore -q -n %s %s", restored.Name(1), backups))
+	runMaybePartial(t, restored, fmt.Sprintf("restore -q -n %s %s", restored.Name(1), backups))
 	takeAllStored(t, restored, 1)
+}
+
+// runMaybePartial runs warren backup of this build. The journals of the first releases have no digests, so the command cannot prove their backups
+// complete, and says so.
+func runMaybePartial(t *testing.T, c *cluster.Cluster, words string) {
+	t.Helper()
+	out, err := c.Shell("bin/warren backup " + words).CombinedOutput()
+	if err != nil && !strings.Contains(string(out), "it is not known whether later messages are missing") {
+		t.Fatalf("warren backup %s: %v\n%s", words, err, out)
+	}
 }
 
 // nodeWaitsForDisabledFlag: a cluster was upgraded to the previous release, and its flag was never enabled. A node of this build waits, can go back,

@@ -33,7 +33,6 @@ func TestUpgrades(t *testing.T) {
 			t.Run("rolling, three nodes", func(t *testing.T) { rollingUpgrade(t, old, 3) })
 			t.Run("rolling, two nodes", func(t *testing.T) { rollingUpgrade(t, old, 2) })
 			t.Run("held messages", func(t *testing.T) { heldMessagesStopTheUpgrade(t, old) })
-			t.Run("last attempt", func(t *testing.T) { lastAttemptStopsTheUpgrade(t, old) })
 			t.Run("suspended listeners", func(t *testing.T) { suspendedDuringUpgrade(t, old) })
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
 			t.Run("disabled flag", func(t *testing.T) { nodeWaitsForDisabledFlag(t, build(t, all[i-1]), old) })
@@ -147,21 +146,4 @@ func suspendedDuringUpgrade(t *testing.T, old string) {
 	}
 	c.Ctl(3, "suspend_listeners")
 	harness.RefusedWith(t, gate(), 69, "no node would serve clients")
-}
-
-func lastAttemptStopsTheUpgrade(t *testing.T, old string) {
-	c := cluster.StartWith(t, 1, old)
-	_, ch := harness.DialChannel(t, c, 1)
-	for name, limit := range map[string]int{"once": 0, "twice": 1} {
-		harness.DeclareWith(t, ch, name, map[string]any{"x-queue-type": "quorum", "x-delivery-limit": limit})
-		harness.PublishBodies(t, c, 1, name, 1, 2, 0)
-		if _, got, err := ch.Get(name, false); !got {
-			t.Fatalf("the queue gives no message: %v", err)
-		}
-	}
-	this := cluster.Binary(t)
-	out, err := c.Shell(this + " cluster upgrade --dir " + c.Dir + " --binary " + this).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "up to 1 messages are dropped because consumers hold them on their last attempt") {
-		t.Errorf("the upgrade ends with %v: %s", err, out)
-	}
 }

@@ -39,7 +39,6 @@ type core struct {
 	inMinority bool // as of the last tick, at which the node has paused for it
 	logLag     logLag
 	disk       diskState
-	flags      Flags
 	elected    time.Duration // when it began to lead
 	electedIn  uint64
 
@@ -117,13 +116,11 @@ func (c *core) compose(now time.Duration, to string, leader string, term, applie
 	h := heartbeat{Incarnation: c.incarnation, Over: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
 	h.Grant, h.Interval, h.Paused = c.t.Grant.Milliseconds(), c.t.Interval.Milliseconds(), c.inMinority
 	h.Unsound, h.Lossy = c.unsound, c.lossy
-	if c.flags.Reports {
-		r := c.own
-		if age := now - c.disk.proved; c.disk.proved != 0 && age < c.stallLimit() {
-			r.ProofAge = max(age, 1)
-		}
-		h.Report = &r
+	r := c.own
+	if age := now - c.disk.proved; c.disk.proved != 0 && age < c.stallLimit() {
+		r.ProofAge = max(age, 1)
 	}
+	h.Report = &r
 	p := c.peer(now, to)
 	if p.ever {
 		h.HeardOf, h.Heard = p.incarnation, p.lastSeq

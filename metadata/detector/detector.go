@@ -69,6 +69,8 @@ type Config struct {
 	TimeReached clock.Even
 	// Members are all nodes of the Raft group, whose clocks count: those that stop in good order give up their votes. nil: the voters.
 	Members func() []string
+	// Cure, if not nil, may name a better cure for a pause than the usual one. It returns "" otherwise.
+	Cure    func() string
 	Network Network
 	Raft    Raft
 	Events  Events

@@ -19,10 +19,8 @@ type observation struct {
 // observe takes the facts of a tick into the core, and builds the report that the next heartbeats carry.
 func (c *core) observe(now time.Duration, g group, o observation) {
 	c.noteGroup(now, g)
-	if c.flags.Links {
-		c.noteLinks(now, o.sound, o.lossy)
-		c.noteOutsiders(now, g.voters)
-	}
+	c.noteLinks(now, o.sound, o.lossy)
+	c.noteOutsiders(now, g.voters)
 	c.noteTraffic(now, o.carried)
 	c.own = report{Awaited: o.awaited, BusyFor: max(c.busyUntil-now, 0), Slow: o.stalled >= slowCall, Stalled: o.stalled >= stallNotice}
 	for _, name := range c.order {
@@ -119,4 +117,15 @@ func (c *core) lacksContact(now time.Duration, g group, voter, node string) bool
 		return c.lacksContactWithoutReport(now, g, voter, node)
 	}
 	return slices.Contains(c.reportOf(voter).Unheard, node)
+}
+
+// detourIntervals is for how much longer than others a node may be silent whose link to the leader may still get a detour.
+const detourIntervals = 3
+
+// lacksContactWithoutReport is lacksContact for a voter whose heartbeats have no report, as those of a node of 0.7.0 that has just started. The voter confirms the
+// silence if it calls its link to the node unsound. The leader also takes it as confirmed once the node must have paused, since a node pauses when
+// it does not reach a leader that its peers reach.
+func (c *core) lacksContactWithoutReport(now time.Duration, g group, voter, node string) bool {
+	hasPaused := c.quiet(now, c.peers[node]) >= c.t.Unreachable+detourIntervals*c.t.Interval
+	return slices.Contains(c.peers[voter].last.Unsound, node) || (g.leads && hasPaused)
 }

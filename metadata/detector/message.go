@@ -41,11 +41,11 @@ type heartbeat struct {
 	Interval int64 `msgpack:"n,omitempty"`
 	// Paused: the sender serves no clients, and will catch up with the leader before it does.
 	Paused bool `msgpack:"p,omitempty"`
-	// Unsound (state.FeatureRelease5) are the nodes that the sender does not hear well on a direct link, and Lossy those of them
+	// Unsound are the nodes that the sender does not hear well on a direct link, and Lossy those of them
 	// whose link loses many of its packets.
 	Unsound []string `msgpack:"u,omitempty"`
 	Lossy   []string `msgpack:"y,omitempty"`
-	// Report is sent with state.FeatureRelease6.
+	// Report is nil from a node of 0.7.0 that has not read its metadata yet.
 	Report *report `msgpack:"r,omitempty"`
 	// Ask: send a heartbeat back at once.
 	Ask bool `msgpack:"k"`

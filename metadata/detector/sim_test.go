@@ -73,7 +73,6 @@ func (w *world) startOn(name string, incarnation, before uint64) {
 	skew := w.skew
 	wall := func() clock.Real { return clock.RealOf(time.Now().Add(skew)) }
 	n.d = New(Config{Self: name, Incarnation: incarnation, Before: before, Clock: bootTime, Wall: wall, Network: n, Raft: n, Events: n, Disk: n, Links: n})
-	n.d.SetFlags(Flags{Links: true, Reports: true})
 	w.mu.Lock()
 	w.nodes[name] = n
 	records := w.st.Nodes()

@@ -155,7 +155,7 @@ func (c *core) down(now time.Duration, of state.Place, why cause) condemned {
 		answers = c.fresh(now, of.Node) || now < c.peers[of.Node].greetedUntil
 	}
 	return condemned{cause: why, DownNode: state.DownNode{
-		Node: of.Node, Incarnation: of.Incarnation, Reason: state.ReasonFailure, Fenced: c.ended(of), Answers: answers && c.flags.Reports,
+		Node: of.Node, Incarnation: of.Incarnation, Reason: state.ReasonFailure, Fenced: c.ended(of), Answers: answers,
 	}}
 }
 

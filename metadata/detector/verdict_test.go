@@ -8,26 +8,21 @@ import (
 )
 
 func TestNobodyIsCondemnedOnOneWord(t *testing.T) {
-	for _, flags := range []Flags{{}, {Links: true}, {Links: true, Reports: true}} {
-		for links, want := range map[string]string{"ab ac": "[]", "bc": "[]", "ac": "[c/1 fenced=false ]", "ac bc": "[c/1 fenced=false ]"} {
-			simulate(t, abc, func(t *testing.T, w *world) {
-				for _, name := range abc {
-					w.node(name).d.SetFlags(flags)
+	for links, want := range map[string]string{"ab ac": "[]", "bc": "[]", "ac": "[c/1 fenced=false ]", "ac bc": "[c/1 fenced=false ]"} {
+		simulate(t, abc, func(t *testing.T, w *world) {
+			for _, l := range strings.Fields(links) {
+				w.with(func() { w.cut[[2]string{l[:1], l[1:]}], w.cut[[2]string{l[1:], l[:1]}] = true, true })
+			}
+			time.Sleep(6 * time.Second)
+			if got := fmt.Sprint(w.downs()); got != want {
+				t.Errorf("with %s cut: declared %s, want %s", links, got, want)
+			}
+			w.with(func() {
+				if replaced := w.nodes["b"].elected+w.nodes["c"].elected > 0; replaced != (links == "ab ac") {
+					t.Errorf("with %s cut: the leader is replaced: %t", links, replaced)
 				}
-				for _, l := range strings.Fields(links) {
-					w.with(func() { w.cut[[2]string{l[:1], l[1:]}], w.cut[[2]string{l[1:], l[:1]}] = true, true })
-				}
-				time.Sleep(6 * time.Second)
-				if got := fmt.Sprint(w.downs()); got != want {
-					t.Errorf("%+v, with %s cut: declared %s, want %s", flags, links, got, want)
-				}
-				w.with(func() {
-					if replaced := w.nodes["b"].elected+w.nodes["c"].elected > 0; replaced != (links == "ab ac" && flags.Links) {
-						t.Errorf("%+v, with %s cut: the leader is replaced: %t", flags, links, replaced)
-					}
-				})
 			})
-		}
+		})
 	}
 }
 

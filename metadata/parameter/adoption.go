@@ -41,7 +41,7 @@ type Adoption struct {
 	Imported map[string]string `json:"imported,omitempty"`
 	// Cluster is the old cluster's internal_cluster_id; "" if it is not known.
 	Cluster string `json:"cluster,omitempty"`
-	// Report outlasts the node that has counted. It needs the feature flag warren_0_4.
+	// Report outlasts the node that has counted.
 	Report MoveReport `json:"report,omitzero"`
 }
 

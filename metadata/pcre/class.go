@@ -6,10 +6,8 @@ import "strings"
 func (p *parser) class(o options) piece {
 	switch {
 	case p.take("[:<:]]"):
-		p.dialect = true
 		return assertion(`\b(?=\w)`)
 	case p.take("[:>:]]"):
-		p.dialect = true
 		return assertion(`\b(?<=\w)`)
 	}
 	if _, ok := p.posixName(p.at - 1); ok {
@@ -79,7 +77,6 @@ func (p *parser) classItem(s *byteSet, o options) {
 // classMember reads a character or a named set.
 func (p *parser) classMember(o options) (c byte, s byteSet, isSet bool) {
 	c = p.text[p.at]
-	p.dialect = p.dialect || c >= 0x80 || c == '[' // .NET subtracts with -[…], and skips [:name:]
 	if name, ok := p.posixName(p.at); ok && !p.quoted {
 		return 0, p.posixClass(name, o), true
 	}

@@ -53,7 +53,6 @@ func (p *parser) escapedSet() (s byteSet, ok bool) {
 		return s, false
 	}
 	lower, negate := letter[0]|0x20, letter[0] < 'a'
-	p.dialect = p.dialect || lower == 'v'
 	s = setOf(escapeClasses[lower])
 	if lower == 'p' {
 		var name string
@@ -108,7 +107,6 @@ func (p *parser) backreference() (number int, ok bool) {
 		text := p.span(digits, len(p.text))
 		number, _ = strconv.Atoi(text)
 		if text != "" && (number < 8 || number <= p.groups) {
-			p.numbered = true
 			return number, true
 		}
 		p.at = from // a character in octal
@@ -145,8 +143,6 @@ func (p *parser) escapedCharacter() byte {
 		return p.control()
 	case 'L', 'l', 'U', 'u':
 		p.failAt(noNames, p.at-1)
-	case '<', '\'': // .NET reads \<name> as a reference
-		p.dialect = true
 	}
 	return c
 }
@@ -164,7 +160,6 @@ func (p *parser) code(text string, base int, tooLarge string) byte {
 	if err != nil {
 		p.failAt(tooLarge, p.at-1)
 	}
-	p.dialect = p.dialect || n >= 0x80
 	return byte(n)
 }
 

@@ -129,7 +129,6 @@ func (p *parser) conditional(o options) piece {
 	switch text := p.span(digits, 5); {
 	case text != "":
 		number, _ = strconv.Atoi(text) // digits only
-		p.numbered = true
 	case p.take("<"):
 		number = p.names[p.name(">")]
 	case p.take("'"):

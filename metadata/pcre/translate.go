@@ -24,8 +24,6 @@ func (e *Error) Error() string { return fmt.Sprintf("%s at character %d", e.Text
 // Translation is a pattern for regexp2 without options. Match it against [Subject].
 type Translation struct {
 	Expression string
-	// Dialect reports that the pattern has a construct which regexp2 on its own reads in another way.
-	Dialect bool
 
 	pattern string
 	frames  frames
@@ -57,7 +55,7 @@ func Translate(pattern string) (Translation, error) {
 		return Translation{}, p.err
 	}
 	// .NET numbers named groups after all others.
-	return Translation{join(branches).text, p.dialect || len(p.names) > 0 && p.numbered, pattern, p.last}, nil
+	return Translation{join(branches).text, pattern, p.last}, nil
 }
 
 // options are those that (?imsxU) sets.
@@ -84,15 +82,13 @@ type parser struct {
 	at   int
 	err  *Error
 
-	depth    int
-	quoted   bool // between \Q and \E
-	groups   int
-	names    map[string]int
-	closed   map[int]int // the lengths of the groups that have ended
-	numbered bool        // a group is referred to by its number
-	dialect  bool
-	last     frames // of the item or the alternatives that were read last
-	subject  int    // the length that frames are estimated for
+	depth   int
+	quoted  bool // between \Q and \E
+	groups  int
+	names   map[string]int
+	closed  map[int]int // the lengths of the groups that have ended
+	last    frames      // of the item or the alternatives that were read last
+	subject int         // the length that frames are estimated for
 }
 
 func newParser(pattern string, subject int) *parser {
@@ -252,9 +248,6 @@ func (p *parser) item(o *options) piece {
 }
 
 func (p *parser) literal(c byte, o options) piece {
-	if c >= 0x80 && (o.caseless || p.more() && strings.IndexByte("*+?{", p.text[p.at]) >= 0) { // about one byte, not about its letter
-		p.dialect = true
-	}
 	switch {
 	case o.caseless:
 		var s byteSet

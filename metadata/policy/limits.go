@@ -66,7 +66,7 @@ func CompactJSON(text string) (string, error) {
 
 // PatternFault is what is wrong with a pattern, in PCRE's words, and where; ok is false if nothing is.
 func PatternFault(pattern string) (text string, offset int, ok bool) {
-	_, _, fault := compilePattern(pattern)
+	_, fault := compilePattern(pattern)
 	if fault == nil {
 		return "", 0, false
 	}

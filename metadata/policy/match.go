@@ -46,24 +46,24 @@ type Matcher struct {
 // NewMatcher compiles a pattern with the meaning that it has in PCRE; it is searched in the name, not anchored. The error is a
 // *ValidationError with PCRE's words.
 func NewMatcher(pattern string) (*Matcher, error) {
-	m, _, fault := compilePattern(pattern)
+	m, fault := compilePattern(pattern)
 	if fault != nil {
 		return nil, patternError(fault.Text, fault.Offset)
 	}
 	return m, nil
 }
 
-func compilePattern(pattern string) (m *Matcher, dialect bool, fault *pcre.Error) {
+func compilePattern(pattern string) (*Matcher, *pcre.Error) {
 	translation, err := pcre.Translate(pattern)
-	if errors.As(err, &fault) {
-		return nil, false, fault
+	if fault, ok := errors.AsType[*pcre.Error](err); ok {
+		return nil, fault
 	}
 	re, err := regexp2.Compile(translation.Expression, regexp2.None)
 	if err != nil {
-		return nil, false, &pcre.Error{Text: "the pattern is not supported"}
+		return nil, &pcre.Error{Text: "the pattern is not supported"}
 	}
 	re.MatchTimeout = MatchTimeout
-	return &Matcher{pattern: pattern, re: re, onBytes: true, translation: translation}, translation.Dialect, nil
+	return &Matcher{pattern: pattern, re: re, onBytes: true, translation: translation}, nil
 }
 
 // Match says whether the pattern is found in the name. ErrTimeout if that takes too long, or could take too much memory.

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
+
+	"warren/metadata/state"
 
 	"github.com/hashicorp/raft"
 )
@@ -105,4 +108,19 @@ func (t *transport) foreign(cmd any) bool {
 	_, theirs, _ := bytes.Cut(h.GetRPCHeader().Addr, []byte{clusterMark})
 	own := t.cluster()
 	return own != "" && len(theirs) > 0 && own != string(theirs)
+}
+
+// learnCluster is a Subscriber that stores the cluster's id from the state. A node lacks the id if it was admitted by an earlier version, or ran
+// such a version itself.
+func (s *Store) learnCluster(uint64, time.Time, []state.Change) {
+	id := ""
+	s.View(func(st *state.State) { id = st.ClusterID() })
+	if id == "" || id == s.cluster.get() {
+		return
+	}
+	s.wg.Go(func() {
+		if err := s.setCluster(id); err != nil {
+			s.log.Error("could not store the cluster's ID, trying again at the next change", "error", err)
+		}
+	})
 }

@@ -6,19 +6,15 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"warren/metadata/state"
 )
 
-// Raft dates an entry by the leader's clock, which may be wrong. With state.FeatureRelease6, the entry's extensions have the cluster's
+// Raft dates an entry by the leader's clock, which may be wrong. So the entry's extensions have the cluster's
 // real time as well: instantMark, and Unix milliseconds in decimal digits.
 const instantMark = "t"
 
-// instant returns the extension that dates a new entry with the cluster's real time. It is nil before the feature flag, or without Config.RealTime.
+// instant returns the extension that dates a new entry with the cluster's real time. It is nil below the floor, or without Config.RealTime.
 func (s *Store) instant() []byte {
-	dated := false
-	s.View(func(st *state.State) { dated = st.FeatureEnabled(state.FeatureRelease6) })
-	if !dated || s.cfg.RealTime == nil {
+	if !s.atFloor() || s.cfg.RealTime == nil {
 		return nil
 	}
 	return strconv.AppendInt([]byte(instantMark), s.cfg.RealTime().UnixMilli(), 10)

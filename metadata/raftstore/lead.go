@@ -385,7 +385,10 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 // unsupported refuses a command that belongs to a feature flag which is not enabled (upgrades.md): a node that does not know it
 // could not go on.
 func (s *Store) unsupported(cmd state.Command) (rep reply, refused bool) {
-	names := state.FeaturesOf(cmd)
+	var names []string
+	if flag := state.FeatureOf(cmd); flag != "" {
+		names = []string{flag}
+	}
 	enable, enabling := cmd.(*state.EnableFeature)
 	if enabling {
 		names = enable.Names

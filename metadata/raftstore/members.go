@@ -157,7 +157,7 @@ func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*s
 		if err == nil {
 			err = r.Refusal()
 		}
-		if err != nil && !errors.Is(err, state.ErrFeature) {
+		if err != nil {
 			return fmt.Errorf("forget %s: %w", n.Name, err)
 		}
 	}
@@ -167,10 +167,7 @@ func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*s
 // awaitsForgetting reports whether the state still has a record of a node that forgetDeparted is going to forget. If the node were admitted before
 // that, its queues would wait for its lost disk, and would not be decided as the recovery has announced.
 func (s *Store) awaitsForgetting(name string) (awaits bool) {
-	s.View(func(st *state.State) {
-		_, known := st.Node(name)
-		awaits = known && st.FeatureEnabled(state.FeatureLifecycle)
-	})
+	s.View(func(st *state.State) { _, awaits = st.Node(name) })
 	return awaits
 }
 

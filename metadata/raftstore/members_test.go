@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -409,19 +410,20 @@ func TestFeatureFlags(t *testing.T) {
 	if err := propose(&state.NodeUp{Node: "old", Incarnation: 1}); err != nil {
 		t.Fatal(err)
 	}
-	enable := &state.EnableFeature{Names: []string{state.FeatureLifecycle}}
-	for _, cmd := range []state.Command{&state.SetDraining{Node: "old", On: true}, enable} {
-		if err := propose(cmd); err == nil || !strings.Contains(err.Error(), state.FeatureLifecycle) {
+	enable := &state.EnableFeature{Names: []string{state.FeatureRelease8}}
+	for _, cmd := range []state.Command{&state.NotePurge{}, enable} {
+		if err := propose(cmd); err == nil || !strings.Contains(err.Error(), state.FeatureRelease8) {
 			t.Errorf("%T: %v", cmd, err)
 		}
 	}
 	if err := propose(&state.NodeUp{Node: "old", Incarnation: 2, Versions: state.Versions{Features: state.SupportedFeatures()}}); err != nil {
 		t.Fatal(err)
 	}
-	for _, cmd := range []state.Command{enable, &state.SetDraining{Node: "old", On: true}} {
-		if err := propose(cmd); err != nil {
-			t.Errorf("%T: %v", cmd, err)
-		}
+	if err := propose(enable); err != nil {
+		t.Error(err)
+	}
+	if err := propose(&state.NotePurge{}); errors.Is(err, state.ErrFeature) {
+		t.Errorf("with the flag: %v", err)
 	}
 	if err := propose(&state.NodeUp{Node: "old", Incarnation: 3}); err == nil || !strings.Contains(err.Error(), "not supported by node old") {
 		t.Errorf("a node too old came up: %v", err)

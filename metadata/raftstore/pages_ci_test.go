@@ -16,7 +16,7 @@ import (
 // Each byte at the beginning of each page is altered: the node reads what it has written, or says that the file is damaged.
 func TestAlteredPageHeadersAreNoticed(t *testing.T) {
 	c := newCluster(t, "a").start("a")
-	c.propose("a", &state.EnableFeature{Names: []string{state.FeatureRelease3}})
+	c.propose("a", &state.EnableFeature{Names: state.FloorFeatures()})
 	if err := c.at("a").raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	// longestPromise is how long a node that falls silent can delay a removal.
 	longestPromise = time.Second
-	// shortPromise is all that a leader of version 0.3 gives, and expects of its predecessor.
+	// shortPromise is the shortest promise.
 	shortPromise = 50 * time.Millisecond
 )
 
@@ -30,16 +30,12 @@ func trusted(kept time.Duration) time.Duration { return kept * 9 / 10 }
 // promiseFor returns the length of a node's promises: two of its heartbeat intervals, within shortPromise and longestPromise. A new leader waits as
 // long for the answers of all nodes anyway (Prober), so the promises of its predecessor do not delay a failover.
 func (s *Store) promiseFor(node string) time.Duration {
-	of, enabled := state.Place{Node: node}, false
+	of := state.Place{Node: node}
 	s.View(func(st *state.State) {
-		enabled = st.FeatureEnabled(state.FeatureRelease4)
 		if n, known := st.Node(node); known {
 			of.Incarnation = n.Incarnation
 		}
 	})
-	if !enabled {
-		return shortPromise
-	}
 	return min(max(cmp.Or(2*s.cfg.Interval(of), longestPromise), shortPromise), longestPromise)
 }
 
@@ -113,7 +109,7 @@ func (s *Store) renewPromises() {
 		wanted, serves := s.promiseFor(s.cfg.Self), false
 		s.View(func(st *state.State) {
 			n, known := st.Node(s.cfg.Self)
-			serves = known && n.Status.Up() && !n.Witness && st.FeatureEnabled(state.FeatureRelease4)
+			serves = known && n.Status.Up() && !n.Witness
 		})
 		next := time.Now().Add(longestPromise / 2)
 		if serves && s.isWorthIt(wanted) {
@@ -146,7 +142,7 @@ func (t *trust) end() {
 
 // promise gives a node a promise if it may have one, and returns for how long. The leadership must be verified afterwards.
 func (s *Store) promise(node string, wanted time.Duration) (kept time.Duration) {
-	if node == "" || !s.promising() || !s.isUp(node) {
+	if node == "" || !s.atFloor() || !s.isUp(node) {
 		return 0
 	}
 	kept = min(cmp.Or(wanted, shortPromise), s.promiseFor(node))
@@ -195,7 +191,7 @@ func (s *Store) holders(cmd state.Command) map[string]time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if term := s.raft.CurrentTerm(); term != p.term && s.IsLeader() && s.promising() {
+	if term := s.raft.CurrentTerm(); term != p.term && s.IsLeader() {
 		p.term = term
 		var nodes []*state.Node
 		s.View(func(st *state.State) { nodes = st.Nodes() })

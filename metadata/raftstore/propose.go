@@ -200,9 +200,9 @@ type request struct {
 	Addr string `msgpack:"a"`
 	// Early: the command need not wait for a new leader's first steps.
 	Early bool `msgpack:"e,omitempty"`
-	// WhileUp is the node that must be up for the command to be taken. Leaders of older versions pass over it.
+	// WhileUp is the node that must be up for the command to be taken.
 	WhileUp string `msgpack:"u,omitempty"`
-	// Asker was in Term after its read began. Promise is for how long Name wants one. Older versions pass over all three.
+	// Asker was in Term after its read began. Promise is for how long Name wants one.
 	Asker   string        `msgpack:"q,omitempty"`
 	Term    uint64        `msgpack:"t,omitempty"`
 	Promise time.Duration `msgpack:"p,omitempty"`

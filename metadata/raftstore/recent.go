@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The file "recent" (state.FeatureRelease6) has slots, each with the entries of one append (docs/decisions/0009-recent-entries.md):
+// The file "recent" has slots, each with the entries of one append (docs/decisions/0009-recent-entries.md):
 //
 //	slot:  head, head, body, body
 //	head:  a CRC-32C of the rest and of the body, slotVersion, and the size of the body in 4 bytes

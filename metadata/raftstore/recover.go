@@ -135,7 +135,7 @@ func (f *recoveringFSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	image := f.st.Image().WithClusterID(f.clusterID)
-	if f.st.FeatureEnabled(state.FeatureRelease3) {
+	if f.st.NotesRecovery() {
 		image = image.Recovered()
 	}
 	return &fsmSnapshot{image}, nil

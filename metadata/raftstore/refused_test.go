@@ -3,7 +3,9 @@ package raftstore
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
+	"math"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -48,11 +50,11 @@ func TestRefusedRequestStaysRefused(t *testing.T) {
 // A leader of an older version would accept the command, so it must not get it.
 func TestProposerChecksFeatureFlagsItself(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
-	cmd := &state.DeclareExchange{Type: "x-local-random"}
+	cmd := &state.AddStandIn{Queue: math.MaxUint64}
 	c.tune = func(cfg *Config) {
 		forward := cfg.Forward
 		cfg.Forward = func(ctx context.Context, to string, data []byte) ([]byte, error) {
-			if bytes.Contains(data, []byte(cmd.Type)) {
+			if bytes.Contains(data, binary.BigEndian.AppendUint64(nil, cmd.Queue)) {
 				t.Error("the command has gone to the leader")
 			}
 			return forward(ctx, to, data)
@@ -61,7 +63,7 @@ func TestProposerChecksFeatureFlagsItself(t *testing.T) {
 	c.start("a", "b", "c")
 	c.leader()
 	_, err := c.at(c.follower()).Propose(t.Context(), cmd)
-	if e, ok := errors.AsType[*state.Error](err); !ok || e.Name != state.FeatureRelease4 {
+	if e, ok := errors.AsType[*state.Error](err); !ok || e.Name != state.FeatureRelease8 {
 		t.Errorf("got %v", err)
 	}
 }

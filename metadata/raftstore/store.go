@@ -44,7 +44,7 @@ type Config struct {
 	JoinOnly bool
 	// Cluster is the id of the cluster that this node belongs to, as far as known. A node that has it and an empty Dir forms no other.
 	Cluster string
-	// Identified: the cluster has enabled state.FeatureIdentity, so that no earlier version will read Dir.
+	// Identified: the first release, which writes no checksums, has not used Dir since this node was last up.
 	Identified bool
 	// SetCluster remembers the id for the next start; it must be on disk when SetCluster returns. May be nil.
 	SetCluster func(id string) error

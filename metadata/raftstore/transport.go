@@ -47,7 +47,23 @@ func (l layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return liveConn{conn, func() bool { return l.hangs() || l.mute() || l.barred(node) }}, nil
+	return barrableConn{liveConn{conn, func() bool { return l.hangs() || l.mute() }}, func() bool { return l.barred(node) }}, nil
+}
+
+var errBarred = errors.New("that node's release is too old")
+
+// barrableConn is a connection to a member that carries nothing while Config.Barred names that member.
+type barrableConn struct {
+	net.Conn
+	barred func() bool
+}
+
+// Write implements net.Conn.
+func (c barrableConn) Write(b []byte) (int, error) {
+	if c.barred() {
+		return 0, errBarred
+	}
+	return c.Conn.Write(b)
 }
 
 func (l layer) Addr() net.Addr { return l.addr }

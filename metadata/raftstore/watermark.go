@@ -13,7 +13,7 @@ import (
 )
 
 // No checksum shows that a log has lost its end: after damage to a header, bbolt silently opens the transaction before. So with
-// state.FeatureRelease3 a file beside the log names the newest entry that has changed the state. That entry is committed and on disk, so
+// the floor, a file beside the log names the newest entry that has changed the state. That entry is committed and on disk, so
 // the log or a snapshot must reach it. The file is not synced: an older or unreadable one only proves less.
 //
 //	watermarkVersion, the index in 8 bytes, a CRC-32C of both
@@ -99,10 +99,9 @@ func (f files) checkEnd(created bool) error {
 
 // raiseWatermark returns a Subscriber that writes the index of each change to the watermark, before the proposer gets its answer.
 func (s *Store) raiseWatermark() Subscriber {
-	var enabled, failed bool
+	var failed bool
 	return func(index uint64, _ time.Time, _ []state.Change) {
-		s.View(func(st *state.State) { enabled = st.FeatureEnabled(state.FeatureRelease3) })
-		if !enabled {
+		if !s.atFloor() {
 			return
 		}
 		err := s.disk.writes.run(func() error { return s.disk.Applied(index) })

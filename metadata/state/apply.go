@@ -209,7 +209,7 @@ func (s *State) remember(req Request, r Result) {
 		return
 	}
 	if r.Err != nil {
-		if r.Err.Code == CodeStale || !s.FeatureEnabled(FeatureRelease3) {
+		if r.Err.Code == CodeStale || !s.remembersRefusals() {
 			return
 		}
 		r = Result{Index: r.Index, Err: &Error{Code: CodeRefusedBefore}} // the wording must not become part of the state

@@ -61,10 +61,10 @@ func (s *State) assign(q *Queue) {
 	if q.Status != QueueRunning {
 		return
 	}
-	release7 := s.FeatureEnabled(FeatureRelease7)
+	keepsCopies := s.keepsCopiesOfDownNodes()
 	rule := q.rule()
-	rule.AsRelease6 = !release7
-	if release7 && len(q.Members) <= rule.Count { // the policy was raised, and has a place for the mirror that was to leave
+	rule.AsRelease6 = !keepsCopies
+	if keepsCopies && len(q.Members) <= rule.Count { // the policy was raised, and has a place for the mirror that was to leave
 		for i := range q.Members {
 			q.Members[i].Leaving = false
 		}
@@ -76,7 +76,7 @@ func (s *State) assign(q *Queue) {
 	}
 	add, drop := placement.Adjust(rule, q.Master, q.copies(), s.placementNodes())
 	drop = slices.DeleteFunc(drop, func(node string) bool { return q.member(node).Holder })
-	if release7 && len(q.LastSynchronised) > 0 {
+	if keepsCopies && len(q.LastSynchronised) > 0 {
 		drop = nil // a revived master that has not acted may yet turn out to be damaged
 		add = slices.DeleteFunc(add, func(node string) bool { return q.member(node) != nil })
 	}
@@ -100,7 +100,7 @@ func (s *State) assign(q *Queue) {
 // lostForGood reports whether a queue is transient and down. It has nothing to wait for, because a copy of a transient queue ends when it leaves the
 // view.
 func (s *State) lostForGood(q *Queue) bool {
-	return q.Status == QueueDown && !q.Durable && s.FeatureEnabled(FeatureTransient)
+	return q.Status == QueueDown && !q.Durable && s.dropsLostTransientQueues()
 }
 
 // publish stores q, a changed clone, as the queue's record. It sorts the members, updates the voters, the reserve and the late copies, and raises
@@ -140,11 +140,11 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 // noteMembers updates what the record remembers of each member's past: whether it has been synchronised, and when it left the view. was is the
 // record before the change.
 func (s *State) noteMembers(index uint64, q, was *Queue) {
-	release7, release8 := s.FeatureEnabled(FeatureRelease7), s.FeatureEnabled(FeatureRelease8)
+	notesFilled, release8 := s.notesFilledStandIns(), s.FeatureEnabled(FeatureRelease8)
 	for i := range q.Members {
 		m := &q.Members[i]
 		if !release8 {
-			m.Filled = m.Filled || (release7 && m.Replaces != "" && m.Synchronised)
+			m.Filled = m.Filled || (notesFilled && m.Replaces != "" && m.Synchronised)
 			continue
 		}
 		before, _ := was.Member(m.Node)
@@ -233,7 +233,7 @@ func (q *Queue) LossUnchosen() bool {
 // awaitsFailedMaster reports whether a queue with LossUnchosen waits for a complete copy after its master has failed, instead of promoting an
 // unsynchronised mirror. Unlike under when-synced, it continues without an operator once no complete copy is left.
 func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
-	return reason != ReasonShutdown && q.LossUnchosen() && s.FeatureEnabled(FeatureRelease3)
+	return reason != ReasonShutdown && q.LossUnchosen() && s.awaitsCompleteCopy()
 }
 
 // promote makes a member of the view the master under a new epoch, and clears what was recorded while the queue was down. With loss, the epoch is

@@ -116,9 +116,3 @@ func expiresAfter(compared []Argument) int64 {
 	}
 	return math.MaxInt64
 }
-
-// servesDevices reports whether a command needs the fields and rules of this file.
-func servesDevices(cmd Command) bool {
-	d, declares := cmd.(*DeclareQueue)
-	return cmd.number() == numSetArguments || declares && declaredCopies(d.Compared) > 0
-}

@@ -12,7 +12,7 @@ func (s *State) ExpiredQueues() []uint64 { return slices.Clip(s.expired) }
 // noteExpired adds a durable queue that ends by its own rule to ExpiredQueues. A queue that is down is left out, because it may hold messages that
 // nobody could get. The list is only appended to, so images may share it.
 func (s *State) noteExpired(q *Queue) {
-	if !q.Durable || q.Exclusive || q.Status == QueueDown || !s.FeatureEnabled(FeatureRelease4) {
+	if !q.Durable || q.Exclusive || q.Status == QueueDown || !s.listsExpiredQueues() {
 		return
 	}
 	s.expired = append(s.expired[max(0, len(s.expired)-MaxExpired+1):], q.ID)

@@ -46,6 +46,8 @@ const (
 	FeatureIncarnations = "warren_incarnations"
 	// FeatureUnwritten: the record of a queue that is down says which of its copies were never written.
 	FeatureUnwritten = "warren_unwritten"
+	// FeaturePatterns: patterns of permissions and policies have the meaning that they have in PCRE.
+	FeaturePatterns = "warren_pcre_patterns"
 	// FeatureRelease3: everything that version 0.3 adds to disk and wire. From this version on, a release has one flag.
 	FeatureRelease3 = "warren_0_3"
 	// FeatureRelease4: everything that version 0.4 adds to disk and wire.
@@ -108,4 +110,22 @@ func (s *State) Unsupported(feature string) (node string, ok bool) {
 		}
 	}
 	return "", false
+}
+
+// FeatureOf is the flag above the floor that has to be enabled before the command may be proposed; "" if none has to be.
+func FeatureOf(cmd Command) string {
+	switch cmd.(type) {
+	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack:
+		return FeatureRelease8
+	}
+	return ""
+}
+
+func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
+	for _, name := range c.Names {
+		if node, missing := s.Unsupported(name); missing {
+			return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: name, Detail: "not supported by node " + node}}
+		}
+	}
+	return s.switchOn(index, c.Names, c.Vhosts)
 }

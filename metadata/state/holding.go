@@ -84,7 +84,7 @@ func (s *State) holds(q *Queue) bool {
 // spareHoldingSources removes the bindings from exchanges with holding queues to a queue that is lost, before that queue is deleted. An auto-delete
 // exchange then survives with its waiting messages, which the operator needs after restoring the queue.
 func (s *State) spareHoldingSources(lost *Queue) {
-	if !s.FeatureEnabled(FeatureRelease3) {
+	if !s.sparesHoldingSources() {
 		return
 	}
 	for _, b := range largeUnder(&s.bindingsTo, key(lost.Vhost, string(KindQueue), lost.Name)) {

@@ -217,7 +217,7 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 			continue // Apply says so
 		}
 		one := &Preparation{vhost: v, policies: trial.s.Policies(v.Name, false), operators: trial.s.Policies(v.Name, true), check: p.check}
-		one.byType = trial.s.FeatureEnabled(FeatureQueueTypes)
+		one.byType = trial.s.hasQueueTypes()
 		if all[v.Name], err = one.matcher(); err != nil {
 			return nil, err
 		}

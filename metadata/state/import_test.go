@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -107,17 +106,6 @@ func TestHoldingQueue(t *testing.T) {
 	m.ok(&DeleteExchange{Vhost: "/", Name: "x"})
 	if _, ok := m.s.Queue("/", q.Name); ok {
 		t.Error("the queue is left")
-	}
-}
-
-// The flags of what an import contains are needed as well as its own.
-func TestFeaturesOfAnImport(t *testing.T) {
-	c := importOf(t, &PutVhost{Name: "v"}, &PutVhost{Name: "w"}, &AddVhost{Name: "x"})
-	if got := FeaturesOf(c); !slices.Equal(got, []string{FeatureImport, FeatureOperators}) {
-		t.Errorf("%v", got)
-	}
-	if got := FeaturesOf(&AddVhost{}); len(got) != 0 {
-		t.Errorf("%v", got)
 	}
 }
 

@@ -123,7 +123,7 @@ func (s *State) rename(name string) {
 	}
 	for _, was := range tableAll(&s.parameters) {
 		now := *was
-		if s.FeatureEnabled(FeatureRelease3) {
+		if s.keepsSites() {
 			now.Site = s.SiteOf(was)
 		}
 		s.putParameter(&now)
@@ -159,19 +159,4 @@ func withMirrors(d policy.Definition) policy.Definition {
 	out := append(withoutMirroring(d), mirroredForAll(nil)...)
 	slices.SortFunc(out, func(a, b policy.Entry) int { return strings.Compare(a.Key, b.Key) })
 	return out
-}
-
-// remembersJobs reports whether a command needs the fields and rules of this file.
-func remembersJobs(cmd Command) bool {
-	switch c := cmd.(type) {
-	case *NoteProgress:
-		return true
-	case *SetParameter:
-		return c.Site != "" || c.Position != nil
-	case *ReplaceParameter:
-		return remembersJobs(&c.Set)
-	case *DeclareQueue:
-		return markedMirrored(c.Compared)
-	}
-	return false
 }

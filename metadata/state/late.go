@@ -96,7 +96,7 @@ func (q *Queue) HasCounted(end LateEnd) bool {
 // continueFromDisk revives a queue that is down: the member c.Node, which vouches for it, enters the view and becomes master without a loss. The
 // copies that were not compared are recorded as late.
 func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
-	if s.FeatureEnabled(FeatureRelease5) {
+	if s.notesLateCopies() {
 		q.noteLate(c, s.FeatureEnabled(FeatureRelease8))
 	}
 	m := q.member(c.Node)
@@ -107,7 +107,7 @@ func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 
 // continueWithLoss revives a queue that is down with a member that does not vouch for it, and records the loss.
 func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
-	if s.FeatureEnabled(FeatureRelease5) && !s.FeatureEnabled(FeatureRelease8) {
+	if s.notesLateCopies() && !s.FeatureEnabled(FeatureRelease8) {
 		q.Missed = q.Empty
 	}
 	m := q.member(node)

@@ -115,7 +115,7 @@ func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 		return Result{Err: &Error{Code: CodeInUse, Kind: KindNode, Name: c.Node, Detail: fmt.Sprintf("it is %s", n.Status)}}
 	}
 	tableDel(&s.nodes, c.Node)
-	if s.FeatureEnabled(FeatureIncarnations) {
+	if s.remembersForgottenIncarnations() {
 		s.forgotten = max(s.forgotten, n.Incarnation)
 	}
 	s.changes = append(s.changes, Change{Kind: NodeForgotten, OldNode: n})
@@ -147,7 +147,7 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 			s.dropQueue(was) // nobody has a copy
 			return
 		}
-		q.Master, q.MasterForgotten = heir, s.FeatureEnabled(FeatureRelease7)
+		q.Master, q.MasterForgotten = heir, s.notesForgottenMaster()
 	}
 	if len(q.Empty) > 0 { // it may have waited for that node
 		s.reviveUnvouched(index, q)

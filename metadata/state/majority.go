@@ -107,7 +107,7 @@ func (s *State) limitVoters(q *Queue) {
 // its view misses nothing that is confirmed, so it can continue the queue if the other copies are lost. The reserve ends when the queue can confirm
 // again, or has continued with a loss.
 func (s *State) keepReserve(q, was *Queue, damaged []string) {
-	classicWithMinimum := !q.Type.ByMajority() && q.Durable && q.MinCopies() > 1 && s.FeatureEnabled(FeatureRelease5)
+	classicWithMinimum := !q.Type.ByMajority() && q.Durable && q.MinCopies() > 1 && s.classicQueuesKeepReserve()
 	keeps := q.Type.ByMajority() || classicWithMinimum
 	if !keeps || q.HasMinCopies() || q.LastLossEpoch != was.LastLossEpoch {
 		q.Reserve = nil

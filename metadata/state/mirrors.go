@@ -187,7 +187,7 @@ func (s *State) masterActing(index uint64, c *MasterActing) Result {
 		return r
 	}
 	q.LastSynchronised = nil
-	if s.FeatureEnabled(FeatureRelease7) {
+	if s.assignsWhenMasterActs() {
 		s.assign(q) // surplus copies may go now
 		s.publish(index, q)
 	} else {

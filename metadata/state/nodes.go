@@ -51,7 +51,7 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 func (s *State) mayStillRun(last *Node, before uint64) bool {
 	fenced := !last.Status.Up() && last.Fenced
 	ended := last.Incarnation <= before || fenced
-	return !ended && s.FeatureEnabled(FeatureIdentity)
+	return !ended && s.doubtsReplacedIncarnations()
 }
 
 func (s *State) nodesDown(index uint64, c *NodesDown) Result {
@@ -184,7 +184,7 @@ func closed(down []DownNode, node string, incarnation uint64) *DownNode {
 
 // forgetFormerVouchers ends the wait for nodes that are no longer members. Releases before 0.7 could leave such records.
 func (s *State) forgetFormerVouchers(q *Queue) {
-	if len(q.LastSynchronised) > 0 && s.FeatureEnabled(FeatureRelease7) {
+	if len(q.LastSynchronised) > 0 && s.forgetsFormerVouchers() {
 		q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return q.member(p.Node) == nil })
 		q.recallTorn()
 	}

@@ -108,11 +108,11 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 		now = *was
 	}
 	declaresQueues := c.Component == "shovel" || c.Component == "federation-upstream"
-	tagsSites := s.FeatureEnabled(FeatureRelease3) && s.FeatureEnabled(FeatureRelease8) // the former lets a parameter have a Site
+	tagsSites := s.keepsSites() && s.FeatureEnabled(FeatureRelease8)
 	if !existed && declaresQueues && tagsSites && s.OwnSite() != s.clusterName {
 		now.Site = s.OwnSite()
 	}
-	if c.Component == "shovel" && s.FeatureEnabled(FeatureRelease3) {
+	if c.Component == "shovel" && s.keepsFormerBindings() {
 		now.Former = formerBindings(&now, c)
 	}
 	now.Value, now.Version = c.Value, index
@@ -198,7 +198,7 @@ func (s *State) reassignRunners(index uint64) {
 		now := *was
 		restarted := known && n.Incarnation > was.Runner.Incarnation && n.Replaced != was.Runner.Incarnation
 		ended := was.Runner.Node == "" || (known && n.Fenced) || restarted
-		if s.crashed(was) && s.FeatureEnabled(FeatureRelease3) {
+		if s.crashed(was) && s.countsCrashes() {
 			now.Crashes++
 		}
 		now.OnTrial = false

@@ -61,7 +61,7 @@ func (s *State) replan(index uint64, vhost string, p Plan) {
 			q.setMatch(m)
 		}
 		q.setEffective(s.effectiveOrNone(vhost, q.match(), func(m Match) { q.setMatch(m) }))
-		if s.FeatureEnabled(FeatureRelease7) {
+		if s.policiesReviveQueues() {
 			s.reviveUnvouched(index, q) // the policy may allow that now
 		}
 		s.assign(q)

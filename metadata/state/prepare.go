@@ -59,7 +59,7 @@ func Gather(cmd Command, s *State) *Preparation {
 		return nil // Apply says so
 	}
 	p := &Preparation{cmd: cmd, vhost: v, policies: s.Policies(vhost, false), operators: s.Policies(vhost, true)}
-	p.byType = s.FeatureEnabled(FeatureQueueTypes)
+	p.byType = s.hasQueueTypes()
 	if Rematches(cmd) {
 		p.queues, p.exchanges = s.VhostQueues(vhost), s.Exchanges(vhost)
 	}

@@ -60,7 +60,7 @@ func (s *State) protected(v *Vhost) *Error {
 // protectedExchange returns the refusal to delete an exchange whose holding queue is protected, or nil.
 func (s *State) protectedExchange(x *Exchange) *Error {
 	name := OwnQueue(x.Name, x.Type)
-	if name == "" || !s.FeatureEnabled(FeatureRelease3) {
+	if name == "" || !s.protectsHoldingQueues() {
 		return nil
 	}
 	if q, ok := s.Queue(x.Vhost, name); ok && q.Protected {

@@ -28,7 +28,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 	}
 	q := &Queue{ID: s.newQueueID(index), Vhost: c.Vhost, Name: c.Name, Durable: c.Durable, AutoDelete: c.AutoDelete, Exclusive: c.Exclusive,
 		Arguments: c.Arguments, Compared: c.Compared, Status: QueueRunning, Epoch: 1}
-	if s.FeatureEnabled(FeatureQueueTypes) {
+	if s.hasQueueTypes() {
 		q.Type, q.GroupSize = q.DeclaredType(), declaredSize(c.Compared)
 		q.Voters = min(q.GroupSize, s.dataNodes()) // nodes that are down count: a confirm must not rest on fewer disks because of them
 	}

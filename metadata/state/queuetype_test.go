@@ -5,7 +5,7 @@ import (
 )
 
 // TestQuorumBecomesMirrored: before the cluster has types, a queue declared as a quorum queue is mirrored by itself, as its arguments say, and goes back to that
-// when a policy that mirrors it otherwise is gone. The command belongs to a flag: an older version would not mirror it.
+// when a policy that mirrors it otherwise is gone.
 func TestQuorumBecomesMirrored(t *testing.T) {
 	m := newMachine(t, "a", "b", "c", "d", "e")
 	quorum := Argument{ArgQueueType, "longstr", "quorum"}
@@ -14,9 +14,6 @@ func TestQuorumBecomesMirrored(t *testing.T) {
 	plain := DeclareQueue{Vhost: "/", Name: "plain", Durable: true, Node: "a"}
 	for _, d := range []DeclareQueue{q, wide, plain} {
 		m.ok(&d)
-	}
-	if FeatureOf(&q) != FeatureQuorum || FeatureOf(&plain) != "" {
-		t.Errorf("flags %q and %q", FeatureOf(&q), FeatureOf(&plain))
 	}
 	copies := func(name string, want int, sync string) {
 		t.Helper()

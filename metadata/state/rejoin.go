@@ -9,7 +9,7 @@ import "slices"
 // of a complete copy is up, or was declared down but still answers. The mirrors of the view are then recorded as Fallbacks. q has just lost its
 // master by down, and was is its record before that.
 func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
-	if !q.Durable || synchronisedUp(q) > 0 || !s.FeatureEnabled(FeatureRelease6) {
+	if !q.Durable || synchronisedUp(q) > 0 || !s.defersPromotions() {
 		return false
 	}
 	returns := func(complete Place) bool {

@@ -23,7 +23,7 @@ func IsBuffer(queue string) bool {
 // noteSource is called when a binding is removed. If it led to the queue of a shovel or a federation link, the queue records the exchange in
 // Sources, because it may still hold that exchange's messages, which the exchange's permissions guard.
 func (s *State) noteSource(b *Binding) {
-	if b.Kind != KindQueue || !IsBuffer(b.Destination) || !s.FeatureEnabled(FeatureRelease3) {
+	if b.Kind != KindQueue || !IsBuffer(b.Destination) || !s.keepsBufferSources() {
 		return
 	}
 	was, ok := s.Queue(b.Vhost, b.Destination)
@@ -49,7 +49,7 @@ func (s *State) SourcesOf(vhost, queue string) (sources []string) {
 
 // restoreSources gives a restored queue the Sources that it had in the other cluster, up to mostSources.
 func (s *State) restoreSources(q *Queue, sources []string) {
-	if s.FeatureEnabled(FeatureRelease3) {
+	if s.keepsBufferSources() {
 		q.Sources = sources[:min(len(sources), mostSources)]
 	}
 }

@@ -53,7 +53,7 @@ func (*SwapSeal) number() uint16 { return numSwapSeal }
 // Seal is the cluster's seal.
 func (s *State) Seal() (seal Seal) {
 	g, ok := tableGet(&s.globals, SealParameter)
-	if !ok || !s.FeatureEnabled(FeatureRelease5) || json.Unmarshal([]byte(g.Value), &seal) != nil {
+	if !ok || !s.hasSeals() || json.Unmarshal([]byte(g.Value), &seal) != nil {
 		return Seal{}
 	}
 	return seal

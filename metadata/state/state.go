@@ -71,14 +71,13 @@ func (s *State) putQueue(now *Queue) {
 }
 
 // wentAlong reports whether a holding queue has been deleted while a command walks through all queues. That happens when the deletion of another
-// queue takes an auto-delete exchange and its holding queue along. Before FeatureRelease3 it reports false, because the logs of earlier versions
-// must give the same state.
+// queue takes an auto-delete exchange and its holding queue along.
 func (s *State) wentAlong(q *Queue) bool {
 	if !IsHoldingQueue(q.Name) {
 		return false
 	}
 	_, exists := largeGet(&s.queues, q.ID)
-	return !exists && s.FeatureEnabled(FeatureRelease3)
+	return !exists && s.noticesQueuesThatWentAlong()
 }
 
 // dropQueue deletes a queue and the bindings to it.

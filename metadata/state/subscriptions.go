@@ -27,7 +27,7 @@ func (s *State) mendSession(c *MendSession) Result {
 // reports SubscriptionRemoved, and marks the session's queue as Incomplete until the client has been told.
 func (s *State) noteRemovedSubscription(b *Binding) {
 	subscribes := b.Kind == KindQueue && (IsSessionQueue(b.Destination) || strings.HasPrefix(b.Destination, FanOutPrefix))
-	if !subscribes || !s.FeatureEnabled(FeatureRelease5) {
+	if !subscribes || !s.notesRemovedSubscriptions() {
 		return
 	}
 	s.changes = append(s.changes, Change{Kind: SubscriptionRemoved, Vhost: b.Vhost, Binding: b})

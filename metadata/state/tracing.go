@@ -43,9 +43,9 @@ func (s *State) setTracing(c *SetTracing) Result {
 	return Result{}
 }
 
-// addTraceExchange does nothing until the flag is enabled, because older nodes must arrive at the same state.
+// addTraceExchange gives a virtual host TraceExchange, unless it has one.
 func (s *State) addTraceExchange(vhost string) {
-	if _, exists := s.Exchange(vhost, TraceExchange); !exists && s.FeatureEnabled(FeatureTracing) {
+	if _, exists := s.Exchange(vhost, TraceExchange); !exists && s.hasTraceExchanges() {
 		s.putExchange(&Exchange{Vhost: vhost, Name: TraceExchange, Type: "topic", Durable: true, Internal: true}, ExchangeCreated)
 	}
 }

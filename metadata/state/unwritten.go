@@ -50,7 +50,7 @@ func (q *Queue) noteWritten() (withdrawn []string) {
 // noteEmpty updates q.Empty for the nodes in withdrawn, which have just stopped vouching. The first of them has sent the report, and counts as empty
 // unless the report says Written. The others were never written.
 func (s *State) noteEmpty(q *Queue, report *MirrorUnsynchronised, withdrawn []string) {
-	if !s.FeatureEnabled(FeatureUnwritten) || !s.FeatureEnabled(FeatureRelease3) {
+	if !s.notesEmptyCopies() {
 		return
 	}
 	q.Empty = slices.DeleteFunc(slices.Clone(q.Empty), func(node string) bool { return slices.Contains(withdrawn, node) })

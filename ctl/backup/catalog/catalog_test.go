@@ -64,16 +64,14 @@ func TestFormerSourcesStillGuardAShovelsQueue(t *testing.T) {
 }
 
 func TestWhatAClusterCannotHoldIsNamedWithTheCure(t *testing.T) {
-	stream := []state.Argument{{Key: state.ArgQueueType, Type: "longstr", Text: "stream"}}
-	from := cluster(t, state.SupportedFeatures(), &state.PutVhost{Name: "second"},
-		&state.DeclareQueue{Vhost: "/", Name: "log", Durable: true, Compared: stream}, &state.DeclareQueue{Vhost: "/", Name: "plain"})
+	from := cluster(t, state.SupportedFeatures(), &state.PutVhost{Name: "second"}, &state.DeclareQueue{Vhost: "/", Name: "plain"})
 	deletion, err := state.Encode(&state.DeleteVhost{Name: "/"}, state.Request{})
 	must(t, err)
-	r := restore(t, from, cluster(t, []string{state.FeatureOperators}), state.Quotas{Vhosts: 1},
+	r := restore(t, from, cluster(t, state.SupportedFeatures()), state.Quotas{Vhosts: 1},
 		Object{Kind: "novelty", Commands: [][]byte{deletion}})
-	for _, want := range []string{"enable_feature_flag " + state.FeatureQueueTypes, "vhost_max", "this version cannot read it"} {
-		if got := r.Report.Refusals(); !strings.Contains(got, want) || r.Report.Refused != 3 {
-			t.Errorf("the refusals %q lack %q, or are not three", got, want)
+	for _, want := range []string{"vhost_max", "this version cannot read it"} {
+		if got := r.Report.Refusals(); !strings.Contains(got, want) || r.Report.Refused != 2 {
+			t.Errorf("the refusals %q lack %q, or are not two", got, want)
 		}
 	}
 	if _, ok := cluster(t, nil, r.Commands...).Queue("/", "plain"); !ok {

@@ -148,14 +148,3 @@ func guardsOf(o Object) []string {
 	}
 	return nil
 }
-
-// Unguarded has a sentence for each queue whose former bindings guard it, for a cluster that cannot remember those.
-func Unguarded(absent []Object) (sentences []string) {
-	for _, o := range absent {
-		if sources := guardsOf(o); len(sources) > 0 {
-			sentences = append(sentences, fmt.Sprintf("queue %q in vhost %q may hold messages of the exchanges %q; restored without the feature flag %s, "+
-				"it demands no permission on those while it is not bound to them", o.Name, o.VHost, sources, state.FeatureRelease3))
-		}
-	}
-	return sentences
-}

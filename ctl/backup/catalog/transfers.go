@@ -139,7 +139,7 @@ func exchangeVHost(p *state.SetParameter) string {
 func (t Twin) ReadsAsSaved() bool { return exchangeVHost(t.Saved) == exchangeVHost(t.There) }
 
 // LocalBuffer returns the queue among objects through which the backup's shovel read an exchange of its own cluster.
-// named: the queue is named after that cluster, as it is without the feature flag.
+// named: the queue is named after that cluster, as releases before 0.3 have named it.
 func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
 	vhost := exchangeVHost(t.Saved)
 	if vhost == "" {

@@ -152,9 +152,6 @@ func (f *follower) begin(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	}
-	if err := checkFlag(f.primary); err != nil {
-		return err
-	}
 	f.Primary, f.Source = clusterOf(f.primary), f.o.Source
 	if err := f.save(); err != nil {
 		return err

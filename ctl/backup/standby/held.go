@@ -11,12 +11,11 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/disconnect"
-	"warren/metadata/state"
 )
 
-// heldAtRisk returns a note for each queue of a cut whose unacknowledged messages a switch could lose, by a time to live or
-// a length limit. Only the primary knows whether checkHeld will refuse for them.
-func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo, pause time.Duration) (notes []string) {
+// heldAtRisk returns a note for each queue of a cut whose unacknowledged messages a switch could lose by a time to live.
+// Only the primary knows whether checkHeld will refuse for them.
+func heldAtRisk(b *archive.Backup, pause time.Duration) (notes []string) {
 	for _, q := range b.Queues {
 		if q.Moves || !slices.ContainsFunc(q.Blocks, func(b archive.Block) bool { return len(b.Redelivered) > 0 }) {
 			continue
@@ -26,10 +25,6 @@ func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo, pause time.D
 		} else if q.TTL != nil {
 			notes = append(notes, fmt.Sprintf("%s has a message-ttl; if consumers hold messages beyond it, a switch needs --discard-expired", q.Name))
 		}
-		if !primary.KeepsSurplus && (q.MaxLength != nil || q.MaxBytes != nil) {
-			notes = append(notes, fmt.Sprintf("%s has a length limit; if it has no room for what consumers hold, a switch needs the feature flag %s",
-				q.Name, state.FeatureRelease6))
-		}
 	}
 	return notes
 }
@@ -37,7 +32,7 @@ func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo, pause time.D
 // checkHeld refuses a planned switch if closing the consumers would cost messages that they hold, unless the options accept
 // that loss. It returns how many of the cut's messages are then given up.
 func (p *promotion) checkHeld(ctx context.Context, cut *Cut) (lost uint64, _ error) {
-	plan := disconnect.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: p.primary.Info().KeepsSurplus, Pause: cut.Duration()}
+	plan := disconnect.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: true, Pause: cut.Duration()}
 	var losses disconnect.Losses
 	err := p.primary.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		losses, err = plan.Losses(ctx, n)
@@ -64,11 +59,6 @@ func (p *promotion) checkHeld(ctx context.Context, cut *Cut) (lost uint64, _ err
 		check(loss, p.o.DiscardTransient || p.o.Force, "discard-transient")
 	}
 	lost = losses.Expiry.Messages + losses.Pause.Messages
-	if !p.primary.Info().KeepsSurplus {
-		lost += losses.Overflow.Messages
-		losses.Overflow.Remedy += ", upgrade the primary and enable its feature flag " + state.FeatureRelease6
-		check(losses.Overflow, p.o.Force, "force")
-	}
 	if len(refused) > 0 {
 		return 0, refuse("%s", strings.Join(refused, "\n"))
 	}

@@ -80,7 +80,7 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 	k.Primary.Addresses, k.Failure = k.primary.Info().Addresses, ""
 	k.Problems, k.Notes = foresee(r.Backup, k.primary.Info(), k.MapNodes)
 	k.Notes = slices.Concat(k.Notes, few(r.Notes))
-	k.Held = few(heldAtRisk(r.Backup, k.primary.Info(), pause))
+	k.Held = few(heldAtRisk(r.Backup, pause))
 	if k.unswept {
 		k.Notes = append(k.Notes, "the directory grows for as long as another command reads it")
 	}

@@ -13,15 +13,6 @@ func refuse(format string, args ...any) error {
 	return admin.Errorf(admin.CodeRefused, format, args...)
 }
 
-// checkFlag refuses a cluster that lacks the feature flag for seals.
-func checkFlag(s *backup.Site) error {
-	if !s.Info().Seals {
-		return refuse("a standby needs the feature flag %s in the cluster of %s: upgrade all its nodes, and run rabbitmqctl enable_feature_flag all",
-			state.FeatureRelease5, s.Info().Node)
-	}
-	return nil
-}
-
 // swap changes a cluster's seal, if that is still was. The zero Seal means none.
 func swap(ctx context.Context, s *backup.Site, was, now state.Seal) error {
 	return s.Ask(ctx, func(ctx context.Context, n admin.Node) error {

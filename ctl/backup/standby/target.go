@@ -18,9 +18,6 @@ func (p *promotion) checkTarget(ctx context.Context) error {
 	if info.ID == p.Primary.ID {
 		return refuse("%s belongs to the primary; name a node of an empty cluster at the second site", info.Node)
 	}
-	if err := checkFlag(p.target); err != nil {
-		return err
-	}
 	if info.LoadsDefinitions {
 		return refuse("%s has load_definitions, whose file would win over the primary's definitions; start an empty cluster without it", info.Node)
 	}

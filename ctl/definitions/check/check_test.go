@@ -70,11 +70,6 @@ func TestLines(t *testing.T) {
 	}{
 		{"nothing to tell", `{"vhosts":[{"name":"v"}],"exchanges":[{"name":"x","vhost":"v","type":"topic"}],"queues":[{"name":"q","vhost":"v"}],
 			"bindings":[{"source":"x","vhost":"v","destination":"q","destination_type":"queue","routing_key":"k"}]}`, Options{}, nil},
-		{"a quorum queue", `{"queues":[{"name":"q","vhost":"/","durable":true,"type":"quorum","arguments":{"x-queue-type":"quorum"}}]}`, Options{}, []string{
-			"changed: queue 'q' in vhost '/': it is a mirrored queue until the cluster has quorum queues (enable the feature flag warren_queue_types)"}},
-		{"a stream with a binding", `{"queues":[{"name":"s","vhost":"/","durable":true,"type":"stream"}],
-			"bindings":[{"source":"amq.topic","vhost":"/","destination":"s","destination_type":"queue"}]}`, Options{}, []string{
-			"ignored: queue 's' in vhost '/': it is a stream, which needs a feature flag; 1 binding is left out with it (enable warren_queue_types, and import again)"}},
 		{"what federation left", `{"exchanges":[{"name":"federation: x -> y B","vhost":"/","type":"x-federation-upstream"}],
 			"queues":[{"name":"federation: x -> y","vhost":"/","durable":true}]}`, Options{}, []string{
 			"ignored: exchange 'federation: x -> y B' in vhost '/': a federation link created it for itself (nothing: a link that still runs creates it again)",

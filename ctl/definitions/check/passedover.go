@@ -58,7 +58,7 @@ func PassedOver(p *state.Policy, queues []*state.Queue) (sentences []string) {
 
 // notePassedOver reports the policies that the import does not apply to queues which it brings or finds.
 func (c *checker) notePassedOver() {
-	if !c.s.FeatureEnabled(state.FeatureQueueTypes) || c.o.Single {
+	if c.o.Single {
 		return
 	}
 	touched := map[string]bool{}

@@ -91,8 +91,6 @@ func restorable(cmd state.Command) bool {
 
 // fit fills in what a command needs to know of this cluster.
 func (c *checker) fit(subject string, cmd state.Command) error {
-	c.fitOlder(subject, cmd)
-	var needs []string
 	switch cmd := cmd.(type) {
 	case *state.SetPolicy:
 		c.mapNodes(subject, cmd.Policy.Definition)
@@ -109,20 +107,8 @@ func (c *checker) fit(subject string, cmd state.Command) error {
 			}
 		}
 		cmd.Node, cmd.Locator = c.o.Node.Name, placement.MinMasters
-		switch (&state.Queue{Compared: cmd.Compared}).DeclaredType() {
-		case state.Stream:
-			needs = append(needs, state.FeatureQueueTypes)
-		case state.Quorum:
-			if c.o.Node.Types.RefuseQuorum {
-				return &obstacle{
-					"quorum queues are switched off", "remove warren.quorum_queues_as_mirrored = false from the configuration",
-				}
-			}
-		}
-	}
-	for _, flag := range append(needs, state.FeaturesOf(cmd)...) {
-		if !c.s.FeatureEnabled(flag) {
-			return &obstacle{"it needs a feature flag", "run rabbitmqctl enable_feature_flag " + flag}
+		if (&state.Queue{Compared: cmd.Compared}).DeclaredType() == state.Quorum && c.o.Node.Types.RefuseQuorum {
+			return &obstacle{"quorum queues are switched off", "remove warren.quorum_queues_as_mirrored = false from the configuration"}
 		}
 	}
 	return nil

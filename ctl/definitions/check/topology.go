@@ -130,13 +130,8 @@ func (c *checker) queue(d admin.Definition) error {
 		c.stays(o, err)
 		return nil
 	}
-	switch {
-	case c.o.Single:
-	case federated(q.Name):
+	if !c.o.Single && federated(q.Name) {
 		c.leaveOut(o, errors.New("a federation link created it for itself"), "nothing: a link that still runs creates it again")
-		return nil
-	case node.Types.Pending && declaration.Arguments[state.ArgQueueType] == state.Stream.String():
-		c.leaveOut(o, errors.New("it is a stream, which needs a feature flag"), "enable "+state.FeatureQueueTypes+", and import again")
 		return nil
 	}
 	if was, exists := c.s.Queue(q.VHost, q.Name); exists {
@@ -147,9 +142,6 @@ func (c *checker) queue(d admin.Definition) error {
 		c.leaveOut(o, errors.New("its name is reserved for the queue of a delayed or history exchange"),
 			"nothing: such an exchange declares it for itself")
 		return nil
-	}
-	if !c.o.Single && node.Types.Pending && !node.Types.RefuseQuorum {
-		node.Types.QuorumAsMirrored = true // a file must not be refused in the middle of an upgrade
 	}
 	seed := fnv.New64a()
 	_, _ = seed.Write([]byte(o.String())) // it never fails
@@ -162,9 +154,6 @@ func (c *checker) queue(d admin.Definition) error {
 	}
 	if err == nil {
 		c.noteIneffective(o, declare.Ineffective(declaration.Arguments))
-	}
-	if err == nil && node.Types.Pending && declaration.Arguments[state.ArgQueueType] == state.Quorum.String() && !c.o.Alone {
-		c.change(o.String(), "it is a mirrored queue until the cluster has quorum queues", "enable the feature flag "+state.FeatureQueueTypes)
 	}
 	return c.lacking(o, err)
 }

@@ -109,7 +109,7 @@ func (f File) Pending(s *state.State) Pending {
 		}
 	}
 	// Nodes that start together all import. The first one serves clients at once, whose changes the others must not undo.
-	once := s.FeatureEnabled(state.FeatureRelease3) && !f.cfg.DefinitionsAlways
+	once := !f.cfg.DefinitionsAlways
 	if !p.Unchanged {
 		mark(admin.ImportedParameter, f.hash, once)
 	}

@@ -56,9 +56,9 @@ func (p *Prober) logsInAlone(ctx context.Context, peer string, recovered func() 
 	var here bool
 	var trying sync.WaitGroup
 	trying.Go(func() { here = recovered() })
-	there, err := admin.LoginsProven.Ask(ctx, p.peer(peer), admin.None{})
+	there, _ := admin.LoginsProven.Ask(ctx, p.peer(peer), admin.None{}) // a peer that does not answer has proved nothing
 	trying.Wait()
-	return !here && (there || admin.Unsupported(err))
+	return !here && there
 }
 
 func (p *Prober) loginsProven(ctx context.Context, _ admin.None) (bool, error) {

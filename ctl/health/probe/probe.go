@@ -51,7 +51,7 @@ func (p *Prober) Close() { p.restart.Close() }
 
 // Handlers answer the requests about the node's health.
 func (p *Prober) Handlers() []admin.Handler {
-	return append(p.olderHandlers(),
+	return []admin.Handler{
 		admin.HandleQuery(admin.Report, func(ctx context.Context, q admin.ReportQuery) (admin.NodeReport, error) {
 			return p.reportOf(ctx, p.cfg.Node, q.Sections...), nil
 		}),
@@ -64,7 +64,7 @@ func (p *Prober) Handlers() []admin.Handler {
 		admin.HandleQuery(admin.LoginsProven, p.loginsProven),
 		admin.HandleList(admin.ShortOfDescriptors, p.shortOfDescriptors),
 		admin.HandleQuery(admin.TryCredentials, p.restart.TryCredentials),
-	)
+	}
 }
 
 func infallible[T any](get func() T) func(context.Context, admin.None) (T, error) {

@@ -56,9 +56,8 @@ func (all probes) run(
 		case err == nil:
 			store()
 			return admin.Outcome{State: admin.OutcomeFine}
-		case ctx.Err() != nil, errors.Is(err, stall.ErrNoAnswer), admin.CodeOf(err) == admin.CodeUnreachable,
-			admin.Unsupported(err):
-			return admin.Outcome{Reason: admin.TextOf(err), Unsupported: admin.Unsupported(err)}
+		case ctx.Err() != nil, errors.Is(err, stall.ErrNoAnswer), admin.CodeOf(err) == admin.CodeUnreachable:
+			return admin.Outcome{Reason: admin.TextOf(err)}
 		}
 		return admin.Outcome{State: admin.OutcomeFailed, Reason: admin.TextOf(err)}
 	})
@@ -114,7 +113,7 @@ func (p *Prober) reportOf(ctx context.Context, node string, sections ...admin.Re
 		}
 	})
 
-	r, err := p.askAnyRelease(ctx, node, sections)
+	r, err := admin.Report.Ask(ctx, p.peer(node), admin.ReportQuery{Sections: sections})
 	if err != nil {
 		r = admin.NodeReport{Sections: map[admin.ReportSection]admin.Outcome{}}
 		for _, s := range sections {

@@ -3,17 +3,13 @@ package probe
 import (
 	"context"
 	"errors"
-	"net"
 	"reflect"
-	"slices"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/stall"
-	"warren/metadata/state"
 )
 
 func TestSectionThatHangsHidesNoOther(t *testing.T) {
@@ -46,26 +42,4 @@ func TestSectionThatHangsHidesNoOther(t *testing.T) {
 			t.Errorf("after %v: %+v", took, r)
 		}
 	})
-}
-
-func TestReportOfASuspendedNodeThatKnowsOnlyItsStatus(t *testing.T) {
-	record := &state.Node{Status: state.NodeRunning, Addresses: state.Addresses{Internode: "b:1", AMQP: "b:2"}}
-	status := func() admin.NodeStatus { return admin.NodeStatus{Running: true, Listeners: RecordedListeners(record)} }
-	o := olderNode{
-		Node: admin.NewHandlers(nil, []admin.Handler{admin.HandleQuery(admin.Status, infallible(status))}), record: record,
-		dial: func(context.Context, string, time.Duration) (net.Conn, error) { return nil, syscall.ECONNREFUSED },
-	}
-	var r admin.NodeReport
-	timeouts := map[admin.ReportSection]time.Duration{}
-	for s := range new(Prober).ownProbes(&r) {
-		timeouts[s] = time.Minute
-	}
-	r.Sections = o.probes(&r).run(t.Context(), new(stall.Guard), "b", timeouts)
-	if len(r.Missing()) > 0 || r.Fine(admin.ReportDisk) || !r.Fine(admin.ReportStatus) {
-		t.Errorf("the sections are %+v", r.Sections)
-	}
-	if len(r.Refusals) != 1 || r.Refusals[0].Kind != admin.RefusalClosed || len(r.Listeners) != 1 ||
-		!slices.Equal(r.Protocols, []string{"amqp"}) {
-		t.Errorf("refusals %v, listeners %v, protocols %v", r.Refusals, r.Listeners, r.Protocols)
-	}
 }

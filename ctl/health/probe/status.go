@@ -95,7 +95,7 @@ func (p *Prober) serviceState() admin.NodeStatus {
 		Maintenance: p.n.Maintenance.Active(), Suspended: p.suspended(), Witness: p.cfg.Config.Witness,
 	}
 	switch {
-	case p.n.Paused() != "":
+	case p.n.Paused() != "" && p.n.UpgradeStep() == "":
 		s.State = "paused"
 	case !s.Running:
 		s.State, s.Waiting = "starting", p.n.Waiting()

@@ -79,8 +79,8 @@ func checkOwnFiles(dataDir string) error {
 	return nil
 }
 
-// toleratedAtStart are the refusals that do not fail a start: it waits for feature flags, and other nodes may be up by then.
-var toleratedAtStart = []state.Code{state.CodeFeature, state.CodeNoNode}
+// toleratedAtStart are the refusals that do not fail a start: other nodes may be up by then.
+var toleratedAtStart = []state.Code{state.CodeNoNode}
 
 // rehearseStart goes through the steps of a start that depend on the metadata, on a copy of them.
 func rehearseStart(

@@ -95,8 +95,7 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 		mute, err = r.checkAdmission(asking, next, members)
 		if len(mute) > 0 {
 			all = append(all, admin.TLSFault{Kind: admin.TLSUnchecked, Text: "whether " + strings.Join(mute, " and ") +
-				" would let " + r.cfg.Node + " in again, which a node that is slow or has an " +
-				"older version does not say"})
+				" would let " + r.cfg.Node + " in again, which a node that is slow does not say"})
 		}
 	}
 	add(admin.TLSDistrusted, err)
@@ -160,7 +159,7 @@ func stampsOf(path string) (stamps []string) {
 }
 
 // checkAdmission asks the running nodes, which judge by the authorities that they have read at their own starts.
-// Those that do not say are mute. They forbid no stop, or no upgrade could get past an older node.
+// Those that do not say are mute. They forbid no stop.
 func (r *RestartCheck) checkAdmission(
 	ctx context.Context, next launch.Config, members []*state.Node,
 ) (mute []string, _ error) {

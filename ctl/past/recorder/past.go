@@ -32,17 +32,17 @@ const (
 	lastSaveTimeout = 5 * time.Second
 )
 
-// keepsPast says whether the nodes copy and store their samples and events.
-func (r *Recorder) keepsPast() (enabled bool) {
-	r.n.View(func(s *state.State) { enabled = s.FeatureEnabled(state.FeatureRelease3) })
-	return enabled
+// atFloor reports whether the metadata have reached the floor. Until then, the node leaves its stored past as it is.
+func (r *Recorder) atFloor() (reached bool) {
+	r.n.View(func(s *state.State) { reached = s.AtFloor() })
+	return reached
 }
 
 // fetchPast copies what the other nodes have recorded, after each round. A witness is too small a machine for that.
 func (r *Recorder) fetchPast() {
 	for !r.cfg.Config.Witness && r.awaitRound(fetchDelay) {
 		var nodes []*state.Node
-		if r.n.CaughtUp() && r.keepsPast() {
+		if r.n.CaughtUp() {
 			r.n.View(func(s *state.State) { nodes = s.Nodes() })
 		}
 		for _, n := range nodes {
@@ -75,7 +75,7 @@ func (r *Recorder) storePast() {
 
 // saveAtIntervals reads the stored past, and then stores it again and again, the last time when the node ends.
 func (r *Recorder) saveAtIntervals() {
-	for !r.keepsPast() || !r.openPast() {
+	for !r.atFloor() || !r.openPast() {
 		if !retry.Sleep(r.ctx, lossInterval) { // a start finds the losses that a damaged disk has caused
 			return
 		}

@@ -94,7 +94,7 @@ func (r *Recorder) series(_ context.Context, queries []admin.SeriesQuery) ([]adm
 
 func (r *Recorder) clusterSeries(_ context.Context, queries []admin.SeriesQuery) ([]admin.FigureSeries, error) {
 	ofClients := func(q admin.SeriesQuery) bool { return r.storeOf(q.Kind) == r.clientSeries }
-	if !r.keepsPast() || r.cfg.Config.Witness || slices.ContainsFunc(queries, ofClients) {
+	if r.cfg.Config.Witness || slices.ContainsFunc(queries, ofClients) {
 		return nil, admin.Errorf(admin.CodeUnsupported, "%s has no copy of these samples", r.cfg.Node)
 	}
 	return r.readSeries(queries, (*series.Store).Read)

@@ -11,8 +11,7 @@ import (
 )
 
 // Site is the name that stands for this cluster in the names of the queues that a job declares at other brokers. The
-// metadata record it with the job. Without the feature flag for that, it changes with the cluster's name; only the running
-// job then knows its earlier queue, and has to replace that queue at once. Its methods may be called from any goroutine.
+// metadata record it with the job. Its methods may be called from any goroutine.
 type Site struct {
 	record *state.Parameter
 	mu     sync.Mutex

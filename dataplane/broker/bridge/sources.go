@@ -19,7 +19,7 @@ type Sources struct {
 	Propose func(context.Context, state.Command) (state.Result, error)
 }
 
-// sourceCheck is how often a job looks whether its source is noted: it may have begun before the feature flag was enabled.
+// sourceCheck is how often a job looks whether its source is noted, and repeats a note that has failed.
 const sourceCheck = 30 * time.Second
 
 // Record returns the job extended so that it records its source in the metadata before it runs. The record is removed when
@@ -32,7 +32,7 @@ func (s Sources) Record(j Job, p *state.Parameter, source state.JobSource, inUse
 		due := false
 		s.View(func(st *state.State) {
 			now, exists := st.Parameter(p.Vhost, p.Component, p.Name)
-			if !exists || !st.FeatureEnabled(state.FeatureRelease5) {
+			if !exists {
 				return
 			}
 			recorded := slices.Contains(now.Sources, source)

@@ -2,7 +2,6 @@ package clients
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -42,9 +41,6 @@ type Cluster struct {
 // Register makes the answers known to the links, which must not have been started yet.
 func (c *Cluster) Register() {
 	c.Links.HandleCall(callList, link.Answer(func(_ context.Context, q listQuestion) ([]Client, error) { return c.here(q), nil }))
-	c.Links.HandleCall(callLegacyList, link.Answer(func(_ context.Context, q listQuestion) ([]legacyConnection, error) {
-		return toLegacy(c.here(q)), nil
-	}))
 	c.Links.HandleCall(callClose, link.Answer(func(ctx context.Context, which Selection) (uint64, error) {
 		return c.closeHere(ctx, which)
 	}))
@@ -122,12 +118,7 @@ func (c *Cluster) list(ctx context.Context, node string, q listQuestion) ([]Clie
 	if node == c.Self {
 		return c.here(q), nil
 	}
-	page, err := link.Ask[[]Client](ctx, c.Links, node, callList, q)
-	if errors.Is(err, link.ErrUnknownMethod) {
-		old, err := link.Ask[[]legacyConnection](ctx, c.Links, node, callLegacyList, q)
-		return fromLegacy(old), err
-	}
-	return page, err
+	return link.Ask[[]Client](ctx, c.Links, node, callList, q)
 }
 
 // Close closes connections of the nodes named, or of all that are up, with 320 and the reason. It returns how many it told, and how many

@@ -11,7 +11,6 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/info"
-	"warren/dataplane/link"
 	"warren/metadata/state"
 )
 
@@ -74,7 +73,7 @@ func TestList(t *testing.T) {
 	}
 }
 
-// A node lists its connections page by page; one of the previous version answers in its own way.
+// A node lists its connections page by page.
 func TestListPages(t *testing.T) {
 	r := newRig(t)
 	r.start()
@@ -84,14 +83,11 @@ func TestListPages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.links.answer(func(method string) (any, error) {
-		if method == callList {
-			return nil, &link.CallError{Code: link.CodeUnknownMethod}
-		}
-		return []legacyConnection{{Node: "rabbit@b", Incarnation: 1, Number: 1000, User: "old"}}, nil
+	r.links.answer(func(string) (any, error) {
+		return []Client{{Connection: info.Connection{PID: info.PID{Node: "rabbit@b", Creation: 1, ID: 1000}, User: "remote"}}}, nil
 	})
 	all, silent := r.list(Connections, "")
-	if len(all) != connected+1 || silent != 0 || all[connected].Connection.User != "old" {
+	if len(all) != connected+1 || silent != 0 || all[connected].Connection.User != "remote" {
 		t.Fatalf("%d connections of %d, %d silent", len(all), connected+1, silent)
 	}
 	for i, c := range all[:connected] {

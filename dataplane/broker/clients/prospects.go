@@ -18,7 +18,6 @@ const (
 	PortClosed
 	HandshakeFails
 	PortFull
-	FlagDisabled
 	DefaultMissing // the virtual host or the exchange that the configuration gives to clients
 )
 
@@ -137,10 +136,6 @@ func (h home) lacks(st *state.State, vhost string) string {
 func (s *Server) afterLogin(p config.Port) (o Obstacle, text string, partly bool) {
 	h := s.homeAt(p)
 	s.cfg.Node.View(func(st *state.State) {
-		if p.MQTT && !st.FeatureEnabled(state.FeatureRelease3) {
-			o, text = FlagDisabled, "MQTT needs the feature flag "+state.FeatureRelease3
-			return
-		}
 		text = h.lacks(st, h.vhost)
 		if text != "" {
 			o = DefaultMissing

@@ -16,7 +16,6 @@ import (
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/machine"
-	"warren/dataplane/link"
 	"warren/metadata/state"
 )
 
@@ -168,7 +167,7 @@ func TestExternalWithoutTLS(t *testing.T) {
 	}
 }
 
-// A node lists its clients with their channels, for its own HTTP API and for nodes of the previous version.
+// A node lists its clients with their channels, for its own HTTP API.
 func TestOwnClients(t *testing.T) {
 	r := newRig(t)
 	if all := r.server.Clients(); all != nil {
@@ -182,10 +181,6 @@ func TestOwnClients(t *testing.T) {
 	r.declare(ch, "q")
 	if all := r.server.Clients(); len(all) != 1 || all[0].Connection.User != "guest" || len(all[0].Channels) != 1 || all[0].Channels[0].Number != 1 {
 		t.Errorf("%+v", all)
-	}
-	old, err := link.Ask[[]legacyConnection](context.Background(), r.links, brokertest.Self, callLegacyList, listQuestion{Detail: Channels})
-	if err != nil || len(old) != 1 || old[0].User != "guest" || len(old[0].Channels) != 1 || old[0].Channels[0].Number != 1 {
-		t.Errorf("for an older node: %+v, %v", old, err)
 	}
 }
 

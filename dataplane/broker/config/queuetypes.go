@@ -8,8 +8,7 @@ type QueueTypes struct {
 	Default string
 	// Relaxed: a quorum queue may be declared again as a classic queue.
 	Relaxed bool
-	// QuorumAsMirrored is "true", "false", or "" if it is not set. With false, quorum queues are refused; with true, they may be declared
-	// before the cluster has the feature flag for them.
+	// QuorumAsMirrored is "true", "false", or "" if it is not set. With false, quorum queues are refused; true has no effect.
 	QuorumAsMirrored string
 	// GroupSize is how many members a new quorum queue has whose declaration names no size; 0: three.
 	GroupSize int

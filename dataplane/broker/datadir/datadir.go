@@ -41,7 +41,7 @@ type Identity struct {
 	TimeReached clock.Even `json:"time_reached,omitempty"`
 	// Joining: the node was let into a cluster by join_cluster and waits for that cluster's leader. It says so until it is up.
 	Joining bool `json:"joining,omitempty"`
-	// Identified: the cluster had enabled state.FeatureIdentity when the node was up last.
+	// Identified: the node was up in a cluster that the first release cannot join, so the metadata's files have checksums.
 	Identified bool `json:"identified,omitempty"`
 	// Closed: the newest incarnation's process closed the message store before it ended.
 	Closed bool `json:"closed,omitempty"`
@@ -233,9 +233,9 @@ func (d *Dir) SetJoining(cluster string) error {
 	return err
 }
 
-// SetMember remembers that the node is up in its cluster, and whether that has enabled state.FeatureIdentity.
-func (d *Dir) SetMember(identified bool) error {
-	_, err := d.update(func(id *Identity) { id.Joining, id.Identified = false, identified })
+// SetMember remembers that the node is up in its cluster.
+func (d *Dir) SetMember() error {
+	_, err := d.update(func(id *Identity) { id.Joining, id.Identified = false, true })
 	return err
 }
 

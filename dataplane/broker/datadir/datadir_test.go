@@ -209,9 +209,9 @@ func TestMembershipIsWrittenOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	err = errors.Join(d.SetJoining("c"), d.SetMember(true))
+	err = errors.Join(d.SetJoining("c"), d.SetMember())
 	files.Fault(func(vfs.Op) error { return syscall.ENOSPC })
-	if err := errors.Join(err, d.SetMember(true)); err != nil || d.Identity().Joining || !d.Identity().Identified {
+	if err := errors.Join(err, d.SetMember()); err != nil || d.Identity().Joining || !d.Identity().Identified {
 		t.Errorf("%+v, %v", d.Identity(), err)
 	}
 }

@@ -66,11 +66,7 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 		return undeliverable(o.losses.malformed.miss("message cannot be dead-lettered and is dropped", "reason", reason, "error", err))
 	}
 	headers, _ := property.HeadersOf(m.Properties)
-	hops := uint8(message.MaxHops)
-	if !to.ByHeader {
-		hops = hopsAfter(l)
-		m.Hops = hops
-	}
+	m.Hops = hopsAfter(l)
 	a := addressed{message: m}
 	passed := 0
 	var all []*state.Queue
@@ -78,14 +74,14 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // no user is there whose rights could be asked
 			return
 		}
-		if property.Cycles(headers, hops, t.Name) {
-			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: "+o.cycleCause(), "reason", reason, "target", t.Name))
+		if property.Cycles(headers, m.Hops, t.Name) {
+			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: "+cycleCause, "reason", reason, "target", t.Name))
 			passed++
 			return
 		}
 		all = append(all, t)
 	})
-	search := repeatSearch{Outbox: o, letter: l, died: died, message: &m, headers: headers, hops: hops}
+	search := repeatSearch{Outbox: o, letter: l, died: died, message: &m, headers: headers, hops: m.Hops}
 	all, repeats := search.withoutRepeats(all, passed)
 	a.misses = append(a.misses, repeats...)
 	for _, t := range all {
@@ -110,15 +106,6 @@ func hopsAfter(l *queue.Letter) uint8 {
 		return 0
 	}
 	return min(l.Message.Hops+1, message.MaxHops)
-}
-
-// cycleCause is what the log says of a cycle.
-func (o *Outbox) cycleCause() string {
-	const cause = "the x-death header shows a cycle without a rejection; "
-	if o.to.ByHeader {
-		return cause + "if a client has published the message again, enable the feature flag " + state.FeatureRelease5
-	}
-	return cause + "give one of its queues another dead letter exchange or routing key"
 }
 
 // addressDue makes the message for a delayed message that is due, and routes it through the exchange that has held it
@@ -165,3 +152,6 @@ func (o *Outbox) addressReleased(l *queue.Letter, released clock.Reading) (a add
 	a.message = m
 	return a
 }
+
+// cycleCause is what the log says of a cycle.
+const cycleCause = "the x-death header shows a cycle without a rejection; give one of its queues another dead letter exchange or routing key"

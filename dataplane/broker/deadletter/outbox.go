@@ -148,7 +148,7 @@ func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
 	switch {
 	case o.lines[unrouted] != nil:
 	case cycle >= 0:
-		o.log.Warn("dead letters wait in their queue: "+o.cycleCause(), misses[cycle].fields...)
+		o.log.Warn("dead letters wait in their queue: "+cycleCause, misses[cycle].fields...)
 	default:
 		o.log.Warn("dead letters wait in their queue: the dead letter exchange is missing, or routes them to no queue", "exchange", o.to.Exchange)
 	}

@@ -171,8 +171,6 @@ type DeadLetters struct {
 	Released bool
 	// Keep: a letter waits in its queue while a target refuses it or there is none, instead of being dropped.
 	Keep bool
-	// ByHeader: older nodes may be there, so letters have no Hops, and all of x-death counts towards a cycle.
-	ByHeader bool
 }
 
 // merged is one setting as an argument (x-max-length) and the policies (max-length) give it.

@@ -16,13 +16,12 @@ type Node struct {
 	Name    string
 	Locator string // the master locator of queues that name none
 	Types   TypeSettings
-	// QuorumAsMirrored stands for the field of Types.
+	// QuorumAsMirrored has no effect.
 	QuorumAsMirrored bool
 }
 
 // Queue makes the command that declares a queue. Seed decides where chance does. The error is an *door.Error.
 func Queue(vhost string, d door.QueueDeclare, owner state.Owner, at Node, seed uint64) (*state.DeclareQueue, error) {
-	at.Types.QuorumAsMirrored = at.Types.QuorumAsMirrored || at.QuorumAsMirrored
 	if err := checkQueue(vhost, d, at.Types); err != nil {
 		return nil, err
 	}

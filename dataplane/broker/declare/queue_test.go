@@ -108,12 +108,9 @@ func TestQueueTypes(t *testing.T) {
 	}{
 		{door.QueueDeclare{Durable: true, Arguments: of("quorum", "x-delivery-limit")}, usual, ""},
 		{door.QueueDeclare{Durable: true, Arguments: of("quorum")}, Node{Types: TypeSettings{RefuseQuorum: true}}, "switched off"},
-		{door.QueueDeclare{Durable: true, Arguments: of("quorum")}, Node{Types: TypeSettings{Pending: true}}, "enable_feature_flag warren_queue_types"},
-		{door.QueueDeclare{Durable: true, Arguments: of("quorum")}, Node{Types: TypeSettings{Pending: true, QuorumAsMirrored: true}}, ""},
 		{door.QueueDeclare{Durable: true, Arguments: of("quorum", "x-dead-letter-strategy")}, usual, "{unacceptable_type,signedint}"},
 		{door.QueueDeclare{Durable: true, Arguments: of("quorum", "x-max-priority")}, usual, ""},
 		{door.QueueDeclare{Durable: true, Arguments: of("stream")}, usual, ""},
-		{door.QueueDeclare{Durable: true, Arguments: of("stream")}, Node{Types: TypeSettings{Pending: true}}, "enable_feature_flag warren_queue_types"},
 		{door.QueueDeclare{Durable: true, Arguments: of("stream", "x-max-length")}, usual, "of queue type rabbit_stream_queue"},
 		{door.QueueDeclare{Durable: true, Arguments: of("stream", "x-max-age")}, usual, "{unacceptable_type,signedint}"},
 		{door.QueueDeclare{Durable: true, Arguments: of("stream", "x-stream-filter-size-bytes")}, usual, "Invalid value"},

@@ -121,14 +121,5 @@ func classicDeliveryLimit(args door.Table, policies policy.Definition) queue.Lim
 	return merged{key: attemptsKey, args: args, policies: policies}.limit()
 }
 
-// IneffectiveIn is Ineffective for a cluster, which may not have enabled what an argument needs.
-func IneffectiveIn(s *state.State, args door.Table) []Note {
-	notes := Ineffective(args)
-	for _, key := range policy.RetryKeys {
-		if _, given := args["x-"+key]; given && !s.FeatureEnabled(state.FeatureRelease5) {
-			notes = append(notes, Note{"x-" + key, "delayed retries are not enabled yet; upgrade all nodes, then run: " +
-				"rabbitmqctl enable_feature_flag " + state.FeatureRelease5})
-		}
-	}
-	return notes
-}
+// IneffectiveIn is Ineffective. The result is the same for every cluster.
+func IneffectiveIn(_ *state.State, args door.Table) []Note { return Ineffective(args) }

@@ -62,11 +62,3 @@ func TestRetryArgumentsAreChecked(t *testing.T) {
 		}
 	}
 }
-
-func TestRetriesNeedTheFlag(t *testing.T) {
-	notes := IneffectiveIn(new(state.State), door.Table{retryType: "all"})
-	set := &state.SetPolicy{Policy: state.Policy{Definition: policy.Definition{{Key: policy.RetryMin, Value: "1"}}}}
-	if flag := state.FeatureOf(set); flag != state.FeatureRelease5 || !strings.Contains(fmt.Sprint(notes), flag) {
-		t.Errorf("the policy needs the flag %q, and the argument has the notes %v", flag, notes)
-	}
-}

@@ -45,11 +45,8 @@ type TypeSettings struct {
 	Default state.QueueType
 	// Relaxed: a quorum queue may be declared again as a classic queue.
 	Relaxed bool
-	// RefuseQuorum and QuorumAsMirrored are warren.quorum_queues_as_mirrored, set to false and to true. With true, quorum queues may be
-	// declared before the cluster has types.
+	// RefuseQuorum and QuorumAsMirrored are warren.quorum_queues_as_mirrored, set to false and to true. QuorumAsMirrored has no effect.
 	RefuseQuorum, QuorumAsMirrored bool
-	// Pending: the cluster has not enabled state.FeatureQueueTypes yet. Resolve sets it.
-	Pending bool
 	// GroupSize is how many members a quorum queue has whose declaration names no size; 0: the metadata's default.
 	GroupSize int
 }
@@ -57,12 +54,9 @@ type TypeSettings struct {
 // Resolve returns a declaration with the type that it gets, and the node with what the metadata say about types. Every way to declare a
 // queue passes here before Queue and SameQueue. The error is a *state.Error.
 func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.QueueDeclare, Node, error) {
-	at.Types.Pending = !s.FeatureEnabled(state.FeatureQueueTypes)
 	existing, _ := s.Queue(vhost, d.Name)
 	if existing != nil {
 		at.Types.GroupSize = configuredSize(existing)
-	} else if !s.FeatureEnabled(state.FeatureRelease3) { // older nodes would refuse a second declaration
-		at.Types.GroupSize = 0
 	}
 	if named, given := d.Arguments[queueType]; !given || named == "undefined" {
 		d = withDefaultType(d, DefaultType(s, vhost, at.Types.Default), existing)
@@ -97,9 +91,6 @@ func withoutIdleArguments(d door.QueueDeclare, existing *state.Queue) door.Queue
 
 // DefaultType is the type of the queues that are declared in a virtual host without one: the virtual host's, or else the node's.
 func DefaultType(s *state.State, vhost string, ofNode state.QueueType) state.QueueType {
-	if !s.FeatureEnabled(state.FeatureQueueTypes) {
-		return state.Classic
-	}
 	if v, ok := s.Vhost(vhost); ok {
 		if t, known := state.ParseQueueType(v.DefaultQueueType); known {
 			return t
@@ -173,8 +164,8 @@ func typeOf(vhost string, d door.QueueDeclare) (state.QueueType, error) {
 
 // checkType refuses a type that this cluster does not offer, and properties that the type does not allow.
 func checkType(vhost string, d door.QueueDeclare, t state.QueueType, settings TypeSettings) error {
-	if why := settings.refusal(t); why != "" {
-		return invalidArgument(queueType, d.Name, vhost, why)
+	if t == state.Quorum && settings.RefuseQuorum {
+		return invalidArgument(queueType, d.Name, vhost, "quorum queues are switched off; remove warren.quorum_queues_as_mirrored = false from the configuration")
 	}
 	rule := typeRules[t]
 	if !rule.shared {
@@ -195,19 +186,6 @@ func checkType(vhost string, d door.QueueDeclare, t state.QueueType, settings Ty
 		return checkStream(d.Arguments)
 	}
 	return nil
-}
-
-// refusal says why queues of a type cannot be declared, with the cure; "" if they can.
-func (s TypeSettings) refusal(t state.QueueType) string {
-	switch {
-	case t == state.Stream && s.Pending:
-		return "streams need a feature flag; upgrade all nodes, then run: rabbitmqctl enable_feature_flag " + state.FeatureQueueTypes
-	case t == state.Quorum && s.RefuseQuorum:
-		return "quorum queues are switched off; remove warren.quorum_queues_as_mirrored = false from the configuration"
-	case t == state.Quorum && s.Pending && !s.QuorumAsMirrored:
-		return "quorum queues need a feature flag; upgrade all nodes, then run: rabbitmqctl enable_feature_flag " + state.FeatureQueueTypes
-	}
-	return ""
 }
 
 // checkForeign refuses arguments that only other types of queues have; it names the first by name.

@@ -48,9 +48,6 @@ func (d *Device) Claim(ctx context.Context, isNew func() bool, seize func() erro
 	d.seize = seize
 	s.note(d)
 	d.claim.evictions = map[protocol.NodeID]*eviction{}
-	if !s.enabled(state.FeatureRelease4) {
-		return true, d.claimBesideOlderNodes(ctx)
-	}
 	if _, err := d.beginEvictions(ctx); err != nil {
 		return false, err
 	}
@@ -122,9 +119,11 @@ func (d *Device) beginEvictions(ctx context.Context) (begun bool, err error) {
 // the check may have to ask a login service.
 func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) {
 	q := claimQuestion{Identity: d.id, Stamp: d.stamp}
-	if d.service.enabled(state.FeatureRelease8) {
-		q.User = d.user
-	}
+	d.service.cfg.Node.View(func(st *state.State) {
+		if st.FeatureEnabled(state.FeatureRelease8) {
+			q.User = d.user
+		}
+	})
 	lastEnded, foreign, err := d.askUntilEnded(node, q)
 	if err != nil || !foreign {
 		return lastEnded, err

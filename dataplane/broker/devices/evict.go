@@ -88,7 +88,6 @@ func Register(handle func(method string, h link.CallHandler), present func() *Se
 		}
 		return true, nil
 	}))
-	registerOlder(handle, present)
 }
 
 func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnswer) {

@@ -121,9 +121,6 @@ func (d *Device) Discard(ctx context.Context, name string) error {
 
 // Mark implements door.Device.
 func (d *Device) Mark(ctx context.Context, b door.Binding, on bool) error {
-	if b.Arguments[state.ArgMarkRetained] != nil && !d.service.enabled(state.FeatureRelease6) {
-		return nil // an older node would take it for a subscription
-	}
 	if err := d.mayQueue(rights.Write, b.Destination); err != nil {
 		return err
 	}

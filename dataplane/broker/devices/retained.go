@@ -72,11 +72,7 @@ func (d *Device) Retained(
 	s, exact := d.service, !strings.ContainsAny(pattern, "*#")
 	r := retainedRequest(pattern)
 	r.From = from
-	s.cfg.Node.View(func(st *state.State) {
-		if st.FeatureEnabled(state.FeatureRelease4) {
-			r.Most = memory.Allowance
-		}
-	})
+	r.Most = memory.Allowance
 	release := func() {}
 	defer func() { release() }()
 	var a queuehost.LookupAnswer

@@ -33,7 +33,7 @@ type testament struct {
 	User string `json:"user,omitempty"`
 	// Outsider is the user's name otherwise.
 	Outsider string `json:"outsider,omitempty"`
-	// Grantor (state.FeatureRelease5) can be asked about the outsider.
+	// Grantor can be asked about the outsider.
 	Grantor *accounts.Grantor `json:"grantor,omitempty"`
 }
 
@@ -61,9 +61,7 @@ func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, d
 	} else {
 		t.Outsider = user.Name
 	}
-	if d.service.enabled(state.FeatureRelease5) {
-		t.Grantor = accounts.GrantorOf(user)
-	}
+	t.Grantor = accounts.GrantorOf(user)
 	text, _ := json.Marshal(t) // numbers and strings always have an encoding
 	key := d.id.ClientID + willPart + string(text)
 	d.mu.Lock()

@@ -47,7 +47,7 @@ func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy s
 	name := fmt.Sprintf("%s%s -> %s", BufferPrefix, l.Source(), site)
 	legacy = fmt.Sprintf("%s:%s:%s", name, l.VHost, l.Name)
 	switch {
-	case !l.RabbitNames || upstreamVHost != l.VHost:
+	case upstreamVHost != l.VHost:
 		name = legacy
 	case l.Source() != l.Name:
 		name += ":" + l.Name

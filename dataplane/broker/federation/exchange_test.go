@@ -119,10 +119,9 @@ func TestWaitingMessagesAreTakenOver(t *testing.T) {
 func TestBufferNames(t *testing.T) {
 	source := "x"
 	for want, l := range map[string]link{
-		"federation: x -> c":       {Config: Config{RabbitNames: true}, Link: Link{VHost: "/", Name: "x"}},
-		"federation: x -> c:copy":  {Config: Config{RabbitNames: true}, Link: Link{VHost: "/", Name: "copy"}},
-		"federation: x -> c:v:x":   {Config: Config{RabbitNames: true}, Link: Link{VHost: "v", Name: "x"}},
-		"federation: x -> c:/:old": {Link: Link{VHost: "/", Name: "old"}},
+		"federation: x -> c":      {Link: Link{VHost: "/", Name: "x"}},
+		"federation: x -> c:copy": {Link: Link{VHost: "/", Name: "copy"}},
+		"federation: x -> c:v:x":  {Link: Link{VHost: "v", Name: "x"}},
 	} {
 		l.Kind, l.Cluster, l.Upstream.Exchange = state.KindExchange, "c", &source
 		if got, _ := l.bufferNames(l.Cluster, "/"); got[0] != want {

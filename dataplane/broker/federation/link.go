@@ -38,8 +38,6 @@ type Config struct {
 	Sources bridge.Sources
 	// Demand says what a queue whose master is on this node needs.
 	Demand func(ctx context.Context, id uint64) (queue.Demand, error)
-	// RabbitNames: queues at upstreams have the names that RabbitMQ gives them. Earlier releases know only their own.
-	RabbitNames bool
 }
 
 // Key names a link's job.

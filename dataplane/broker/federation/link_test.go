@@ -34,7 +34,7 @@ func withSites(t *testing.T, test func(t *testing.T, here, up *site)) {
 
 func newSite(t *testing.T, name string, own, other *bt.Broker) *site {
 	s := &site{Broker: own, t: t, jobs: bridge.NewRunner(slog.New(slog.DiscardHandler))}
-	s.config = Config{Dialer: bridge.Dialer{Local: bt.Local(own, other)}, Cluster: name, View: own.Meta.View, Doubt: time.Minute, RabbitNames: true}
+	s.config = Config{Dialer: bridge.Dialer{Local: bt.Local(own, other)}, Cluster: name, View: own.Meta.View, Doubt: time.Minute}
 	s.config.Demand = own.Queues.Demand
 	own.Meta.Must(&state.SetGlobalParameter{Name: state.ClusterNameParameter, Text: name})
 	s.Declare("q", nil)

@@ -57,11 +57,3 @@ func FuzzPlace(f *testing.F) {
 		}
 	})
 }
-
-func TestOlderMastersAreToldToFlagTheirMessages(t *testing.T) {
-	nodes := cluster(t, "a", "b")
-	said, err := nodes[0].links.Call(t.Context(), "b", "detector.heard-all", appendPlace(state.Place{Node: "x", Incarnation: 1}))
-	if err != nil || !bytes.Equal(said, []byte{0}) {
-		t.Errorf("the answer is %v, %v", said, err)
-	}
-}

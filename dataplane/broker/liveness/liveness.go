@@ -94,7 +94,6 @@ func (p *Peers) Serve(d Detector) {
 	links.HandleCall(callDial, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return []byte{byte(d.HandleAskDial(ctx, string(body)))}, nil
 	})
-	serveOlder(links)
 	links.HandleCall(callEnded, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		of, err := readPlace(body)
 		if err == nil && d.HandleAskEnded(ctx, of) {

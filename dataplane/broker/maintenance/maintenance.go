@@ -69,18 +69,13 @@ func (m *Maintenance) Forget(ctx context.Context, name string) error {
 		return err
 	}
 	var record *state.Node
-	known, enabled := false, false
-	m.Metadata.View(func(s *state.State) {
-		record, known = s.Node(name)
-		enabled = s.FeatureEnabled(state.FeatureLifecycle)
-	})
+	var known bool
+	m.Metadata.View(func(s *state.State) { record, known = s.Node(name) })
 	switch {
 	case !known && !member:
 		return ErrNotMember
 	case known && record.Status.Up():
 		return ErrStillUp
-	case known && !enabled:
-		return fmt.Errorf("forget %s: feature flag %s is not enabled; run enable_feature_flag first", name, state.FeatureLifecycle)
 	}
 	if err := m.Group.RemoveMember(ctx, name); err != nil {
 		return err

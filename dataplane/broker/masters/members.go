@@ -43,11 +43,7 @@ func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string,
 			if now, err = m.awaitSpare(ctx, now, node, doubtful); err != nil {
 				return err
 			}
-			m.metadata.View(func(s *state.State) {
-				if s.FeatureEnabled(state.FeatureRelease3) {
-					command.View = now.ViewVersion // another operator may be removing another member
-				}
-			})
+			command.View = now.ViewVersion // another operator may be removing another member
 		}
 		if err := m.moveMasterOff(ctx, now, node); err != nil {
 			return err

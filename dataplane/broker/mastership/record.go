@@ -31,7 +31,7 @@ func RingMember(m state.Member) gm.Member {
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
-		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion}, StoreReturns: q.Type == state.Quorum,
+		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},
 	}
 	if q.Status == state.QueueDown {
 		a.Status, a.Recovering = mirror.Down, false
@@ -58,16 +58,8 @@ func Assignment(q *state.Queue) mirror.Assignment {
 
 // UnwrittenTurn decides for a copy that was never written, and whose queue is down. Its disk may be an old snapshot, so it may
 // continue the queue only if it is the last of those that vouch (last). Before that it either waits, or reports that it is
-// unwritten. noted says that the record keeps such reports (state.FeatureUnwritten). Without that, a report withdraws the copy, so
-// one copy waits to be the last. That is never the master, for whom the others wait.
-func UnwrittenTurn(q *state.Queue, node string, noted bool) (last, waits bool) {
-	if noted {
-		last = !q.Written && q.OthersUnwritten(node)
-		return last, !last && q.IsUnwritten(node)
-	}
-	if len(q.LastSynchronised) == 1 {
-		return q.LastSynchronised[0].Node == node, false
-	}
-	i := slices.IndexFunc(q.LastSynchronised, func(p state.Place) bool { return p.Node != q.Master })
-	return false, i >= 0 && q.LastSynchronised[i].Node == node
+// unwritten.
+func UnwrittenTurn(q *state.Queue, node string) (last, waits bool) {
+	last = !q.Written && q.OthersUnwritten(node)
+	return last, !last && q.IsUnwritten(node)
 }

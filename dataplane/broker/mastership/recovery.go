@@ -32,8 +32,6 @@ type Recovery struct {
 	Own   Candidacy
 	// Wait is warren.recovery_wait.
 	Wait time.Duration
-	// Compares: all nodes can tell their histories (state.FeatureRelease5).
-	Compares bool
 	// Since is when the candidate began to wait, by the clock that Decide is given.
 	Since time.Duration
 
@@ -43,7 +41,7 @@ type Recovery struct {
 // Rivals are the members with whose histories the candidate's is compared, be they up or away.
 func (r *Recovery) Rivals() (rivals []state.Member) {
 	for _, m := range r.Queue.Members {
-		if r.Compares && m.Node != r.Self && r.Queue.Vouches(m.Node) {
+		if m.Node != r.Self && r.Queue.Vouches(m.Node) {
 			rivals = append(rivals, m)
 		}
 	}
@@ -56,9 +54,7 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 	q := r.Queue
 	self, _ := q.Member(r.Self)
 	cmd := &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: r.Self, Incarnation: self.Incarnation}
-	if r.Compares {
-		cmd.Next, cmd.Proven = r.Own.History.Next, r.Own.Proven
-	}
+	cmd.Next, cmd.Proven = r.Own.History.Next, r.Own.Proven
 	expected := false
 	for _, m := range r.Rivals() {
 		other, answered := heard[m.Node]

@@ -48,7 +48,7 @@ func TestWhoContinuesFromDisk(t *testing.T) {
 		for node, h := range tc.heard {
 			heard[node] = Candidacy{Down: 3, History: h}
 		}
-		r := Recovery{Queue: q, Self: tc.self, Own: Candidacy{Down: 3, History: own}, Wait: wait, Compares: true}
+		r := Recovery{Queue: q, Self: tc.self, Own: Candidacy{Down: 3, History: own}, Wait: wait}
 		var got time.Duration
 		for got < never && r.Decide(got, heard, func(node string) bool { return node == tc.linked }) == nil {
 			got += time.Second

@@ -33,7 +33,7 @@ type question struct {
 	Addr string `msgpack:"addr"`
 	// Incarnation is that of the process which asks about its disk.
 	Incarnation uint64 `msgpack:"incarnation,omitempty"`
-	// Current asks the other to catch up with its leader first. Earlier versions do not.
+	// Current asks the other to catch up with its leader first.
 	Current bool `msgpack:"current,omitempty"`
 }
 

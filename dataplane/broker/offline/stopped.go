@@ -77,9 +77,7 @@ func Start(cfg Config, admin func(*Stopped, net.Conn)) (s *Stopped, err error) {
 		return nil, err
 	}
 	id := s.data.Identity()
-	older := !id.Identified && s.data.Found() > 0
 	cfg.Links.Hello = func() link.Hello { return link.Hello{Node: cfg.Node, Incarnation: id.Incarnation} }
-	cfg.Links.AcceptV1 = func(link.Proto) bool { return older }
 	if s.links, err = link.New(cfg.Links); err != nil {
 		s.data.Close()
 		return nil, err

@@ -152,10 +152,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	case revokes && errors.Is(err, state.ErrNotFound): // scripts take that for the success of an earlier attempt
 		err = cmp.Or(p.AwaitRevocations(ctx), err)
 	case err != nil:
-	case revokes:
-		p.warnOfOlderNodes()
-		err = p.Await(ctx, Enforced, r.Index)
-	case repeats:
+	case revokes, repeats:
 		err = p.Await(ctx, Enforced, r.Index)
 	default:
 		err = p.awaitChange(ctx, cmd, r.Index)

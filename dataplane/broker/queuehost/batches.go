@@ -30,25 +30,11 @@ const (
 	longestRequest  = time.Second
 )
 
-// mostUnconfirmed limits the messages that may be moved while a copy of their queue is away. Their targets must remember each of
-// them meanwhile.
-const mostUnconfirmed = 1 << 14
-
-var (
-	errBeingMoved = errors.New("some of the messages are being moved already")
-	errCopiesAway = errors.New("it has too few synchronised copies to move more; start their nodes, or lower ha-min-in-sync")
-)
-
-// unconfirmed counts the moved messages that a copy which is away still has, and could send again as master. Their targets
-// remember each of them until the barrier is passed.
-type unconfirmed struct {
-	messages int
-	barrier  queue.Barrier
-}
+var errBeingMoved = errors.New("some of the messages are being moved already")
 
 // Settle asks a queue's master to move or delete messages. After an error, some of the messages may have been moved or deleted.
 func (r Remote) Settle(ctx context.Context, node string, b *selection.Batch) (s selection.Settled, err error) {
-	err = r.askNewer(ctx, node, callSettle, b, &s)
+	err = r.ask(ctx, node, callSettle, b, &s)
 	return s, err
 }
 
@@ -181,17 +167,12 @@ func (b *batch) read(r *reading) error {
 }
 
 // take borrows the batch's messages from the queue process, and starts the batch's timeout. A message that is gone, held by a
-// consumer or leaving gets that fate instead. take refuses the whole batch if the master does not serve, if another batch has one
-// of the messages, or if too many moves are unconfirmed.
+// consumer or leaving gets that fate instead. take refuses the whole batch if the master does not serve, or if another batch has one
+// of the messages.
 func (l *letters) take(b *batch, r *reading) error {
 	p := l.c.process
 	if !r.serves() || !l.c.leases.held() {
 		return errUnsettled
-	}
-	if passed, err := p.Passed(l.unconfirmed.barrier); passed || err != nil {
-		l.unconfirmed = unconfirmed{}
-	} else if b.Destination != nil && l.unconfirmed.messages >= mostUnconfirmed {
-		return errCopiesAway
 	}
 	for i, fate := range b.fates {
 		switch state, _ := p.StateOf(b.Seqs[i]); {
@@ -340,8 +321,6 @@ func (l *letters) finish(b *batch) {
 			}
 		}
 		b.stage = confirmed
-	} else if b.Destination != nil {
-		l.unconfirmed = unconfirmed{l.unconfirmed.messages + len(b.fates), b.barrier}
 	}
 	l.drop(b, nil)
 }

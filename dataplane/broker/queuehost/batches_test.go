@@ -246,37 +246,28 @@ func TestMalformedRequestToSettleChangesNothing(t *testing.T) {
 	})
 }
 
-// A copy that is away still has the message. It loses its right to continue the queue or, before the feature flag that allows that,
-// the target remembers the message so as to know a repeat.
+// A copy that is away still has the message. It loses its right to continue the queue.
 func TestMoveWhileACopyIsInTheReserve(t *testing.T) {
-	for _, dismissible := range []bool{true, false} {
-		inWorld(t, 2, func(t *testing.T, w *world) {
-			a := w.nodes[0]
-			if dismissible {
-				w.View(a.host.FollowFlags)
-			}
-			w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`)
-			q, target := w.declare(a, "q"), w.declare(a, "target")
-			w.synced(q, 2)
-			w.fill(a, q, 2)
-			w.kill(w.nodes[1])
-			time.Sleep(5 * time.Second)
-			a.wantFates(deletion(q, 9), selection.WasGone)
-			if !w.record(q).InReserve("b") {
-				t.Fatal("b is not in the reserve, although nothing was removed")
-			}
-			a.wantFates(move(q, target), selection.Removed)
-			if w.record(q).InReserve("b") == dismissible {
-				t.Errorf("dismissible: %t: b is in the reserve: %t", dismissible, dismissible)
-			}
-			synctest.Wait()
-			if remembered, err := (letterQueues{a.host}).Sources(t.Context(), target); err != nil || !dismissible && len(remembered) != 1 {
-				t.Errorf("the target remembers %v: %v", remembered, err)
-			}
-			a.wantFates(move(q, target, target), selection.WasGone, selection.Removed)
-			w.wantBodies(target, "0", "1")
-		})
-	}
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`)
+		q, target := w.declare(a, "q"), w.declare(a, "target")
+		w.synced(q, 2)
+		w.fill(a, q, 2)
+		w.kill(w.nodes[1])
+		time.Sleep(5 * time.Second)
+		a.wantFates(deletion(q, 9), selection.WasGone)
+		if !w.record(q).InReserve("b") {
+			t.Fatal("b is not in the reserve, although nothing was removed")
+		}
+		a.wantFates(move(q, target), selection.Removed)
+		if w.record(q).InReserve("b") {
+			t.Error("b is still in the reserve")
+		}
+		synctest.Wait()
+		a.wantFates(move(q, target, target), selection.WasGone, selection.Removed)
+		w.wantBodies(target, "0", "1")
+	})
 }
 
 // The old master's node stops sending the message, and the operator's second attempt at the successor does not double it.
@@ -321,31 +312,5 @@ func TestMoveHasOnlySoManyBytesUnderWay(t *testing.T) {
 		}
 		a.attachment(target).slowDown()
 		a.wantFates(move(q, slices.Repeat([]backingqueue.ID{target}, fit+1)...), slices.Repeat([]selection.Fate{selection.Unanswered}, fit)...)
-	})
-}
-
-func TestMovesStopAtTheirLimitWhileACopyIsAway(t *testing.T) {
-	inWorld(t, 2, func(t *testing.T, w *world) {
-		a := w.nodes[0]
-		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`)
-		q, target := w.declare(a, "q"), w.declare(a, "target")
-		w.synced(q, 2)
-		w.fill(a, q, 3)
-		w.kill(w.nodes[1])
-		time.Sleep(5 * time.Second)
-		moveOne := func(position uint64) *selection.Batch {
-			b := move(q, target)
-			b.Seqs[0] = position
-			return b
-		}
-		a.wantFates(moveOne(1), selection.Removed)
-		c := a.host.copy(q)
-		c.do(func() error { // as if many more had been moved
-			c.letters.unconfirmed.messages += mostUnconfirmed - 2
-			return nil
-		})
-		a.wantFates(moveOne(2), selection.Removed)
-		a.wantLater(moveOne(3), errCopiesAway)
-		a.wantFates(deletion(q, 3), selection.Removed)
 	})
 }

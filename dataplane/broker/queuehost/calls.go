@@ -3,7 +3,6 @@ package queuehost
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -23,8 +22,6 @@ const LaneSync = 3
 // What nodes ask each other about copies of queues. The names are never used for anything else.
 const (
 	callGrants     = "detector.grants-clear"
-	callOffer      = "mirror.offer"
-	callFigures    = "queue.figures" // of older nodes
 	callQueues     = "queue.info"
 	callLetters    = "queue.letters-forgotten"
 	callMove       = "mirror.move"
@@ -117,9 +114,6 @@ func (r Remote) Figures(ctx context.Context, node string, queues []uint64) (f []
 	ctx, cancel := context.WithTimeout(ctx, figuresCallTimeout)
 	defer cancel()
 	err = r.ask(ctx, node, callQueues, queues, &f)
-	if errors.Is(err, link.ErrUnknownMethod) {
-		f, err = r.legacyFigures(ctx, node, queues)
-	}
 	if err == nil && len(f) != len(queues) {
 		err = fmt.Errorf("%s answered for %d queues of %d", node, len(f), len(queues))
 	}

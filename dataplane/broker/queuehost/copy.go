@@ -224,7 +224,6 @@ func (c *queueCopy) HandleEvent(ev any) {
 	case evNodes:
 		err = c.nodesChanged(ev)
 	case evLinkUp:
-		c.limit(ev.node)
 		c.permits.forgetLink(ev.node)
 		c.process.LinkUp(ev.node)
 	case evLinkDown:

@@ -77,8 +77,7 @@ func (e *entry) recover() error {
 	if c.q.Fallback() == c.host.cfg.Self.Name {
 		e.fallBack()
 	}
-	noted := c.host.enabled(state.FeatureUnwritten)
-	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name, noted)
+	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name)
 	if c.unwritten && waits {
 		return nil
 	}
@@ -92,11 +91,9 @@ func (e *entry) recover() error {
 		return nil
 	}
 	report := damageReport(c.q, m)
-	if noted {
-		report.Unwritten = c.unwritten && !last && !c.q.Written
-		report.Written = c.store.Stats().Messages > 0 && !c.outdated() // like an empty copy, it stands behind all others
-		report.UnlessLast = c.found && c.replica.KnowsItsDamage() && c.host.enabled(state.FeatureRelease3)
-	}
+	report.Unwritten = c.unwritten && !last && !c.q.Written
+	report.Written = c.store.Stats().Messages > 0 && !c.outdated() // like an empty copy, it stands behind all others
+	report.UnlessLast = c.found && c.replica.KnowsItsDamage()
 	e.proposeRecovery(0, report)
 	return nil
 }
@@ -119,7 +116,7 @@ func (e *entry) fallBack() {
 func (e *entry) stand(since uint64) {
 	c, h, attempt := e.c, e.c.host, e.attempt
 	recovery := mastership.Recovery{
-		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Compares: h.enabled(state.FeatureRelease5), Since: h.age(),
+		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Since: h.age(),
 		Own: mastership.Candidacy{Down: c.q.Epoch, History: c.replica.History(), Proven: h.cfg.PowerLost < since},
 	}
 	if master, _ := c.q.Member(c.q.Master); recovery.AwaitsMaster() && master.State == state.MemberAway {

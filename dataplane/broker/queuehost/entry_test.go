@@ -21,7 +21,7 @@ type countedOffers struct {
 }
 
 func (p countedOffers) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
-	if method == callOffer || method == callOffers {
+	if method == callOffers {
 		p.count.Add(1)
 	}
 	return p.Peers.Call(ctx, node, method, body)

@@ -38,9 +38,6 @@ func (e env) JoinRing(self gm.Member) (mirror.Ring, error) {
 // Propose implements mirror.Env. A failure or a refusal is reported to the replica after retryPause.
 func (e env) Propose(cmd state.Command) {
 	c := e.c
-	if report, ok := cmd.(*state.MirrorUnsynchronised); ok && !c.host.enabled(state.FeatureRelease3) {
-		report.UnlessLast = false
-	}
 	c.submit(cmd, func(err error) {
 		if err == nil {
 			return

@@ -143,7 +143,7 @@ func (f *failure) leave() {
 			if o.Synchronised {
 				cmd = &state.MirrorUnsynchronised{
 					Queue: c.q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "the copy has failed",
-					UnlessLast: c.host.enabled(state.FeatureRelease3),
+					UnlessLast: true,
 				}
 				break
 			}

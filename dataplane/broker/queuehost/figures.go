@@ -2,7 +2,6 @@ package queuehost
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"warren/dataplane/backingqueue"
@@ -51,7 +50,7 @@ func figures(ctx context.Context, h *Host, ids []uint64) []info.Figures {
 
 const callHoldings = "queue.holdings"
 
-// Holdings is Figures with info.Figures.Holdings. A node of an older version has none.
+// Holdings is Figures with info.Figures.Holdings.
 func (r Remote) Holdings(ctx context.Context, node string, queues []uint64) ([]info.Figures, error) {
 	if r.Host != nil && node == r.Self {
 		return askCopies(ctx, r.Host(), queues, true), nil
@@ -59,8 +58,7 @@ func (r Remote) Holdings(ctx context.Context, node string, queues []uint64) ([]i
 	ctx, cancel := context.WithTimeout(ctx, figuresCallTimeout)
 	defer cancel()
 	f, err := link.Ask[[]info.Figures](ctx, r, node, callHoldings, queues)
-	incomplete := err == nil && len(f) != len(queues)
-	if errors.Is(err, link.ErrUnknownMethod) || incomplete {
+	if err == nil && len(f) != len(queues) {
 		return r.Figures(ctx, node, queues)
 	}
 	return f, err

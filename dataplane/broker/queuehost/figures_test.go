@@ -28,16 +28,3 @@ func TestFiguresOfAHangingQueue(t *testing.T) {
 		}
 	})
 }
-
-// A node of the previous version understands the answer to its question, and its answer is understood.
-func TestLegacyFigures(t *testing.T) {
-	f := info.Figures{
-		ID: 1, Known: true, Messages: 5, MessagesReady: 3, MessagesUnacknowledged: 2, MessagesPersistent: 4, MessagesRAM: 1, MessageBytes: 50,
-		MessageBytesReady: 30, MessageBytesUnacknowledged: 20, MessageBytesPersistent: 40, MessageBytesRAM: 10, Memory: 99, Consumers: 6,
-		ExclusiveConsumerTag: "t", Active: info.ConsumerID{Node: "n", Incarnation: 2, Number: 3}, Lost: 8, LostMore: true, Syncing: true,
-		SyncMessages: 11, SyncToGo: 12, SyncBytes: 13, SyncBytesToGo: 14, SyncRate: 1.5, SyncTimeToGo: 2.5,
-	}
-	if got := toLegacy(f).now(); !reflect.DeepEqual(got, f) {
-		t.Errorf("got %+v", got)
-	}
-}

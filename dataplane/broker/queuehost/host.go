@@ -44,12 +44,7 @@ type Host struct {
 	arguments  arguments
 	chores     tasks.Line // proposals that go through the clients' side
 	made       time.Time
-	batches    atomic.Bool // state.FeatureBatches was seen enabled
-	release4   atomic.Bool // the same of state.FeatureRelease4
-	release5   atomic.Bool // see FollowFlags
-	release6   atomic.Bool
-	release7   atomic.Bool
-	release8   atomic.Bool
+	release8   atomic.Bool // see FollowFlags
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more
@@ -70,7 +65,7 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.lanes.init(ctx, cfg.Metadata, &h.tasks)
 	h.offers.host, h.offers.to = h, map[string]*offerList{}
 	h.clears.host, h.clears.asked = h, map[string]*clearance{}
-	h.chores.Group, h.chores.Limit = &h.tasks, singlesAtOnce
+	h.chores.Group, h.chores.Limit = &h.tasks, choresAtOnce
 	h.grants = newGrants(&h.cfg)
 	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakes.Run(ctx) })
@@ -198,15 +193,6 @@ func (h *Host) SetHolds(set holds.Set) {
 
 // FollowFlags tells the copies when a flag is enabled that changes what their arguments mean.
 func (h *Host) FollowFlags(s *state.State) {
-	if s.FeatureEnabled(state.FeatureRelease5) && !h.release5.Swap(true) {
-		h.cfg.Rings.Announce(evSettings{})
-	}
-	if s.FeatureEnabled(state.FeatureRelease6) && !h.release6.Swap(true) {
-		h.cfg.Rings.Announce(evSettings{})
-	}
-	if s.FeatureEnabled(state.FeatureRelease7) && !h.release7.Swap(true) {
-		h.cfg.Rings.Announce(evSettings{})
-	}
 	if s.FeatureEnabled(state.FeatureRelease8) && !h.release8.Swap(true) {
 		h.cfg.Rings.Announce(evSettings{})
 		if h.cfg.GiveBack != nil {
@@ -214,8 +200,6 @@ func (h *Host) FollowFlags(s *state.State) {
 		}
 	}
 }
-
-func (h *Host) hasRelease7() bool { return h.enabled(state.FeatureRelease7) }
 
 // QueueChanged brings this node's copy of a queue in line with its record, and makes one if the record has a place for it.
 func (h *Host) QueueChanged(q *state.Queue) {

@@ -23,8 +23,7 @@ type letters struct {
 	nowhere []protocol.Position // letters that no queue takes: the process is told after this Flush
 	retry   *time.Timer
 
-	batches     []*batch // that operators move or delete
-	unconfirmed unconfirmed
+	batches []*batch // that operators move or delete
 }
 
 // send publishes one dead letter to its targets. It tells the process if a message that has failed had died in this queue before.

@@ -29,7 +29,7 @@ type LookupRequest struct {
 	Held bool `msgpack:"h"`
 	// NoBodies leaves the bodies out.
 	NoBodies bool `msgpack:"n"`
-	// Most (FeatureRelease4) is queue.Query.Most.
+	// Most is queue.Query.Most.
 	Most int64 `msgpack:"z,omitempty"`
 }
 
@@ -40,7 +40,7 @@ type LookupAnswer struct {
 	More    bool   `msgpack:"m"`
 	Leaving bool   `msgpack:"l"`
 	Needs   int64  `msgpack:"z,omitempty"`
-	// Leased: the master held its leases, so the page has every change that was confirmed. Older versions do not say.
+	// Leased: the master held its leases, so the page has every change that was confirmed.
 	Leased bool `msgpack:"s"`
 }
 

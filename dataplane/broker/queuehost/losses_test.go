@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"warren/dataplane/origin"
 )
 
@@ -123,23 +121,6 @@ func TestLargeMessagesAreSynchronised(t *testing.T) {
 		w.kill(a)
 		if got := w.bodies(q); len(got) != 7 || number(got[5]) != 5 {
 			t.Errorf("the mirror holds %d messages of 7", len(got))
-		}
-	})
-}
-
-// A node of the previous version asks for figures in its own way.
-func TestLegacyQuestion(t *testing.T) {
-	inWorld(t, 2, func(t *testing.T, w *world) {
-		a, b := w.nodes[0], w.nodes[1]
-		q := w.declare(a, "q")
-		w.fill(a, q, 5)
-		body, err := msgpack.Marshal([]uint64{uint64(q), 999})
-		w.must(err)
-		answer, err := b.links.Call(t.Context(), a.id.Name, callFigures, body)
-		w.must(err)
-		var old []legacyFigures
-		if err := msgpack.Unmarshal(answer, &old); err != nil || len(old) != 2 || old[0].Ready != 5 || old[1].Known {
-			t.Errorf("%+v, %v", old, err)
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 // A node whose links lose packets hands its masters to nodes with sound links (docs/design/network.md, Lossy links).
 
-// callSoundLinks (state.FeatureRelease7) asks a node whether its links are sound enough for the masters of the caller.
+// callSoundLinks asks a node whether its links are sound enough for the masters of the caller.
 const callSoundLinks = "mirror.sound-links"
 
 const (
@@ -28,7 +28,7 @@ const (
 func (h *Host) leaveLossyLinks() {
 	pauses := retry.Backoff{First: lossyPoll, Max: lossyPauseMax}
 	for pause := lossyPoll; retry.Sleep(h.ctx, pause); {
-		if h.cfg.Limping(h.cfg.Self.Name) && h.KnowsRelease7() && h.moveToSoundLinks() {
+		if h.cfg.Limping(h.cfg.Self.Name) && h.moveToSoundLinks() {
 			pause = pauses.After(pause)
 		} else {
 			pause = lossyPoll

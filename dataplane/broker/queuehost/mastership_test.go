@@ -1,7 +1,6 @@
 package queuehost
 
 import (
-	"encoding/binary"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,12 +55,12 @@ func TestJoinerGrantsALeaseFirst(t *testing.T) {
 		w.SetPolicy("^q$", mirrored)
 		w.until("the mirror has offered itself", func() bool { return b.messages(q) == 0 })
 		offer := func() error {
-			_, err := Server{Host: func() *Host { return a.host }}.offer(t.Context(), link.PeerID{Node: "b", Incarnation: 1}, binary.AppendUvarint(nil, uint64(q)))
+			body, err := link.Marshal([]uint64{uint64(q)})
+			w.must(err)
+			_, err = Server{Host: func() *Host { return a.host }}.offers(t.Context(), link.PeerID{Node: "b", Incarnation: 1}, body)
 			return err
 		}
-		if err := offer(); err == nil {
-			t.Error("the offer of a node without a lease was taken")
-		}
+		w.must(offer())
 		if n := proposed[*state.MirrorReady](w); n != 0 {
 			t.Errorf("MirrorReady was proposed %d times without a lease", n)
 		}

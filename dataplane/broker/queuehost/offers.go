@@ -2,7 +2,6 @@ package queuehost
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,7 +13,7 @@ import (
 	"warren/retry"
 )
 
-// callOffers is callOffer for many queues. The answer names queues that clients use at the master's node.
+// callOffers offers copies to their masters' node. The answer names queues that clients use at the master's node.
 const callOffers = "mirror.offers"
 
 const (
@@ -148,9 +147,7 @@ func (o *offers) call(master string, ids []uint64) (used []uint64) {
 	ctx, cancel := context.WithTimeout(h.ctx, callTimeout)
 	defer cancel()
 	err := Remote{Caller: h.cfg.Peers}.ask(ctx, master, callOffers, ids, &used)
-	if errors.Is(err, link.ErrUnknownMethod) {
-		h.offerSingly(ctx, master, ids)
-	} else if err != nil && h.ctx.Err() == nil {
+	if err != nil && h.ctx.Err() == nil {
 		h.cfg.Log.Debug("could not offer copies to their masters", "peer", master, "copies", len(ids), "error", err)
 	}
 	return used

@@ -5,14 +5,10 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/message/property"
 	"warren/metadata/clock"
-	"warren/metadata/state"
 )
 
 // Now implements mirror.Calendar.
 func (e env) Now() clock.Even { return e.c.now }
-
-// SharesAges implements mirror.Calendar.
-func (e env) SharesAges() bool { return e.c.host.enabled(state.FeatureRelease5) }
 
 // oldest remembers what figures need of a queue's oldest message, which may have to be read from the disk.
 type oldest struct {

@@ -171,18 +171,17 @@ func (a answers) Call(_ context.Context, _, method string, _ []byte) ([]byte, er
 	return link.Marshal(v)
 }
 
-// A node of the previous version is asked in its own way, and an answer that does not fit is an error.
+// An answer that does not fit is an error.
 func TestRemoteFigures(t *testing.T) {
-	now, before := []info.Figures{{ID: 1, Known: true, Messages: 2}}, []legacyFigures{{Queue: 1, Known: true, Ready: 2}}
+	now := []info.Figures{{ID: 1, Known: true, Messages: 2}}
 	for name, c := range map[string]struct {
 		node  answers
 		fault string
 	}{
-		"this version":         {answers{callQueues: now, callFigures: "not asked"}, ""},
-		"the previous version": {answers{callFigures: before}, ""},
-		"none":                 {answers{}, "(code 2)"},
-		"too few":              {answers{callQueues: []info.Figures{}}, "answered for 0 queues of 1"},
-		"something else":       {answers{callQueues: "x"}, "read the answer of b to queue.info"},
+		"fitting":        {answers{callQueues: now}, ""},
+		"none":           {answers{}, "(code 2)"},
+		"too few":        {answers{callQueues: []info.Figures{}}, "answered for 0 queues of 1"},
+		"something else": {answers{callQueues: "x"}, "read the answer of b to queue.info"},
 	} {
 		f, err := Remote{Caller: c.node}.Figures(t.Context(), "b", []uint64{1})
 		if c.fault != "" {

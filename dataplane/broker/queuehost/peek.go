@@ -2,7 +2,6 @@ package queuehost
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"warren/dataplane/selection"
@@ -40,12 +39,9 @@ type Peeked struct {
 	Returns    int    `msgpack:"r,omitempty"`
 }
 
-// ErrOldPeer: a node's version cannot do what it is asked.
-var ErrOldPeer = errors.New("the node runs an older version")
-
 // Peek looks at messages of a queue whose master is on a node.
 func (r Remote) Peek(ctx context.Context, node string, q PeekRequest) (a PeekAnswer, err error) {
-	err = r.askNewer(ctx, node, callPeek, &q, &a)
+	err = r.ask(ctx, node, callPeek, &q, &a)
 	return a, err
 }
 

@@ -11,8 +11,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Frames with which masters find silent and slow mirrors. They are answered by the link's reader, so that they wait for no queue. Nodes
-// of older versions ignore them, and nobody is left out before state.FeatureBatches is enabled.
+// Frames with which masters find silent and slow mirrors. They are answered by the link's reader, so that they wait for no queue.
 const (
 	FrameProbe link.FrameKind = 48 // probe
 	FrameEcho  link.FrameKind = 49 // mastership.Echo
@@ -243,7 +242,7 @@ func probeFrame[T any](s Server, take func(*probes, string, T)) func(link.PeerID
 }
 
 // leavesOut says whether masters here may leave silent and slow mirrors out.
-func (h *Host) leavesOut() bool { return h.cfg.ReplaceLeader != nil && h.canBatch() }
+func (h *Host) leavesOut() bool { return h.cfg.ReplaceLeader != nil }
 
 func (h *Host) diskWork() (w mastership.DiskWork) {
 	w.Commits, w.Bytes, w.Time = h.cfg.Store.Commits()

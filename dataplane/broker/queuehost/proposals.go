@@ -11,9 +11,10 @@ import (
 const (
 	// maxBatch is how many commands go into one entry of the log.
 	maxBatch = 256
-	// batchesAtOnce is how many proposals of a lane are under way; singlesAtOnce, while the cluster cannot apply batches.
+	// batchesAtOnce is how many proposals of a lane are under way.
 	batchesAtOnce = 4
-	singlesAtOnce = 64
+	// choresAtOnce is how many proposals that go through the clients' side are under way.
+	choresAtOnce = 64
 )
 
 // proposal is a command about one queue. done takes its outcome, a refusal included, and must not wait.
@@ -53,7 +54,7 @@ func (c *queueCopy) submit(cmd state.Command, done func(error)) {
 	case c.actor.IsBusy():
 		l = &c.host.lanes.busy
 	}
-	l.add(proposal{cmd, uint64(c.id), done}, c.host.canBatch())
+	l.add(proposal{cmd, uint64(c.id), done})
 }
 
 // submitOrWarn is submit for a command that nobody waits for. One that a newer record has overtaken is no failure.
@@ -65,29 +66,24 @@ func (c *queueCopy) submitOrWarn(failure string, cmd state.Command) {
 	})
 }
 
-// add queues a proposal, and starts a worker unless the lane has enough. batches says whether the cluster can apply several
-// commands as one entry.
-func (l *lane) add(p proposal, batches bool) {
-	size, workers := 1, singlesAtOnce
-	if batches {
-		size, workers = maxBatch, batchesAtOnce
-	}
+// add queues a proposal, and starts a worker unless the lane has enough.
+func (l *lane) add(p proposal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.waiting = append(l.waiting, p)
-	if l.workers < workers {
+	if l.workers < batchesAtOnce {
 		l.workers++
 		l.tasks.Go(func() {
-			for batch := l.take(size); len(batch) > 0; batch = l.take(size) {
+			for batch := l.take(); len(batch) > 0; batch = l.take() {
 				l.propose(batch)
 			}
 		})
 	}
 }
 
-// take returns up to size proposals, all about different queues; a second one about the same queue stays first in line. If it
+// take returns up to maxBatch proposals, all about different queues; a second one about the same queue stays first in line. If it
 // returns none, the calling worker must end.
-func (l *lane) take(size int) (batch []proposal) {
+func (l *lane) take() (batch []proposal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.waiting) == 0 || l.ctx.Err() != nil {
@@ -95,7 +91,7 @@ func (l *lane) take(size int) (batch []proposal) {
 		l.workers--
 		return nil
 	}
-	next := l.waiting[:min(size, len(l.waiting))]
+	next := l.waiting[:min(maxBatch, len(l.waiting))]
 	var later []proposal
 	taken := make(map[uint64]bool, len(next))
 	for _, p := range next {

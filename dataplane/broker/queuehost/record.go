@@ -34,15 +34,11 @@ func (c *queueCopy) configure() {
 	if bounded || settings.Expires.Set || c.q.AutoDelete || c.q.DeclaredType() == state.Quorum { // a seal costs a quorum queue no attempt
 		settings.Held = c.host.Holds().Of(c.q)
 	}
-	if !c.host.release5.Load() {
-		settings.Retry, settings.DeadLetters.ByHeader = queue.Retry{}, true
-	}
 	c.letters.to = settings.DeadLetters
-	settings.CountDeliveries = settings.Retry.Attempts != nil ||
-		c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
+	settings.CountDeliveries = settings.Retry.Attempts != nil || c.q.DeclaredType().ByMajority()
 	settings.Receipts = c.host.release8.Load()
 	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
-	settings.Dismissible, settings.DeathMarks = c.reserveIsDismissible(), c.host.KnowsRelease7()
+	settings.Dismissible = c.reserveIsDismissible()
 	if (settings.Paused || settings.Retry.Max > 0) && c.host.Holds().Empties(c.q) {
 		settings.Paused, settings.Retry = false, queue.Retry{Attempts: settings.Retry.Attempts}
 	}
@@ -117,9 +113,6 @@ func (c *queueCopy) assign(q *state.Queue) error {
 
 // nodesChanged tells the process which nodes are up, and forgets the leases, pauses and origins of an incarnation that is gone.
 func (c *queueCopy) nodesChanged(ev evNodes) error {
-	for _, node := range ev.up {
-		c.limit(node)
-	}
 	if err := c.process.SetNodes(ev.up); err != nil {
 		return err
 	}
@@ -237,7 +230,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c}, Gate: &c.transfers, MayFill: c.transfers.mayFill,
-		Pages: c.host.release5.Load, Release7: c.host.hasRelease7, Release8: c.host.release8.Load, Limits: &c.host.cfg.MirrorLimits,
+		Release8: c.host.release8.Load, Limits: &c.host.cfg.MirrorLimits,
 	})
 }
 

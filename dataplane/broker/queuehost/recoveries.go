@@ -12,7 +12,7 @@ import (
 	"warren/retry"
 )
 
-// callCandidates (state.FeatureRelease5) asks for the histories of copies of queues that are down. The answer has those
+// callCandidates asks for the histories of copies of queues that are down. The answer has those
 // that are open and whole, by queue.
 const callCandidates = "mirror.candidates"
 

@@ -108,9 +108,6 @@ func TestMalformedQuestions(t *testing.T) {
 			body   []byte
 			want   string
 		}{
-			{callOffer, nil, "without queue ID"},
-			{callOffer, binary.AppendUvarint(nil, nobody), "no copy of the queue"},
-			{callOffer, binary.AppendUvarint(nil, uint64(q)), "do not list that mirror"},
 			{callHolds, []byte{0x80}, "without queue ID"},
 			{callWatermarks, binary.AppendUvarint(nil, nobody), "no copy of the queue"},
 			{callMove, []byte{0xc1}, "read a request to move a master"},

@@ -9,7 +9,7 @@ import (
 // reserveIsDismissible reports whether the queue has a reserve that must be ended before a purge, a deletion or a move of messages
 // is answered. The copies in the reserve still have those messages, and could bring them back.
 func (c *queueCopy) reserveIsDismissible() bool {
-	return len(c.q.Reserve) > 0 && c.host.release6.Load()
+	return len(c.q.Reserve) > 0
 }
 
 // dismissReserve proposes to end the queue's reserve. It is called in each batch for as long as an answer waits for that, and has

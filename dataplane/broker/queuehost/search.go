@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/link"
 	"warren/dataplane/outgoing"
 	"warren/dataplane/queue"
 	"warren/dataplane/selection"
@@ -17,7 +15,6 @@ import (
 	"warren/metadata/state"
 )
 
-// Nodes before version 0.5 refuse these calls.
 const (
 	callSearch = "queue.search"
 	callSettle = "queue.settle"
@@ -28,19 +25,10 @@ var (
 	errUnleased  = errors.New("its master is out of touch with other nodes, and may have been replaced")
 )
 
-// Search does one step of a search at a queue's master. Error: ErrOldPeer.
+// Search does one step of a search at a queue's master.
 func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (found selection.Found, err error) {
-	err = r.askNewer(ctx, node, callSearch, step, &found)
+	err = r.ask(ctx, node, callSearch, step, &found)
 	return found, err
-}
-
-// askNewer is ask for a call that older versions lack.
-func (r Remote) askNewer(ctx context.Context, node, method string, question, answer any) error {
-	err := r.ask(ctx, node, method, question, answer)
-	if errors.Is(err, link.ErrUnknownMethod) {
-		return fmt.Errorf("%s: %w", node, ErrOldPeer)
-	}
-	return err
 }
 
 // reading is a master's store as another goroutine reads it, so that the queue goes on serving its clients.

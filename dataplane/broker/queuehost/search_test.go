@@ -1,7 +1,6 @@
 package queuehost
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -117,12 +116,6 @@ func TestOnlyAMasterWithItsLeasesIsSearched(t *testing.T) {
 			t.Errorf("the refused searches keep %d bytes", pool.Used())
 		}
 	}, func(c *Config) { c.Pools.Forwarded = pool })
-}
-
-func TestSearchAtANodeOfAnOlderVersion(t *testing.T) {
-	if _, err := (Remote{Caller: answers{}}).Search(t.Context(), "b", &selection.Step{}); !errors.Is(err, ErrOldPeer) {
-		t.Errorf("error %v", err)
-	}
 }
 
 // An operator must not take a search for complete while a copy that is away may have a lost message.

@@ -40,12 +40,10 @@ func (s Server) Register() {
 	})
 	s.Links.HandleFrame(FrameProbe, probeFrame(s, (*probes).answer))
 	s.Links.HandleFrame(FrameEcho, probeFrame(s, (*probes).hear))
-	s.Links.HandleCall(callOffer, s.offer)
 	s.Links.HandleCall(callOffers, s.offers)
 	s.Links.HandleCall(callCandidates, s.candidates)
 	s.Links.HandleCall(callRates, s.rates)
 	s.Links.HandleCall(callSoundLinks, s.soundLinks)
-	s.Links.HandleCall(callFigures, s.legacyFigures)
 	s.Links.HandleCall(callQueues, s.figures)
 	s.Links.HandleCall(callLetters, s.letters)
 	s.Links.HandleCall(callMove, s.move)
@@ -102,13 +100,6 @@ func answer[T any](ctx context.Context, s Server, body []byte, f func(*queueCopy
 		return nil, err
 	}
 	return msgpack.Marshal(a)
-}
-
-// offer takes a mirror's offer at the master's node.
-func (s Server) offer(ctx context.Context, from link.PeerID, body []byte) ([]byte, error) {
-	return answer(ctx, s, body, func(c *queueCopy) (*struct{}, error) {
-		return nil, c.leases.admit(protocol.NodeID{Name: from.Node, Incarnation: from.Incarnation})
-	})
 }
 
 // move answers callMove: it starts a planned move of a master on this node, and does not wait for its end.

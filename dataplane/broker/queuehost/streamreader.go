@@ -162,10 +162,7 @@ func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.
 		}
 	}
 	b = stream.Batch{}
-	request := readRequest{r.queue, r.position, r.filter, r.awaitCopies && r.host.enabled(state.FeatureRelease3), nil}
-	if r.host.KnowsRelease4() {
-		request.Limit = new(limit)
-	}
+	request := readRequest{r.queue, r.position, r.filter, r.awaitCopies, new(limit)}
 	err = r.askMaster(ctx, readTimeout, callStreamRead, &request, &b)
 	return b, nil, err
 }

@@ -37,9 +37,9 @@ type readRequest struct {
 	Queue  uint64         `msgpack:"q"`
 	From   uint64         `msgpack:"f"`
 	Filter *stream.Filter `msgpack:"x"`
-	// AwaitCopies (FeatureRelease3) is stream.AwaitCopies.
+	// AwaitCopies is stream.AwaitCopies.
 	AwaitCopies bool `msgpack:"p,omitempty"`
-	// Limit (FeatureRelease4) is nil where the reader takes a whole batch, and a message of any size.
+	// Limit is nil where the reader takes a whole batch, and a message of any size.
 	Limit *stream.Limit `msgpack:"l,omitempty"`
 }
 

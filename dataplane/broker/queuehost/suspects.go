@@ -10,7 +10,7 @@ import (
 	"warren/metadata/state"
 )
 
-// callRates (state.FeatureRelease5) has a node measure its links to the nodes that are up.
+// callRates has a node measure its links to the nodes that are up.
 const callRates = "mirror.link-rates"
 
 const (
@@ -42,9 +42,6 @@ type suspect struct {
 // add makes a node a suspect, also in its later incarnations. It forgets earlier measurements, and starts to count this node's
 // load anew.
 func (s *suspects) add(node string) {
-	if !s.host.enabled(state.FeatureRelease5) {
-		return
-	}
 	sent, _ := s.host.cfg.Peers.Traffic()
 	s.mu.Lock()
 	defer s.mu.Unlock()

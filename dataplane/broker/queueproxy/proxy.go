@@ -43,7 +43,7 @@ func newProxy(t *Table, id backingqueue.ID) *Proxy {
 	p := &Proxy{table: t, id: id, channels: map[origin.Channel]*Channel{}, replies: map[uint64]chan *origin.Reply{}}
 	p.core = origin.New(origin.Config{
 		Self: t.cfg.Self, Limits: t.cfg.Limits, NextSession: func() uint64 { return t.sessions.Add(1) },
-		Turns: &turns{proxy: p}, Short: t.short, TakesRepeats: t.cfg.TakesRepeats,
+		Turns: &turns{proxy: p}, Short: t.short,
 	})
 	return p
 }

@@ -11,7 +11,7 @@ func (t *Table) NewGiveBackChannel(to Receiver) *Channel {
 	return t.NewChannel(origin.Channel{Channel: t.internal.Add(1) | protocol.ResendMark | protocol.GiveBackMark}, to)
 }
 
-// NewOperatorChannel is NewInternalChannel for an operator's messages. With spare, which needs state.FeatureRelease5, a full queue
+// NewOperatorChannel is NewInternalChannel for an operator's messages. With spare, a full queue
 // refuses them whatever its overflow setting: they push nothing out, and make no dead letters.
 func (t *Table) NewOperatorChannel(to Receiver, spare bool) *Channel {
 	if !spare {

@@ -40,8 +40,6 @@ type Config struct {
 	// Limits bound what each proxy keeps for publishers; zero: origin's defaults.
 	Limits origin.Limits
 	Pools  memory.Pools
-	// TakesRepeats is origin.Config.TakesRepeats. It must not wait.
-	TakesRepeats func() bool
 	// Calm, if not nil, returns nil unless messages come faster than this node can page them out. It must not wait.
 	Calm func() <-chan struct{}
 	// Timeout, if not nil, adds the round trips between nodes to a timeout.
@@ -67,7 +65,6 @@ type Table struct {
 	mu      sync.RWMutex
 	proxies map[backingqueue.ID]*Proxy
 	linked  map[protocol.NodeID]bool
-	largest map[protocol.NodeID]int64        // see Largest
 	pending map[backingqueue.ID]pendingReady // of queues that this node has not heard of yet
 }
 
@@ -81,7 +78,7 @@ type pendingReady struct {
 func New(ctx context.Context, cfg Config) *Table {
 	t := &Table{
 		ctx: ctx, cfg: cfg, began: time.Now(),
-		proxies: map[backingqueue.ID]*Proxy{}, linked: map[protocol.NodeID]bool{}, largest: map[protocol.NodeID]int64{}, pending: map[backingqueue.ID]pendingReady{},
+		proxies: map[backingqueue.ID]*Proxy{}, linked: map[protocol.NodeID]bool{}, pending: map[backingqueue.ID]pendingReady{},
 	}
 	t.short = cfg.Pools.Small.Full
 	if cfg.Pools.FanOut == nil {
@@ -115,9 +112,6 @@ func (t *Table) proxy(id backingqueue.ID) *Proxy {
 	if !ok {
 		p.delete()
 		return p
-	}
-	for n, bytes := range t.largest {
-		p.core.Largest(n, bytes)
 	}
 	for n := range t.linked {
 		p.linkUp(n)

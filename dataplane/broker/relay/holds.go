@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/memory"
 )
 
-// FrameHold (state.FeatureRelease4) tells the masters on another node which deliveries this one has no room for: one
+// FrameHold tells the masters on another node which deliveries this one has no room for: one
 // memory.Shortage. A link begins without a hold.
 const FrameHold link.FrameKind = 44
 
@@ -34,7 +34,7 @@ type holder struct {
 // delivered is called after a node has sent deliveries. While it is held, it waits in line like this node's own queues.
 func (h *holds) delivered(from link.PeerID, l *Local) {
 	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.Brake.Pool} { // in the order of their bits
-		if which := memory.NoSmall << i; pool.Full() && l.MayHold() && h.tell(from, which, true) {
+		if which := memory.NoSmall << i; pool.Full() && h.tell(from, which, true) {
 			pool.Enqueue(0, "queues on "+from.Node, func() { h.tell(from, which, false) })
 		}
 	}

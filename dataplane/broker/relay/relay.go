@@ -63,9 +63,8 @@ type Local struct {
 	Replies Replies
 	Relay   *Relay
 
-	// Pools are the node's. If it has any, MayHold reports whether all nodes know FrameHold.
-	Pools   memory.Pools
-	MayHold func() bool
+	// Pools are the node's.
+	Pools memory.Pools
 	// Resume is queuehost.Host.Resume.
 	Resume func(backingqueue.ID)
 }
@@ -208,7 +207,7 @@ func (r *Relay) takeReply(from link.PeerID, body []byte) {
 	}
 }
 
-// AwaitsReplies says whether a client of another node awaits replies under that name. A node of an earlier version, which cannot be asked,
+// AwaitsReplies says whether a client of another node awaits replies under that name. A node that does not answer
 // counts as one that does.
 func (r *Relay) AwaitsReplies(ctx context.Context, node, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, repliesTimeout)

@@ -111,7 +111,7 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
 		return proposer.ErrNotUp
 	}
 	end := state.LateEnd{Epoch: set.Owed.Since, Messages: uint64(set.Owed.Messages)}
-	if !q.HasCounted(end) && up.Spares { // both came with the same feature flag
+	if !q.HasCounted(end) {
 		if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, End: end}); err != nil {
 			return err
 		}

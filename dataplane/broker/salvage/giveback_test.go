@@ -23,7 +23,7 @@ func (r *rig) owe(id, epoch uint64, n int) {
 
 // run starts the node's work on its sets, and gives it some time.
 func (r *rig) run() {
-	r.up.Number, r.up.Spares = 1, true
+	r.up.Number = 1
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -57,7 +57,7 @@ type pending struct{ seq, position uint64 }
 func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, target string) *publisher {
 	p := &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, answers: map[uint64]bool{}, told: make(chan struct{}, 1)}
 	// An exchange may have a history, which is meant to drop its head.
-	spare := up.Spares && !to.AllowOverflow && to.Exchange == ""
+	spare := !to.AllowOverflow && to.Exchange == ""
 	p.rooms = map[uint64]*allowance{}
 	if to.owedTo != 0 {
 		p.ch = up.Proxies.NewGiveBackChannel(p)

@@ -58,10 +58,6 @@ type Incarnation struct {
 	Number  uint64
 	Routes  *routing.Table
 	Proxies *queueproxy.Table
-	// NotesTargets: the feature flag is enabled with which a set remembers where it was published.
-	NotesTargets bool
-	// Spares: the feature flag is enabled with which a master refuses what would push others out.
-	Spares bool
 	// GivesBack: the feature flag is enabled with which owed sets return to their queues.
 	GivesBack bool
 }
@@ -142,7 +138,7 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	if out.Target, err = r.complete(&aside.Set, up.Routes); err != nil {
 		return out, err
 	}
-	r.begin(aside, out.Target, up.NotesTargets)
+	r.begin(aside, out.Target)
 	for _, d := range aside.Damage {
 		out.Damage += d + "\n"
 	}
@@ -203,7 +199,7 @@ func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
 
 // begin chooses the first message. What has gone elsewhere from a set that was to be kept, as for a look at it, is published anew: the
 // set would otherwise be removed although this target lacks messages of it. Any other salvage may go on into another target.
-func (r *Request) begin(aside *store.Aside, target string, notesTargets bool) {
+func (r *Request) begin(aside *store.Aside, target string) {
 	set := &aside.Set
 	if r.RoutingKey != "" {
 		target += fmt.Sprintf(" with key '%s'", r.RoutingKey)
@@ -212,7 +208,7 @@ func (r *Request) begin(aside *store.Aside, target string, notesTargets bool) {
 		aside.Restart()
 	}
 	set.Target = ""
-	if notesTargets && (r.Keep || len(aside.Damage) > 0) {
+	if r.Keep || len(aside.Damage) > 0 {
 		set.Target = target
 	}
 }

@@ -36,15 +36,6 @@ func (c *topology) bindWithHistory(ctx context.Context, b state.Binding) error {
 	if err != nil {
 		return err
 	}
-	recorded := false
-	c.service.cfg.Node.View(func(s *state.State) { recorded = s.FeatureEnabled(state.FeatureReplay) })
-	if !recorded {
-		r, err := c.propose(ctx, &state.Bind{Binding: b, Owner: c.sess.owner()})
-		if err != nil || !r.Created {
-			return refusal(err)
-		}
-		return c.replay(ctx, history, &b)
-	}
 	if claimed, err := c.claimReplay(ctx, b); err != nil || !claimed {
 		return refusal(err)
 	}

@@ -352,9 +352,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 		return false, refusal(err)
 	}
 	if r.Created {
-		var notes []declare.Note
-		c.service.cfg.Node.View(func(s *state.State) { notes = declare.IneffectiveIn(s, d.Arguments) })
-		for _, note := range notes {
+		for _, note := range declare.Ineffective(d.Arguments) {
 			if d.ServerNamed && !c.service.firstOccurrence(note) {
 				continue
 			}

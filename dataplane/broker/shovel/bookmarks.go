@@ -12,7 +12,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Bookmarks (state.FeatureRelease5) are the offsets of a node's static shovels. Each node runs its own, so they are files in
+// Bookmarks are the offsets of a node's static shovels. Each node runs its own, so they are files in
 // its data directory, and not in the metadata. A file has a state.Position in msgpack, and its SHA-256 in front.
 type Bookmarks struct {
 	Files vfs.FS

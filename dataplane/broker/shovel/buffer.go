@@ -27,8 +27,8 @@ const (
 	localSite = "(local)"
 	// earlierExpiry is the x-expires of the buffers that releases before 0.8 have declared.
 	earlierExpiry = 7 * 24 * time.Hour
-	// termsEvery is how often a shovel looks whether it needs another buffer.
-	termsEvery = time.Second
+	// siteEvery is how often a shovel looks whether it needs another buffer.
+	siteEvery = time.Second
 )
 
 // buffer is the queue that is bound to the source exchange.
@@ -53,22 +53,15 @@ func bindingOf(source parameter.End, queue string) door.Binding {
 	return b
 }
 
-// terms are what a buffer is chosen by. They do not change any more when both feature flags are enabled.
-type terms struct {
-	bridges, release3 bool
-	site              string
-}
-
-func (s *shovel) terms() (t terms) {
-	s.View(func(st *state.State) {
-		t = terms{st.FeatureEnabled(state.FeatureBridges), st.FeatureEnabled(state.FeatureRelease3), s.site.Follow(st)}
-	})
-	return t
+// presentSite stands for this cluster in the name that the buffer should have now.
+func (s *shovel) presentSite() (site string) {
+	s.View(func(st *state.State) { site = s.site.Follow(st) })
+	return site
 }
 
 // followExchange moves what is published to the source exchange.
 func (s *shovel) followExchange(ctx context.Context) error {
-	chosen := s.terms()
+	chosen := s.presentSite()
 	b, err := s.bindBuffer(ctx, buffer{})
 	if err == nil && !b.exclusive {
 		err = s.unbindFormer(ctx, b.name)
@@ -88,7 +81,7 @@ func (s *shovel) followExchange(ctx context.Context) error {
 }
 
 // followBuffers moves the messages of a buffer's predecessors, of the buffer itself, and of its successors.
-func (s *shovel) followBuffers(ctx context.Context, b buffer, chosen *terms, background *retirements) error {
+func (s *shovel) followBuffers(ctx context.Context, b buffer, chosen *string, background *retirements) error {
 	for {
 		if err := s.retireEarlier(ctx, b, background); err != nil || s.count.reached() {
 			return err
@@ -104,8 +97,8 @@ func (s *shovel) followBuffers(ctx context.Context, b buffer, chosen *terms, bac
 	}
 }
 
-// moveBuffer moves the messages of a buffer until the shovel ends, or other terms have brought it a successor.
-func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *terms) (next *buffer, err error) {
+// moveBuffer moves the messages of a buffer until the shovel ends, or another site has brought it a successor.
+func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *string) (next *buffer, err error) {
 	if err := s.noteLacking(b.name); err != nil {
 		return nil, s.atSource(err)
 	}
@@ -136,16 +129,16 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *terms) (next 
 	return next, err
 }
 
-// awaitSuccessor binds the next buffer as soon as the terms change, also while the destination holds messages up.
+// awaitSuccessor binds the next buffer as soon as the site changes, also while the destination holds messages up.
 // Until then it keeps the present one bound.
-func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *terms) (*buffer, error) {
+func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *string) (*buffer, error) {
 	again := s.rebinder()
 	defer again.Close()
 	for {
-		if !retry.Sleep(ctx, termsEvery) {
+		if !retry.Sleep(ctx, siteEvery) {
 			return nil, nil
 		}
-		if now := s.terms(); now != *chosen {
+		if now := s.presentSite(); now != *chosen {
 			*chosen = now
 			if next, err := s.bindBuffer(ctx, b); err != nil || next.name != b.name {
 				return &next, err
@@ -221,7 +214,7 @@ func (s *shovel) bindBuffer(ctx context.Context, present buffer) (b buffer, err 
 // or "".
 func (s *shovel) claimPlainQueue(ctx context.Context) (string, error) {
 	site, tagged := s.site.Plain()
-	if !tagged || s.from.URI.Local || !s.enabled(state.FeatureBridges) {
+	if !tagged || s.from.URI.Local {
 		return "", nil
 	}
 	plain := s.bufferName(site)
@@ -232,29 +225,27 @@ func (s *shovel) claimPlainQueue(ctx context.Context) (string, error) {
 }
 
 // declareBuffer gives a user who may declare only queues that the broker names an exclusive one, as RabbitMQ's shovels
-// have. So it does before the feature flag for durable ones, which earlier releases would not find.
+// have.
 func (s *shovel) declareBuffer(present buffer) (buffer, error) {
-	if s.enabled(state.FeatureBridges) {
-		var q door.QueueInfo
-		err := s.site.Declare(s.progress, func(site string) (err error) {
-			q, err = s.declareDurable(site)
-			return err
-		})
-		if !outbound.Refused(err, door.AccessRefused) {
-			return buffer{name: q.Name}, err
-		}
-		s.progress.Warn("shovel may not declare a durable queue, and loses what waits when it is interrupted", err)
+	var q door.QueueInfo
+	err := s.site.Declare(s.progress, func(site string) (err error) {
+		q, err = s.declareDurable(site)
+		return err
+	})
+	if !outbound.Refused(err, door.AccessRefused) {
+		return buffer{name: q.Name}, err
 	}
+	s.progress.Warn("shovel may not declare a durable queue, and loses what waits when it is interrupted", err)
 	if present.exclusive {
 		return buffer{name: present.name, exclusive: true}, nil
 	}
-	q, err := s.from.Declare(door.QueueDeclare{Exclusive: true})
+	q, err = s.from.Declare(door.QueueDeclare{Exclusive: true})
 	return buffer{name: q.Name, exclusive: true}, err
 }
 
 // declareDurable makes a queue that, in this cluster or in another Warren, outlasts any single node. It is mirrored, because a
-// quorum queue without a majority would hold up all publishers of the exchange. Nodes of a release before 0.3 know only quorum
-// queues. An existing queue is used with the arguments that it has.
+// quorum queue without a majority would hold up all publishers of the exchange.
+// An existing queue is used with the arguments that it has.
 func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 	ensure := func(site string, defaults map[string]any) (door.QueueInfo, error) {
 		args := map[string]any{"x-expires": bridge.QueueExpiry.Milliseconds()}
@@ -274,16 +265,14 @@ func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 		}
 		return ensure(clusterSite, nil)
 	}
-	if s.enabled(state.FeatureRelease3) {
-		q, err := ensure(localSite, map[string]any{state.ArgQueueType: "classic", state.ArgMirrored: true})
-		if outbound.Refused(err, door.PreconditionFailed) { // src-queue-args are those of another type
-			q, err = ensure(localSite, map[string]any{state.ArgQueueType: "quorum"})
-		}
-		if !outbound.Refused(err, door.AccessRefused) { // the user's permissions may spell the name out
-			return q, err
-		}
+	q, err := ensure(localSite, map[string]any{state.ArgQueueType: "classic", state.ArgMirrored: true})
+	if outbound.Refused(err, door.PreconditionFailed) { // src-queue-args are those of another type
+		q, err = ensure(localSite, map[string]any{state.ArgQueueType: "quorum"})
 	}
-	q, err := ensure(clusterSite, map[string]any{state.ArgQueueType: "quorum"})
+	if !outbound.Refused(err, door.AccessRefused) { // the user's permissions may spell the name out
+		return q, err
+	}
+	q, err = ensure(clusterSite, map[string]any{state.ArgQueueType: "quorum"})
 	if outbound.Refused(err, door.PreconditionFailed) { // quorum queues are switched off
 		return ensure(clusterSite, nil)
 	}

@@ -40,9 +40,6 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	} else if s.finite { // it may have finished on another node, and nobody has given these messages up
 		return nil
 	}
-	if !s.enabled(state.FeatureBridges) {
-		return nil
-	}
 	c, err := s.dial(ctx, s.Source.URIs)
 	if outbound.Refused(err, door.NotAllowed) {
 		return nil // the virtual host is gone

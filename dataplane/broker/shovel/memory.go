@@ -8,12 +8,11 @@ import (
 	"warren/metadata/state"
 )
 
-// Memory keeps the positions of a node's shovels while the cluster lacks the feature flag to replicate them. They outlast
+// Memory remembers which of a node's shovels have begun to move a queue's length. That outlasts
 // an edit, and a time without a majority. Its methods may be called from any goroutine, and on nil.
 type Memory struct {
-	mu        sync.Mutex
-	positions map[tenure]state.Position
-	counting  map[tenure]bool // see countsAgain
+	mu       sync.Mutex
+	counting map[tenure]bool // see countsAgain
 }
 
 // tenure is the time for which a shovel is this node's.
@@ -44,31 +43,4 @@ func (m *Memory) countsAgain(t tenure, find func(vhost, name string) *state.Para
 	maps.DeleteFunc(m.counting, func(t tenure, _ bool) bool { return t.over(find) })
 	m.counting[t] = true
 	return false
-}
-
-func (m *Memory) recall(t tenure) (at state.Position, ok bool) {
-	if m == nil {
-		return at, false
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	at, ok = m.positions[t]
-	return at, ok
-}
-
-// keep notes a position. With each new tenure it forgets those that are over.
-func (m *Memory) keep(t tenure, at state.Position, find func(vhost, name string) *state.Parameter) {
-	if m == nil {
-		return
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.positions == nil {
-		m.positions = map[tenure]state.Position{}
-	}
-	if _, known := m.positions[t]; !known {
-		maps.DeleteFunc(m.positions, func(t tenure, _ state.Position) bool { return t.over(find) })
-	}
-	at.Moved = 0 // an edit starts the count again
-	m.positions[t] = at
 }

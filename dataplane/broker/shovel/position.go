@@ -35,9 +35,8 @@ const (
 type position struct {
 	// note replicates it, or writes the bookmark of a static shovel. It may be nil.
 	note func(context.Context, state.Position) error
-	// tenure names it in the node's Memory. first: the parameter was set in this tenure, and has not been edited.
+	// tenure names it in the node's Memory.
 	tenure tenure
-	first  bool
 	// loaded: the position of the nodes before has been read.
 	loaded bool
 	// noStream: the source was found to be another kind of queue, and has not been consumed since.
@@ -84,7 +83,7 @@ func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
 		for {
 			select {
 			case <-time.After(noteEvery):
-				_ = s.replicate(running) // the next round repeats it
+				_ = s.position.replicate(running) // the next round repeats it
 			case <-running.Done():
 				return
 			}
@@ -95,41 +94,10 @@ func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
 		noting.Wait()
 		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastNoteTimeout)
 		defer cancel()
-		if err := s.replicate(late); err != nil {
+		if err := s.position.replicate(late); err != nil {
 			s.progress.Warn("next node of a shovel may move its last messages again", err)
 		}
 	}
-}
-
-func (s *shovel) replicate(ctx context.Context) error {
-	if s.Type == Static && s.enabled(state.FeatureRelease5) || s.Type == Dynamic && s.enabled(state.FeatureRelease3) {
-		return s.position.replicate(ctx)
-	}
-	if s.Type == Dynamic {
-		s.Memory.keep(s.position.tenure, s.position.read(), s.Find)
-	}
-	return nil
-}
-
-// recallPosition begins a job with what this node knows. Without the feature flag that is all, and a shovel that has
-// been on another node may have come to any offset.
-func (s *shovel) recallPosition() {
-	p := s.position
-	if s.Source.Queue == nil {
-		return
-	}
-	if s.Type == Static {
-		s.openBookmark()
-		return
-	}
-	at, known := s.Memory.recall(p.tenure)
-	if !known && !s.enabled(state.FeatureRelease3) {
-		if !p.first {
-			at = state.UnknownPosition(*s.Source.Queue)
-		}
-		s.Memory.keep(p.tenure, at, s.Find)
-	}
-	p.change(func(p *state.Position) { *p = at })
 }
 
 // loadPosition begins where the nodes before have stopped. It is called when the source is open: by then this node has
@@ -141,10 +109,6 @@ func (s *shovel) loadPosition() {
 	s.position.loaded = true
 	p := s.Find(s.key.VHost, s.key.Name)
 	if p == nil || p.Position == nil {
-		return
-	}
-	_, known := s.Memory.recall(s.position.tenure)
-	if known && s.Source.Queue != nil && *p.Position == state.UnknownPosition(*s.Source.Queue) {
 		return
 	}
 	s.position.mu.Lock()
@@ -315,8 +279,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 	unknown := at.Source == state.UnknownPosition(queue).Source
 	if unknown {
 		s.progress.Warn("shovel copies messages of its stream again, so that it skips none",
-			fmt.Errorf("its offset is unknown: it was adopted, or has changed node without the feature flag %s",
-				state.FeatureRelease3))
+			errors.New("its offset is unknown: it was adopted or restored, or a release before 0.3 has run it"))
 	}
 	_, named := start.(string)
 	offset, numbered := start.(int64)
@@ -353,7 +316,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 	s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, at.Next, at.Last })
 	args[stream.OffsetHeader], s.cursor.due = at.Next, at.Next
 	s.cursor.caughtUp, s.cursor.received = at.Next >= end, bridge.StreamPosition{Next: at.Next, Last: at.Last}
-	return args, s.replicate(ctx)
+	return args, s.position.replicate(ctx)
 }
 
 // nearEnd returns an offset that is not behind the end of a stream that has lost its last message. It is before the end
@@ -392,7 +355,7 @@ func (s *shovel) delivered(ctx context.Context, d *outbound.Received) (before br
 	s.cursor.underWay = append(s.cursor.underWay, s.cursor.received)
 	if s.position.read().Source != s.cursor.name {
 		s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, offset, 0 })
-		_ = s.replicate(ctx) // keepReplicated repeats it
+		_ = s.position.replicate(ctx) // keepReplicated repeats it
 	}
 	return before
 }

@@ -24,7 +24,7 @@ func (s *shovel) retireEarlier(ctx context.Context, b buffer, background *retire
 			again := s.rebinder()
 			defer again.Close()
 			for {
-				if !retry.Sleep(ctx, termsEvery) {
+				if !retry.Sleep(ctx, siteEvery) {
 					return nil
 				}
 				again.Renew(ctx, waiting)

@@ -32,11 +32,11 @@ type Config struct {
 	Doubt time.Duration
 	// Find returns the present parameter of a shovel; nil if there is none.
 	Find func(vhost, name string) *state.Parameter
-	// View reads the metadata: feature flags, and the queues of sources in this cluster.
+	// View reads the metadata: sites, and the queues of sources in this cluster.
 	View func(func(*state.State))
 	// Note replicates a shovel's progress.
 	Note bridge.Note
-	// Memory stands in for Note until the feature flag is enabled.
+	// Memory outlasts the jobs.
 	Memory  *Memory
 	Sources bridge.Sources
 	// Bookmarks keep the positions of static shovels. It may be nil.
@@ -50,11 +50,6 @@ func (c Config) now() clock.Real {
 		return clock.RealOf(time.Now())
 	}
 	return clock.Read(c.Clock).Real
-}
-
-func (c Config) enabled(flag string) (on bool) {
-	c.View(func(s *state.State) { on = s.FeatureEnabled(flag) })
-	return on
 }
 
 // Types of shovels: of a runtime parameter, or of a node's configuration file.
@@ -99,7 +94,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		n.Position = &at
 		return c.Note(ctx, n)
 	}}
-	s.position.tenure, s.position.first = tenure{j.Key, p.Term}, p.Term == p.Version
+	s.position.tenure = tenure{j.Key, p.Term}
 	j = complete(j, s, p.Term > p.Version || p.Doubt)
 	return c.Sources.Record(j, p, state.JobSource{Value: p.Value}, func(s *state.State) bool {
 		now, exists := s.Parameter(p.Vhost, p.Component, p.Name)
@@ -147,7 +142,9 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 			for _, note := range s.Sections.Ineffective() {
 				progress.Warn("shovel has a setting without effect", errors.New(note))
 			}
-			s.recallPosition()
+			if s.Type == Static && s.Source.Queue != nil {
+				s.openBookmark()
+			}
 			if settings.WholeQueue && s.Type == Dynamic && s.Memory.countsAgain(s.position.tenure, s.Find) {
 				counted.short, takenOver, lost.At = true, true, time.Now()
 			}
@@ -222,9 +219,6 @@ type shovel struct {
 func (s *shovel) run(ctx context.Context) (err error) {
 	if s.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
 		return fmt.Errorf("dest-publish-properties: %w", err)
-	}
-	if s.Source.Address+s.Destination.Address != "" && !s.enabled(state.FeatureRelease4) {
-		return fmt.Errorf("the protocol amqp10 needs the feature flag %s", state.FeatureRelease4)
 	}
 	if s.Source.Address != "" {
 		return s.followAddress(ctx)

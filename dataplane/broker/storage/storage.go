@@ -91,7 +91,7 @@ func (s *Storage) Open(budget int64) error {
 		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Burst: store.DefaultBurst, Log: s.cfg.Log,
 		OnFatal: func(err error) { fatal <- err }, OnSynced: s.cfg.Synced,
 		OnFlood: s.cfg.Low, OnLow: s.cfg.Low, Pools: s.cfg.Pools, JournalFileSize: s.cfg.JournalFileSize,
-		Format: record.Version1, // until the cluster has enabled state.FeatureStorage
+		Format: record.Version1, // until the metadata have reached the floor
 	})
 	if err != nil {
 		return err

@@ -8,11 +8,6 @@ import (
 	"warren/metadata/state"
 )
 
-func (s *Service) enabled(flag string) (on bool) {
-	s.cfg.View(func(st *state.State) { on = st.FeatureEnabled(flag) })
-	return on
-}
-
 // marked is a queue's number in the ids that operators get. Masters know only the plain one.
 func (s *Service) marked(q *state.Queue) (number uint64) {
 	s.cfg.View(func(st *state.State) { number = q.ID + selection.Mark(st.ClusterID()) })
@@ -20,10 +15,7 @@ func (s *Service) marked(q *state.Queue) (number uint64) {
 }
 
 // forMaster returns an operator's selection as the queue's master takes it. The id of another cluster matches nothing there.
-func (s *Service) forMaster(q *state.Queue, of selection.Selection) (selection.Selection, error) {
-	if of.Decoded && !s.enabled(state.FeatureRelease6) {
-		return of, door.Errorf(door.PreconditionFailed, "the condition text needs the feature flag %s", state.FeatureRelease6)
-	}
+func (s *Service) forMaster(q *state.Queue, of selection.Selection) selection.Selection {
 	marked := s.marked(q)
 	of.IDs = slices.Clone(of.IDs)
 	for i := range of.IDs {
@@ -31,7 +23,7 @@ func (s *Service) forMaster(q *state.Queue, of selection.Selection) (selection.S
 			of.IDs[i].Queue = q.ID
 		}
 	}
-	return of, nil
+	return of
 }
 
 // refuseDoubtful refuses to move or delete by conditions that may select other messages than were meant.
@@ -40,7 +32,7 @@ func (s *Service) refuseDoubtful(q *state.Queue, of *selection.Selection) error 
 		return door.Errorf(door.PreconditionFailed, `%s is empty, which would select every message that has none; if you mean those, select "without":%[1]q`, name)
 	}
 	i := slices.IndexFunc(of.IDs, func(id selection.ID) bool { return id.Queue == q.ID })
-	if i >= 0 && s.enabled(state.FeatureRelease6) {
+	if i >= 0 {
 		return door.Errorf(door.PreconditionFailed, "the id %s is of an older version, and does not say of which cluster it is; "+
 			"list the message by that id, check that it is the right one, and use the id that is shown", of.IDs[i])
 	}

@@ -12,7 +12,6 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/selection"
-	"warren/metadata/state"
 )
 
 const (
@@ -63,7 +62,7 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 		return out, err
 	}
 	err = s.change(func() (err error) {
-		out.Refused, err = publish(ctx, up, backingqueue.ID(q.ID), all, !r.AllowOverflow && s.enabled(state.FeatureRelease5))
+		out.Refused, err = publish(ctx, up, backingqueue.ID(q.ID), all, !r.AllowOverflow)
 		return err
 	})
 	return out, err

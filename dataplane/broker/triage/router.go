@@ -65,7 +65,6 @@ func (r *run) learn(c chosen, fate selection.Fate) string {
 type router struct {
 	*run
 	principal *rights.Principal
-	release5  bool // its feature flag is enabled
 	routes    map[selection.Death]route
 	// pause is set when the batch has to end, because the next message waits for room.
 	pause time.Duration
@@ -81,7 +80,6 @@ type route struct {
 func (r *run) newRouter(ctx context.Context) (*router, error) {
 	p, err := reader(ctx, r.q.Vhost, r.q.Name)
 	ro := &router{run: r, principal: p, routes: map[selection.Death]route{}}
-	r.s.cfg.View(func(s *state.State) { ro.release5 = s.FeatureEnabled(state.FeatureRelease5) })
 	if r.survey == nil || !r.order.DryRun {
 		r.survey = survey{r.q.ID: nil} // a message that returns to its source has made room there
 		for _, name := range r.feeders {
@@ -138,8 +136,6 @@ func (r *router) find(d selection.Death) (_ *state.Queue, obstacle string) {
 		obstacle = "is down"
 	case !mastership.InSync(to):
 		obstacle = "has too few synchronised copies"
-	case !r.release5 && !r.order.AllowOverflow && dropsHead(to):
-		obstacle = "has a length limit, which a move respects once the feature flag " + state.FeatureRelease5 + " is enabled"
 	default:
 		return to, ""
 	}
@@ -222,8 +218,8 @@ func (r *router) batch(all []chosen) *selection.Batch {
 	if r.order.Destination == nil {
 		return b
 	}
-	b.Destination, b.Spare = new(*r.order.Destination), r.release5 && !r.order.AllowOverflow
-	b.CutDeaths = (r.asPublish() || !r.release5) && settingsOf(all[0].to).DeadLetter
+	b.Destination, b.Spare = new(*r.order.Destination), !r.order.AllowOverflow
+	b.CutDeaths = r.asPublish() && settingsOf(all[0].to).DeadLetter
 	if p := r.principal; p != nil && !p.User().MayImpersonate() {
 		b.Destination.User = p.User().Name
 	}

@@ -61,9 +61,7 @@ func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (
 	if err := s.refuseDoubtful(q, &o.Select); err != nil {
 		return nil, err
 	}
-	if o.Select, err = s.forMaster(q, o.Select); err != nil {
-		return nil, err
-	}
+	o.Select = s.forMaster(q, o.Select)
 	r := &run{s: s, order: o, q: q, by: by, began: time.Now(), troubles: map[uint64]*trouble{}, show: func(selection.Task) {}}
 	r.status = selection.Task{
 		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: int64(clock.Read(s.cfg.Clock).Real),

@@ -67,7 +67,7 @@ type Config struct {
 }
 
 // Service acts for the principal of a context. Without one it acts for a tool, which may do everything. Its methods may be called from any
-// goroutine. Refusals are *door.Error; other errors wrap ErrUnavailable or queuehost.ErrOldPeer.
+// goroutine. Refusals are *door.Error; other errors wrap ErrUnavailable.
 type Service struct {
 	cfg      Config
 	changing atomic.Int64 // see change
@@ -160,8 +160,6 @@ func (s *Service) atMaster(
 			later, err = attempt(now.Master)
 		}
 		switch {
-		case errors.Is(err, queuehost.ErrOldPeer):
-			return fmt.Errorf("the master of %s is on %w; upgrade it first", nameOf(q), err)
 		case err != nil:
 			later = fmt.Sprintf("its master on %s does not answer", now.Master)
 			s.cfg.Log.Debug("step of an operator's task failed", "queue", q.Name, "vhost", q.Vhost, "error", err)
@@ -204,13 +202,9 @@ func (s *Service) Search(ctx context.Context, r selection.Search) (none selectio
 	if r.Horizon.Queue != 0 && r.Horizon.Queue != q.ID && r.Horizon.Queue != s.marked(q) {
 		return none, door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
 	}
-	if r.Select, err = s.forMaster(q, r.Select); err != nil {
-		return none, err
-	}
+	r.Select = s.forMaster(q, r.Select)
 	step := selection.Step{Queue: q.ID, Select: r.Select, Horizon: r.Horizon, Detail: r.Detail, By: r.By, Truncate: r.Truncate}
 	found, err := s.step(ctx, q, &step, searchWait, func(string) {})
-	if s.enabled(state.FeatureRelease6) {
-		found.Horizon.Queue = s.marked(q)
-	}
+	found.Horizon.Queue = s.marked(q)
 	return found, err
 }

@@ -43,7 +43,6 @@ func (p *Piece) Last() bool { return p.Offset+p.Len == p.Size }
 // Scheduler holds the frames that wait for one link. Create it with New.
 type Scheduler struct {
 	turn   int // bytes that a queue may send in a round
-	whole  bool
 	bytes  int
 	queues map[uint64]*queue
 	// Queues with frames, and those that have just sent their last. fresh ones had nothing to send for a round: they go first.
@@ -77,10 +76,9 @@ type waiting struct {
 	stream     uint64
 }
 
-// New makes a Scheduler. turn is how many bytes a queue may send before others have their turn, and the size of pieces; whole
-// says that the other side does not understand pieces.
-func New(turn int, whole bool) *Scheduler {
-	return &Scheduler{turn: turn, whole: whole, queues: map[uint64]*queue{}}
+// New makes a Scheduler. turn is how many bytes a queue may send before others have their turn, and the size of pieces.
+func New(turn int) *Scheduler {
+	return &Scheduler{turn: turn, queues: map[uint64]*queue{}}
 }
 
 // SetTurn changes the bytes of a turn, for the frames that leave from now on.
@@ -155,7 +153,7 @@ func (s *Scheduler) take(q *queue) Piece {
 	l := &q.lanes[q.lane]
 	w := l.frames.At(0)
 	p := Piece{Kind: w.Kind, Len: w.size - w.sent, Size: w.size, Offset: w.sent}
-	if p.Len > s.turn+s.turn/8 && !s.whole { // a small rest would cost more than it delays others
+	if p.Len > s.turn+s.turn/8 { // a small rest would cost more than it delays others
 		p.Len = s.turn
 		if w.stream == 0 {
 			w.stream = s.name()

@@ -2,7 +2,6 @@ package fair
 
 import (
 	"bytes"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -28,7 +27,7 @@ func sent(s *Scheduler, bytes int) map[uint8]int {
 
 // Whatever the sizes of their frames, and in however many lanes, queues that always have something to send send the same.
 func TestQueuesShareEqually(t *testing.T) {
-	s := New(turn, false)
+	s := New(turn)
 	sizes := []int{10, 999, 5_000, 1_000_000, 64}
 	fill := func() {
 		for q, size := range sizes {
@@ -56,7 +55,7 @@ func TestQueuesShareEqually(t *testing.T) {
 
 // A queue that has been quiet does not wait for the backlog of others, however large their frames.
 func TestQuietQueueGoesFirst(t *testing.T) {
-	s, mebibyte := New(turn, false), make([]byte, 1<<20)
+	s, mebibyte := New(turn), make([]byte, 1<<20)
 	for q := range uint64(50) {
 		s.Push(Flow{Queue: q}, Frame{Kind: 1, Parts: slices.Repeat([][]byte{mebibyte}, 500)})
 	}
@@ -78,7 +77,7 @@ func TestQuietQueueGoesFirst(t *testing.T) {
 
 // The lanes of a queue share its turns: one does not hold up the other.
 func TestLanesTakeTurns(t *testing.T) {
-	s := New(turn, false)
+	s := New(turn)
 	s.Push(Flow{1, 0}, Frame{Kind: 1, Parts: [][]byte{make([]byte, 1<<20)}})
 	s.Push(Flow{1, 3}, Frame{Kind: 2, Parts: [][]byte{make([]byte, 1<<20)}})
 	if got := sent(s, 100*turn); got[1] < 40*turn || got[2] < 40*turn {
@@ -87,7 +86,7 @@ func TestLanesTakeTurns(t *testing.T) {
 }
 
 func TestFullFlowIsToldOfRoom(t *testing.T) {
-	s := New(turn, false)
+	s := New(turn)
 	f, other := Flow{Queue: 7, Lane: 1}, Flow{Queue: 7, Lane: 2}
 	n := 1
 	for ; s.Push(f, frame(100)) > 0; n++ {
@@ -114,7 +113,7 @@ func TestFullFlowIsToldOfRoom(t *testing.T) {
 
 // With many queues each may have less waiting, so that together they do not wait for long.
 func TestShareShrinks(t *testing.T) {
-	s := New(100_000, false)
+	s := New(100_000)
 	s.Push(Flow{Queue: 1}, frame(1))
 	one := s.Share()
 	for q := range uint64(20) {
@@ -127,66 +126,62 @@ func TestShareShrinks(t *testing.T) {
 
 // Random frames come out whole, those of a flow in order.
 func TestFramesAreWhole(t *testing.T) {
-	for _, whole := range []bool{false, true} {
-		t.Run(fmt.Sprint("whole=", whole), func(t *testing.T) {
-			rng := rand.New(rand.NewPCG(1, 2))
-			s := New(turn, whole)
-			want, got := map[Flow][][]byte{}, map[Flow][][]byte{}
-			open := map[uint64][]byte{}
-			deliver := func(body []byte) {
-				f := Flow{uint64(body[0]), body[1]}
-				got[f] = append(got[f], body)
+	rng := rand.New(rand.NewPCG(1, 2))
+	s := New(turn)
+	want, got := map[Flow][][]byte{}, map[Flow][][]byte{}
+	open := map[uint64][]byte{}
+	deliver := func(body []byte) {
+		f := Flow{uint64(body[0]), body[1]}
+		got[f] = append(got[f], body)
+	}
+	for i := 0; i < 5000 || s.Waiting() > 0; i++ {
+		if i < 5000 && rng.IntN(3) > 0 {
+			f := Flow{rng.Uint64N(20), uint8(rng.IntN(Lanes))}
+			body := []byte{byte(f.Queue), f.Lane}
+			parts := [][]byte{body}
+			for range rng.IntN(4) {
+				p := make([]byte, rng.IntN(1<<rng.IntN(14)))
+				for i := range p {
+					p[i] = byte(rng.Uint32())
+				}
+				parts = append(parts, p)
+				body = append(body, p...)
 			}
-			for i := 0; i < 5000 || s.Waiting() > 0; i++ {
-				if i < 5000 && rng.IntN(3) > 0 {
-					f := Flow{rng.Uint64N(20), uint8(rng.IntN(Lanes))}
-					body := []byte{byte(f.Queue), f.Lane}
-					parts := [][]byte{body}
-					for range rng.IntN(4) {
-						p := make([]byte, rng.IntN(1<<rng.IntN(14)))
-						for i := range p {
-							p[i] = byte(rng.Uint32())
-						}
-						parts = append(parts, p)
-						body = append(body, p...)
-					}
-					want[f] = append(want[f], slices.Clone(body))
-					s.Push(f, Frame{Kind: 20, Parts: parts})
-				}
-				s.SetTurn(500 + rng.IntN(1000))
-				p, ok := s.Next()
-				if !ok {
-					continue
-				}
-				b := bytes.Join(p.Parts, nil)
-				if len(b) != p.Len || whole && !p.Last() || !whole && len(b) > 1500*9/8 {
-					t.Fatalf("piece of %d bytes: %+v", len(b), p)
-				}
-				if p.Stream == 0 {
-					deliver(b)
-					continue
-				}
-				if len(open[p.Stream]) != p.Offset {
-					t.Fatalf("stream %d has %d bytes, the next piece begins at %d", p.Stream, len(open[p.Stream]), p.Offset)
-				}
-				open[p.Stream] = append(open[p.Stream], b...)
-				if p.Last() {
-					deliver(open[p.Stream])
-					delete(open, p.Stream)
-				}
-			}
-			for f := range want {
-				if !slices.EqualFunc(want[f], got[f], bytes.Equal) {
-					t.Errorf("flow %v: %d frames in, %d out, or others", f, len(want[f]), len(got[f]))
-				}
-			}
-			if len(open) > 0 || len(s.queues) > 20 {
-				t.Errorf("%d frames are incomplete, %d queues are left", len(open), len(s.queues))
-			}
-			if _, ok := s.Next(); ok || len(s.queues) != 0 {
-				t.Errorf("%d queues are left of nothing", len(s.queues))
-			}
-		})
+			want[f] = append(want[f], slices.Clone(body))
+			s.Push(f, Frame{Kind: 20, Parts: parts})
+		}
+		s.SetTurn(500 + rng.IntN(1000))
+		p, ok := s.Next()
+		if !ok {
+			continue
+		}
+		b := bytes.Join(p.Parts, nil)
+		if len(b) != p.Len || len(b) > 1500*9/8 {
+			t.Fatalf("piece of %d bytes: %+v", len(b), p)
+		}
+		if p.Stream == 0 {
+			deliver(b)
+			continue
+		}
+		if len(open[p.Stream]) != p.Offset {
+			t.Fatalf("stream %d has %d bytes, the next piece begins at %d", p.Stream, len(open[p.Stream]), p.Offset)
+		}
+		open[p.Stream] = append(open[p.Stream], b...)
+		if p.Last() {
+			deliver(open[p.Stream])
+			delete(open, p.Stream)
+		}
+	}
+	for f := range want {
+		if !slices.EqualFunc(want[f], got[f], bytes.Equal) {
+			t.Errorf("flow %v: %d frames in, %d out, or others", f, len(want[f]), len(got[f]))
+		}
+	}
+	if len(open) > 0 || len(s.queues) > 20 {
+		t.Errorf("%d frames are incomplete, %d queues are left", len(open), len(s.queues))
+	}
+	if _, ok := s.Next(); ok || len(s.queues) != 0 {
+		t.Errorf("%d queues are left of nothing", len(s.queues))
 	}
 }
 
@@ -235,7 +230,7 @@ func TestPace(t *testing.T) {
 }
 
 func BenchmarkScheduler(b *testing.B) {
-	s := New(64<<10, false)
+	s := New(64 << 10)
 	body := make([]byte, 1000)
 	b.ReportAllocs()
 	for i := range b.N {

@@ -96,7 +96,7 @@ type AttachOrigin struct {
 	Tried  uint64 // highest number that was sent to any master; 0 if the node runs an older version
 	// Kept: it is a letter whose source keeps it if it is refused. An older node does not say so.
 	Kept bool
-	// Spares (state.FeatureRelease5): it is Kept, and to be refused rather than push another message out.
+	// Spares: it is Kept, and to be refused rather than push another message out.
 	Spares bool
 }
 
@@ -115,7 +115,7 @@ type Consumer struct {
 	Connection, Channel uint64
 	// Turn is what a master last told the node of it.
 	Turn Turn
-	// Credited: it gets no more than Quota deliveries in this session. Both are written only then, and need warren_0_4.
+	// Credited: it gets no more than Quota deliveries in this session. Both are written only then.
 	Credited bool
 	Quota    uint64
 }
@@ -202,8 +202,7 @@ type Ack struct {
 	// Unseen: with Requeued, no client has got the deliveries, so they were no attempts. It is written only if it is set, and masters
 	// of earlier versions pass over it.
 	Unseen bool
-	// Note has the form of a message's properties. The messages get its headers. It is written only if there is one, and
-	// needs warren_0_4.
+	// Note has the form of a message's properties. The messages get its headers. It is written only if there is one.
 	Note []byte
 	// Cause comes with Requeued. It is written unless it is Returned, and masters of earlier versions pass over it.
 	Cause Cause

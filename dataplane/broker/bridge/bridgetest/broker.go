@@ -78,7 +78,7 @@ func start(t *testing.T, name string, capabilities ...string) *Broker {
 	})
 	sessions := session.New(session.Config{
 		Log: log, Self: self, Node: node{b.Meta}, Routes: routes, Queues: proxies, Traffic: traffic.NewRegister(),
-		Declare: declare.Node{Name: self.Name, Types: declare.TypeSettings{QuorumAsMirrored: true}},
+		Declare: declare.Node{Name: self.Name},
 	})
 	b.Server = amqp.NewServer(amqp.Config{
 		Logger: slog.New(slog.NewTextHandler(&b.log, nil)), TakeOver: amqp10Config(name).TakeOver,

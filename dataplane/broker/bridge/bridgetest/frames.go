@@ -15,9 +15,9 @@ import (
 
 func amqp10Config(name string) *amqp10.Config {
 	return &amqp10.Config{
-		Node: name, ClusterName: func() string { return name }, Unavailable: func() error { return nil },
+		Node: name, ClusterName: func() string { return name },
 		Mechanisms: []string{"PLAIN"}, Anonymous: door.Credentials{Username: "guest", Password: Password},
-		DefaultVHost: "/", FrameMax: 128 << 10, ChannelMax: 64, KeepsTypes: func() bool { return true },
+		DefaultVHost: "/", FrameMax: 128 << 10, ChannelMax: 64,
 	}
 }
 

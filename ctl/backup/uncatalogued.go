@@ -9,43 +9,9 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/ctl/definitions"
-	"warren/metadata/state"
 )
 
-// What nodes before version 0.3, and the backups that they have made, need. Those have no catalog.
-
-// checkVersion refuses a cluster whose nodes cannot restore messages, or cannot count them.
-func checkVersion(c admin.BackupClusterInfo) error {
-	switch {
-	case !c.Restores:
-		return admin.Errorf(admin.CodeRefused,
-			"a restore needs the feature flag %s: upgrade all nodes, and run rabbitmqctl enable_feature_flag all",
-			state.FeatureBackup)
-	case !c.Counts:
-		return admin.Errorf(admin.CodeRefused, "some nodes are older than version 0.3, and cannot count restored "+
-			"messages: finish the upgrade. If you cannot wait, run warren backup restore of their version, which "+
-			"reads this backup, too, but loses the positions of shovels and the protection of queues (docs/reference/older-releases.md)")
-	}
-	return nil
-}
-
-// exportCatalog asks each node at most once: during an upgrade, some may not know the request. Error: CodeUnsupported
-// if none does.
-func exportCatalog(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
-	for range c.info.Addresses {
-		err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
-			all, err = admin.BackupObjects.All(ctx, n, admin.None{})
-			return err
-		})
-		if admin.CodeOf(err) != admin.CodeUnsupported {
-			break
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("export the metadata: %w", err)
-	}
-	return all, nil
-}
+// The backups of releases before 0.3 have definitions in JSON, and no catalog.
 
 // catalogOf returns the objects of a backup, and names the definitions of an older one that cannot be read.
 func catalogOf(b *archive.Backup) (objects []catalog.Object, lost []string, err error) {
@@ -88,12 +54,4 @@ func (k *twinPlanner) findTwins(ctx context.Context) (err error) {
 	}
 	k.twins = catalog.Twins(k.objects.wanted, present)
 	return nil
-}
-
-// catalogIfAny is exportCatalog for a new backup, which does without a catalog if no node has one.
-func catalogIfAny(ctx context.Context, c *cluster) (all []catalog.Object, has bool, err error) {
-	if all, err = exportCatalog(ctx, c); admin.CodeOf(err) == admin.CodeUnsupported {
-		return nil, false, nil
-	}
-	return all, err == nil, err
 }

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"strings"
 	"testing"
 )
 
@@ -13,27 +12,6 @@ func TestPatternsArePCRE(t *testing.T) {
 		}
 		if ok, err := m.Match(name); !ok || err != nil {
 			t.Errorf("%s on %q: got %v, %v; want a match", pattern, name, ok, err)
-		}
-	}
-}
-
-func TestDialectChange(t *testing.T) {
-	names := []string{"job42", "café", "orders"}
-	for pattern, want := range map[string]struct {
-		change string
-		flag   bool
-	}{
-		`^(?!amq\.).*`:      {"", false},
-		`^café$`:            {"", false},
-		`^job[[:digit:]]+$`: {`it matches "job42"`, true},
-		`^x[[:digit:]]+$`:   {"has a construct", true},
-		`^\w+$`:             {`it does not match "café"`, false},
-		`^\Qa\E`:            {"", true},
-		`(?<=o+)r`:          {"PCRE refuses it", false},
-	} {
-		got := DialectChange(pattern, names)
-		if !strings.Contains(got, want.change) || (got == "") != (want.change == "") || NeedsPCRE(pattern) != want.flag {
-			t.Errorf("%s: got %q and %v, want %+v", pattern, got, NeedsPCRE(pattern), want)
 		}
 	}
 }

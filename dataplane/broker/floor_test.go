@@ -1,0 +1,76 @@
+package broker
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"warren/metadata/state"
+)
+
+func atFloor(m *member) (reached bool) {
+	m.meta.View(func(s *state.State) { reached = s.AtFloor() })
+	return reached
+}
+
+// belowFloor forms a cluster of nodes that stand for the previous release, and in which flags of the floor are disabled.
+func belowFloor(t *testing.T, n []*member) {
+	for _, m := range n {
+		m.config.Features = []string{state.FloorFeature}
+		m.launch()
+	}
+	until(t, "all nodes know that flags are missing", func() bool {
+		for _, m := range n {
+			if !m.floorWait.below.Load() {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func upgrade(nodes ...*member) {
+	stopAll(nodes...)
+	for _, m := range nodes {
+		m.config.Features = nil
+		m.launch()
+	}
+}
+
+func TestClusterIsConvertedOnlyWhenNoOlderMemberRuns(t *testing.T) {
+	withComputers(t, 3, "", func(t *testing.T, n []*member) {
+		belowFloor(t, n)
+		upgrade(n[0], n[1])
+		time.Sleep(time.Minute)
+		if atFloor(n[0]) || n[0].Up() || !strings.Contains(n[0].Waiting(), "rabbitmqctl -n rabbit@c enable_feature_flag all") {
+			t.Fatalf("beside an older member, the node is up: %t, and waits for %q", n[0].Up(), n[0].Waiting())
+		}
+		if !n[2].meta.IsLeader() {
+			t.Error("a node that waits has kept the leadership")
+		}
+		stopAll(n[2])
+		until(t, "two of the three nodes serve", func() bool { return n[0].Ready() && n[1].Ready() })
+		if !atFloor(n[0]) || n[0].Waiting() != "" {
+			t.Errorf("the node serves below the floor, or waits for %q", n[0].Waiting())
+		}
+		upgrade(n[2])
+		until(t, "the third node serves", n[2].Ready)
+	})
+}
+
+func TestTooOldMemberIsRefused(t *testing.T) {
+	withComputers(t, 3, "", func(t *testing.T, n []*member) {
+		belowFloor(t, n)
+		stopAll(n...)
+		n[2].config.Features = []string{state.FeatureLifecycle}
+		n[2].launch()
+		upgrade(n[0], n[1])
+		time.Sleep(time.Minute)
+		if atFloor(n[0]) || n[0].Hears(n[2].cfg.Node) || !strings.Contains(n[0].Waiting(), "runs on rabbit@c") {
+			t.Errorf("beside a member that is too old, the node waits for %q", n[0].Waiting())
+		}
+		if leader, _ := n[2].meta.Leader(); leader != "" {
+			t.Errorf("the old member follows %s in Raft", leader)
+		}
+	})
+}

@@ -1,0 +1,29 @@
+package policy
+
+import (
+	"github.com/dlclark/regexp2"
+)
+
+// The first releases have stored patterns in regexp2's own dialect, which is .NET's.
+
+// legacyMatcher compiles a pattern as those versions do; nil: they refuse it.
+func legacyMatcher(pattern string) *Matcher {
+	re, err := regexp2.Compile(pattern, regexp2.None)
+	if err != nil {
+		return nil
+	}
+	re.MatchTimeout = MatchTimeout
+	return &Matcher{pattern: pattern, re: re}
+}
+
+// StoredMatcher is NewMatcher for a pattern in the metadata. One that only an older version could have accepted keeps
+// the meaning that it had there: a policy that does not compile would stop all declarations in its virtual host.
+func StoredMatcher(pattern string) (*Matcher, error) {
+	m, err := NewMatcher(pattern)
+	if err != nil {
+		if legacy := legacyMatcher(pattern); legacy != nil {
+			return legacy, nil
+		}
+	}
+	return m, err
+}

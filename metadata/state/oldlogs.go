@@ -1,0 +1,180 @@
+package state
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// The rules for replaying old logs. A log must give the state that it gave under the release that wrote it, and a directory of any release may still
+// hold entries of the first one, since a snapshot is made only every few thousand entries. So each rule that a flag below the floor has introduced
+// holds only from the entry on that has enabled the flag. In a cluster that serves, all of these rules hold.
+
+// remembersRefusals: a repeated copy of a refused request is refused again.
+func (s *State) remembersRefusals() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// keepsCopiesOfDownNodes: placement gives up no copy while listed nodes are down, and a raised policy keeps a mirror that was to leave. A revived queue
+// keeps all copies until its master has acted.
+func (s *State) keepsCopiesOfDownNodes() bool { return s.FeatureEnabled(FeatureRelease7) }
+
+// dropsLostTransientQueues: a transient queue without a master is deleted.
+func (s *State) dropsLostTransientQueues() bool { return s.FeatureEnabled(FeatureTransient) }
+
+// notesFilledStandIns: a member that replaces another one remembers that it has been synchronised.
+func (s *State) notesFilledStandIns() bool { return s.FeatureEnabled(FeatureRelease7) }
+
+// awaitsCompleteCopy: a queue whose policy has not chosen a loss waits for a complete copy after a failure of its master.
+func (s *State) awaitsCompleteCopy() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// listsExpiredQueues: the state lists the queues that have ended by their own rule.
+func (s *State) listsExpiredQueues() bool { return s.FeatureEnabled(FeatureRelease4) }
+
+// sparesHoldingSources: an auto-delete exchange with waiting messages outlives a queue that is lost.
+func (s *State) sparesHoldingSources() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// keepsSites: shovels and upstreams keep the site that names their queues when the cluster is renamed.
+func (s *State) keepsSites() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// notesLateCopies: a queue that continues after an outage records the copies that it has not waited for.
+func (s *State) notesLateCopies() bool { return s.FeatureEnabled(FeatureRelease5) }
+
+// remembersForgottenIncarnations: the state keeps the highest incarnation of the nodes that were forgotten.
+func (s *State) remembersForgottenIncarnations() bool { return s.FeatureEnabled(FeatureIncarnations) }
+
+// notesForgottenMaster: a queue that is down records that its last master was forgotten.
+func (s *State) notesForgottenMaster() bool { return s.FeatureEnabled(FeatureRelease7) }
+
+// classicQueuesKeepReserve: a durable classic queue with ha-min-in-sync has a reserve.
+func (s *State) classicQueuesKeepReserve() bool { return s.FeatureEnabled(FeatureRelease5) }
+
+// assignsWhenMasterActs: surplus copies go as soon as a recovered queue has an acting master.
+func (s *State) assignsWhenMasterActs() bool { return s.FeatureEnabled(FeatureRelease7) }
+
+// doubtsReplacedIncarnations: a node's previous incarnation may still run unless it is known to have ended.
+func (s *State) doubtsReplacedIncarnations() bool { return s.FeatureEnabled(FeatureIdentity) }
+
+// forgetsFormerVouchers: a queue does not wait for nodes that are no longer its members.
+func (s *State) forgetsFormerVouchers() bool { return s.FeatureEnabled(FeatureRelease7) }
+
+// keepsFormerBindings: a shovel remembers the bindings that edits have taken from it.
+func (s *State) keepsFormerBindings() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// countsCrashes: a shovel or upstream counts the nodes that have crashed while they ran it.
+func (s *State) countsCrashes() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// policiesReviveQueues: a changed policy may let a queue that is down continue.
+func (s *State) policiesReviveQueues() bool { return s.FeatureEnabled(FeatureRelease7) }
+
+// protectsHoldingQueues: an exchange whose holding queue is protected cannot be deleted.
+func (s *State) protectsHoldingQueues() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// hasQueueTypes: a queue's record has its type, and policies apply by type.
+func (s *State) hasQueueTypes() bool { return s.FeatureEnabled(FeatureQueueTypes) }
+
+// defersPromotions: the promotion of an unsynchronised mirror waits for a complete copy that is about to return.
+func (s *State) defersPromotions() bool { return s.FeatureEnabled(FeatureRelease6) }
+
+// keepsBufferSources: the queue of a shovel or a link remembers the exchanges that it was bound to.
+func (s *State) keepsBufferSources() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// hasSeals: the global parameter of a seal is a seal.
+func (s *State) hasSeals() bool { return s.FeatureEnabled(FeatureRelease5) }
+
+// noticesQueuesThatWentAlong: a holding queue that a command has already deleted is not stored again by that command.
+func (s *State) noticesQueuesThatWentAlong() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// notesRemovedSubscriptions: an MQTT session records that it has lost a subscription.
+func (s *State) notesRemovedSubscriptions() bool { return s.FeatureEnabled(FeatureRelease5) }
+
+// hasTraceExchanges: every virtual host has TraceExchange.
+func (s *State) hasTraceExchanges() bool { return s.FeatureEnabled(FeatureTracing) }
+
+// notesEmptyCopies: a queue that is down records the members that have returned without any message.
+func (s *State) notesEmptyCopies() bool {
+	return s.FeatureEnabled(FeatureUnwritten) && s.FeatureEnabled(FeatureRelease3)
+}
+
+// KeepsPositions reports whether shovels record their positions. It is for those who read the directory of a stopped node.
+func (s *State) KeepsPositions() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// NotesRecovery reports whether Image.Recovered applies. It is for those who rewrite the directory of a stopped node.
+func (s *State) NotesRecovery() bool { return s.FeatureEnabled(FeatureRelease3) }
+
+// What follows converts a state when these rules begin to hold.
+
+// switchOn enables flags, and converts the state to their rules.
+func (s *State) switchOn(index uint64, names []string, plans []VhostPlan) Result {
+	if s.enablesTypes(names) {
+		if r, ok := s.plansFit(plans); !ok {
+			return r
+		}
+		s.adoptTypes(index, plans)
+	}
+	if slices.Contains(names, FeatureRelease3) && !s.FeatureEnabled(FeatureRelease3) {
+		s.markUnknownPositions()
+	}
+	s.addFeatures(names)
+	s.changes = append(s.changes, Change{Kind: FeaturesChanged})
+	for _, v := range largeAll(&s.vhosts) {
+		s.addTraceExchange(v.Name)
+	}
+	for _, q := range largeAll(&s.queues) {
+		if s.lostForGood(q) {
+			s.dropQueue(q)
+		}
+	}
+	return Result{}
+}
+
+// enablesTypes reports whether enabling these flags switches FeatureQueueTypes on.
+func (s *State) enablesTypes(names []string) bool {
+	return slices.Contains(names, FeatureQueueTypes) && !s.FeatureEnabled(FeatureQueueTypes)
+}
+
+// plansByType matches the queues of all virtual hosts against the policies of their types.
+func (p *Preparation) plansByType() (plans []VhostPlan, _ error) {
+	s := p.image.State()
+	for _, v := range s.Vhosts() {
+		one := &Preparation{
+			vhost: v, policies: s.Policies(v.Name, false), operators: s.Policies(v.Name, true), queues: s.VhostQueues(v.Name),
+			byType: true, check: p.check,
+		}
+		plan, err := one.plan()
+		if err != nil {
+			return nil, err
+		}
+		plans = append(plans, VhostPlan{Name: v.Name, Plan: plan, Rematch: true})
+	}
+	return plans, nil
+}
+
+// adoptTypes gives the queues that were declared before FeatureQueueTypes their types, and all queues the policies of
+// their types. A quorum queue keeps the copies that an ha-mode policy has given it.
+func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
+	for _, was := range largeAll(&s.queues) {
+		if t := was.DeclaredType(); t.ByMajority() {
+			q := was.clone()
+			q.Type, q.GroupSize = t, max(declaredSize(q.Compared), q.seats())
+			q.Voters = min(q.GroupSize, s.dataNodes(), max(q.seats(), 1))
+			s.putQueue(q)
+		}
+	}
+	for _, v := range plans {
+		s.replan(index, v.Name, v.Plan)
+	}
+}
+
+// markUnknownPositions runs when FeatureRelease3 is enabled. It gives each existing shovel from a queue an UnknownPosition, so that it is not
+// mistaken for a shovel that has not begun to read.
+func (s *State) markUnknownPositions() {
+	for _, was := range tableAll(&s.parameters) {
+		var source struct {
+			Queue string `json:"src-queue"`
+		}
+		if was.Component != "shovel" || json.Unmarshal([]byte(was.Value), &source) != nil || source.Queue == "" {
+			continue
+		}
+		now := *was
+		now.Position = new(UnknownPosition(source.Queue))
+		tablePut(&s.parameters, parameterKey(&now), &now)
+	}
+}

@@ -60,7 +60,7 @@ func (t *Transport) dialPeer(r *route, node, addr string) (tc *trackedConn, conn
 				case !t.wantsEncryption(c):
 					return clientAuth(c, ProtoPeer, cookie, own)
 				}
-				return nil, ErrUnencrypted
+				return nil, fmt.Errorf("%w (%w)", ErrTooOld, ErrUnencrypted) // every release since 0.2 serves encrypted links
 			})
 		})
 	}

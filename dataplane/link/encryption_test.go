@@ -132,8 +132,8 @@ func TestRequiredEncryptionRefusesClearText(t *testing.T) {
 		cfg.Log = slog.New(slog.NewTextHandler(log, nil))
 	})
 	b := end{refuses: true}.start(t, "b@h", func(*Config) {})
-	if _, _, err := a.dialPeer(a.newRoute(""), "b@h", b.Addr().String()); !errors.Is(err, ErrUnencrypted) {
-		t.Errorf("dial a peer that does not encrypt: got %v, want %v", err, ErrUnencrypted)
+	if _, _, err := a.dialPeer(a.newRoute(""), "b@h", b.Addr().String()); !errors.Is(err, ErrUnencrypted) || !errors.Is(err, ErrTooOld) {
+		t.Errorf("dial a peer that does not encrypt: got %v, want %v and %v", err, ErrUnencrypted, ErrTooOld)
 	}
 	if _, err := DialAuthenticated(t.Context(), a.Addr().String(), ProtoPeer, []byte(testCookie), nil); !errors.Is(err, ErrProtoUnknown) {
 		t.Errorf("ask for a link in clear text: got %v, want %v", err, ErrProtoUnknown)

@@ -44,7 +44,7 @@ func ignoredKinds(c *call) []string {
 
 func checkDoctor(c *call) error {
 	for _, kind := range ignoredKinds(c) {
-		if !slices.Contains(doctor.Kinds, kind) {
+		if !slices.Contains(doctor.Kinds, kind) && !slices.Contains(doctor.FormerKinds, kind) {
 			return badArguments("'%s' is no kind of finding; the kinds are %s", kind, strings.Join(doctor.Kinds, ", "))
 		}
 	}

@@ -96,6 +96,9 @@ var Kinds = []string{
 	"standby", "few_nodes", "low_disk_limit", "guest_user", "no_tls", "weak_mirroring", "checklist_unchecked",
 }
 
+// FormerKinds are never found any more. Scripts may still ask to ignore them.
+var FormerKinds = []string{"mqtt_disabled"}
+
 // PartOf has the kinds that an earlier release counted under another. Whoever ignores that one ignores them, too.
 var PartOf = map[string]string{"next_start": "certificate", "messages_in_doubt": "messages_lost"}
 

@@ -91,7 +91,7 @@ type NodeAdoption struct {
 	Problem string `msgpack:"problem"`
 	Left    uint64 `msgpack:"left"`
 
-	// Accounts is false in the answer of an earlier release. Complete: under that version, every queue was found empty or was given up.
+	// Accounts is always true; 0.7.0 asks for it. Complete: under that version, every queue was found empty or was given up.
 	Accounts bool                `msgpack:"accounts"`
 	Complete bool                `msgpack:"complete"`
 	Queues   []info.QueueAccount `msgpack:"queues"`

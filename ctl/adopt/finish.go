@@ -159,7 +159,7 @@ func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []str
 // ended, or else compares the streams.
 func (s *Service) leftInStreams(ctx context.Context, vhost string, streams []string) ([]string, error) {
 	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Retry: true})
-	for end := time.Now().Add(recountTimeout); err == nil && account.Accounts && !account.Complete; {
+	for end := time.Now().Add(recountTimeout); err == nil && !account.Complete; {
 		if time.Now().After(end) || !retry.Sleep(ctx, pollInterval) {
 			return nil, fmt.Errorf("the streams cannot be counted: %s", cmp.Or(account.Problem, "messages are still moving"))
 		}

@@ -15,19 +15,13 @@ import (
 // leastShift is from how many milliseconds two times differ. Less can be the delay of an answer.
 const leastShift = 1000
 
-// clocks is nil if the node that has answered is older than version 0.6.
+// clocks are the cluster's time and this machine's at the moment of the cluster's description.
 func (c *cluster) clocks() *archive.Clocks {
-	if c.info.Time == 0 {
-		return nil
-	}
 	return &archive.Clocks{Calendar: c.info.Calendar, Even: c.info.Time, Tool: c.described.UTC().Truncate(time.Millisecond)}
 }
 
-// now is the cluster's time. For an older node, this machine's clock stands in.
+// now is the cluster's time.
 func (c *cluster) now() clock.Reading {
-	if c.info.Time == 0 {
-		return clock.Exact(time.Now())
-	}
 	return c.info.Calendar.Read(c.info.Time.Add(time.Since(c.described).Milliseconds()))
 }
 

@@ -29,10 +29,6 @@ func accountFor(ctx context.Context, c *call, node Client, change admin.Adoption
 	if err != nil {
 		return err
 	}
-	if !account.Accounts {
-		c.say("note: the node that moves the messages runs an earlier release, and keeps no report of them")
-		return judgeAccount(account, change)
-	}
 	return c.sayAccount(account, change)
 }
 
@@ -70,7 +66,7 @@ func notReversed(ctx context.Context, node Client, change admin.AdoptionChange) 
 	return err
 }
 
-// awaitAccount returns the account when it is complete, or if the mover keeps none.
+// awaitAccount returns the account when it is complete.
 func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdoption, error) {
 	var moved uint64
 	for healthy := time.Now(); ; {
@@ -78,7 +74,7 @@ func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdo
 		switch {
 		case err != nil:
 			return account, errorf(exitUnavailable, "%v. Run the command again, on any node, to see whether everything has arrived", err)
-		case !account.Accounts, account.Complete:
+		case account.Complete:
 			return account, nil
 		case account.Problem == "" || account.Moved != moved:
 			healthy, moved = time.Now(), account.Moved

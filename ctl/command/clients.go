@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -187,7 +186,7 @@ func consumerColumns() []column[info.Consumer] {
 		fixed("ack_required", func(x x) any { return x.Ack }),
 		fixed("prefetch_count", func(x x) any { return x.Prefetch }),
 		fixed("active", func(x x) any { return x.Activity != "waiting" }),
-		fixed("activity_status", func(x x) any { return format.Atom(cmp.Or(x.Activity, "up")) }),
+		fixed("activity_status", func(x x) any { return format.Atom(x.Activity) }),
 		fixed("connection_name", func(x x) any { return x.Client }),
 		fixed("user", func(x x) any { return x.User }),
 		held("messages_unacknowledged", func(h *info.Holding) any { return h.Messages }),

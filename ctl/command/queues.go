@@ -132,7 +132,7 @@ func queueColumns() []column[info.Queue] {
 		figure("message_bytes_ready", func(q q) any { return q.MessageBytesReady }),
 		figure("message_bytes_unacknowledged", func(q q) any { return q.MessageBytesUnacknowledged }),
 		figure("message_bytes_persistent", func(q q) any { return q.MessageBytesPersistent }),
-		figure("message_bytes_footprint", func(q q) any { return q.FootprintBytes() }),
+		figure("message_bytes_footprint", func(q q) any { return q.Footprint }),
 		figure("message_bytes_ram", func(q q) any { return q.MessageBytesRAM }),
 		figure("memory", func(q q) any { return q.Memory }),
 		figure("consumers", func(q q) any { return q.Consumers }),

@@ -120,10 +120,7 @@ func withCopyOn(node string) func(*state.Queue) bool {
 	return func(q *state.Queue) bool { _, has := q.Member(node); return has }
 }
 
-func (e *examination) bytesOf(q *state.Queue) uint64 {
-	f := e.Figures[q.ID]
-	return f.FootprintBytes()
-}
+func (e *examination) bytesOf(q *state.Queue) uint64 { return e.Figures[q.ID].Footprint }
 
 // largest sorts some of the queues, the largest first.
 func (e *examination) largest(among func(*state.Queue) bool, of func(*state.Queue) uint64) []*state.Queue {

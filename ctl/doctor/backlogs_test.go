@@ -11,7 +11,7 @@ import (
 
 func withTenants() *examination {
 	e := &examination{Facts: Facts{Figures: map[uint64]info.Figures{
-		1: {Messages: 1, MessageBytes: 900_000}, 2: {Messages: 1, MessageBytes: 134 << 20}, 3: {Messages: 1, MessageBytes: 1 << 30},
+		1: {Messages: 1, Footprint: 900_000}, 2: {Messages: 1, Footprint: 134 << 20}, 3: {Messages: 1, Footprint: 1 << 30},
 	}}}
 	here := []state.Member{{Node: "a"}}
 	e.Outlook.Queues = []*state.Queue{

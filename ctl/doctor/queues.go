@@ -43,7 +43,7 @@ func (e *examination) queues() {
 	known, absent := e.knowledgeOfNodes(), e.absentNodes()
 	for _, q := range e.Outlook.Queues {
 		figures := e.Figures[q.ID]
-		figures.Lost -= min(figures.Lost, max(figures.InDoubt, q.LateMessages())) // an older master does not tell them apart
+		figures.Lost = figures.KnownLost()
 		if figures.Lost > 0 || figures.LostMore {
 			t.addLoss(q, lossOf(figures), absent)
 		}

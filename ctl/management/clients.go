@@ -341,7 +341,7 @@ func (r *request) consumers(of admin.Named) (all []consumer, err error) {
 	err = partial(admin.ListConsumers.Each(r.Context(), r.node(), of, func(c info.Consumer) error {
 		ch := channels[c.Channel] // zero: it was opened a moment ago
 		all = append(all, consumer{
-			Consumer: c, Active: c.Activity != info.ActivityWaiting, Activity: cmp.Or(c.Activity, info.ActivityUp), Queue: queueID{c.Queue, c.VHost},
+			Consumer: c, Active: c.Activity != info.ActivityWaiting, Activity: c.Activity, Queue: queueID{c.Queue, c.VHost},
 			Timeout: r.api.cfg.ConsumerTimeout.Milliseconds(), holding: holdingOf(c.Held),
 			ChannelDetails: channelDetails{
 				ch.Name(), ch.Number, ch.Connection.User, c.Channel.Node, ch.Connection.Name(), ch.Connection.PeerHost, ch.Connection.PeerPort,

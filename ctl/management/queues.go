@@ -86,7 +86,7 @@ func countsOf(f *info.Figures) *counts {
 		Bytes: f.MessageBytes, BytesReady: f.MessageBytesReady, BytesUnacknowledged: f.MessageBytesUnacknowledged,
 		BytesPersistent: f.MessageBytesPersistent, BytesInRAM: f.MessageBytesRAM,
 		BytesPagedOut: f.MessageBytes - min(f.MessageBytes, f.MessageBytesRAM), ConsumerCount: f.Consumers,
-		Delayed: f.MessagesDelayed, BytesFootprint: f.FootprintBytes(), BackingQueueStatus: storage{Length: f.MessagesReady, Mode: "default", Version: 1},
+		Delayed: f.MessagesDelayed, BytesFootprint: f.Footprint, BackingQueueStatus: storage{Length: f.MessagesReady, Mode: "default", Version: 1},
 	}
 }
 

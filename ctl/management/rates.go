@@ -131,15 +131,11 @@ type changes struct {
 }
 
 func (c *changes) add(m info.Messages) {
-	// An older master does not measure its lengths. This estimate misses the messages that expire, or are rejected or purged.
-	all := m.Rate(info.Published) - m.Rate(info.Acked, info.DeliveredNoAck, info.GotNoAck)
-	unacked := m.Rate(info.Delivered, info.Got) - m.Rate(info.Acked)
 	if g := m.Growth; g != nil {
-		all, unacked = g.Ready+g.Unacknowledged, g.Unacknowledged
+		c.MessagesDetails.Rate += g.Ready + g.Unacknowledged
+		c.MessagesReadyDetails.Rate += g.Ready
+		c.MessagesUnacknowledgedDetails.Rate += g.Unacknowledged
 	}
-	c.MessagesDetails.Rate += all
-	c.MessagesReadyDetails.Rate += all - unacked
-	c.MessagesUnacknowledgedDetails.Rate += unacked
 }
 
 // statsOf is nil if nothing was counted: RabbitMQ leaves message_stats out then.

@@ -17,6 +17,7 @@ func TestRates(t *testing.T) {
 	busy.MessageStats = info.Messages{Counts: make([]uint64, info.Deeds), Rates: make([]float64, info.Deeds)}
 	busy.MessageStats.Counts[info.Published], busy.MessageStats.Rates[info.Published] = 9, 3
 	busy.MessageStats.Counts[info.Delivered], busy.MessageStats.Rates[info.Delivered] = 5, 2
+	busy.MessageStats.Growth = &info.Growth{Ready: 1, Unacknowledged: 2}
 	idle := named("idle", 1)
 	idle.MessageStats.Since = 1_800_000_000_000
 	a := newAPI(t, nil, append(queueHandlers(idle, busy),

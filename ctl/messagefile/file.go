@@ -74,7 +74,7 @@ func Append(b []byte, id selection.ID, c *selection.Content) []byte {
 	b = fmt.Appendf(b, `{"id":"%s","arrived":"%s","exchange":`, id, timeText(c.Arrived))
 	b = appendText(append(appendText(b, c.Exchange), `,"routing_key":`...), c.RoutingKey)
 	b = appendProperties(append(b, `,"properties":`...), c.Properties)
-	if differs := convert.Differences(c.Properties); len(differs) > 0 && id.Marked() { // an older tool would refuse the key
+	if differs := convert.Differences(c.Properties); len(differs) > 0 {
 		b = append(b, `,"amqp10_differs":[`...)
 		for _, name := range differs {
 			b = append(appendText(b, name), ',')

@@ -97,7 +97,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		case err == nil:
 			r.Report.Imported = true
 			return r, a.grantCreator(ctx, vhosts, r.Commands)
-		case errors.As(err, &refused) && refused.Code != state.CodeFeature && refused.Code != state.CodePattern && attempt < importAttempts:
+		case errors.As(err, &refused) && refused.Code != state.CodePattern && attempt < importAttempts:
 			continue // somebody has changed what it was checked against
 		case errors.As(err, new(*proposer.LaggingError)):
 			return r, err

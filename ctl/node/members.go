@@ -59,7 +59,7 @@ func memberRefusal(err error) error {
 	if e, ok := errors.AsType[*masters.UnsafeError](err); ok {
 		return admin.Errorf(admin.CodeUnsafe, "%s", e.Text)
 	}
-	if e, ok := errors.AsType[*state.Error](err); ok && e.Detail != "" && e.Code != state.CodeFeature {
+	if e, ok := errors.AsType[*state.Error](err); ok && e.Detail != "" {
 		return admin.Errorf(admin.CodeRefused, "%s", e.Detail)
 	}
 	return byHand(err)

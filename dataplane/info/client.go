@@ -156,9 +156,9 @@ type Consumer struct {
 	Tag       string    `json:"consumer_tag" msgpack:"tag"`
 	Ack       bool      `json:"ack_required" msgpack:"ack"`
 	Prefetch  uint16    `json:"prefetch_count" msgpack:"prefetch"`
-	Exclusive bool      `json:"exclusive"`                          // it shuts out all other consumers of the queue
-	Number    uint64    `json:"-" msgpack:"number"`                 // unique among its node's consumers of the queue; 0: not known
-	Activity  string    `json:"activity_status" msgpack:"activity"` // empty in the answer of an earlier version: up
+	Exclusive bool      `json:"exclusive"`          // it shuts out all other consumers of the queue
+	Number    uint64    `json:"-" msgpack:"number"` // unique among its node's consumers of the queue; 0: not known
+	Activity  string    `json:"activity_status" msgpack:"activity"`
 	Arguments Arguments `json:"arguments"`
 	// User and Client are of its connection. Client is the name that it has given itself; lists have Connection.Name for none.
 	User   string `json:"user"`

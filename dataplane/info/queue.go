@@ -84,7 +84,7 @@ type Figures struct {
 	MessageBytesUnacknowledged uint64 `json:"message_bytes_unacknowledged" msgpack:"message_bytes_unack"`
 	MessageBytesPersistent     uint64 `json:"message_bytes_persistent" msgpack:"message_bytes_persis"`
 	MessageBytesRAM            uint64 `json:"message_bytes_ram"`
-	Footprint                  uint64 `json:"-" msgpack:"footprint"` // what the messages count for in a quota; see FootprintBytes
+	Footprint                  uint64 `json:"-" msgpack:"footprint"` // what the messages count for in a quota
 	Memory                     uint64 `json:"memory"`                // bytes of the master's index and of the bodies that it holds in memory
 	Consumers                  uint64 `json:"consumers"`
 	ExclusiveConsumerTag       string `json:"exclusive_consumer_tag"` // of the consumer that shuts out all others
@@ -185,9 +185,6 @@ func (f *Figures) Age() (seconds int64, known bool) {
 
 // KnownLost is what operators are shown as lost.
 func (f *Figures) KnownLost() uint64 { return f.Lost - min(f.Lost, f.InDoubt) }
-
-// FootprintBytes is Footprint. A master of an earlier version tells only of the bodies.
-func (f *Figures) FootprintBytes() uint64 { return max(f.Footprint, f.MessageBytes) }
 
 // SyncStall is a synchronisation that makes no progress.
 type SyncStall struct {

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/link"
 	"warren/retry"
 )
 
@@ -113,18 +112,14 @@ func (k *Keeper) Disconnect(node string) {
 func (k *Keeper) keep(ctx context.Context, node, addr string) {
 	for backoff := (retry.Backoff{First: retryMin, Max: retryMax}); ctx.Err() == nil; backoff.Wait(ctx) {
 		conn, err := k.cfg.Dial(ctx, node, addr)
-		switch {
-		case err == nil:
-			if k.run(conn) {
-				return // its process has ended: the next link begins anew
-			}
-			backoff.Reset()
-		case errors.Is(err, link.ErrProtoUnknown):
-			k.cfg.Log.Info("peer runs a version without lifelines: after its death, failover waits for its leases", "peer", node)
-			return
-		default:
+		if err != nil {
 			k.cfg.Log.Debug("no lifeline to the peer yet", "peer", node, "error", err)
+			continue
 		}
+		if k.run(conn) {
+			return // its process has ended: the next link begins anew
+		}
+		backoff.Reset()
 	}
 }
 

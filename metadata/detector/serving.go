@@ -28,9 +28,7 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 	if !n.Fenced && now < p.pausesBy {
 		return true
 	}
-	// An earlier version does not say that it is paused, and may never learn that it was declared down.
-	untold := p.last.Grant == 0 && quiet < 2*interval
-	if n.Fenced || p.last.Paused || p.incarnation != n.Incarnation || untold {
+	if n.Fenced || p.last.Paused || p.incarnation != n.Incarnation {
 		return false
 	}
 	// Its last answer may be two intervals older than the cut, and it pauses at a tick.
@@ -62,11 +60,8 @@ func (d *Detector) Interval(of state.Place) time.Duration {
 // settings applies.
 func (c *core) grantTo(node string) time.Duration {
 	p := c.peers[node]
-	switch {
-	case p == nil || !p.ever:
+	if p == nil || !p.ever {
 		return c.t.Grant
-	case p.last.Grant == 0:
-		return max(c.t.Grant, DefaultTiming().Grant)
 	}
 	return max(c.t.Grant, time.Duration(p.last.Grant)*time.Millisecond)
 }

@@ -16,9 +16,8 @@ func TestPeerWithALongerLease(t *testing.T) {
 		peer          Timing
 		grant, serves time.Duration
 	}{
-		"the same":           {short, time.Second, 1600 * time.Millisecond},
-		"longer":             {DefaultTiming(), 3 * time.Second, 4500 * time.Millisecond},
-		"an earlier version": {Timing{}, 3 * time.Second, 3600 * time.Millisecond},
+		"the same": {short, time.Second, 1600 * time.Millisecond},
+		"longer":   {DefaultTiming(), 3 * time.Second, 4500 * time.Millisecond},
 	} {
 		a := newCore("a", 1, short, 0)
 		a.setNode(now, record)

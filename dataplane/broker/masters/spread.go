@@ -73,12 +73,6 @@ func (m *Masters) Rebalance(
 			}
 			if err != nil {
 				failed[q.ID] = err
-			}
-			if errors.Is(err, state.ErrFeature) {
-				m.log.Warn("rebalancing skips nodes that have no copy of a queue", "error", err)
-				break
-			}
-			if err != nil {
 				m.log.Warn("could not move a master while rebalancing", "queue", q.Name, "vhost", q.Vhost, "error", err)
 			}
 		}

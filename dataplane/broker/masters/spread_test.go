@@ -116,23 +116,10 @@ func TestRebalanceToNewNodes(t *testing.T) {
 				}
 			})
 		})
-		c.Fail(func(cmd state.Command) error {
-			if _, move := cmd.(*state.MoveMirror); move {
-				return state.ErrFeature
-			}
-			return nil
-		})
-		for _, enabled := range []bool{false, true} {
-			counts, _, err := m.Rebalance(t.Context(), all)
-			want := []NodeMasters{{"b", 3}, {"c", 0}, {brokertest.Self, 3}}
-			if enabled {
-				want = []NodeMasters{{"b", 2}, {"c", 2}, {brokertest.Self, 2}}
-			}
-			if err != nil || !slices.Equal(counts, want) {
-				t.Errorf("feature enabled: %t: masters %v, want %v, %v", enabled, counts, want, err)
-			}
-			c.Fail(nil)
-			c.fills = true
+		c.fills = true
+		counts, _, err := m.Rebalance(t.Context(), all)
+		if want := []NodeMasters{{"b", 2}, {"c", 2}, {brokertest.Self, 2}}; err != nil || !slices.Equal(counts, want) {
+			t.Errorf("masters %v, want %v, %v", counts, want, err)
 		}
 	})
 }

@@ -49,9 +49,6 @@ func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []
 		} else {
 			return m.checkSuccessors(q, node, leaving)
 		}
-		if errors.Is(err, state.ErrFeature) {
-			return nil // the copy is replaced after the removal
-		}
 		if !retry.Sleep(ctx, movePoll) || !m.metadata.Up() {
 			return fmt.Errorf("copy %s to the nodes that stay: %w", nameOf(q), errors.Join(err, ctx.Err()))
 		}

@@ -67,9 +67,7 @@ export class Browsing {
       const select = { ...this.conditions, limit: pageSize, after: pages.at(-1) || undefined };
       return { found: await api.post(this.at + '/messages/list', { select }), failure: '' };
     } catch (/** @type {any} */ error) {
-      // A master of an older version can still show its first messages.
-      const messages = error.status === 501 && !this.narrowed && await api.post(this.at + '/peek', { count: pageSize }).catch(nothing);
-      return { found: messages ? { messages } : null, failure: error.message.replace(/^select: \w+: /, 'A condition is not valid: ') };
+      return { found: null, failure: error.message.replace(/^select: \w+: /, 'A condition is not valid: ') };
     }
   }
 

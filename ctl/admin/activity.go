@@ -41,7 +41,7 @@ type NodeActivity struct {
 	Sealed   bool      `json:"sealed,omitempty"`
 	// LastLoss is when the node last lost messages or may have, in Unix seconds; 0: its history has no loss.
 	LastLoss int64 `json:"last_loss,omitempty"`
-	// Vitals are zero if the node runs an older version.
+	// Vitals are the totals of the node's own measurements.
 	Vitals vitals.Totals `json:"vitals"`
 }
 

@@ -80,7 +80,7 @@ type AdoptionVersion struct {
 	Account     bool `msgpack:"account"`
 	Connections bool `msgpack:"connections"`
 	Retry       bool `msgpack:"retry"`
-	// RiskDeliveries extends Retry to queues in which a message is near its delivery limit. An earlier release tries those in any case.
+	// RiskDeliveries extends Retry to queues in which a message is near its delivery limit.
 	RiskDeliveries bool `msgpack:"risk_deliveries,omitempty"`
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // Blocks of messages are the bulk of a backup, and MessagePack would copy each of them several times. So on a connection they follow their
-// frame as they are, and the frame says how many bytes follow. Only the requests of backups have attachments: an older peer never gets one.
+// frame as they are, and the frame says how many bytes follow. Only the requests of backups have attachments.
 
 // detacher is arguments or a row with an attachment. Detach returns the value without it.
 type detacher interface {

@@ -155,7 +155,7 @@ func IsImportMark(name string) bool {
 }
 
 // OwnRecord says whether a global parameter is something that the cluster has noted about itself. No export has it,
-// and no import sets it. A node of an earlier version exports it all the same.
+// and no import sets it. A node of 0.7.0 knows only some of these names.
 func OwnRecord(name string) bool {
 	return IsImportMark(name) || strings.HasPrefix(name, BackupParameters)
 }

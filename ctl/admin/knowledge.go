@@ -27,7 +27,7 @@ type Knowledge struct {
 	Cause string `msgpack:"cause"`
 	// Unreachable are the nodes with StatusUnreachable.
 	Unreachable []Silence `msgpack:"unreachable"`
-	// Voters are those of the metadata, as far as the node's log goes. An older version does not say.
+	// Voters are those of the metadata, as far as the node's log goes.
 	Voters []string `msgpack:"voters,omitempty"`
 }
 

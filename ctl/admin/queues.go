@@ -70,7 +70,7 @@ type QueueDeletion struct {
 	Name     string `msgpack:"name"`
 	IfEmpty  bool   `msgpack:"if_empty"`
 	IfUnused bool   `msgpack:"if_unused"`
-	// TellUncounted asks for Uncounted instead of 0 if the queue is down. Older nodes and tools do not know it.
+	// TellUncounted asks for Uncounted instead of 0 if the queue is down.
 	TellUncounted bool `msgpack:"tell_uncounted,omitempty"`
 }
 
@@ -263,7 +263,7 @@ type Successor struct {
 }
 
 // AsideSet is a set of messages of one queue that a copy of it had to give up. VHost and Queue are empty if the node does not know
-// them, Reason if an earlier version set it aside. Time is in Unix seconds.
+// them, Reason if the release that set it aside has stored none. Time is in Unix seconds.
 type AsideSet struct {
 	Name      string `msgpack:"name"`
 	VHost     string `msgpack:"vhost"`

@@ -33,7 +33,7 @@ func (r retirement) warnOfEndingQueues(ctx context.Context) error {
 
 // moveIfItEnds moves a master that a drain leaves in place because the move deletes its queue. A queue that has got a backlog since
 // checkConsumers stays until its consumers have taken that backlog, unless the operator has accepted the loss. leaving is the
-// connection to the master's node, since an older node does not pass on that a move would delete the queue.
+// connection to the master's node.
 func (r retirement) moveIfItEnds(ctx context.Context, leaving Client, listed info.Queue) (keepsBacklog bool, err error) {
 	waiting := func() (info.Queue, bool) {
 		q := describedQueue(ctx, leaving, listed.VHost, listed.Name)

@@ -86,7 +86,7 @@ func (e *examination) tlsFaults() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, fault := range report.TLSFaults {
-			// A peer that is silent or older has a finding of its own.
+			// A peer that is silent or of another version has a finding of its own.
 			if fault.Kind == admin.TLSUnchecked || tells(report, fault, e.Now) {
 				continue
 			}

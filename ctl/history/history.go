@@ -21,7 +21,7 @@ type Event struct {
 	Node  string `msgpack:"node"`
 	Text  string `msgpack:"text"`
 
-	// Older versions send none of these.
+	// The events that the first releases have stored lack these.
 	Reason  Reason `msgpack:"reason,omitempty"`
 	From    string `msgpack:"from,omitempty"`    // the node that had the queue's master before
 	Subject string `msgpack:"subject,omitempty"` // tells conditions of one kind apart, such as the resource of an alarm
@@ -102,7 +102,7 @@ type Query struct {
 	VHosts []string `msgpack:"vhosts"`
 	Queue  string   `msgpack:"queue"` // "": of all, and of none
 	Limit  int      `msgpack:"limit"`
-	// Everywhere adds the virtual hosts that were deleted. Older versions go by VHosts.
+	// Everywhere adds the virtual hosts that were deleted.
 	Everywhere bool `msgpack:"everywhere,omitempty"`
 }
 
@@ -120,7 +120,7 @@ func Merge(limit int, all ...[]Event) []Event {
 			if i, known := seen[e.identity()]; !known {
 				seen[e.identity()] = len(out)
 				out = append(out, e)
-			} else if e.Reason != "" || e.From != "" || e.Queues > 0 { // a newer version says more
+			} else if e.Reason != "" || e.From != "" || e.Queues > 0 { // another node's copy may lack these
 				out[i] = e
 			}
 		}

@@ -286,7 +286,7 @@ var charted = []string{
 // dropUnknownLengths takes out the times at which a total was zero only as far as it was known.
 func dropUnknownLengths(columns map[string][]series.Sample) {
 	unknown, ready, unacknowledged := columns[admin.UnknownQueues], columns["messages_ready"], columns["messages_unacknowledged"]
-	if len(unknown) == 0 || len(unknown) != len(ready) { // older nodes do not count them
+	if len(unknown) == 0 || len(unknown) != len(ready) {
 		return
 	}
 	delayed := addColumn(columns[admin.Delayed], unknown, 1) // it gets the same times

@@ -150,8 +150,8 @@ func Parse(line []byte) (c selection.Content, err error) {
 	return c, err
 }
 
-// unedited returns the differences between a message's two forms that it had when it was exported. An older export does not
-// name them.
+// unedited returns the differences between a message's two forms that it had when it was exported. A file that a release before 0.6
+// has exported does not name them.
 func unedited(id string, named []text, properties []byte) (names []string) {
 	if headerless := convert.Headerless(properties); len(headerless) > 0 {
 		if parsed, err := selection.ParseID(id); err == nil && !parsed.Marked() {

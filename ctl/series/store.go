@@ -33,7 +33,7 @@ type Kind struct {
 	Home Home
 	// Levels is how many of the figures rise and fall, such as lengths. They come first, and the others count up.
 	Levels int
-	// LateLevel, if not 0, is the index from which on there are more levels. They follow the counters, whose places older versions rely on.
+	// LateLevel, if not 0, is the index from which on there are more levels. They follow the counters, whose places stored samples rely on.
 	LateLevel int
 	// Vital objects are the last to be dropped for want of room.
 	Vital bool

@@ -36,7 +36,7 @@ type Census struct {
 	Clients int      `json:"clients"`
 	Passed  int      `json:"clients_passed_through"`
 	Named   []string `json:"clients_named"`
-	// Labels are Named for people, with the names of connections and devices. Older versions send none.
+	// Labels are Named for people, with the names of connections and devices.
 	Labels []string `json:"-" msgpack:"client_labels,omitempty"`
 }
 

@@ -60,7 +60,7 @@ type Messages struct {
 	Rates  []float64 `json:"rates"`
 	// Since is when anything was done last, or when counting began, to some seconds.
 	Since clock.Real `json:"since"`
-	// Growth is set for a queue, unless its master runs an older version.
+	// Growth is set for a queue whose master serves.
 	Growth *Growth `json:"growth,omitempty"`
 }
 

@@ -23,7 +23,7 @@ type Queue struct {
 	StandIns        []string  `json:"-" msgpack:"stand_ins,omitempty"` // the nodes of the temporary stand-ins, which get no backlog
 	Returning       []string  `json:"-" msgpack:"returning,omitempty"` // the nodes of a running queue's members that are not in its ring yet
 	Replicas        []string  `json:"-" msgpack:"replicas"`            // all nodes of a quorum queue or stream, up or not
-	Type            string    `json:"-" msgpack:"queue_type"`          // classic, quorum or stream; a node of an earlier version leaves it empty
+	Type            string    `json:"-" msgpack:"queue_type"`          // classic, quorum or stream
 	// SynchronisedCopies counts the master, too. A confirm needs MinCopies of them: a majority, or ha-min-in-sync.
 	SynchronisedCopies int `json:"synchronised_copies"`
 	MinCopies          int `json:"min_copies"`
@@ -149,8 +149,8 @@ type Figures struct {
 	// others.
 	Lost     uint64 `json:"messages_lost" msgpack:"lost"`
 	LostMore bool   `json:"messages_lost_unknown" msgpack:"lost_more"`
-	// InDoubt are those of Lost that a copy has brought back too late, and that may never have been confirmed. Older
-	// versions expect them there; see KnownLost.
+	// InDoubt are those of Lost that a copy has brought back too late, and that may never have been confirmed.
+	// KnownLost leaves them out.
 	InDoubt uint64 `json:"-" msgpack:"in_doubt"`
 	// LostPositions are where lost messages stood in the queue, as far as that is known: "13-20, 33".
 	LostPositions string `json:"messages_lost_positions" msgpack:"lost_positions"`

@@ -17,7 +17,7 @@ type lostMessages struct {
 }
 
 // fields returns how many fields the account needs on the wire: 0 if nothing was lost, 2 for the count alone, and 4 with found and
-// wanted. Older versions know only the first two.
+// wanted.
 func (l *lostMessages) fields() int {
 	switch {
 	case l.found > 0 || len(l.wanted) > 0:

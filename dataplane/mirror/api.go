@@ -251,7 +251,7 @@ type Config struct {
 	// Gate decides when this copy, as master, may copy messages to or from a mirror. nil: at any time.
 	Gate Gate
 	// MayFill reports whether a synchronisation may add so many bytes to the disk of this copy, as a mirror. It is asked only with
-	// warren_0_8, since an older master cannot be told to wait. nil: a synchronisation may take all that the store admits.
+	// warren_0_8, since a master of 0.7.0 cannot be told to wait. nil: a synchronisation may take all that the store admits.
 	MayFill func(bytes int) bool
 	// Release8, if not nil, reports whether warren_0_8 is enabled, which lists of held and lacking positions need (lacking.go).
 	Release8 func() bool

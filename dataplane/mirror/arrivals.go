@@ -71,7 +71,7 @@ func (r *Replica) mayHold(first, end uint64) bool {
 	return holdsOne || !r.Synchronised() || r.meta.lost.wantsBelow(end)
 }
 
-// dateUnmarked gives messages that have no mark, such as those of an older version, a mark that says "arrived no later than now".
+// dateUnmarked gives messages that have no mark, such as those stored before 0.5, a mark that says "arrived no later than now".
 // It also stores the marks that are not stored yet.
 func (r *Replica) dateUnmarked() error {
 	if r.cfg.Calendar == nil {

@@ -148,8 +148,7 @@ func encodeDelivered(rs []backingqueue.Range) []byte {
 	return appendRanges(head(start(16+10*len(rs)), 1, opDelivered), rs)
 }
 
-// encodeReturns encodes delivery counts as a Delivered without ranges, so that versions which keep no counts skip them. Retry
-// times follow only if there are any.
+// encodeReturns encodes delivery counts as a Delivered without ranges. Retry times follow only if there are any.
 func encodeReturns(counts []returnCount) []byte {
 	fields := 3
 	if slices.ContainsFunc(counts, func(c returnCount) bool { return c.due != 0 }) {

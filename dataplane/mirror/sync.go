@@ -67,7 +67,7 @@ type syncMessage struct {
 	returner bool
 	from, to uint64 // Batch: the master holds nothing below to that the mirror lacks once it has taken this; Found: what Want named up to to is answered
 	held     *roaring64.Bitmap
-	gives    bool // Offer: the mirror understands Want
+	gives    bool // Offer: the mirror can be asked with Want; every release since 0.7.0 says so
 
 	number uint64               // Batch, Ack
 	stored uint64               // Ack: the newest batch that is on disk with all before it

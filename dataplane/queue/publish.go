@@ -146,7 +146,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) upta
 		}
 		if ruling == deadLetter {
 			p.letters.add(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
-			if !IsLetter(o.id) { // an older node does not say that it keeps its letters, and each attempt would die here once more
+			if !IsLetter(o.id) { // a letter counts as taken, or each further attempt would die here once more
 				taken = TakenRefused
 				n.sent.answers = true
 			}

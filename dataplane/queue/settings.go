@@ -66,7 +66,7 @@ type Settings struct {
 	DeliveryLimit Limit
 	// Retry needs CountDeliveries.
 	Retry Retry
-	// CountDeliveries: all nodes run a version that counts an attempt when it begins (attempts.go).
+	// CountDeliveries: an attempt is counted when it begins (attempts.go).
 	CountDeliveries bool
 	// DeadLetter: what is rejected, expired or dropped goes through the owner as a Letter first.
 	DeadLetter bool

@@ -11,7 +11,7 @@ import (
 // Full queues). That ends when a limit is lowered. After those messages have left, it also ends when the queue overflows, or is within
 // its limits with what consumers hold.
 
-// surplusOrigin keeps the surplus on all copies, as three counts of a restore that does not exist. Older versions pass over those.
+// surplusOrigin keeps the surplus on all copies, as three counts of a restore that does not exist.
 var surplusOrigin = RestoreOrigin(0, 0)
 
 const (

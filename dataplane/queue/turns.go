@@ -75,7 +75,7 @@ func (t *turns) makeSole(c *consumer) {
 }
 
 // resume finds the active consumer once all nodes have attached: the one that holds messages, or else the one that
-// was made active last. Where a node runs an older version, only the first can be known.
+// was made active last.
 func (t *turns) resume() {
 	if len(t.waiting) == 0 {
 		return
@@ -88,7 +88,7 @@ func (t *turns) resume() {
 
 // holder returns the consumer to which an outstanding message is charged when a node names it while attaching. c is nil
 // if its consumer has ended, and a stand-in is returned then. The active consumer has to wait for any other holder. A
-// waiting consumer holds messages if a master of an older version has served several, or if its node has missed the
+// waiting consumer holds messages if its node has missed the
 // answer to its cancel and has named it again. carried says that n has given the message to a shovel or link.
 func (t *turns) holder(c *consumer, n *node, carried bool) *consumer {
 	if c == nil && carried {

@@ -41,7 +41,7 @@ type Mark struct {
 	Queue uint64 `msgpack:"queue"`
 	Next  uint64 `msgpack:"next"`
 	Fault string `msgpack:"fault"`
-	// Holds is how many messages the copy had then. nil: an older node has answered.
+	// Holds is how many messages the copy had then.
 	Holds *uint64 `msgpack:"holds,omitempty"`
 	// DeletedIdle goes with a Fault: the copy was deleted, and no message had left it while it was watched.
 	DeletedIdle bool `msgpack:"deleted_idle"`
@@ -53,7 +53,7 @@ type ReadRequest struct {
 	Target    Target `msgpack:"target"`
 	Positions Set    `msgpack:"positions"`
 	Offset    int    `msgpack:"offset"`
-	// Most, unless 0, is how many bytes the tool's line carries in time. Nodes before version 0.6 send up to PieceBytes.
+	// Most, unless 0, is how many bytes the tool's line carries in time.
 	Most int `msgpack:"most,omitempty"`
 }
 

@@ -24,7 +24,7 @@ type Survey struct {
 	Next        uint64 `msgpack:"next"`  // the position that the next message gets
 	Bytes       int64  `msgpack:"bytes"` // of the bodies
 	Lost        uint64 `msgpack:"lost"`  // see mirror.Replica.LostInAll
-	// Losses tell a message that was lost between two surveys from one that was consumed. nil: an older node has answered.
+	// Losses tell a message that was lost between two surveys from one that was consumed.
 	Losses *Losses `msgpack:"losses,omitempty"`
 }
 

@@ -177,7 +177,7 @@ func (c *core) heardAll(nodes []string) bool {
 	})
 }
 
-// takeAnswer records up to which of this node's heartbeats the sender of h has heard. A sender that names none, such as an earlier version, counts
+// takeAnswer records up to which of this node's heartbeats the sender of h has heard. A sender that names none, as one that has just started, counts
 // as hearing this node now.
 func (c *core) takeAnswer(now time.Duration, p *peer, h heartbeat) {
 	if h.HeardOf == 0 {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// maxNamedBytes is how much of a heartbeat each list of links may take. Version 0.5 reads at most 4 KiB.
+// maxNamedBytes is how much of a heartbeat each list of links may take.
 const maxNamedBytes = 4096 / 3
 
 // noteLinks builds the lists of unsound and lossy links for this node's heartbeats. A link to a peer that is not fresh is unsound. The lists end

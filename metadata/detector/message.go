@@ -32,8 +32,7 @@ type heartbeat struct {
 	Over uint64 `msgpack:"v,omitempty"`
 	// Time is the sender's reading of the cluster's time; 0: it has none yet, or is of a version that does not say.
 	Time clock.Even `msgpack:"s,omitempty"`
-	// Guess stands in for Time until the sender has one, and Wall is what its clock shows. Versions before 0.6 skip both. They wait for
-	// no feature flag, since they are needed before the metadata are known.
+	// Guess stands in for Time until the sender has one, and Wall is what its clock shows.
 	Guess clock.Even `msgpack:"b,omitempty"`
 	Wall  clock.Real `msgpack:"c,omitempty"`
 	// Grant and Interval are the sender's Timing in milliseconds; 0: it is of a version that does not say.

@@ -107,7 +107,7 @@ func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock
 // time is taken at once, since no delay can make a sender seem ahead. An earlier time is taken only after timeSamples heartbeats agree, or from the
 // leader's first prompt answer. prompt means that the heartbeat was under way for at most timeTolerance.
 func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt bool) {
-	if leader && (prompt || theirs == 0) { // an earlier version tells no time
+	if leader && (prompt || theirs == 0) { // a leader that has no time yet tells none
 		defer t.known.Store(true)
 	}
 	if theirs == 0 {
@@ -119,7 +119,7 @@ func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt b
 	t.doubt = !prompt && (doubted || !t.has.Load())
 	switch {
 	case !t.has.Load():
-	case leader && prompt && !t.known.Load() && ahead < -timeTolerance.Milliseconds(): // a node of an earlier version has told its own clock
+	case leader && prompt && !t.known.Load() && ahead < -timeTolerance.Milliseconds(): // a follower has told a time that is ahead of the leader's
 	case !leader && ((t.known.Load() && !doubted) || ahead <= 1):
 		return
 	case ahead > 1: // more than rounding: no delay makes the leader seem ahead

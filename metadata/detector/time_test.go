@@ -56,7 +56,7 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 		{time.Second, 1_000_000, 1_002_000}, // two seconds late
 		{time.Second, 1_003_000, 1_003_000},
 		{time.Second, 1_005_000, 1_005_000}, // ahead, for sure
-		{time.Second, 0, 1_006_000},         // of an earlier version
+		{time.Second, 0, 1_006_000},         // of a sender that has no time yet
 	} {
 		now += c.after
 		s.hear(now, c.theirs, true, false)
@@ -133,7 +133,7 @@ func TestTimeBeginsAgainWithoutANode(t *testing.T) {
 	})
 }
 
-// A follower of an earlier version tells its own clock when it starts. The leader's answer corrects that.
+// A follower may tell a time that is ahead. The leader's answer corrects that.
 func TestLeaderCorrectsAFollowersClock(t *testing.T) {
 	var shared sharedTime
 	shared.hear(time.Second, 3_601_000, false, false)

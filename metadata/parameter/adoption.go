@@ -31,7 +31,7 @@ type Adoption struct {
 	// Withheld are the queues, sorted, whose oldest messages may have left the home. Their consumers get nothing.
 	Withheld []string `json:"withheld,omitempty"`
 
-	// Earlier releases do not know the following, and drop them when they write the record.
+	// The records that the first releases have stored lack the following.
 
 	// Return: the move has been called off. It is completed for the sake of order, and then goes the other way.
 	Return bool `json:"return,omitempty"`

@@ -98,8 +98,7 @@ func (t *transport) DecodePeer(b []byte) raft.ServerAddress {
 	return t.NetworkTransport.DecodePeer(addr)
 }
 
-// foreign reports whether a message of Raft names another cluster than this node's. A sender that names no cluster is of an earlier version or has
-// none yet, and is accepted.
+// foreign reports whether a message of Raft names another cluster than this node's. A sender that has no cluster yet is accepted.
 func (t *transport) foreign(cmd any) bool {
 	h, ok := cmd.(raft.WithRPCHeader)
 	if !ok {
@@ -110,8 +109,8 @@ func (t *transport) foreign(cmd any) bool {
 	return own != "" && len(theirs) > 0 && own != string(theirs)
 }
 
-// learnCluster is a Subscriber that stores the cluster's id from the state. A node lacks the id if it was admitted by an earlier version, or ran
-// such a version itself.
+// learnCluster is a Subscriber that stores the cluster's id from the state. A node lacks the id if its directory is of a release that
+// stored none.
 func (s *Store) learnCluster(uint64, time.Time, []state.Change) {
 	id := ""
 	s.View(func(st *state.State) { id = st.ClusterID() })

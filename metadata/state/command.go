@@ -259,7 +259,7 @@ type DeleteQueue struct {
 	Name  string `msgpack:"n"`
 	ID    uint64 `msgpack:"id"`
 	Owner Owner  `msgpack:"ow"` // the deleting connection; zero: the broker itself or an operator, exclusive or not
-	// Expired: the queue ends by its own rule, and not by anybody's decision. Older versions ignore it.
+	// Expired: the queue ends by its own rule, and not by anybody's decision.
 	Expired bool `msgpack:"x,omitempty"`
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 // CheckSizes refuses a command that would store something beyond the limits of package bounds, with CodeInvalid. Proposers call it, Apply
-// does not: older nodes must come to the same result, and logs that they wrote must replay.
+// does not: nodes of 0.7.0 must come to the same result, and old logs must replay.
 func CheckSizes(cmd Command) error {
 	switch c := cmd.(type) {
 	case *DeclareQueue:

@@ -113,7 +113,7 @@ func (f File) Pending(s *state.State) Pending {
 	if !p.Unchanged {
 		mark(admin.ImportedParameter, f.hash, once)
 	}
-	if !s.FeatureEnabled(state.FeatureRelease8) { // an older node would export the other marks
+	if !s.FeatureEnabled(state.FeatureRelease8) { // a node of 0.7.0 would export the other marks
 		return p
 	}
 	if !p.KeepsRights || markOf(s, admin.ImportedRightsParameter) == "" {

@@ -26,7 +26,7 @@ var seriesLevels = map[string][]string{
 	admin.SeriesVHost: {"messages_ready", "messages_unacknowledged", admin.UnknownQueues},
 }
 
-// lateColumns follow the deeds, where older versions do not look.
+// lateColumns follow the deeds, so that stored samples which lack them keep their layout.
 var lateColumns = map[string][]string{
 	admin.SeriesNode:  slices.Concat(admin.VitalCounters, admin.VitalLevels),
 	admin.SeriesQueue: {admin.OldestAge, admin.Delayed},

@@ -108,7 +108,7 @@ func addAges(s *admin.FigureSeries, calendar clock.Calendar) {
 		copy(figures, sample.Figures)
 		if arrival := figures[arrivalColumn]; arrival != 0 {
 			figures[arrivalColumn] = ages.Seconds(clock.Even(1000*arrival), calendar.Even(clock.Real(sample.Time)))
-		} else if figures[0]+figures[1] > 0 { // an older version has measured it
+		} else if figures[0]+figures[1] > 0 { // the sample was stored without an arrival
 			figures[arrivalColumn] = -1
 		}
 		s.Samples[i].Figures = figures

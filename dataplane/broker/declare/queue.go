@@ -106,7 +106,7 @@ func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	}
 	keys := append([]string{"x-queue-version", queueType}, typeRules[q.DeclaredType()].alsoCompared...)
 	for _, key := range policy.RetryKeys {
-		if _, given := d.Arguments["x-"+key]; given { // clients of earlier versions could leave it out
+		if _, given := d.Arguments["x-"+key]; given { // a declaration may leave it out
 			keys = append(keys, "x-"+key)
 		}
 	}

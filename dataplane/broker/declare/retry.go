@@ -65,7 +65,7 @@ func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
 		return r, nil
 	}
 	for _, key := range policy.RetryKeys {
-		if fault := own.Fault(key, "x-", true); fault != "" { // an older version has stored it unchecked
+		if fault := own.Fault(key, "x-", true); fault != "" { // a release before 0.5 has stored it unchecked
 			own, notes = nil, append(notes, Note{"x-" + key, "it " + fault})
 		}
 	}

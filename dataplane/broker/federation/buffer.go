@@ -147,7 +147,7 @@ func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error
 // refused for a queue of another type, and for an existing queue without mirrors, which the link then uses as it is.
 func (l *link) declareBuffer(name string) error {
 	d := door.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs}
-	var mirrors bool // a node of an earlier release would replace such a queue when it takes the link over
+	var mirrors bool // a node of 0.7.0 would replace such a queue when it takes the link over
 	l.View(func(s *state.State) { mirrors = s.FeatureEnabled(state.FeatureRelease8) })
 	if mirrors && l.up.MayMirror() && d.Arguments[state.ArgQueueType] != "quorum" {
 		mirrored := d

@@ -47,7 +47,7 @@ type Echo struct {
 	// Padding is the size of a padded probe, and Transfer how long after the probe before it it had arrived.
 	Padding  int           `msgpack:"p"`
 	Transfer time.Duration `msgpack:"x"`
-	// Received is how many bytes the node has received from all others; 0 if it runs an older version.
+	// Received is how many bytes the node has received from all others.
 	Received uint64 `msgpack:"r"`
 }
 

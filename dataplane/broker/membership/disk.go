@@ -90,7 +90,7 @@ func (m *Members) askAboutDisk(ctx context.Context, peers []link.Peer) (answered
 	var wg sync.WaitGroup
 	for i, p := range peers {
 		wg.Go(func() {
-			// One that does not run, or is of a version that does not know the question, says nothing about the disk.
+			// A member that does not answer says nothing about the disk.
 			if a, err := ask(ctx, m.cfg.Links, p.Addr, q); err == nil {
 				answers[i] = &a
 			}

@@ -103,7 +103,7 @@ func (m *Members) Standing(ctx context.Context, p raftstore.Peer) (raftstore.Ans
 // Enter is raftstore's Config.Enter. Incarnations come from the clock, so the node's last disk may have used the present one, or a
 // higher one; the others would take this node for that one.
 func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string, err error) {
-	// A version that does not know the question leaves it to CheckDisk.
+	// If the question fails, CheckDisk finds a number that was used.
 	newest := question{Kind: askNewest, Node: m.cfg.Self, Current: true}
 	if a, err := ask(ctx, m.cfg.Links, via.Addr, newest); err == nil && m.cfg.Data.Identity().Up == 0 {
 		if a.Behind { // after a restart of all nodes, it may not have applied this node's last start yet

@@ -45,7 +45,7 @@ func (r Remote) Peek(ctx context.Context, node string, q PeekRequest) (a PeekAns
 	return a, err
 }
 
-// peek answers callPeek. It is one step of a search without conditions, in the form that all versions know. If the master meets
+// peek answers callPeek. It is one step of a search without conditions. If the master meets
 // damage or its term ends, the answer tells the caller to ask the successor.
 func (s Server) peek(ctx context.Context, q PeekRequest) (a PeekAnswer, _ error) {
 	if min(q.Skip, q.Truncate) < 0 || q.Count < 1 {

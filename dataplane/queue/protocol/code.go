@@ -19,7 +19,7 @@ const (
 	ErrDeleted
 	// ErrFailover: the consumer asked to be cancelled when the master changes (x-cancel-on-ha-failover).
 	ErrFailover
-	// ErrUnknownCall: the master does not know the operation (an older version) [540].
+	// ErrUnknownCall: the master does not know the operation, which is of a later release [540].
 	ErrUnknownCall
 	// ErrRefused: the queue has nacked a dead letter. It never crosses a link.
 	ErrRefused

@@ -134,7 +134,7 @@ func (d *decoder) body(k Kind, h Header) Message {
 	return &Hello{Header: h}
 }
 
-// later reads the fields that an older node does not send.
+// later reads the optional fields that follow a message's body (laterFields).
 func (d *decoder) later(m Message) {
 	switch m := m.(type) {
 	case *Call:

@@ -91,7 +91,7 @@ var bodyFields = [...]int{
 	KindPause: 1, KindResume: 0, KindReceipt: 0,
 }
 
-// laterFields is how many elements were added since; an older node neither sends nor reads them.
+// laterFields is how many elements were added since. They are always written, and optional when read.
 var laterFields = [len(bodyFields)]int{KindCall: 2, KindAck: 1, KindReply: 1 + turnFields}
 
 // measure returns how many bodies Parts leaves in place, and the size of the buffer for everything else. The size is an

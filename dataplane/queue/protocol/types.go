@@ -93,8 +93,8 @@ type AttachOrigin struct {
 	Ref    uint64
 	ID     backingqueue.OriginID
 	Lowest uint64 // lowest number still kept, or the next one
-	Tried  uint64 // highest number that was sent to any master; 0 if the node runs an older version
-	// Kept: it is a letter whose source keeps it if it is refused. An older node does not say so.
+	Tried  uint64 // highest number that was sent to any master
+	// Kept: it is a letter whose source keeps it if it is refused.
 	Kept bool
 	// Spares: it is Kept, and to be refused rather than push another message out.
 	Spares bool
@@ -111,7 +111,7 @@ type Consumer struct {
 	Priority  int32
 	Args      []byte // AMQP field table as the client sent it; for lists of consumers only
 
-	// Connection and Channel are its channel's place on its node; 0 if the node runs an older version. For lists of consumers only.
+	// Connection and Channel are its channel's place on its node. For lists of consumers only.
 	Connection, Channel uint64
 	// Turn is what a master last told the node of it.
 	Turn Turn
@@ -121,7 +121,7 @@ type Consumer struct {
 }
 
 // Turn is a consumer's place in a queue with a single active consumer. Its node keeps it, and tells each new master.
-// It is zero in other queues, and where the node or the master runs an older version.
+// It is zero in other queues.
 type Turn struct {
 	Came   Moment
 	Active Moment // since when; zero while it waits
@@ -136,11 +136,11 @@ func (m Moment) Compare(other Moment) int {
 }
 
 // Outstanding is a delivery that a channel has not acknowledged. Consumer is 0 for a basic.get, and may name a consumer
-// that was cancelled; a node of an older version has 0 then.
+// that was cancelled.
 type Outstanding struct {
 	Consumer uint64
 	Named
-	// Carried: its channel has the ResendMark. An older node does not say so.
+	// Carried: its channel has the ResendMark.
 	Carried bool
 }
 
@@ -199,12 +199,11 @@ type Ack struct {
 	Named   []Named
 	// Asked: with Requeued, the client asked for it, and did not merely go away.
 	Asked bool
-	// Unseen: with Requeued, no client has got the deliveries, so they were no attempts. It is written only if it is set, and masters
-	// of earlier versions pass over it.
+	// Unseen: with Requeued, no client has got the deliveries, so they were no attempts. It is written only if it is set.
 	Unseen bool
 	// Note has the form of a message's properties. The messages get its headers. It is written only if there is one.
 	Note []byte
-	// Cause comes with Requeued. It is written unless it is Returned, and masters of earlier versions pass over it.
+	// Cause comes with Requeued. It is written unless it is Returned.
 	Cause Cause
 }
 
@@ -214,8 +213,7 @@ type CreditGrant struct {
 	Items []ConsumerCredit
 }
 
-// ConsumerCredit is the credit that goes back to one consumer. None at all takes away what it has, because its channel is closing; masters
-// of earlier versions ignore that.
+// ConsumerCredit is the credit that goes back to one consumer. None at all takes away what it has, because its channel is closing.
 type ConsumerCredit struct {
 	Consumer uint64
 	Credit
@@ -251,7 +249,7 @@ type Call struct {
 }
 
 // IfExpired reports whether the call prepares the deletion of a queue that has expired, which any use since forbids. It has no field of
-// its own, so a master of an earlier version reads it as IfUnused.
+// its own on the wire.
 func (m *Call) IfExpired() bool { return m.Op == OpPrepareDelete && m.NoAck }
 
 // Published names a publish of this session: that of the Number of the origin Ref. The zero value is none.
@@ -318,8 +316,7 @@ type Result struct {
 	Nack        bool
 }
 
-// Reply answers a Call (master to node). With ID 0 it answers none, and tells a consumer its Turn; a node of an older
-// version ignores that.
+// Reply answers a Call (master to node). With ID 0 it answers none, and tells a consumer its Turn.
 type Reply struct {
 	Header
 	ID        uint64

@@ -46,7 +46,7 @@ export const timeCharts = (nodes, about) => [
 ];
 
 /**
- * A node that does not measure a figure, as one of an older version, has only zeros.
+ * A node that does not measure a figure has only zeros.
  * @param {unknown} details
  */
 const measured = (details) => levels(details).some(([, n]) => n > 0);

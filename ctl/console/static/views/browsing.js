@@ -61,7 +61,10 @@ export class Browsing {
     this.view.paint();
   }
 
-  /** @param {number[]} pages */
+  /**
+   * @param {number[]} pages
+   * @returns {Promise<{ found: Browsing['found'], failure: string }>}
+   */
   async #list(pages) {
     try {
       const select = { ...this.conditions, limit: pageSize, after: pages.at(-1) || undefined };

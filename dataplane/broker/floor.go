@@ -69,12 +69,26 @@ func (n *Node) yieldLeadership(ctx context.Context, to []string) {
 	}
 }
 
-// convert proposes RaiseFloor. After a failure, reachFloor tries again.
+// convert enables the flags of the floor. If every member has run the previous release, it uses the command which that release knows too, so that
+// the operator can still roll back. After a failure, reachFloor tries again.
 func (n *Node) convert(ctx context.Context) {
-	n.log.Warn("converting the stopped cluster of an older release; there is no way back, and every member must run this release from now on")
+	var older bool
+	n.meta.View(func(s *state.State) {
+		older = slices.ContainsFunc(state.FloorFeatures(), func(name string) bool {
+			_, unsupported := s.Unsupported(name)
+			return unsupported
+		})
+	})
+	var command state.Command = &state.EnableFeature{Names: state.FloorFeatures()}
+	if older {
+		command = &state.RaiseFloor{Names: state.FloorFeatures()}
+		n.log.Warn("converting the stopped cluster of an older release; there is no way back, and every member must run this release from now on")
+	} else {
+		n.log.Warn("enabling the feature flags of release " + state.FloorRelease + ", which this release needs; a rollback to that release stays possible")
+	}
 	ctx, cancel := context.WithTimeout(ctx, conversionTimeout)
 	defer cancel()
-	r, err := n.meta.Propose(ctx, &state.RaiseFloor{Names: state.FloorFeatures()})
+	r, err := n.meta.Propose(ctx, command)
 	if err == nil {
 		err = r.Refusal()
 	}

@@ -237,3 +237,16 @@ func nodeWaitsForDisabledFlag(t *testing.T, older, previous string) {
 	awaitStored(t, c)
 	takeAllStored(t, c, 1)
 }
+
+// disabledFlagKeepsTheWayBack: a stopped node of the previous release, whose flag was never enabled, serves with this build and can go back.
+func disabledFlagKeepsTheWayBack(t *testing.T, older, previous string) {
+	c := startOld(t, 1, "", older)
+	harness.DeclareQueue(t, c, 1, "kept")
+	publishBacklog(t, c, "", "kept")
+	for _, binary := range []string{previous, cluster.Binary(t), previous} {
+		c.StopNode(1)
+		c.Install(1, binary)
+		c.StartNode(1)
+	}
+	awaitWhole(t, c, "kept", backlog)
+}

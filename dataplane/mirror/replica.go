@@ -86,7 +86,7 @@ type joiner struct {
 
 	requested bool // an operator asks for it
 	declined  bool // it has nothing to offer, and nobody asks for a copy
-	gives     bool // it can be asked for messages (retrieve.go)
+	offered   bool // it has said what it holds, so it can be asked for messages (retrieve.go)
 	// cancelled says that an operator has cancelled the mirror's synchronisation.
 	cancelled   bool
 	paused      int    // ticks until it is tried again

@@ -65,7 +65,7 @@ func (r *Replica) askAll(lost []backingqueue.Range) {
 		j, joins := r.joiners[m]
 		switch {
 		case m == r.self:
-		case j.gives, r.recorded(m):
+		case j.offered, r.recorded(m):
 			r.retrieve(m, lost)
 		case joins && (j.whole || lost[len(lost)-1].Last >= j.baseline):
 			r.beginAnew(m) // then it offers all that it holds

@@ -67,7 +67,6 @@ type syncMessage struct {
 	returner bool
 	from, to uint64 // Batch: the master holds nothing below to that the mirror lacks once it has taken this; Found: what Want named up to to is answered
 	held     *roaring64.Bitmap
-	gives    bool // Offer: the mirror can be asked with Want; every release since 0.7.0 says so
 
 	number uint64               // Batch, Ack
 	stored uint64               // Ack: the newest batch that is on disk with all before it
@@ -89,7 +88,7 @@ func (m *syncMessage) encode() []byte {
 		if err != nil {
 			panic(fmt.Sprintf("mirror: a bitmap cannot be written to memory: %v", err))
 		}
-		return wire.AppendBool(wire.AppendBytes(b, held), m.gives)
+		return wire.AppendBool(wire.AppendBytes(b, held), true) // a master of 0.7.0 sends Want only to a mirror that says this
 	case syncBatch:
 		return appendRanges(wire.AppendUint(wire.AppendUint(b, m.number), m.to), m.gone)
 	case syncWant, syncFound:
@@ -126,7 +125,6 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 		if err != nil {
 			return fmt.Errorf("%w: read a mirror's offer: %w", ErrDefect, err)
 		}
-		m.gives = n > 8 && r.Bool()
 	case syncBatch:
 		m.number, m.to, m.gone = r.Uint(), r.Uint(), readRanges(&r)
 		m.count = n - 7

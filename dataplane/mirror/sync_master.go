@@ -24,7 +24,6 @@ type syncRun struct {
 	offers     []offer // that reach beyond the cursor, in order
 	uncompared int     // how many messages the offers name beyond the cursor
 	copying    bool    // the first offer has come, and the mirror is to be filled
-	gives      bool    // the mirror can be asked for messages
 	verdict    Verdict // about the next batch
 	finished   bool    // the last batch is sent
 	progress   Progress
@@ -200,7 +199,7 @@ func (r *Replica) runOf(node string, incarnation uint64, m *syncMessage) *syncRu
 // takeOffer notes what a mirror holds. One that holds nothing takes part only if somebody asks for it.
 func (r *Replica) takeOffer(run *syncRun, m *syncMessage) error {
 	j := r.joiners[run.mirror]
-	j.gives = j.gives || m.gives
+	j.offered = true
 	declines := !run.copying && !r.copiesTo(run.mirror, j) && !m.returner && m.from == 0 && r.onlyBackfilled(m.held)
 	j.declined, j.interrupted = j.declined || declines, ""
 	r.joiners[run.mirror] = j
@@ -211,7 +210,7 @@ func (r *Replica) takeOffer(run *syncRun, m *syncMessage) error {
 		run.copying, run.cursor = true, m.from // the mirror has what lies below from an earlier run
 		r.env.Report(r.event(SyncStarted, run.mirror, r.below(run.baseline), ""))
 	}
-	run.gives, run.ticks = m.gives, 0
+	run.ticks = 0
 	run.offers = append(run.offers, offer{m.to, m.held})
 	run.uncompared += int(m.held.GetCardinality())
 	return nil

@@ -108,7 +108,7 @@ func (r *Replica) offerStep() (more bool) {
 	}
 	r.refused = false
 	m := syncMessage{
-		kind: syncOffer, epoch: in.epoch, id: in.id, returner: r.returner, from: in.offered, to: r.meta.baseline, held: roaring64.New(), gives: true,
+		kind: syncOffer, epoch: in.epoch, id: in.id, returner: r.returner, from: in.offered, to: r.meta.baseline, held: roaring64.New(),
 	}
 	n := 0
 	for seq, ok := r.q.Next(in.offered); ok && seq < r.meta.baseline; seq, ok = r.q.Next(seq + 1) {

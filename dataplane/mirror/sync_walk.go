@@ -158,8 +158,6 @@ func (w *window) gone() (removed []backingqueue.Range, err error) {
 		return nil, err
 	}
 	run.progress.Discarded += uint64(positionsIn(removed))
-	if run.gives {
-		r.retrieve(run.mirror, wanted)
-	}
+	r.retrieve(run.mirror, wanted)
 	return removed, nil
 }

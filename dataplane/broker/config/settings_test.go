@@ -20,6 +20,11 @@ func checkSettings(t *testing.T, c *Config) {
 	again, warnings, err := Parse("settings", []byte(text))
 	// The keys of single sign-on warn until they make a whole; see TestSignOnThatCannotWork.
 	warnings = slices.DeleteFunc(warnings, func(w Warning) bool { return w.Line == 0 && strings.Contains(w.Text, "management.oauth_") })
+	// Settings that contradict each other but are unused are printed as they are, and so warn again.
+	warnings = slices.DeleteFunc(warnings, func(w Warning) bool {
+		overridden := c.LoadsDefinitions() && strings.HasPrefix(w.Text, "warren.default_vhosts has no effect")
+		return overridden || strings.Contains(w.Text, "The node starts all the same")
+	})
 	if err != nil || len(warnings) > 0 {
 		t.Fatalf("error %v, warnings %v, of\n%s", err, warnings, text)
 	}

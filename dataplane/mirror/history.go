@@ -46,7 +46,8 @@ func (r *Replica) outdated() bool { return r.standing.Extent() == standing.Outda
 // MayHoldLostMessages reports whether this copy may have messages that its queue lacks, although the record does not know of that. The
 // record's knowledge is of another store if this one is outdated. Once such a copy follows the master, it knows which messages are wanted.
 func (r *Replica) MayHoldLostMessages() bool {
-	return r.outdated() || (!r.Synchronised() && len(r.held(r.meta.lost.wanted)) > 0)
+	holdsWanted := !r.Synchronised() && len(r.held(r.meta.lost.wanted)) > 0
+	return r.outdated() || holdsWanted
 }
 
 // KeepEnd is called before a copy is deleted that has returned after its queue continued from a shorter copy. It sets aside the

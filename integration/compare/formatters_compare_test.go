@@ -29,7 +29,7 @@ var formatters = []string{"", "json", "erlang", "csv", "table", "pretty_table"}
 // side is one of the two brokers.
 type side struct {
 	uri string
-	// names replaces the placeholders of testdata/formatters.txt.
+	// names puts this cluster's real names into the command lines of testdata/formatters.txt.
 	names *strings.Replacer
 	// run runs command lines in their order, at the first node unless they name another.
 	run func(lines ...[]string) []cluster.Result

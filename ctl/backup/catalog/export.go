@@ -196,7 +196,7 @@ func (e *exporter) recreationOf(p *state.Parameter) *state.SetParameter {
 	if e.fromJSON { // the releases whose backups have only definitions had no tagged sites
 		set.Site = e.s.ClusterName()
 	}
-	if set.Position != nil || !e.fromJSON && e.s.KeepsPositions() {
+	if set.Position != nil || (!e.fromJSON && e.s.KeepsPositions()) {
 		return set
 	}
 	vhost, name, local := check.ShovelSource(set)

@@ -150,7 +150,7 @@ func TestLostMajorityFormsNothing(t *testing.T) {
 func TestClustersStayApart(t *testing.T) {
 	c := newCluster(t, "a", "b", "c")
 	c.start("a", "b", "c")
-	c.propose("a", vhost(1))
+	c.propose("c", vhost(1)) // through c, which therefore has the entry when it is killed
 	for _, n := range []string{"a", "b", "c"} {
 		c.kill(n)
 	}

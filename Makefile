@@ -49,7 +49,7 @@ install: bin/warren ## install the binary with its other names, manual pages and
 	packaging/install.sh install "$(DESTDIR)$(PREFIX)"
 
 # After `make`, `sudo make install` finds the binary up to date, so root needs no Go.
-bin/warren: go.mod go.sum $(shell find ctl dataplane metadata retry -type f ! -path '*/testdata/*' ! -name '*_test.go' ! -name '* *')
+bin/warren: go.mod go.sum $(shell find ctl dataplane metadata -type f ! -path '*/testdata/*' ! -name '*_test.go' ! -name '* *')
 	$(BUILD)
 
 clean: ## remove what was built, and the data of local clusters
@@ -74,7 +74,7 @@ lint-scripts: ## ESLint and tsc, Flake8 and mypy, ShellCheck; installs them
 	.ci/lint/run
 
 docs: ## write the lists of docs/ that are generated from the code
-	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/metrics ./ctl/management ./ctl/node ./integration/repository
+	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/monitor/metrics ./ctl/management ./ctl/node ./integration/repository
 
 api-check: ## check that the Go packages with examples are compatible with the last release (needs the history)
 	.ci/apidiff

@@ -12,10 +12,10 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

@@ -8,7 +8,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

@@ -18,7 +18,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/broker/crowdtest"
+	"warren/dataplane/broker/brokertest/crowdtest"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/integration/harness"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 const (

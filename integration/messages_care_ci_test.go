@@ -10,7 +10,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/selection"
+	"warren/dataplane/queue/selection"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

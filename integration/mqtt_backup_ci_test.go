@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

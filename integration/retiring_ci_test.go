@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/dataplane/broker/datadir"
+	"warren/dataplane/broker/host/datadir"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

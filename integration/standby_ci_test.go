@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"warren/ctl/backup/standby"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

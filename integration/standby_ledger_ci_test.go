@@ -14,7 +14,7 @@ import (
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // jobLedger follows numbered jobs, which a worker passes from the queue todo to the queue doing, where another finishes them.

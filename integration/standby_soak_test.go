@@ -23,7 +23,7 @@ import (
 	"warren/ctl/backup/standby"
 	"warren/integration/cluster"
 	"warren/integration/harness"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // BenchmarkStandby follows three nodes over a line with a round trip of 50 ms. All masters are on the node behind that line. MESSAGES= is

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"testing"
 
-	"warren/dataplane/stomp/stomptest"
+	"warren/dataplane/door/stomp/stomptest"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

@@ -53,7 +53,7 @@ CRASHES   ?= 30
 soak: ## run the tests that take longer than `make test` may (hours)
 	$(MAKE) simulate HISTORIES=1000
 	SEEDS=$(SEEDS) SEED=$(SEED) $(GO) test -timeout 12h -count=1 -v -run 'TestSimulation$$' ./dataplane/gm/gmtest ./dataplane/mirror ./dataplane/queue
-	CRASHES=$(CRASHES) $(GO) test -timeout 2h -count=1 -v -run 'TestKill$$' ./dataplane/backingqueue/store
+	CRASHES=$(CRASHES) $(GO) test -timeout 2h -count=1 -v -run 'TestKill$$' ./dataplane/storage/store
 	.ci/tagged soak -timeout 12h -v
 
 # The test's mounts are in a namespace of their own, so that no other program holds them.
@@ -106,7 +106,7 @@ simulate-fixed: ## play the histories that CI plays, and some of them twice
 	$(MAKE) simulate-processes SEED=1711100 FAULTS=20 SIMULATE_TIMEOUT=20m
 	$(MAKE) replay SEED=21 HISTORIES=3 FAULTS=20 SIMULATE_TIMEOUT=20m
 
-COVERED = warren/dataplane/gm,warren/dataplane/mirror,warren/dataplane/broker/shovel,warren/dataplane/broker/federation,warren/ctl/adopt,warren/ctl/backup
+COVERED = warren/dataplane/gm,warren/dataplane/mirror,warren/dataplane/broker/bridge/shovel,warren/dataplane/broker/bridge/federation,warren/ctl/adopt,warren/ctl/backup
 simulate-coverage: HISTORIES = 8
 simulate-coverage: ## print which shares of the ring, the bridges, adoption and restore the random histories execute
 	@export SEEDS=$(HISTORIES); $(SIMULATION) -coverpkg $(COVERED) -coverprofile $(CURDIR)/bin/simulation.cover \

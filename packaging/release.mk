@@ -54,4 +54,4 @@ manifests: $(KUBERNETES)/bin/helm ## give the Helm chart the version, and write 
 	$< template warren packaging/helm/warren --set auth.existingSecret=warren | sed '/^$$/d' > packaging/kubernetes/warren.yaml
 
 record-names: ## at a release: record its commands, options, columns, keys, routes and metrics, which must stay from then on
-	WARREN_WRITE_NAMES=1 $(GO) test -count=1 -run '^TestReleased' ./ctl/command ./ctl/metrics ./ctl/management ./dataplane/broker/config
+	WARREN_WRITE_NAMES=1 $(GO) test -count=1 -run '^TestReleased' ./ctl/command ./ctl/monitor/metrics ./ctl/management ./dataplane/broker/config

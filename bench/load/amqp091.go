@@ -11,8 +11,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/bench/ledger"
-	"warren/bench/wire"
+	"warren/bench/load/ledger"
+	"warren/bench/load/wire"
 )
 
 const (

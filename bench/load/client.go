@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/bench/hist"
+	"warren/bench/load/hist"
 )
 
 // client is what a Publisher and a Consumer have in common: how they end, and how they measure a stall.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"warren/bench/hist"
-	"warren/bench/ledger"
-	"warren/bench/wire"
+	"warren/bench/load/hist"
+	"warren/bench/load/ledger"
+	"warren/bench/load/wire"
 )
 
 // readConfirms reads until the connection ends. base is how many messages were sent before this connection: its delivery

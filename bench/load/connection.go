@@ -3,7 +3,7 @@ package load
 import (
 	"context"
 
-	"warren/bench/wire"
+	"warren/bench/load/wire"
 )
 
 // Library is the AMQP client that a publisher or consumer uses.

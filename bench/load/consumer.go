@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/bench/hist"
-	"warren/bench/ledger"
-	"warren/bench/wire"
+	"warren/bench/load/hist"
+	"warren/bench/load/ledger"
+	"warren/bench/load/wire"
 )
 
 // ConsumerConfig says what a consumer does.

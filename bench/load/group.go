@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/bench/hist"
-	"warren/bench/ledger"
+	"warren/bench/load/hist"
+	"warren/bench/load/ledger"
 )
 
 // Plan is a load: what its publishers and consumers do.

@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"warren/bench/fakebroker"
-	"warren/bench/ledger"
+	"warren/bench/load/fakebroker"
+	"warren/bench/load/ledger"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

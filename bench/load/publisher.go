@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/bench/hist"
-	"warren/bench/ledger"
+	"warren/bench/load/hist"
+	"warren/bench/load/ledger"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/bench/chain"
+	"warren/bench/measure/chain"
 	"warren/bench/proc"
 )
 

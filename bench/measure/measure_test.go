@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"warren/bench/fakebroker"
-	"warren/bench/hist"
-	"warren/bench/ledger"
 	"warren/bench/load"
+	"warren/bench/load/fakebroker"
+	"warren/bench/load/hist"
+	"warren/bench/load/ledger"
 	"warren/bench/peer"
 )
 

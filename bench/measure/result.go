@@ -3,9 +3,9 @@ package measure
 import (
 	"time"
 
-	"warren/bench/hist"
-	"warren/bench/ledger"
 	"warren/bench/load"
+	"warren/bench/load/hist"
+	"warren/bench/load/ledger"
 	"warren/bench/peer"
 	"warren/bench/proc"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"warren/bench/hist"
 	"warren/bench/load"
+	"warren/bench/load/hist"
 )
 
 // Strategies of synchronisation.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"warren/bench/ledger"
 	"warren/bench/load"
+	"warren/bench/load/ledger"
 	"warren/bench/proc"
 )
 

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"warren/bench/wire"
-	"warren/ctl/localcluster"
+	"warren/bench/load/wire"
+	"warren/ctl/command/localcluster"
 )
 
 // pollSync is how often a queue is looked at until it is synchronised, after the command has returned.

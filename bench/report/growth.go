@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"warren/bench/chart"
 	"warren/bench/measure"
+	"warren/bench/report/internal/chart"
 )
 
 const growthHead = `# Growth

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"warren/bench/chart"
 	"warren/bench/measure"
+	"warren/bench/report/internal/chart"
 )
 
 // leastLatency is where the axes of latencies begin, in milliseconds.

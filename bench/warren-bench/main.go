@@ -1,4 +1,4 @@
-// Command warren-bench measures clusters of AMQP 0-9-1 brokers; package bench/command is its command line.
+// Command warren-bench measures clusters of AMQP 0-9-1 brokers; package bench/warren-bench/internal/command is its command line.
 package main
 
 import (
@@ -7,7 +7,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"warren/bench/command"
+	"warren/bench/warren-bench/internal/command"
 )
 
 func main() {

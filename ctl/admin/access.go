@@ -1,6 +1,6 @@
 package admin
 
-import "warren/dataplane/info"
+import "warren/dataplane/base/info"
 
 // Requests about users, permissions, limits, parameters and definitions. Changes return when every node that can be reached has applied
 // them.

@@ -3,10 +3,10 @@ package admin
 import (
 	"time"
 
-	"warren/ctl/history"
-	"warren/ctl/series"
-	"warren/dataplane/info"
-	"warren/dataplane/vitals"
+	"warren/ctl/admin/history"
+	"warren/ctl/admin/series"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/vitals"
 )
 
 // NodeActivity is what a node has counted since it started.

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 
 	"github.com/vmihailenco/msgpack/v5"
 	"go.uber.org/goleak"

@@ -1,6 +1,6 @@
 package admin
 
-import "warren/dataplane/info"
+import "warren/dataplane/base/info"
 
 // Requests about virtual hosts that are taken over from another cluster. Each may be repeated. Error: CodeRefused, with what to do.
 const (

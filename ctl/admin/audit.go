@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"reflect"
 
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 // An audit sees the actions of operators, which change something, with their outcome.

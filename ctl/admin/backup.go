@@ -1,8 +1,8 @@
 package admin
 
 import (
-	"warren/dataplane/snapshot"
-	"warren/metadata/clock"
+	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/clock"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

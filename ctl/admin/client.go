@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/link"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // Client asks one node over one connection, one request at a time: it is for one goroutine. After any error that is not an

@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Requests about clients, over the whole cluster.

@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Requests about the life of nodes and of the cluster. A node whose application is stopped answers Status, ClusterStatus, Stop, StartApp,

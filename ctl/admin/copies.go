@@ -1,8 +1,8 @@
 package admin
 
 import (
-	"warren/ctl/history"
-	"warren/dataplane/info"
+	"warren/ctl/admin/history"
+	"warren/dataplane/base/info"
 )
 
 // Requests about the copies of all queues, and about what became of them and would.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestRequestMayTakeAnHour(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"warren/dataplane/selection"
+	"warren/dataplane/queue/selection"
 )
 
 // Requests about the messages of a queue. Errors: CodeNotFound, CodeRefused, CodeDenied and CodeUnavailable.

@@ -1,6 +1,6 @@
 package admin
 
-import "warren/dataplane/info"
+import "warren/dataplane/base/info"
 
 // PeekQuery asks for Count messages after the first Offset, with Truncate bytes of each body at most. In a stream, Offset is that of the
 // first message.

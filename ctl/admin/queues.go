@@ -1,6 +1,6 @@
 package admin
 
-import "warren/dataplane/info"
+import "warren/dataplane/base/info"
 
 // Requests about queues. Unless they say otherwise, they fail with CodeNoSuchVHost or CodeNotFound if the queue does not exist.
 const (

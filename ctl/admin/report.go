@@ -3,8 +3,8 @@ package admin
 import (
 	"slices"
 
-	"warren/dataplane/info"
-	"warren/dataplane/vitals"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/vitals"
 )
 
 // Report has a node examine itself. The sections run concurrently, each with its own timeout, so that a disk that

@@ -3,9 +3,9 @@ package admin
 import (
 	"time"
 
-	"warren/ctl/series"
+	"warren/ctl/admin/series"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Requests about a node's process. What they set lasts until the node restarts.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"warren/dataplane/link"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // Serve answers the requests of one client on conn, one after the other, until the client closes, ctx is done, or the

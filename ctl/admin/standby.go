@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 	"warren/metadata/state"
 )
 

@@ -12,9 +12,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 	"warren/metadata/policy"

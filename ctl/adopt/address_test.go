@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp/outbound"
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/property"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/exchange"
-	"warren/dataplane/info"
 )
 
 // align has the other side route as the home does, and returns the part of the home that moves. It deletes no queue.

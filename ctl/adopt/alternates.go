@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/policy"
 )
 

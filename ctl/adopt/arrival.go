@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/policy"
 )
 

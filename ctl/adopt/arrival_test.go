@@ -9,7 +9,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/metadata/parameter"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
-	"warren/retry"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 )
 
 // A round finds only what a consumer would be given. The audit, which ends an account, counts the rest (adoption.md, The account).

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
 	"warren/metadata/parameter"
 )

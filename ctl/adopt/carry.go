@@ -8,11 +8,11 @@ import (
 	"math"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/broker/transfer"
+	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/retry"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 )
 
 const (

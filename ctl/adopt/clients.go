@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

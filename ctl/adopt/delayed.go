@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"slices"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/exchange"
-	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )

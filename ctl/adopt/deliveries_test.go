@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/bridge"
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
 	"warren/metadata/parameter"
 )

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"sync"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/door/mqtt"
 	"warren/dataplane/message/field"
-	"warren/dataplane/mqtt"
 	"warren/metadata/state"
 )
 

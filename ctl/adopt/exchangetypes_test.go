@@ -3,7 +3,7 @@ package adopt
 import (
 	"testing"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 )
 
 func TestExchangesWithoutAPluginStayBehind(t *testing.T) {

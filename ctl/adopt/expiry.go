@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/retry"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 )
 
 // A queue with x-expires has no consumers while it moves, and would take its messages with it. Warren lets no queue expire meanwhile.

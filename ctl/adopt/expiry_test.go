@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
 	"warren/metadata/parameter"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // What Warren's queues can do and RabbitMQ's cannot. The way back does without it.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestArgumentsThatRabbitMQRefuses(t *testing.T) {

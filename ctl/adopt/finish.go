@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // recountTimeout is how long a finish waits for the mover to count the streams.

@@ -9,8 +9,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // followsDuringMove reports whether the definition with this key is imported again while messages move. The mover copies the

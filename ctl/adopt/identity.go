@@ -13,11 +13,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
-	"warren/retry"
 )
 
 // probeWait is how long a new exchange may take to be listed by every node of its cluster.

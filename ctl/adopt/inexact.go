@@ -6,9 +6,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
-	"warren/dataplane/info"
 	"warren/dataplane/message/field"
 )
 

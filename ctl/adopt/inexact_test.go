@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/base/info"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 )
 
 func TestListedBindingsThatMayHaveLostTheirType(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 const (

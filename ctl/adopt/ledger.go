@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/field"
 	"warren/metadata/parameter"
 	"warren/metadata/state"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/ctl/reach"
-	"warren/dataplane/info"
-	"warren/dataplane/loss"
+	"warren/ctl/admin/reach"
+	"warren/dataplane/base/info"
+	"warren/dataplane/exchange/loss"
 )
 
 // A move takes at most leastMoveMillis, and millisPerMessage for each message. Both are far above what moves take.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"warren/dataplane/broker/bridge"
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 )
 
 func TestQueuesOfADeadNodeAreListedAsUncounted(t *testing.T) {

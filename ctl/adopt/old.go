@@ -20,12 +20,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/network/reissue"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/info"
-	"warren/dataplane/reissue"
+	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 const (

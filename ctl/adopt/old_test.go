@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/metadata/parameter"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/stream"
 	"warren/metadata/parameter"
 	"warren/metadata/state"

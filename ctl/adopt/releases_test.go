@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 )
 
 func TestWhatAReleaseImpliesIsNamed(t *testing.T) {

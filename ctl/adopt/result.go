@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/parameter"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/metadata/parameter"
 )
 

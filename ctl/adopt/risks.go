@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/exchange"
-	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

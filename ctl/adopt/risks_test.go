@@ -3,9 +3,9 @@ package adopt
 import (
 	"testing"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/base/info"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 )
 
 // RabbitMQ's shovel from an exchange has a server-named queue that goes with its connection.

@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/retry"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 )
 
 const (

@@ -11,12 +11,12 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge"
-	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )

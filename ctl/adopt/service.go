@@ -15,12 +15,12 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // Service adopts virtual hosts on one node. No field may be left out. Its methods may be called from any goroutine.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // What the arguments and policies of a listed queue amount to, in either cluster.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/loss"
+	"warren/dataplane/exchange/loss"
 )
 
 // arrivals compare what was sent to a queue with what its destination holds.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 )
 
 // side is a virtual host in one of the two clusters.

@@ -13,9 +13,9 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/base/info"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/broker/transfer"
+	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 )

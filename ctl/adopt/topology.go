@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/broker/federation"
-	"warren/dataplane/broker/shovel"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/bridge/federation"
+	"warren/dataplane/broker/bridge/shovel"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 

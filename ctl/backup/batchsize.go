@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // smallestBatch crosses a line of a few kilobytes a second within callTimeout.

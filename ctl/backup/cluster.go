@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/info"
-	"warren/retry"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/retry"
 )
 
 const (

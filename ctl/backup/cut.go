@@ -9,7 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // The cut (docs/design/backup.md, The cut). All queues are watched, and only then is any of them marked. So there is a moment that lies

@@ -7,7 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/catalog"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // clearDefaults removes what the configuration has given a new cluster's first virtual host, where the backup says how

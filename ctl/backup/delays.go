@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/backup/archive"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // A round outlasts faults for minutes before it fails. Meanwhile the cut grows old, and an operator wants to know why.

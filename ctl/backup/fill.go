@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 	"warren/metadata/state"
 )
 

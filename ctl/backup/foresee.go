@@ -7,8 +7,8 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/message"
-	"warren/dataplane/snapshot"
-	"warren/metadata/clock"
+	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 

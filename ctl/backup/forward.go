@@ -8,9 +8,9 @@ import (
 
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // No message of the backup moves on before the restore is whole: until then it is in the queue that counts it. The queues

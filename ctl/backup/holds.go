@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"warren/ctl/backup/catalog"
-	"warren/ctl/why"
+	"warren/ctl/monitor/why"
 	"warren/metadata/parameter"
 )
 

@@ -9,7 +9,7 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/message"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // Meter limits and reports the progress of a backup or a restore.

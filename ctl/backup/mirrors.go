@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // A mirror that has missed messages of a restore does not catch up by itself if ha-sync-mode is manual.

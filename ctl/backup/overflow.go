@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/message"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 

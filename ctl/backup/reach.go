@@ -8,7 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
-	"warren/dataplane/loss"
+	"warren/dataplane/exchange/loss"
 	"warren/dataplane/queue"
 )
 

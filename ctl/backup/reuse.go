@@ -9,7 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // earlier are the blocks that the directory has of a queue, by the term in which they were last known to be right.

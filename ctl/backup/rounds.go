@@ -8,9 +8,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // A restore works in rounds. A queue that fails or waits is put off to the next round, so it holds up no other.

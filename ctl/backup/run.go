@@ -12,7 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/parameter"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // A follower finds a few new messages in each of many queues, and is far away. A round trip for each would make its rounds long.

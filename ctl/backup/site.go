@@ -13,7 +13,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/loss"
+	"warren/dataplane/exchange/loss"
 	"warren/dataplane/message"
 	"warren/metadata/state"
 )

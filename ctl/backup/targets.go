@@ -10,9 +10,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // A message that was passed on is subject to the rules of its target, which cannot tell it from others. So a restore

@@ -6,8 +6,8 @@ import (
 
 	"warren/ctl/backup/archive"
 	"warren/dataplane/message"
-	"warren/dataplane/snapshot"
-	"warren/metadata/clock"
+	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/clock"
 )
 
 // The messages of a backup have the even time of their cluster. A restore gives them that of its target (docs/design/time.md).

@@ -13,8 +13,8 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
-	"warren/dataplane/snapshot"
-	"warren/metadata/clock"
+	"warren/dataplane/mirror/snapshot"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 

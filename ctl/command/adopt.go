@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
+	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
-	"warren/retry"
 )
 
 // warren adopt. The nodes do the work: the command may be stopped at any moment.

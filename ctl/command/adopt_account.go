@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
-	"warren/retry"
 )
 
 // accountTimeout is how long the account of a move is waited for while the mover fails and moves nothing.

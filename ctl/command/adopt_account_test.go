@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestWhatIsDroppedFailsAMove(t *testing.T) {

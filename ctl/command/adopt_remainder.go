@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // A command without --vhost speaks for the whole old cluster, so it also looks at what is not being adopted.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"maps"
 
-	"warren/ctl/format"
+	"warren/ctl/admin/format"
 )
 
 // How a command answers programs. With the formatter json, every command prints one document that has the keys of RabbitMQ's.

@@ -13,14 +13,14 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin"
+	"warren/ctl/admin/format"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/cold"
-	"warren/ctl/backup/scratch"
-	"warren/ctl/format"
-	"warren/ctl/launch"
+	"warren/ctl/command/internal/scratch"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/vfs"
 )
 
 // "warren backup": its command lines. What it prints is in backup_output.go.

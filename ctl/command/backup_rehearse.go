@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/ctl/backup/scratch"
+	"warren/ctl/command/internal/scratch"
 )
 
 // rehearse is "warren backup rehearse".

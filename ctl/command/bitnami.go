@@ -3,8 +3,8 @@ package command
 import (
 	"errors"
 
-	"warren/ctl/bitnami"
-	"warren/ctl/volume"
+	"warren/ctl/command/internal/bitnami"
+	"warren/ctl/command/internal/volume"
 	"warren/dataplane/broker/config"
 )
 

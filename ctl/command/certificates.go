@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/health"
+	"warren/ctl/admin/format"
+	"warren/ctl/monitor/health"
 )
 
 func certificatesCommand() command {

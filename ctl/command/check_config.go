@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"warren/ctl/launch"
+	"warren/ctl/node/launch"
 )
 
 // checkConfigCommand is "warren check-config".

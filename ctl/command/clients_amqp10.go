@@ -3,8 +3,8 @@ package command
 import (
 	"slices"
 
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 // amqp10Columns are those of RabbitMQ 3.13, in its order.

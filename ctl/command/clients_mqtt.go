@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 // mqttVersion takes the protocol of an MQTT connection apart. As in RabbitMQ, the version of MQTT 3.1 is {3,1,0}.

@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"testing"
 
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 func TestVersionsOfMQTT(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin"
-	"warren/ctl/localcluster"
+	"warren/ctl/command/localcluster"
 )
 
 // "warren cluster": a local cluster of real processes.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/redact"
+	"warren/ctl/admin/format"
+	"warren/ctl/monitor/redact"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // The configuration, the report, and queues that do not answer.

@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/ctl/launch"
-	"warren/ctl/localcluster/porttest"
-	"warren/dataplane/info"
+	"warren/ctl/command/localcluster/porttest"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/info"
 	"warren/dataplane/link"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin"
-	"warren/ctl/disconnect"
-	"warren/ctl/localcluster"
-	"warren/dataplane/info"
+	"warren/ctl/command/localcluster"
+	"warren/ctl/monitor/disconnect"
+	"warren/dataplane/base/info"
 	"warren/metadata/state"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // An upgrade names the queues that keep it waiting, while it waits and when it gives up.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 // column is one column that a list offers of rows of type R. figure: its value may not be known for a row.

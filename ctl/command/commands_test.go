@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Every command of the tools of RabbitMQ 3.10.8 (recorded from their help) is one of ours, with help and completion.

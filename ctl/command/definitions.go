@@ -11,11 +11,11 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/admin/format"
+	"warren/ctl/command/internal/private"
 	"warren/ctl/definitions"
-	"warren/ctl/format"
-	"warren/ctl/private"
+	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/textfile"
 )
 
 // Export and import of definitions: files of RabbitMQ's form, in both directions.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/health"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/ctl/monitor/health"
+	"warren/dataplane/base/info"
 )
 
 // rabbitmq-diagnostics: checks with exit status 0 or 69, and what they look at.

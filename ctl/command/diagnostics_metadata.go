@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // metadataCheck is the command for the HTTP API's health check metadata-store/initialized.

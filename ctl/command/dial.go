@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"warren/ctl/locate"
+	"warren/ctl/admin/locate"
 	"warren/dataplane/link"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/ctl/locate"
-	"warren/dataplane/info"
+	"warren/ctl/admin/locate"
+	"warren/dataplane/base/info"
 	"warren/dataplane/link"
 )
 

@@ -13,9 +13,9 @@ import (
 	"unicode"
 
 	"warren/ctl/admin"
-	"warren/ctl/doctor"
-	"warren/ctl/format"
-	"warren/ctl/locate"
+	"warren/ctl/admin/format"
+	"warren/ctl/admin/locate"
+	"warren/ctl/monitor/doctor"
 )
 
 // shownSubjects is how many queues, shovels or links of a finding are printed. The JSON has more.

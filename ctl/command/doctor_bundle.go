@@ -18,8 +18,8 @@ import (
 	"github.com/google/renameio/v2"
 
 	"warren/ctl/admin"
-	"warren/ctl/redact"
-	"warren/dataplane/info"
+	"warren/ctl/monitor/redact"
+	"warren/dataplane/base/info"
 )
 
 // bundleTimeout is how long one node may take for its part of a bundle.

@@ -3,7 +3,7 @@ package command
 import (
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestStatusAndWhyAreCommandsOfWarren(t *testing.T) {

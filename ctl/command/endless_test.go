@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/ctl/launch"
+	"warren/ctl/node/launch"
 )
 
 func TestEndlessFilesAreRefusedAtTheirLimits(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/textfile"
 )
 
 // withEnvFile adds to the environment what a file like RabbitMQ's rabbitmq-env.conf sets: lines NAME=VALUE, which stand for the variable

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/health"
+	"warren/ctl/monitor/health"
 )
 
 // expression is a fixed Erlang expression that a deployment tool sends, and its answer as Erlang prints it.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/locate"
+	"warren/ctl/admin/format"
+	"warren/ctl/admin/locate"
 )
 
 // Exit statuses of the tools: those of sysexits.h, used as RabbitMQ's tools use them.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/policy"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // fakeNode is a node with the state that a recorded session was made in.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Commands about links of federation, as RabbitMQ's plugin has them.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/locate"
-	"warren/dataplane/info"
+	"warren/ctl/admin/locate"
+	"warren/dataplane/base/info"
 	"warren/dataplane/link"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // What commands that take nodes or copies away do with the forecast.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/integration/conformance"
+	"warren/integration/compare/conformance"
 )
 
 // TestInventory: the tools know each command, option and column of RabbitMQ's, if only to refuse it with a reason.

@@ -13,10 +13,10 @@ import (
 	"slices"
 	"strings"
 
-	"warren/ctl/launch"
-	"warren/ctl/logoutput"
-	"warren/ctl/logtail"
-	"warren/ctl/redact"
+	"warren/ctl/command/internal/logoutput"
+	"warren/ctl/monitor/redact"
+	"warren/ctl/node/launch"
+	"warren/ctl/node/logtail"
 	"warren/dataplane/broker/config"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/ctl/launch"
-	"warren/dataplane/logcategory"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/logs/logcategory"
 )
 
 // logWith starts a node that only logs, and returns its standard error.

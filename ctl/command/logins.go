@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
+	"warren/ctl/admin/format"
 )
 
 // How often clients tried to log in.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
+	"warren/ctl/admin/format"
 )
 
 // The log and what happens, as operators watch them.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"warren/ctl/launch"
-	"warren/ctl/locate"
-	"warren/ctl/rabbitmqadmin"
-	"warren/ctl/redact"
-	"warren/dataplane/amqp"
+	"warren/ctl/admin/locate"
+	"warren/ctl/command/internal/rabbitmqadmin"
+	"warren/ctl/monitor/redact"
+	"warren/ctl/node/launch"
+	"warren/dataplane/door/amqp"
 )
 
 // SystemEnv is the world as it is.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/ctl/launch"
-	"warren/ctl/locate"
+	"warren/ctl/admin/locate"
+	"warren/ctl/node/launch"
 )
 
 // terminal runs warren itself, with an environment of its own.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"warren/ctl/rabbitmqadmin"
+	"warren/ctl/command/internal/rabbitmqadmin"
 )
 
 // Manual pages, made from the help texts, in the language of man(7).

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/locate"
+	"warren/ctl/admin/locate"
 )
 
 // Commands that change which nodes make up the cluster.

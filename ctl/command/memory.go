@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
+	"warren/ctl/admin/format"
 )
 
 // poolPairs are the pools for the document of memory_breakdown.

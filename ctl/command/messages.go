@@ -12,9 +12,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin"
+	"warren/ctl/admin/format"
 	"warren/ctl/backup"
-	"warren/ctl/format"
-	"warren/dataplane/selection"
+	"warren/dataplane/queue/selection"
 )
 
 // "warren messages": its command lines. The verbs are in messages_search.go, messages_tasks.go and messages_import.go.

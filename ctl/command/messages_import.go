@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/messagefile"
-	"warren/dataplane/selection"
-	"warren/retry"
+	"warren/ctl/admin/format"
+	"warren/ctl/admin/messagefile"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/base/retry"
 )
 
 const (

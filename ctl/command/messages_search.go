@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/messagefile"
-	"warren/dataplane/selection"
+	"warren/ctl/admin/format"
+	"warren/ctl/admin/messagefile"
+	"warren/dataplane/queue/selection"
 )
 
 // listedBytes is how much of each body a list shows.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/why"
-	"warren/dataplane/selection"
+	"warren/ctl/admin/format"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/queue/selection"
 )
 
 const (

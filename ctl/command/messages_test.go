@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	"warren/dataplane/selection"
+	"warren/dataplane/base/info"
+	"warren/dataplane/queue/selection"
 )
 
 // scriptedNode answers each request with the next of its rows or errors. Then its connection breaks.

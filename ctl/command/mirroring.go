@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/locate"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/ctl/admin/locate"
+	"warren/dataplane/base/info"
 )
 
 // Commands by which an operator decides about the masters of mirrored queues. RabbitMQ has none of them.

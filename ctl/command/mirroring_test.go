@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestTransfer(t *testing.T) {

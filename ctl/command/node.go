@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/locate"
-	"warren/dataplane/textfile"
+	"warren/ctl/admin/locate"
+	"warren/dataplane/base/files/textfile"
 )
 
 // Commands that wait for a node or stop one.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 // Commands that reach over all virtual hosts, or concern the node's own workings.

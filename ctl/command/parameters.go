@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/ctl/redact"
-	"warren/dataplane/info"
+	"warren/ctl/monitor/redact"
+	"warren/dataplane/base/info"
 	"warren/metadata/parameter"
 )
 

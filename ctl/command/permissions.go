@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Commands about what users may do.

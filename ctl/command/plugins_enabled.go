@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/launch"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/files/textfile"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
-	"warren/dataplane/textfile"
 )
 
 // eventPlugin is the one built-in function that is off until it is enabled: its events tell of all virtual hosts.

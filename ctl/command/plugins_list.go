@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 )
 
 // pluginsFile is where rabbitmq-plugins lists the plugins that are explicitly enabled. That is Warren's own file, with

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // The plugins of other protocols are built in like the rest, but they open ports, so they are off until they are enabled.

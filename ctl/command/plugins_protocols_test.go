@@ -10,8 +10,8 @@ import (
 	"github.com/dlclark/regexp2"
 
 	"warren/ctl/admin"
-	"warren/ctl/launch"
-	"warren/dataplane/info"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/info"
 )
 
 func TestPluginsOfProtocols(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dlclark/regexp2"
 
-	"warren/ctl/launch"
+	"warren/ctl/node/launch"
 	"warren/dataplane/broker/config"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin"
-	"warren/ctl/kubernetes"
+	"warren/ctl/command/internal/kubernetes"
 )
 
 // The commands of a pod's life: before its start, as its readiness probe, and before its stop.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/ctl/launch"
-	"warren/ctl/locate"
+	"warren/ctl/admin/locate"
+	"warren/ctl/node/launch"
 )
 
 func TestPluginsInAReadOnlyPod(t *testing.T) {

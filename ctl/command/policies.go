@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 // Commands about policies and operator policies, which differ in name only.

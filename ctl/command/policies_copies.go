@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/doctor"
-	"warren/ctl/format"
+	"warren/ctl/admin/format"
+	"warren/ctl/monitor/doctor"
 	"warren/metadata/policy"
 )
 

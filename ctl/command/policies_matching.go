@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 // Commands with which RabbitMQ's operators find and remove the policies that mirror queues.

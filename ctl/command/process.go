@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
+	"warren/ctl/admin/format"
 )
 
 // What rabbitmq-diagnostics tells of a node's process and its machine.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/health"
+	"warren/ctl/admin/format"
+	"warren/ctl/monitor/health"
 )
 
 // Commands about the members of quorum queues.

@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"warren/ctl/transcript"
+	"warren/integration/compare/transcript"
 )
 
 func TestMain(m *testing.M) {

@@ -8,10 +8,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"warren/ctl/launch"
-	"warren/ctl/locate"
-	"warren/dataplane/broker/datadir"
-	"warren/dataplane/broker/membership"
+	"warren/ctl/admin/locate"
+	"warren/ctl/node/launch"
+	"warren/dataplane/broker/cluster/membership"
+	"warren/dataplane/broker/host/datadir"
 )
 
 // recoverCommand is "warren recover": what an operator does when a majority is lost for good.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"warren/ctl/launch"
-	"warren/ctl/rabbitmqadmin"
-	"warren/integration/recorded"
+	"warren/ctl/command/internal/rabbitmqadmin"
+	"warren/ctl/node/launch"
+	"warren/integration/repository/recorded"
 )
 
 // appCommands visits the commands of warren itself.

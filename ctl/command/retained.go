@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
+	"warren/ctl/admin/format"
 )
 
 // Commands about MQTT's retained messages.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/doctor"
-	"warren/ctl/locate"
-	"warren/dataplane/info"
+	"warren/ctl/admin/locate"
+	"warren/ctl/monitor/doctor"
+	"warren/dataplane/base/info"
 )
 
 const retireLimit = 10 * time.Minute

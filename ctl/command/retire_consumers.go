@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/disconnect"
-	"warren/dataplane/info"
+	"warren/ctl/monitor/disconnect"
+	"warren/dataplane/base/info"
 )
 
 // checkConsumers refuses to disconnect consumers if that costs messages.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // scriptedClient is a connection whose requests first pass a hook. Like a real one, it breaks when a request is interrupted.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/doctor"
-	"warren/dataplane/info"
+	"warren/ctl/monitor/doctor"
+	"warren/dataplane/base/info"
 )
 
 // A transient queue without a mirror would end with its node. An operator policy that names another node moves it there, and is

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/why"
+	"warren/ctl/admin/format"
+	"warren/ctl/monitor/why"
 )
 
 // Warren's own: a queue's ring, and why it is as it is.

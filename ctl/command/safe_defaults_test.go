@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/ctl/launch"
+	"warren/ctl/node/launch"
 	"warren/dataplane/broker/config"
 )
 

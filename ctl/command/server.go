@@ -15,11 +15,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"warren/ctl/launch"
-	"warren/ctl/locate"
-	"warren/ctl/volume"
+	"warren/ctl/admin/locate"
+	"warren/ctl/command/internal/volume"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/textfile"
 )
 
 // serverCommand is "warren server".

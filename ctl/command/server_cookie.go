@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 
-	"warren/ctl/launch"
-	"warren/ctl/locate"
-	"warren/ctl/volume"
+	"warren/ctl/admin/locate"
+	"warren/ctl/command/internal/volume"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/datadir"
-	"warren/dataplane/textfile"
+	"warren/dataplane/broker/host/datadir"
 )
 
 // erlangCookie is the cookie that RabbitMQ's runtime would take, and where it is from. source is empty if there is none.

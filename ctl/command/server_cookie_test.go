@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"warren/ctl/launch"
-	"warren/ctl/volume"
+	"warren/ctl/command/internal/volume"
+	"warren/ctl/node/launch"
 )
 
 func TestUnusableCookie(t *testing.T) {

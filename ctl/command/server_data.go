@@ -9,9 +9,9 @@ import (
 	"strings"
 	"syscall"
 
-	"warren/ctl/launch"
-	"warren/ctl/locate"
-	"warren/ctl/volume"
+	"warren/ctl/admin/locate"
+	"warren/ctl/command/internal/volume"
+	"warren/ctl/node/launch"
 )
 
 // defaultNode is the name that the environment and the host give a node.

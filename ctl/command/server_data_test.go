@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/ctl/launch"
-	"warren/ctl/volume"
+	"warren/ctl/command/internal/volume"
+	"warren/ctl/node/launch"
 )
 
 // mountedAt is a volume.Mounts with one volume.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 // Commands about shovels, as RabbitMQ's plugin has them.

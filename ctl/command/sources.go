@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"warren/ctl/launch"
-	"warren/ctl/redact"
+	"warren/ctl/monitor/redact"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/textfile"
 )
 
 // readConfig fills in the node's configuration: from the one file that is named by a flag, or else from all files in the usual places,

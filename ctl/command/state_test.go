@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func pid(node int, id uint64) info.PID {

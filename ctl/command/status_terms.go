@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 )
 
 // status and cluster_status with the formatter erlang. Scripts match these terms by regular expressions, so the order is RabbitMQ's.

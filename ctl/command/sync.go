@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // syncLimit is the longest time that sync_queue waits. As recorded, -t does not shorten it.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/bitnami"
-	"warren/ctl/format"
-	"warren/ctl/locate"
+	"warren/ctl/admin/format"
+	"warren/ctl/admin/locate"
+	"warren/ctl/command/internal/bitnami"
 )
 
 // Env is what a tool knows of the world; a test gives its own.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/ctl/locate"
-	"warren/dataplane/info"
+	"warren/ctl/admin/locate"
+	"warren/dataplane/base/info"
 )
 
 func newSession(t *testing.T) *session {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/locate"
+	"warren/ctl/admin/format"
+	"warren/ctl/admin/locate"
 )
 
 // Commands for upgrades and maintenance, and those that follow a process.

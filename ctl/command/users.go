@@ -8,8 +8,8 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/dataplane/info"
+	"warren/ctl/admin/format"
+	"warren/dataplane/base/info"
 	"warren/metadata/state"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"warren/ctl/bitnami"
-	"warren/ctl/volume"
+	"warren/ctl/command/internal/bitnami"
+	"warren/ctl/command/internal/volume"
 )
 
 // warnOfVariables logs each of RabbitMQ's environment variables that is set and has no effect.

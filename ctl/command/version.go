@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"runtime"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door/amqp"
 )
 
 // Version is the version of this build of Warren, and Commit what it was built from. The number is kept here and nowhere

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/format"
-	"warren/ctl/locate"
-	"warren/dataplane/textfile"
+	"warren/ctl/admin/format"
+	"warren/ctl/admin/locate"
+	"warren/dataplane/base/files/textfile"
 )
 
 // peersGrace is how long "wait" gives the peers of an empty node to appear. Where all nodes are started together, it

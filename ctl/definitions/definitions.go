@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 )
 
 // rabbitVersion is the version of RabbitMQ whose files have the form that Write produces.

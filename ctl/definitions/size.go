@@ -3,9 +3,9 @@ package definitions
 import (
 	"fmt"
 
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 )
 
 // What an import takes of a node's memory, estimated from above: the text is copied as it is unpacked, split, encoded and replicated,

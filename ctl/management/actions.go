@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/why"
+	"warren/ctl/monitor/why"
 )
 
 // actionWait is how long a request waits for what it has begun. What takes longer goes on after the answer, and its errors are logged.

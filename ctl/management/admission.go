@@ -13,8 +13,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
-	"warren/dataplane/places"
-	"warren/metadata/bounds"
+	"warren/dataplane/base/network/places"
+	"warren/metadata/base/bounds"
 )
 
 // Limits of requests; see docs/reference/limits.md.

@@ -16,8 +16,8 @@ import (
 	"testing/synctest"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	"warren/metadata/bounds"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/bounds"
 )
 
 // begin starts a request of a user, which runs until the test ends or the request is answered.

@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/broker/rights"
+	"warren/dataplane/base/info"
+	pools "warren/dataplane/base/memory"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
-	pools "warren/dataplane/memory"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // Node is the node that the API belongs to.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func queueHandlers(queues ...info.Queue) []admin.Handler {

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp/outbound"
-	"warren/metadata/bounds"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/bounds"
 )
 
 // change is withChannel for a change of queues, exchanges or bindings. The node audits the requests of package admin, but takes what

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // The node of these tests has no AMQP, so each change is refused.

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"warren/ctl/admin"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 // body is the JSON object of a request. Its methods return a *fault for a value of the wrong type; a value that is absent is the zero value.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/field"
 )
 

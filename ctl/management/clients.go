@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/series"
-	"warren/dataplane/info"
+	"warren/ctl/admin/series"
+	"warren/dataplane/base/info"
 )
 
 // connection is a client's connection.

@@ -3,7 +3,7 @@ package management
 import (
 	"time"
 
-	"warren/ctl/signon"
+	"warren/ctl/management/signon"
 	"warren/dataplane/broker/config"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/ctl/history"
-	"warren/dataplane/info"
+	"warren/ctl/admin/history"
+	"warren/dataplane/base/info"
 )
 
 // placed makes a queue with its master on rabbit@a and a mirror on each node named, synchronised unless a ? follows.

@@ -13,9 +13,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 // parameters returns the runtime parameters that the user may see. Operator policies have paths of their own.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/history"
-	"warren/ctl/past"
-	"warren/dataplane/info"
+	"warren/ctl/admin/history"
+	"warren/ctl/monitor/past"
+	"warren/dataplane/base/info"
 )
 
 const (

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/base/info"
+	pools "warren/dataplane/base/memory"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
-	pools "warren/dataplane/memory"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // fakeNode has a user for each tag, who has the tag's name as password too, and the virtual hosts / (where all have permissions) and

@@ -10,7 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/door"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 // fault is an answer that says why a request was not carried out.

@@ -3,8 +3,8 @@ package management
 import (
 	"net/http"
 
-	pools "warren/dataplane/memory"
-	"warren/metadata/bounds"
+	pools "warren/dataplane/base/memory"
+	"warren/metadata/base/bounds"
 )
 
 // mostFetchedBytes limits the messages of one answer, as JSON.

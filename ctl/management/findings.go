@@ -2,7 +2,7 @@ package management
 
 import (
 	"warren/ctl/admin"
-	"warren/dataplane/broker/rights"
+	"warren/dataplane/broker/auth/rights"
 )
 
 // listFindings is warren doctor. A user without the tag monitoring is told of the nodes, and of the queues that he or she may see.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 )
 
 func TestOnlyThePageIsExaminedAndOnlyIfAsked(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/health"
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/broker/rights"
+	"warren/ctl/monitor/health"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // Health checks answer 200, or 503 with the reason.

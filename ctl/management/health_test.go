@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 type alarmedNode struct{ fakeNode }

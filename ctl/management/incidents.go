@@ -3,8 +3,8 @@ package management
 import (
 	"slices"
 
-	"warren/ctl/history"
-	"warren/ctl/past"
+	"warren/ctl/admin/history"
+	"warren/ctl/monitor/past"
 )
 
 // mostDetails is how many events of one incident an answer has.

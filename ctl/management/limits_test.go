@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	"warren/dataplane/places"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/network/places"
 )
 
 // The figures in these tests are those of docs/reference/limits.md.

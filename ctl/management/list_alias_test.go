@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 )
 
 func TestExpressionSeesTheBeginningOfAProvidedName(t *testing.T) {

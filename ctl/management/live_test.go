@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // follower reads live answers over a real connection.

@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
-	"warren/dataplane/selection"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/queue/selection"
 )
 
 // mostMoved limits a request that moves messages: clients repeat it for more, as fast as they choose.

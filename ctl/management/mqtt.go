@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	"warren/dataplane/mqtt"
+	"warren/dataplane/base/info"
+	"warren/dataplane/door/mqtt"
 )
 
 func mqttEndpoints() []endpoint {

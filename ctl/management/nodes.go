@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // node is a member of the cluster. One that does not answer has no figures, as in RabbitMQ.

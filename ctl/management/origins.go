@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"warren/dataplane/webhost"
-	"warren/metadata/bounds"
+	"warren/dataplane/base/network/webhost"
+	"warren/metadata/base/bounds"
 )
 
 // actingReads are the endpoints whose GET declares a queue and takes messages from it.

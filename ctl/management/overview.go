@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	"warren/dataplane/mqtt"
+	"warren/dataplane/base/info"
+	"warren/dataplane/door/mqtt"
 	"warren/metadata/state"
 )
 

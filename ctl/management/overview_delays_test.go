@@ -3,7 +3,7 @@ package management
 import (
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestRetryQueueNeedsNoConsumer(t *testing.T) {

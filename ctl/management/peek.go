@@ -4,10 +4,10 @@ import (
 	"cmp"
 
 	"warren/ctl/admin"
-	"warren/ctl/messagefile"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/info"
-	"warren/metadata/bounds"
+	"warren/ctl/admin/messagefile"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
+	"warren/metadata/base/bounds"
 )
 
 // Limits of what one request looks at.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // policyKind are the requests about policies or operator policies.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/field"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/series"
-	"warren/dataplane/info"
+	"warren/ctl/admin/series"
+	"warren/dataplane/base/info"
 )
 
 func TestRates(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/integration/recorded"
+	"warren/integration/repository/recorded"
 )
 
 func TestReleasedRoutes(t *testing.T) {

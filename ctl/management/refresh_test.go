@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/info"
 )
 
 // stalledNode learns that all its users are deleted when it reaches the leader.

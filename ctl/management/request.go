@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/rights"
+	"warren/dataplane/base/info"
+	pools "warren/dataplane/base/memory"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
-	pools "warren/dataplane/memory"
 )
 
 // request is one request of a user who is logged in.

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
 )
 
 const rightsFile = "testdata/rights.txt"

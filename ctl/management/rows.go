@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 	"warren/metadata/policy"
 )
 

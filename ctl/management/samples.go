@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/series"
+	"warren/ctl/admin/series"
 )
 
 // A request may ask for the course of figures over time: for each class of figures how far back (age) and at what distance (incr), in

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/messagefile"
-	"warren/dataplane/broker/rights"
+	"warren/ctl/admin/messagefile"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/selection"
-	"warren/metadata/bounds"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/base/bounds"
 )
 
 // The routes below queues/{vhost}/{name}/messages. The node checks the user's permissions at each step.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // ofAllNodes asks every node that runs, in their order. What is defined for a node that does not answer is listed as

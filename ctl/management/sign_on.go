@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"slices"
 
-	"warren/ctl/signon"
-	"warren/metadata/bounds"
+	"warren/ctl/management/signon"
+	"warren/metadata/base/bounds"
 )
 
 // callbackPath is where providers send browsers back to. It is RabbitMQ's, so that a client that was registered for it stays as it is.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/ctl/signon"
+	"warren/ctl/management/signon"
 	"warren/dataplane/broker/config"
 )
 

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/broker/rights"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/state"
 )
 

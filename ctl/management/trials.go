@@ -2,7 +2,7 @@ package management
 
 import (
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // What-if: what the cluster would decide, without a change.

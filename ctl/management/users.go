@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
 )
 
 func (r *request) users() ([]info.User, error) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // vhost is a virtual host.

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 )
 
 // watchInterval is how often the rights behind an endless answer are looked at while nothing is sent.

@@ -6,9 +6,9 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/info"
-	"warren/metadata/bounds"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
+	"warren/metadata/base/bounds"
 	"warren/metadata/state"
 )
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
-	"warren/ctl/health/probe"
-	"warren/ctl/launch"
+	"warren/ctl/node/internal/probe"
+	"warren/ctl/node/launch"
 	"warren/dataplane/broker"
-	"warren/dataplane/broker/proposer"
+	"warren/dataplane/broker/cluster/proposer"
 	"warren/dataplane/door"
 	"warren/metadata/policy"
 	"warren/metadata/state"

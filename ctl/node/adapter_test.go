@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/ctl/launch"
-	"warren/ctl/past/recorder"
+	"warren/ctl/node/internal/recorder"
+	"warren/ctl/node/launch"
 )
 
 // requests returns the names of the requests that package admin declares: its constants of the types Action, Query and List.

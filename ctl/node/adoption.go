@@ -6,7 +6,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/adopt"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

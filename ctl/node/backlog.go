@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/why"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/bridge/holds"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/holds"
-	"warren/dataplane/broker/proposer"
-	"warren/dataplane/info"
+	"warren/dataplane/broker/cluster/proposer"
 	"warren/metadata/state"
 )
 

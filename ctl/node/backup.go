@@ -7,10 +7,10 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/analysis"
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/broker/holds"
-	"warren/dataplane/broker/queuehost"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

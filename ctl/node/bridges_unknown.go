@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/broker/federation"
-	"warren/dataplane/broker/shovel"
-	"warren/dataplane/info"
+	"warren/dataplane/broker/bridge/federation"
+	"warren/dataplane/broker/bridge/shovel"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

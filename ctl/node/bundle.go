@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/history"
-	"warren/ctl/launch"
-	"warren/ctl/past"
-	"warren/ctl/redact"
-	"warren/dataplane/broker/machine"
+	"warren/ctl/admin/history"
+	"warren/ctl/monitor/past"
+	"warren/ctl/monitor/redact"
+	"warren/ctl/node/launch"
+	"warren/dataplane/broker/host/machine"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // processorSample is for how long the profile of the processor is taken.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/info"
 )
 
 // clientAdmin lists and closes the connections of clients.

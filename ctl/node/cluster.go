@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/health/probe"
-	"warren/dataplane/info"
+	"warren/ctl/node/internal/probe"
+	"warren/dataplane/base/info"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )

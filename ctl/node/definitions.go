@@ -7,7 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )

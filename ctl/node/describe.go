@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/ctl/health"
-	"warren/dataplane/info"
+	"warren/ctl/monitor/health"
+	"warren/dataplane/base/info"
 	"warren/dataplane/message/field"
 	"warren/metadata/policy"
 	"warren/metadata/state"

@@ -8,17 +8,17 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/doctor"
-	"warren/ctl/health/probe"
-	"warren/ctl/node/startup"
+	"warren/ctl/monitor/doctor"
+	"warren/ctl/node/internal/probe"
+	"warren/ctl/node/internal/startup"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/deadletter"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/info"
+	"warren/dataplane/broker/queues/deadletter"
+	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 const (

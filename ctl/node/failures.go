@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/places"
-	"warren/retry"
+	"warren/dataplane/base/network/places"
+	"warren/metadata/base/retry"
 )
 
 // failures slows down who tries passwords: after some failures from an address, each further one is answered late.

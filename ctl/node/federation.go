@@ -6,9 +6,9 @@ import (
 	"hash/crc32"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/broker/federation"
-	"warren/dataplane/info"
+	"warren/dataplane/broker/bridge/federation"
 	"warren/metadata/state"
 )
 

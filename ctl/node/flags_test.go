@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/integration/recorded"
+	"warren/integration/repository/recorded"
 	"warren/metadata/state"
 )
 

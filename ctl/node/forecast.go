@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/masters"
+	"warren/dataplane/broker/queues/masters"
 	"warren/metadata/forecast"
 	"warren/metadata/state"
 )

@@ -8,14 +8,14 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/console"
 	"warren/ctl/management"
-	"warren/ctl/metrics"
-	"warren/ctl/signon"
-	"warren/dataplane/amqp/outbound"
+	"warren/ctl/management/signon"
+	"warren/ctl/monitor/metrics"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/memory"
+	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
-	"warren/dataplane/memory"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // webNode is a node as the HTTP API sees it.

@@ -10,8 +10,8 @@ import (
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
-	"warren/dataplane/broker/proposer"
-	"warren/dataplane/broker/rights"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/cluster/proposer"
 	"warren/metadata/state"
 )
 

@@ -11,12 +11,12 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/locate"
+	"warren/ctl/admin/locate"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/cluster/maintenance"
+	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/broker/maintenance"
-	"warren/dataplane/broker/offline"
-	"warren/dataplane/info"
+	"warren/dataplane/broker/host/machine"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )

@@ -7,8 +7,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
 	"warren/metadata/state"
 )
 

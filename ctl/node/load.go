@@ -11,8 +11,8 @@ import (
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
 	"warren/dataplane/broker/config"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // logImport notes what became of definitions that are not taken as they are.

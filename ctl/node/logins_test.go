@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/launch"
+	"warren/ctl/node/launch"
 	"warren/dataplane/broker"
-	"warren/dataplane/broker/accounts"
+	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/config"
 	"warren/metadata/state"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/masters"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/stream"
 	"warren/metadata/forecast"
 	"warren/metadata/policy"

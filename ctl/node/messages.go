@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/history"
-	"warren/ctl/past/recorder"
-	"warren/dataplane/broker/triage"
+	"warren/ctl/admin/history"
+	"warren/ctl/node/internal/recorder"
+	"warren/dataplane/broker/queues/triage"
 	"warren/dataplane/door"
-	"warren/dataplane/selection"
+	"warren/dataplane/queue/selection"
 	"warren/metadata/state"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker"
-	"warren/dataplane/broker/masters"
+	"warren/dataplane/broker/queues/masters"
 	"warren/metadata/state"
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/clients/devices"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/devices"
-	"warren/dataplane/broker/queuehost"
-	"warren/dataplane/mqtt"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/door/mqtt"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/state"
 )
 

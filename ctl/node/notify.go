@@ -6,7 +6,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // notify tells systemd, if it started this process with Type=notify, that the node is up, and what it waits for. A node that has to wait

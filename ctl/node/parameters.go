@@ -8,10 +8,10 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/broker/accounts"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/broker/tokens"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/accounts"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/auth/tokens"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

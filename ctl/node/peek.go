@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/ctl/messagefile"
-	"warren/dataplane/broker/holds"
-	"warren/dataplane/broker/masters"
+	"warren/ctl/admin/messagefile"
+	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 )

@@ -3,9 +3,9 @@ package node
 import (
 	"slices"
 
-	"warren/ctl/launch"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // plugins carries what rabbitmq-plugins has changed over a stop and start of the application.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"warren/ctl/launch"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 func TestPluginsOverAStopOfTheApplication(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )

@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/node/startup"
-	"warren/ctl/redact"
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/info"
+	"warren/ctl/monitor/redact"
+	"warren/ctl/node/internal/startup"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/host/machine"
 )
 
 func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/holds"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/bridge/holds"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )

@@ -8,10 +8,10 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
-	"warren/ctl/doctor"
-	"warren/ctl/why"
+	"warren/ctl/monitor/doctor"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/info"
 	"warren/metadata/forecast"
 	"warren/metadata/state"
 )

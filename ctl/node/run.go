@@ -10,15 +10,15 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/configured"
-	"warren/ctl/launch"
-	"warren/ctl/node/certificates"
-	"warren/ctl/node/startup"
-	"warren/ctl/node/web"
+	"warren/ctl/node/internal/certificates"
+	"warren/ctl/node/internal/startup"
+	"warren/ctl/node/internal/web"
+	"warren/ctl/node/launch"
+	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker"
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/broker/membership"
-	"warren/dataplane/broker/offline"
-	"warren/dataplane/vfs"
+	"warren/dataplane/broker/cluster/membership"
+	"warren/dataplane/broker/cluster/offline"
+	"warren/dataplane/broker/host/machine"
 	"warren/metadata/state"
 )
 

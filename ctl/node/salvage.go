@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/broker/salvage"
+	"warren/dataplane/broker/queues/triage/salvage"
+	"warren/dataplane/storage/backingqueue"
 )
 
 func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.AsideSet, _ error) {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/broker/shovel"
-	"warren/dataplane/info"
+	"warren/dataplane/broker/bridge/shovel"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/brokertest"
-	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 

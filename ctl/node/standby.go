@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 	"warren/metadata/state"
 )
 

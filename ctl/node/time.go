@@ -1,6 +1,6 @@
 package node
 
-import "warren/metadata/clock"
+import "warren/metadata/base/clock"
 
 // deadline is when an even time will come, in Unix milliseconds; 0: never.
 func (a *adapter) deadline(at clock.Even) int64 {

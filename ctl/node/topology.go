@@ -9,9 +9,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/configured"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // topologyAdmin manages virtual hosts, and lists their exchanges and bindings.

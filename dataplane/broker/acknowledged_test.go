@@ -13,9 +13,9 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp10/wire"
-	"warren/dataplane/mqtt/mqtttest"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	"warren/dataplane/door/mqtt/packet"
+	"warren/dataplane/message/amqp10/wire"
 )
 
 // bindTopic declares a queue for the topic t. With room above 0, the queue refuses messages beyond that many.

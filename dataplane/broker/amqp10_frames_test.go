@@ -12,8 +12,8 @@ import (
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp10/wire"
-	"warren/dataplane/broker/crowdtest"
+	"warren/dataplane/broker/brokertest/crowdtest"
+	"warren/dataplane/message/amqp10/wire"
 )
 
 // frameClient speaks AMQP 1.0 frame by frame, for what libraries do not do.

@@ -10,8 +10,8 @@ import (
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp10/wire"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
+	"warren/dataplane/message/amqp10/wire"
 	"warren/metadata/state"
 )
 

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // A node that was stalled or cut off runs on for a moment with the users and rights that it knew. This file keeps it

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"warren/dataplane/broker/bridge/shovel"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/shovel"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )

@@ -1,6 +1,6 @@
 package broker
 
-import "warren/dataplane/broker/queuehost"
+import "warren/dataplane/broker/queues/queuehost"
 
 // Backups serves backups and restores from this node's copies of queues. Error: ErrNotUp.
 func (n *Node) Backups() (queuehost.Backups, error) {

@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/host/machine"
 	"warren/metadata/raftstore"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/broker/crowdtest"
-	"warren/dataplane/memory"
+	"warren/dataplane/base/memory"
+	"warren/dataplane/broker/brokertest/crowdtest"
 )
 
 func TestCrowdsThatDoNotRead(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/broker/alarms"
-	"warren/dataplane/broker/crowdtest"
+	"warren/dataplane/base/memory"
+	"warren/dataplane/broker/brokertest/crowdtest"
+	"warren/dataplane/broker/host/alarms"
 	"warren/dataplane/door"
-	"warren/dataplane/memory"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 )
 
 // beyondBuffers is more than the network of these tests holds for a client that does not read.

@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"slices"
 
-	"warren/dataplane/broker/datadir"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/host/datadir"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )

@@ -3,9 +3,9 @@ package broker
 import (
 	"context"
 
-	"warren/dataplane/broker/devices"
-	"warren/dataplane/broker/proposer"
-	"warren/metadata/clock"
+	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/cluster/proposer"
+	"warren/metadata/base/clock"
 )
 
 // deviceNode is what MQTT's devices need of their node.

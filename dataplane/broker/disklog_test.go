@@ -5,9 +5,9 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/store"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/store"
 )
 
 // Operators search for the lines that docs/reference/rules/failures.md quotes.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // A node does not go on in a directory other than the one it opened, and has everything when that one is back.

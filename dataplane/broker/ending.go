@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"warren/dataplane/broker/storage"
+	"warren/dataplane/broker/host/storage"
 	"warren/metadata/state"
 )
 

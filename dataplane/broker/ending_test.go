@@ -8,7 +8,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 	"warren/metadata/state"
 )
 

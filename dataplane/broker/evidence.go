@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/broker/queues/queuehost"
 	"warren/metadata/forecast"
 	"warren/metadata/state"
 )

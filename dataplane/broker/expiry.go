@@ -7,10 +7,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

@@ -8,8 +8,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/mqtt"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt"
+	"warren/dataplane/door/mqtt/packet"
 )
 
 const day = 24 * time.Hour

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/broker/floor"
+	"warren/dataplane/broker/cluster/floor"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 const (

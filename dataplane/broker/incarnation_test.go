@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/broker/salvage"
+	"warren/dataplane/broker/queues/triage/salvage"
 	"warren/metadata/state"
 )
 

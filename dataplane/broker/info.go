@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"warren/dataplane/broker/proposer"
-	"warren/dataplane/broker/session"
+	"warren/dataplane/broker/clients/session"
+	"warren/dataplane/broker/cluster/proposer"
 	"warren/metadata/raftstore"
 )
 

@@ -7,7 +7,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/broker/federation"
+	"warren/dataplane/broker/bridge/federation"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/broker/federation"
+	"warren/dataplane/broker/bridge/federation"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

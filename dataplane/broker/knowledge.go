@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/broker/storage"
+	"warren/dataplane/broker/host/storage"
 	"warren/dataplane/link"
 	"warren/metadata/detector"
 	"warren/metadata/forecast"

@@ -25,7 +25,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/message/amqp10/wire"
 )
 
 // dialogue is what a client of one protocol sends, as bytes: the state of a client library would count as the node's memory.

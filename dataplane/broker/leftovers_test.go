@@ -9,8 +9,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Dead letters wait for a missing exchange until a policy changes.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/clienttls"
-	"warren/dataplane/info"
 )
 
 // ErrStaysClosed: an operator cannot have the listeners opened. The wrapping error says why.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/mqtt/mqtttest"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/state"
 )
 

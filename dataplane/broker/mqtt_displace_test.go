@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/state"
 )
 

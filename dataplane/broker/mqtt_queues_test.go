@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/state"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/state"
 )
 

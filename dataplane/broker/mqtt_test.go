@@ -9,7 +9,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/state"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/events"
+	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/link"
 	"warren/metadata/state"
 )

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/datadir"
+	"warren/dataplane/broker/host/datadir"
 	"warren/dataplane/door"
-	"warren/dataplane/vfs"
 	"warren/metadata/state"
 )
 

@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/broker/tap"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/clients/tap"
 	"warren/metadata/state"
 )
 

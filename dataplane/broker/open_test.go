@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/cluster/membership"
+	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/membership"
-	"warren/dataplane/broker/offline"
-	"warren/dataplane/vfs"
 	"warren/metadata/state"
 )
 

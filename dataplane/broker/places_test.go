@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/places"
+	"warren/dataplane/base/network/places"
 )
 
 // A port holds as many silent connections as docs/reference/limits.md says, and closes one for each further one.

@@ -9,12 +9,12 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/broker/deadletter"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/routing"
+	"warren/dataplane/broker/queues/deadletter"
+	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/exchange"
-	"warren/dataplane/info"
-	"warren/dataplane/loss"
+	"warren/dataplane/exchange/loss"
 	"warren/metadata/state"
 )
 

@@ -3,10 +3,10 @@ package broker
 import (
 	"context"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/broker/queuehost"
-	"warren/dataplane/broker/relay"
-	"warren/dataplane/broker/salvage"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/relay"
+	"warren/dataplane/broker/queues/triage/salvage"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

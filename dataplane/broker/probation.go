@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // A node that is declared down again soon after its return would interrupt its clients and its queues at each flap of

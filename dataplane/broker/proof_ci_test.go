@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 func TestQuietNodeFindsThatItsDiskFails(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/dataplane/broker/alarms"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/host/alarms"
 )
 
 // refuse has the operations of one kind fail below a directory.

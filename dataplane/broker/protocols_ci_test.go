@@ -10,7 +10,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/state"
 )
 

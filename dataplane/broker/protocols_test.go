@@ -16,11 +16,11 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/brokertest/crowdtest"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/crowdtest"
-	"warren/dataplane/info"
-	"warren/dataplane/mqtt/mqtttest"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 
-	"warren/dataplane/broker/proposer"
+	"warren/dataplane/broker/cluster/proposer"
 	"warren/metadata/state"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"warren/dataplane/broker/membership"
+	"warren/dataplane/broker/cluster/membership"
 	"warren/metadata/state"
 )
 

@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 
-	"warren/dataplane/broker/maintenance"
-	"warren/dataplane/broker/storage"
+	"warren/dataplane/broker/cluster/maintenance"
+	"warren/dataplane/broker/host/storage"
 	"warren/metadata/state"
 )
 

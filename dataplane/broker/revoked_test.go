@@ -6,8 +6,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/broker/federation"
-	"warren/dataplane/broker/shovel"
+	"warren/dataplane/broker/bridge/federation"
+	"warren/dataplane/broker/bridge/shovel"
 	"warren/dataplane/door"
 	"warren/metadata/state"
 )

@@ -14,9 +14,9 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/info"
 	"warren/dataplane/stream"
-	"warren/dataplane/vfs"
 	"warren/metadata/state"
 )
 

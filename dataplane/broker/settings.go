@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/flow"
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/broker/offline"
+	"warren/dataplane/broker/host/machine"
 	"warren/dataplane/link"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"

@@ -11,7 +11,7 @@ import (
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/message/amqp10/wire"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

@@ -11,7 +11,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // The next node goes on at the offset of the one before, also if that has not seen a message.

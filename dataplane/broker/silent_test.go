@@ -5,8 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"warren/dataplane/amqp10/wire"
-	"warren/dataplane/broker/events"
+	"warren/dataplane/broker/cluster/events"
+	"warren/dataplane/message/amqp10/wire"
 )
 
 func TestSilentClientIsAnEvent(t *testing.T) {

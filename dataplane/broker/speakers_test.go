@@ -10,8 +10,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/mqtt/packet"
-	"warren/dataplane/stomp/stomptest"
+	"warren/dataplane/door/mqtt/packet"
+	"warren/dataplane/door/stomp/stomptest"
 )
 
 // allPorts has a node serve every protocol.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"path"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/broker/alarms"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/host/alarms"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // spoolMargin is how much free disk space above the limit of the disk alarm the spool leaves to the queues.

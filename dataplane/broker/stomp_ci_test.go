@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/stomp"
+	"warren/dataplane/door/stomp"
 )
 
 func TestSTOMPClientThatLeavesWhileItSubscribesLeavesNoQueue(t *testing.T) {

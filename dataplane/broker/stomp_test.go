@@ -12,9 +12,9 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/info"
-	"warren/dataplane/stomp"
-	"warren/dataplane/stomp/stomptest"
+	"warren/dataplane/base/info"
+	"warren/dataplane/door/stomp"
+	"warren/dataplane/door/stomp/stomptest"
 )
 
 // stomper is a guest who speaks STOMP, and whose test ends when it is refused.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // strandedAfter is how much longer than a failover the search for a detour may keep clients waiting.

@@ -9,8 +9,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 

@@ -9,8 +9,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/triage"
-	"warren/dataplane/selection"
+	"warren/dataplane/broker/queues/triage"
+	"warren/dataplane/queue/selection"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/mqtt/mqtttest"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/metadata/state"
 )
 

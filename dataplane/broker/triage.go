@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"warren/dataplane/broker/queuehost"
-	"warren/dataplane/broker/triage"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/triage"
 )
 
 func newTriage(n *Node) *triage.Service {

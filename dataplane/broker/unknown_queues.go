@@ -4,11 +4,11 @@ import (
 	"errors"
 	"time"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/mirror"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/store"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // setAside moves what an unknown queue left on disk out of the way: the metadata say that it does not exist, but a lost

@@ -3,10 +3,10 @@ package broker
 import (
 	"context"
 
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/vitals"
+	"warren/dataplane/base/info/vitals"
+	"warren/dataplane/broker/host/machine"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // Totals are the times that this node has measured since Start.

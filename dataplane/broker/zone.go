@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // zonePause is how long a node waits before it tries again to record its zone.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Front is a protocol's side of one channel. Its methods may be called from any goroutine.

@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/incoming"
-	"warren/dataplane/outgoing"
-	"warren/dataplane/reissue"
-	"warren/metadata/clock"
+	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/door/incoming"
+	"warren/dataplane/door/outgoing"
+	"warren/metadata/base/clock"
 )
 
 // ErrGone is the cause of a client's Context when its connection is gone or failing.

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // Config of a [Door]. The zero value of a field means its default.

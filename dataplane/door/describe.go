@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Description describes a connection at this moment. The figures are not taken at exactly the same time.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"warren/dataplane/door/outgoing"
 	"warren/dataplane/message"
-	"warren/dataplane/outgoing"
 )
 
 // DeviceSession is a Session that can serve a client with a lasting identity, User.ClientID, as MQTT has them.

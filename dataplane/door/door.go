@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/incoming"
-	"warren/retry"
+	"warren/dataplane/door/incoming"
+	"warren/metadata/base/retry"
 )
 
 // Protocol serves the connections that come through a listener.

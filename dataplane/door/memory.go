@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync"
 
-	"warren/dataplane/incoming"
-	"warren/dataplane/memory"
-	"warren/dataplane/outgoing"
+	"warren/dataplane/base/memory"
+	"warren/dataplane/door/incoming"
+	"warren/dataplane/door/outgoing"
 )
 
 // MemoryPlan is a door's part in the memory of its node (docs/design/memory.md).

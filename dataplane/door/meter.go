@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
-	"warren/dataplane/outgoing"
-	"warren/dataplane/socket"
+	"warren/dataplane/base/network/socket"
+	"warren/dataplane/door/outgoing"
 )
 
 // Traffic is what went over a connection, without TLS's own overhead: octets, and reads or writes that carried them. Pending is

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"warren/dataplane/logcategory"
+	"warren/dataplane/base/logs/logcategory"
 )
 
 // This file enforces the consumer timeout. A "look" is one check of a channel's unacknowledged deliveries. A channel gets four looks

@@ -6,7 +6,7 @@ import (
 
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // Claims are the properties of a message that the broker checks. A nil slice is a property that the message lacks.

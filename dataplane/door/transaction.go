@@ -7,7 +7,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/dataplane/incoming"
+	"warren/dataplane/door/incoming"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
 )
 
 // forwarding runs a middle member of a ring of three: batch messages at a time come in, go out, are delivered, persisted,

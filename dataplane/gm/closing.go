@@ -1,8 +1,8 @@
 package gm
 
 import (
+	"warren/dataplane/base/wire"
 	"warren/dataplane/gm/internal/mutation"
-	"warren/dataplane/message/wire"
 )
 
 // startTokens begins a round for every sender that is not closed, at the oldest member of a view (R8).

@@ -3,7 +3,7 @@ package gm
 import (
 	"fmt"
 
-	"warren/dataplane/large"
+	"warren/dataplane/base/memory/large"
 )
 
 // Broadcast sends payload to every member of the group, this one included, and returns the message's number (R1). Numbers of

@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
 )
 
 // reader walks a frame, and checks the limits of what it names. It allocates nothing unless the frame is malformed.

@@ -1,6 +1,6 @@
 package gm
 
-import "warren/dataplane/message/wire"
+import "warren/dataplane/base/wire"
 
 // Wire format, version 1: see the package documentation. Everything here appends; nothing allocates but the caller's
 // buffer.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
 )
 
 var update = flag.Bool("update", false, "write the golden frames of the present version")

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
 )
 
 // deliveries records what each user of a ring got.

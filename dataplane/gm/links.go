@@ -3,8 +3,8 @@ package gm
 import (
 	"math"
 
+	"warren/dataplane/base/wire"
 	"warren/dataplane/gm/internal/mutation"
-	"warren/dataplane/message/wire"
 )
 
 // inLink is the link from the predecessor.

@@ -1,8 +1,8 @@
 package gm
 
 import (
+	"warren/dataplane/base/wire"
 	"warren/dataplane/gm/internal/mutation"
-	"warren/dataplane/message/wire"
 )
 
 // Persisted tells that this member has made durable every Bulk and Barrier message of sender up to number upTo. Control

@@ -19,7 +19,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/dataplane/reissue"
+	"warren/dataplane/base/network/reissue"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // A link that is silent, while its node answers through a third one, takes that detour until the direct route has

@@ -8,7 +8,7 @@ import (
 	"net"
 	"sync"
 
-	"warren/dataplane/socket"
+	"warren/dataplane/base/network/socket"
 )
 
 // Encryption says which peer links get TLS from the handshake. It has no effect where TLS is configured.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // A link that is too narrow is never silent, but its pings wait behind the other bytes. A busy or distant peer looks the

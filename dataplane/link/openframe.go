@@ -3,7 +3,7 @@ package link
 import (
 	"sync"
 
-	"warren/dataplane/large"
+	"warren/dataplane/base/memory/large"
 )
 
 const (

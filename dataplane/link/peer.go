@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // peer is what a Transport knows of one other node: whether it is declared, and its link. Its goroutine makes the link

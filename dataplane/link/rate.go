@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // callEcho is answered with its body.

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"warren/dataplane/company"
+	"warren/dataplane/base/company"
+	"warren/dataplane/base/network/socket"
 	"warren/dataplane/link/fair"
-	"warren/dataplane/socket"
 )
 
 // session is one established peer link: a reader (the goroutine that calls run) and a writer.

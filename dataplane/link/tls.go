@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 )
 
 // TLSFiles name the PEM files of one end of an inter-node connection: the authority that signs every node and tool of the

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/places"
-	"warren/retry"
+	"warren/dataplane/base/network/places"
+	"warren/metadata/base/retry"
 )
 
 // maxHandshakes limits the accepted connections that have not finished their handshake.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"warren/dataplane/large"
-	"warren/dataplane/message/wire"
-	"warren/metadata/clock"
+	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/wire"
+	"warren/metadata/base/clock"
 )
 
 // Version of the encoding. A reader takes any version that only adds fields behind those it knows; a change that does not

@@ -12,8 +12,8 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/dataplane/message/wire"
-	"warren/metadata/clock"
+	"warren/dataplane/base/wire"
+	"warren/metadata/base/clock"
 )
 
 func sample() Message {

@@ -1,6 +1,6 @@
 package message
 
-import "warren/metadata/clock"
+import "warren/metadata/base/clock"
 
 // Message is one AMQP message. It is immutable once built: its slices may alias a network or file buffer and are shared.
 type Message struct {

@@ -1,8 +1,8 @@
 package mirror
 
 import (
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // lostMessages is the queue's account of all messages that it has ever lost, to damaged disks or to promotions of unsynchronised

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"warren/dataplane/ages"
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/message/wire"
-	"warren/metadata/clock"
+	"warren/dataplane/base/wire"
+	"warren/dataplane/queue/ages"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // Calendar is what a copy needs to know the ages of its messages.

@@ -3,9 +3,9 @@ package mirror
 import (
 	"testing"
 
-	"warren/dataplane/ages"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/queue/ages"
+	"warren/metadata/base/clock"
 )
 
 // playedCalendar is a Calendar whose time the test sets.

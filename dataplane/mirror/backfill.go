@@ -6,8 +6,8 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // A confirm means two disks wherever a second one is to be had (mirroring.md, Confirms). A mirror gets nothing through the ring

@@ -3,9 +3,9 @@ package mirror
 import (
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // twoDisks gives the master mA a record in which a confirm needs a second copy. The first synced members are synchronised.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // cast broadcasts an operation that this copy has already applied, and that uses none of the ring's credit. n says how urgently

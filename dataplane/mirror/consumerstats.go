@@ -1,7 +1,7 @@
 package mirror
 
 import (
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/queue"
 )
 

@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // pageSize is how many positions share a page of counts. When a whole backlog fails, a map's entry or a line on disk

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"iter"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/mirror/standing"
+	"warren/dataplane/mirror/internal/standing"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // While it is being synchronised, a copy deletes a message that may have been confirmed only if the queue is known to have

@@ -7,9 +7,9 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // FuzzOperations gives a mirror a ring message of its master. The mirror takes the message or reports an error, and never panics.

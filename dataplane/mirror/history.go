@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"math"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/mirror/standing"
+	"warren/dataplane/mirror/internal/standing"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

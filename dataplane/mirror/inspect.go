@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // What a backup reads of a copy. All but Complete also works on a Replica that was made by New and never assigned.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 func TestWhatABackupLearnsOfACopy(t *testing.T) {

@@ -3,7 +3,7 @@ package mirror
 import (
 	"cmp"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // This file keeps a mirror's list of what it lacks true at every moment, since the master may fail at any of them. A promotion

@@ -3,7 +3,7 @@ package mirror
 import (
 	"cmp"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Limits holds every window, cap and batch size of a copy. Users cannot set them. Tests make them small, so that short

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
-	"warren/dataplane/mirror/standing"
+	"warren/dataplane/mirror/internal/standing"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Consumed implements queue.Backing. The mirrors hear of it as of any other removal, so they neither count the message as

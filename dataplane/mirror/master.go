@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // term is the state of one master's time in office. The fields received, persisted and last describe this node's ring member, so

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
+	"warren/dataplane/storage/backingqueue"
 )
 
 const metaVersion = 1

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/ages"
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
-	"warren/dataplane/message/wire"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/queue/ages"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // opsVersion is the first value of every payload. Fields may be added behind those that are there, and are skipped by

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/storage/backingqueue"
 )
 
 func sampleOps() map[string][]byte {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // originTable is the table of origins in memory; the backing queue keeps it durably.

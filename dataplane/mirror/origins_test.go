@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 type metaMeter struct {

@@ -1,9 +1,9 @@
 package mirror
 
 import (
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // persistQueue holds the ring messages whose effect on the local store is not known durable, in the order in which they

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // countedSyncs counts what a store is asked for, and grants it only where the test does.

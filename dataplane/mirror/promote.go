@@ -3,9 +3,9 @@ package mirror
 import (
 	"fmt"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
-	"warren/dataplane/mirror/standing"
+	"warren/dataplane/mirror/internal/standing"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

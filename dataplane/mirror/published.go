@@ -1,6 +1,6 @@
 package mirror
 
-import "warren/dataplane/backingqueue"
+import "warren/dataplane/storage/backingqueue"
 
 // PublishedBy implements queue.OriginIndex. A store without such an index reports no message.
 func (b backing) PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range {

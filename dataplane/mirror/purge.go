@@ -3,8 +3,8 @@ package mirror
 import (
 	"fmt"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Sets of positions, as ascending runs that do not overlap. No function here changes its arguments, except extend and cut.

@@ -3,11 +3,11 @@ package mirror
 import (
 	"fmt"
 
-	"warren/dataplane/ages"
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/queue/ages"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // The store's format has one table of small keyed records, the table of origins. A copy also keeps consumer statistics, arrival marks,

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/ages"
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/queue/ages"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // One record of each kind, and the lines in which version 0.5.0 stores them. These lines must never change.

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
-	"warren/dataplane/mirror/standing"
+	"warren/dataplane/mirror/internal/standing"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

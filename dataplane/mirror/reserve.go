@@ -1,8 +1,8 @@
 package mirror
 
 import (
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/mirror/standing"
+	"warren/dataplane/mirror/internal/standing"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Intact reports whether this copy has everything that it ever stored and was not told to remove.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"maps"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/gm"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // How the master's counts (counts.go) reach the mirrors.

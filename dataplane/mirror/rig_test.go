@@ -6,10 +6,10 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

@@ -3,10 +3,10 @@ package mirror
 import (
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // largePair is a pair whose master holds n messages of size bytes.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // promoteWithLoss names self the master of a queue of which it is the only member that is up.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

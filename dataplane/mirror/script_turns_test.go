@@ -3,7 +3,7 @@ package mirror
 import (
 	"testing"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // counted counts what is asked of a store for one message each.

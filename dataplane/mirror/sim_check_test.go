@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"slices"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // truth is what the clients know; the checks are against it.

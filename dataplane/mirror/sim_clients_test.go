@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // clients is the part of a node that stands between clients and the master: its channels, its consumer, and, if the master

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Restored implements queue.Events.

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // The rules that the simulation asserts after every input of a copy (mirroring.md, The states of a copy).

@@ -4,8 +4,8 @@ import (
 	"iter"
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Synchronisation in the simulation: its messages cross the links beside the ring's, faster or slower, and are lost with them.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"sync"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
-	"warren/dataplane/mirror/standing"
+	"warren/dataplane/mirror/internal/standing"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // scratchOps spares each message an allocation, and each idle copy the size of an op.

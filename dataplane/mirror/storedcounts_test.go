@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 func TestAHundredThousandDeliveryCountsAreStored(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // The meta has room for only Limits.WantedRanges runs of wanted positions. Beyond that it holds a coarse account. The

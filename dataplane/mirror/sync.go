@@ -6,9 +6,9 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/message"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // stalledAfter is how many ticks a mirror may leave the walk waiting before it is left out, for pausedFor ticks. A mirror whose

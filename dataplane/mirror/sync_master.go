@@ -6,8 +6,8 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // This file begins and ends a master's synchronisations. Each mirror has a run of its own, so that no mirror waits for another.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"warren/dataplane/message/wire"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/queue"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // incoming is a synchronisation as a mirror sees it, from SyncStart to SyncEnd.

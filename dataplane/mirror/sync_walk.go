@@ -3,7 +3,7 @@ package mirror
 import (
 	"bytes"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // This file has the master's walk through its messages: it compares them with a mirror's offers, and sends the difference.

@@ -2,7 +2,7 @@ package mirror
 
 import (
 	"warren/dataplane/gm"
-	"warren/dataplane/mirror/standing"
+	"warren/dataplane/mirror/internal/standing"
 )
 
 // An unsynchronised copy that is promoted may not know what it lacks, so the queue's losses are marked as unknown. The master of the

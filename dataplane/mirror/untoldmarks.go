@@ -1,6 +1,6 @@
 package mirror
 
-import "warren/dataplane/backingqueue"
+import "warren/dataplane/storage/backingqueue"
 
 // untoldMarks spans the positions whose delivery marks the ring had no room for. The next master of a planned move trusts its own
 // marks, so it must be sent these before the move.

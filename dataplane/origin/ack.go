@@ -3,8 +3,8 @@ package origin
 import (
 	"bytes"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // keptAck is an acknowledgement that is not stable yet; batch is the Number of the Ack that carried it in this session, 0

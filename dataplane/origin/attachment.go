@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"sort"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/deque"
 	"warren/dataplane/message"
-	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Config of an Attachment.

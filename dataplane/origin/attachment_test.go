@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // What an attachment does together with a queue process, over failovers above all, is tested in dataplane/queue. Here:

@@ -3,10 +3,10 @@ package origin
 import (
 	"sort"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/deque"
 	"warren/dataplane/message"
-	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Dead letters of a queue whose master is on this node, on their way to this attachment's queue. Each has an origin of its own,

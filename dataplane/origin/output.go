@@ -3,9 +3,9 @@ package origin
 import (
 	"errors"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Channel names a channel of this node. No value is used twice in one incarnation of the node: a channel number that a

@@ -1,10 +1,10 @@
 package origin
 
 import (
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/deque"
 	"warren/dataplane/message"
-	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // newOrigin makes the origin of a channel, at its first publish to this queue.

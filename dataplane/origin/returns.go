@@ -1,7 +1,7 @@
 package origin
 
 import (
-	"warren/dataplane/queue/deque"
+	"warren/dataplane/base/deque"
 	"warren/dataplane/queue/protocol"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 var one, two = Channel{1, 1}, Channel{1, 2}

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // missingKey identifies a message by its origin and its number there, which stay the same when it is published again.

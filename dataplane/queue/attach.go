@@ -4,7 +4,7 @@ import (
 	"math"
 	"sort"
 
-	"warren/dataplane/queue/deque"
+	"warren/dataplane/base/deque"
 	"warren/dataplane/queue/protocol"
 )
 

@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Quorum queues count the attempts to deliver a message: clients see the earlier ones in x-delivery-count, and a

@@ -3,8 +3,8 @@ package queue
 import (
 	"iter"
 
-	"warren/dataplane/backingqueue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // Op identifies a change made through a Backing, in the order of its epoch; 0 is "nothing to wait for".

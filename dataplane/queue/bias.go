@@ -1,6 +1,6 @@
 package queue
 
-import "warren/metadata/clock"
+import "warren/metadata/base/clock"
 
 // A flood of publishes takes the processors that acknowledgements and deliveries need, so the backlog grows just when it should not. The
 // queue then paces its publishers: it takes as many messages as it delivers. But a queue is also there to hold a backlog for consumers that

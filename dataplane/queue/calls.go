@@ -3,9 +3,9 @@ package queue
 import (
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // pendingCall waits for a Flush that serves calls.

@@ -3,12 +3,12 @@ package queue
 import (
 	"sort"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/info"
-	"warren/dataplane/queue/deque"
+	"warren/dataplane/base/deque"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/queue/protocol"
-	"warren/dataplane/traffic"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // consumer is one basic.consume of one node.

@@ -1,8 +1,8 @@
 package queue
 
 import (
-	"warren/dataplane/info"
-	"warren/metadata/clock"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/clock"
 )
 
 // ConsumerStats is what the masters of a queue have learnt of its consumers. A new master needs it, because it learns nothing

@@ -4,9 +4,9 @@ import (
 	"container/heap"
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // A queue in which an exchange holds messages back (Options.Delays) gives them to nobody. When a message is due it

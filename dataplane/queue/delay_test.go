@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // byBody delays a message for as many milliseconds as its body says.

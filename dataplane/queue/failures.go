@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // The thresholds of docs/reference/rules/vitals.md.

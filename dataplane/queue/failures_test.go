@@ -4,11 +4,11 @@ import (
 	"strconv"
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // morning is a time that is far from 0, as on a real clock.

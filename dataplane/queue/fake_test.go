@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sort"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // fake is a Backing: a log of operations, and what it amounts to. A promotion is a new fake made from the first part of

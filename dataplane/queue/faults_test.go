@@ -4,10 +4,10 @@ import (
 	"errors"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 func TestHelloOfAnotherTermOrOfANodeThatIsDownGetsNoAnswer(t *testing.T) {

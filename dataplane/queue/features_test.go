@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 func limit(n int64) queue.Limit { return queue.Limit{Set: true, Value: n} }

@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // kind is what a queue does with the messages that it stores. A plain queue has them delivered. A table, a delay line

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/selection"
+	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // What operators do with chosen messages (messages.md). A message that is being moved is lent to the process's owner. It

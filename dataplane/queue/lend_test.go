@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
-	"warren/dataplane/selection"
+	"warren/dataplane/queue/selection"
 )
 
 func TestOperatorSeesTheStateOfEachMessage(t *testing.T) {

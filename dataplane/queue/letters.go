@@ -1,13 +1,13 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/info"
+	"warren/dataplane/base/deque"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/message"
-	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
-	"warren/dataplane/traffic"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // Dead letters. A message that dies while there is a dead letter exchange stays where it is, neither ready nor

@@ -3,11 +3,11 @@ package queue_test
 import (
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 var letterID = backingqueue.OriginID{Incarnation: 77, Connection: 3, Channel: 9}

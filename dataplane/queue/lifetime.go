@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // lifetime is what decides when a queue ends by its own rules, auto-delete and x-expires.

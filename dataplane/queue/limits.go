@@ -1,8 +1,8 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Limits count the ready and the delayed messages and their bodies, as RabbitMQ does: not what is unacknowledged.

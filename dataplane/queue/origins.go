@@ -3,8 +3,8 @@ package queue
 import (
 	"sort"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // This file decides when an origin may be closed. Its line in the table of origins has two purposes. It recognises

@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/memory"
+	"warren/dataplane/base/memory"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Permits gives a queue room in memory for its deliveries (docs/design/memory.md). A message that finds none stays

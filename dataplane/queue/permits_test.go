@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/memory"
+	"warren/dataplane/base/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"

@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // Messages expire at the head of the queue, as in RabbitMQ, and never before they had one chance to be delivered: a

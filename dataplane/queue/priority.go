@@ -3,7 +3,7 @@ package queue
 import (
 	"container/heap"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // A priority queue keeps the positions of its ready messages by level, as ranges. After a promotion, the master sorts

@@ -5,10 +5,10 @@ import (
 	"math"
 	"slices"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/queue/protocol"
-	"warren/dataplane/traffic"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // Options are the properties of a queue that never change, and the services that its Process uses.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 const (

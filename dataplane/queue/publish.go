@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // originState is one channel's publishes to this queue, as this term has seen them.

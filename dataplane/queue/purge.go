@@ -3,7 +3,7 @@ package queue
 import (
 	"slices"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // purgeAnswer waits until the removal op is stable, so that no crash brings back what was reported as purged.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/queue/deque"
+	"warren/dataplane/base/deque"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // ready keeps the order in which messages are delivered. The ready messages are those that were given back, and all

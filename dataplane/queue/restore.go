@@ -3,11 +3,11 @@ package queue
 import (
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // A restore of a backup publishes under an origin of its own, which belongs to no node and so outlives every crash. The

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // While a restore is open, the queue counts the messages of it that consumers take and that its own rules drop. Each

@@ -3,8 +3,8 @@ package queue
 import (
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // A restore can have the queue keep the dead letters of its messages, due delayed messages among them, until their

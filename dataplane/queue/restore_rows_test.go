@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // spelled reads a body as a change, a key and a text, such as "hold s/1 old".

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 const restoreRun = 7

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // Delayed retries (mirroring.md, Delayed retries). A message that a consumer gives back stays at its position, neither

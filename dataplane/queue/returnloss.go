@@ -1,6 +1,6 @@
 package queue
 
-import "warren/dataplane/info"
+import "warren/dataplane/base/info"
 
 // ReturnLoss says what the queue would destroy if its consumers gave back what they hold; nil if they hold nothing.
 // route says whether its dead letters may reach a queue, and names those queues that have a length limit.

@@ -3,11 +3,11 @@ package queue_test
 import (
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 func unrouted() (routed bool, bounded []string) { return false, nil }

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 func TestMultiplierMakesEachDelayLonger(t *testing.T) {

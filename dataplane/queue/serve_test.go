@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Consumers take turns, of each priority those with room; a lower one gets what the higher have no room for.

@@ -1,6 +1,6 @@
 package queue
 
-import "warren/metadata/clock"
+import "warren/metadata/base/clock"
 
 // Limit is a number that may be set or not; the zero value is "no limit".
 type Limit struct {

@@ -1,7 +1,7 @@
 package queue
 
 import (
-	"warren/dataplane/queue/deque"
+	"warren/dataplane/base/deque"
 	"warren/dataplane/queue/protocol"
 )
 

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // fullRing returns a queue whose ring takes one message at a time, and is full. A turn is worth about one message of 1,000 bytes.

@@ -3,7 +3,7 @@ package queue
 import (
 	"math"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // Dead letters keep falling due during a switch of sites or a restore, when the workers of their targets cannot be there. So a target

@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // The random test: nodes with channels that publish, consume, get, acknowledge, give back and close; one queue process;

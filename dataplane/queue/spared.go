@@ -1,8 +1,8 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // spared says that adopted messages may exceed the queue's length limits, until those limits change or anybody else publishes. The

@@ -3,10 +3,10 @@ package queue
 import (
 	"math"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/queue/protocol"
-	"warren/dataplane/traffic"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // statistics counts what has happened to the queue's messages at this node, over all its terms.

@@ -4,10 +4,10 @@ import (
 	"math"
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
-	"warren/dataplane/traffic"
 )
 
 func TestConsumerCapacity(t *testing.T) {

@@ -1,10 +1,10 @@
 package queue
 
 import (
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // The master of a stream delivers nothing: consumers read the copies (streams.md). It stamps messages with the time,

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 func (f *fake) WatchLog(persisted func(end uint64)) { f.logPersisted = persisted }

@@ -3,7 +3,7 @@ package queue_test
 import (
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // A table (Options.Keys) is a queue whose messages are changes of rows, and which gives them to no consumer. Its master

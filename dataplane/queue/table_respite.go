@@ -1,6 +1,6 @@
 package queue
 
-import "warren/metadata/clock"
+import "warren/metadata/base/clock"
 
 // A release with a time leaves its client that long to come back and delete the row. Nobody can come back while the
 // table does not serve, so after an interruption the rows that were held before it are not released for

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"strings"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // HoldingKeys are the Keys of a table that knows Hold.

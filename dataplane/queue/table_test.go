@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 func newTable(t *testing.T, limits queue.Limits) *rig {

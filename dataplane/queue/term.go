@@ -3,8 +3,8 @@ package queue
 import (
 	"fmt"
 
-	"warren/dataplane/backingqueue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // state says whether this node is the queue's master, and how far its term has come.

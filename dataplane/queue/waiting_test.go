@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // What has to wait holds up nothing that is unrelated to it.

@@ -6,8 +6,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // waitlist knows the messages that wait for a retry, by position and by time. Each costs some 20 bytes.

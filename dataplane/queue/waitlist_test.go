@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"warren/dataplane/backingqueue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 type dueTimes map[uint64]clock.Even

@@ -4,11 +4,11 @@ import (
 	"strconv"
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 func (f *fake) ConsumerStats() queue.ConsumerStats { return f.consumerStats }

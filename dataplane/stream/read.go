@@ -3,10 +3,10 @@ package stream
 import (
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/memory"
+	"warren/dataplane/base/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Headers of messages.

@@ -1,8 +1,8 @@
 package stream
 
 import (
-	"warren/dataplane/backingqueue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // Offset is what clients call a position.

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"testing"
 
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/integration/harness"
 )
 

@@ -22,8 +22,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"warren/ctl/localcluster/porttest"
-	"warren/ctl/locate"
+	"warren/ctl/admin/locate"
+	"warren/ctl/command/localcluster/porttest"
 )
 
 const (

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/integration/harness"
 )
 

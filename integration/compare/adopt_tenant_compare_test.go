@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/property"
 	"warren/integration/cluster"
 	"warren/integration/harness"

@@ -9,7 +9,7 @@ import (
 
 	azure "github.com/Azure/go-amqp"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

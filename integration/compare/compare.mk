@@ -11,7 +11,7 @@ compare: ## all comparisons with a live RabbitMQ cluster, and a table of their r
 
 # SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
 compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
-	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestGenerated|TestRecordedAnswers|TestInventoryHasAllFields' ./integration/conformance
+	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestGenerated|TestRecordedAnswers|TestInventoryHasAllFields' ./integration/compare/conformance
 
 compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
 	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestAdopt(RabbitMQ|Estates|Without)' ./integration/compare

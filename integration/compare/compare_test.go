@@ -11,8 +11,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/ctl/transcript"
 	"warren/integration/cluster"
+	"warren/integration/compare/transcript"
 	"warren/integration/harness"
 )
 

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/ctl/transcript"
 	"warren/integration/cluster"
+	"warren/integration/compare/transcript"
 )
 
 // The comparison with a live RabbitMQ cluster: `make compare-ctl` runs it.

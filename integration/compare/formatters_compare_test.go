@@ -18,8 +18,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/command"
-	"warren/ctl/transcript"
 	"warren/integration/cluster"
+	"warren/integration/compare/transcript"
 	"warren/integration/harness"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/info"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/base/info"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

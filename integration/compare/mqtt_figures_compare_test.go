@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/dataplane/mqtt/mqtttest"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

@@ -162,7 +162,7 @@ func dashboardExpressions(t *testing.T) (all []string) {
 // fillsRabbitMQsDashboards: every metric of RabbitMQ's overview dashboards and of common alerts has a series for each node, when it is
 // joined with the node's identity as their panels do it. So have the pairs that panels combine.
 func (p prometheus) fillsRabbitMQsDashboards(c *cluster.Cluster) {
-	names, err := os.ReadFile("../../ctl/metrics/testdata/dashboards.txt")
+	names, err := os.ReadFile("../../ctl/monitor/metrics/testdata/dashboards.txt")
 	if err != nil {
 		p.t.Fatal(err)
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/ctl/transcript"
 	"warren/integration/cluster"
+	"warren/integration/compare/transcript"
 	"warren/integration/harness"
 )
 

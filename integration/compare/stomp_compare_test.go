@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/stomp/stomptest"
+	"warren/dataplane/door/stomp/stomptest"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

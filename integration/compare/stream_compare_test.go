@@ -15,7 +15,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/bench/wire"
+	"warren/bench/load/wire"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )

@@ -8,8 +8,8 @@ import (
 	"net/url"
 	"testing"
 
-	"warren/dataplane/mqtt/mqtttest"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	"warren/dataplane/door/mqtt/packet"
 	"warren/integration/cluster"
 )
 

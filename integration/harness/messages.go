@@ -10,7 +10,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/bench/wire"
+	"warren/bench/load/wire"
 	"warren/integration/cluster"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/mqtt/mqtttest"
-	"warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	"warren/dataplane/door/mqtt/packet"
 )
 
 // Gadget is a client of MQTT with a session of an hour.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/stomp/stomptest"
+	"warren/dataplane/door/stomp/stomptest"
 	"warren/integration/repository"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/integration/cluster"
 )
 

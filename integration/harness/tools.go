@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"warren/ctl/command"
-	"warren/ctl/transcript"
 	"warren/integration/cluster"
+	"warren/integration/compare/transcript"
 	"warren/integration/repository"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/bench/ledger"
+	"warren/bench/load/ledger"
 )
 
 // flow is a series of persistent messages with their ledger. They go to its queues in turn.

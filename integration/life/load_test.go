@@ -11,7 +11,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/bench/ledger"
+	"warren/bench/load/ledger"
 )
 
 const (

@@ -54,11 +54,11 @@ func under(path, dir string) bool { return path == dir || strings.HasPrefix(path
 func forbidden(from, to string) string {
 	pure := []string{
 		"warren/dataplane/gm", "warren/metadata/state", "warren/metadata/policy", "warren/metadata/placement",
-		"warren/dataplane/exchange", "warren/dataplane/broker/declare", "warren/dataplane/broker/transfer", "warren/metadata/forecast",
-		"warren/ctl/reach", "warren/dataplane/loss",
+		"warren/dataplane/exchange", "warren/dataplane/broker/declare", "warren/dataplane/broker/bridge/transfer", "warren/metadata/forecast",
+		"warren/ctl/admin/reach", "warren/dataplane/exchange/loss",
 	}
-	timed := []string{"warren/dataplane/broker/mastership"} // see TestClocksAreArguments
-	servers := []string{"warren/dataplane/amqp", "warren/dataplane/amqp10", "warren/dataplane/stomp"}
+	timed := []string{"warren/dataplane/broker/queues/mastership"} // see TestClocksAreArguments
+	servers := []string{"warren/dataplane/door/amqp", "warren/dataplane/door/amqp10", "warren/dataplane/door/stomp"}
 	impure := []string{"net", "os", "time", "sync", "math/rand", "math/rand/v2", "log", "log/slog"}
 	switch {
 	case slices.Contains(pure, from) && slices.Contains(impure, to):
@@ -74,7 +74,7 @@ func forbidden(from, to string) string {
 	case under(from, "warren/dataplane") && under(to, "warren/ctl"):
 		return "the data plane does not know the tools"
 	case under(from, "warren/dataplane") && !under(from, "warren/dataplane/broker") &&
-		under(to, "warren/metadata") && to != "warren/metadata/state" && to != "warren/metadata/bounds" && to != "warren/metadata/clock":
+		under(to, "warren/metadata") && to != "warren/metadata/state" && to != "warren/metadata/base/bounds" && to != "warren/metadata/base/clock":
 		return "of the metadata plane the data plane sees only state's types, the limits and the times; broker alone sees all"
 	case !under(from, "warren/dataplane/broker") && under(from, "warren/dataplane") && under(to, "warren/dataplane/broker"):
 		return "broker stands on top of the data plane"
@@ -88,7 +88,7 @@ func forbidden(from, to string) string {
 	case from != to && under(from, "warren/dataplane/broker") && to == "warren/dataplane/broker":
 		return "broker assembles its parts; they do not know it"
 	case from == "warren/metadata/state" && under(to, "warren") && to != "warren/metadata/policy" && to != "warren/metadata/placement" &&
-		to != "warren/metadata/bounds" && to != "warren/metadata/clock":
+		to != "warren/metadata/base/bounds" && to != "warren/metadata/base/clock":
 		return "state imports policy, placement, bounds, clock, msgpack and nothing else"
 	}
 	return ""
@@ -114,7 +114,7 @@ func TestForbiddenEdgesAreSeen(t *testing.T) {
 		{"warren/metadata/raftstore", "warren/dataplane/link"},
 		{"warren/dataplane/mirror", "warren/metadata/raftstore"},
 		{"warren/ctl/command", "warren/bench"},
-		{"warren/dataplane/mqtt", "warren/dataplane/amqp"},
+		{"warren/dataplane/door/mqtt", "warren/dataplane/door/amqp"},
 		{"warren/dataplane/link", "warren/dataplane/broker"},
 		{"warren/dataplane/message/property", "warren/dataplane/door"},
 		{"warren/ctl/node", "warren/ctl/command"},
@@ -134,7 +134,7 @@ func TestClocksAreArguments(t *testing.T) {
 	clocks := regexp.MustCompile(`time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)\(`)
 	seen := 0
 	goFiles(t, func(path string, src []byte) {
-		if filepath.ToSlash(filepath.Dir(path)) != "../../dataplane/broker/mastership" || strings.HasSuffix(path, "_test.go") {
+		if filepath.ToSlash(filepath.Dir(path)) != "../../dataplane/broker/queues/mastership" || strings.HasSuffix(path, "_test.go") {
 			return
 		}
 		seen++

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/integration/recorded"
+	"warren/integration/repository/recorded"
 )
 
 // layer is a section of the map of packages. A package belongs to the layer that names its nearest folder.
@@ -19,15 +19,15 @@ var layers = []layer{
 	{"Tools, the HTTP API and the console", []string{"ctl"}},
 	{"The parts of a node", []string{"dataplane/broker"}},
 	{"Clients' protocols", []string{
-		"dataplane/amqp", "dataplane/amqp10", "dataplane/mqtt", "dataplane/stomp", "dataplane/websocket", "dataplane/door", "dataplane/places",
-		"dataplane/incoming", "dataplane/outgoing", "dataplane/spool", "dataplane/webhost",
+		"dataplane/door/amqp", "dataplane/door/amqp10", "dataplane/door/mqtt", "dataplane/door/stomp", "dataplane/door/websocket", "dataplane/door", "dataplane/base/network/places",
+		"dataplane/door/incoming", "dataplane/door/outgoing", "dataplane/base/files/spool", "dataplane/base/network/webhost",
 	}},
 	{"Messages, routing and queues", []string{
-		"dataplane/message", "dataplane/exchange", "dataplane/queue", "dataplane/origin", "dataplane/stream", "dataplane/selection",
-		"dataplane/loss", "dataplane/ages",
+		"dataplane/message", "dataplane/exchange", "dataplane/queue", "dataplane/origin", "dataplane/stream", "dataplane/queue/selection",
+		"dataplane/exchange/loss", "dataplane/queue/ages",
 	}},
-	{"Replication and links between nodes", []string{"dataplane/mirror", "dataplane/gm", "dataplane/link", "dataplane/lifeline"}},
-	{"Storage", []string{"dataplane/backingqueue", "dataplane/snapshot", "dataplane/vfs"}},
+	{"Replication and links between nodes", []string{"dataplane/mirror", "dataplane/gm", "dataplane/link", "dataplane/link/lifeline"}},
+	{"Storage", []string{"dataplane/storage/backingqueue", "dataplane/mirror/snapshot", "dataplane/base/files/vfs"}},
 	{"Metadata", []string{"metadata"}},
 	{"Shared utilities", []string{"dataplane", "retry"}},
 	{"Benchmarks, tests and examples", []string{"bench", "integration", "docs"}},

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/integration/references"
+	"warren/integration/repository/references"
 )
 
 // TestReferencesNoticeRenames renames things in a copy of the repository's text.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"warren/integration/references"
+	"warren/integration/repository/references"
 )
 
 func readTree(t *testing.T) references.Tree {

@@ -12,8 +12,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 )
 
 func TestStagedWayBackHashesNothingIntoATemporaryQueue(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // A client that connects during the cut is let in after it, so its message comes behind the older ones.

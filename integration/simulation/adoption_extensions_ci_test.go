@@ -13,8 +13,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	"warren/dataplane/selection"
+	"warren/dataplane/base/info"
+	"warren/dataplane/queue/selection"
 )
 
 // counts waits until the figures of a queue are as wanted.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // playAdoption moves a virtual host back and forth between two clusters, while its clients work and both have faults.

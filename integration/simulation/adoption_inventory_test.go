@@ -10,7 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // backlogs are what an old cluster holds beside its clients' queues. All of it must be in Warren in the end.

@@ -10,7 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Both clusters append to a stream, and one declares it anew. Each move brings what is lacking, once.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // adopt begins the adoption of the far cluster's virtual host.

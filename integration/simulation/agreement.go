@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"warren/dataplane/broker/datadir"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/host/datadir"
 )
 
 // agreement checks that all nodes of a cluster apply the same entry of Raft's log at each index.

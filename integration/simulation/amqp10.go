@@ -11,7 +11,7 @@ import (
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp10/convert"
+	"warren/dataplane/door/amqp10/convert"
 )
 
 const amqpPort = 5672

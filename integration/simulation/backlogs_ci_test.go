@@ -16,7 +16,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestTenantHistories(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
-	snap "warren/dataplane/snapshot"
+	"warren/dataplane/base/info"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // The queue q has three blocks, in which every other message is transient. The first block was restored before between.

@@ -11,8 +11,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
-	snap "warren/dataplane/snapshot"
+	"warren/dataplane/base/info"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // interrupt runs a restore, and ends it before it writes its nth block.

@@ -13,7 +13,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // application is what the clients of one virtual host declare and publish. It can do so again in another cluster.

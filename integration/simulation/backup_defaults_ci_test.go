@@ -9,7 +9,7 @@ import (
 
 	"warren/ctl/backup"
 	"warren/dataplane/broker/config"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 func TestRestoreByVHostOverrulesTheDefaults(t *testing.T) {

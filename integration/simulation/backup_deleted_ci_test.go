@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/backup"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // Just before the marks, the messages go on to a queue that the cut does not know, and their old one is deleted.

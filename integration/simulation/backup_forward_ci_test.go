@@ -14,7 +14,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/dataplane/broker/config"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 func TestNothingMovesOnBeforeItsTargetIsRestored(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 	"warren/dataplane/link"
 )
 

@@ -16,9 +16,9 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/message"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // TestBackupHistories makes backups while messages move and faults strike, restores one into a cluster of another size under further

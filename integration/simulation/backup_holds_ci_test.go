@@ -10,9 +10,9 @@ import (
 
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 func TestShovelsOfEveryPastSkipNothing(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/dataplane/broker/config"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // Shovels and links that somebody else defines while a restore is unfinished, and backups that do not know their past.

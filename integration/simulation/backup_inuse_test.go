@@ -17,7 +17,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // inUse is a cluster that goes on after its backup, and into which random parts of that are restored.

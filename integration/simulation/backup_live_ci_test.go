@@ -12,8 +12,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
-	snap "warren/dataplane/snapshot"
+	"warren/dataplane/base/info"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 func TestRestoredPolicyMeetsALiveQueue(t *testing.T) {

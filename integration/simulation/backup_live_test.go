@@ -11,7 +11,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Restores into clusters that are in use: what they change there, and what they say first.

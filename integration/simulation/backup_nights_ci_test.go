@@ -17,9 +17,9 @@ import (
 
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/dataplane/message"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // TestThirtyNights plays the chart's job with outages, damage, deleted queues and a replaced cluster, and checks after

@@ -15,7 +15,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 func TestRestoreGoesOnAfterADeathAtItsEnd(t *testing.T) {

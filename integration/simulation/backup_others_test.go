@@ -7,8 +7,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
-	snap "warren/dataplane/snapshot"
+	"warren/dataplane/base/info"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // Restores that meet other restores, and the messages and limits of their target.

@@ -12,7 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // What a restore finds when it is repeated, and what it says first.

@@ -10,7 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestRestorePausesOnlyWhatItCreatesOrFills(t *testing.T) {

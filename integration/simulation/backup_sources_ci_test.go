@@ -15,7 +15,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestBackupDoesNotBuildOnDamage(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // What a backup is made from, and which backup a restore takes.

@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 func TestQueueThatSpoilsTwentyCutsIsMissing(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	snap "warren/dataplane/snapshot"
+	"warren/dataplane/base/info"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 func inBubble(t *testing.T, test func(*testing.T)) {

@@ -15,7 +15,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/backup"
-	snap "warren/dataplane/snapshot"
+	snap "warren/dataplane/mirror/snapshot"
 )
 
 // A worker passes more jobs on than the node can keep in memory, after the mark and before the backup reads them.

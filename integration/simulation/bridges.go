@@ -13,8 +13,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/federation"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/bridge/federation"
 )
 
 // farURI leads to the only node of the far cluster.

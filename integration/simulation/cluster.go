@@ -23,9 +23,9 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/ctl/launch"
-	"warren/ctl/logtail"
 	"warren/ctl/node"
+	"warren/ctl/node/launch"
+	"warren/ctl/node/logtail"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/flow"
 	"warren/dataplane/link"

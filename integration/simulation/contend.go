@@ -12,8 +12,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/membership"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/link"
 )
 

@@ -10,9 +10,9 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/store"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/store"
 )
 
 // view is what a node knows of the cluster, as operators see it.

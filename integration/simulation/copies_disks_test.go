@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/store"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/store"
 )
 
 // This file reads and destroys the disks in a history of copies.

@@ -13,8 +13,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // A history of copies lets backlogs grow, and then fails the nodes and disks that hold them. Half of these histories have

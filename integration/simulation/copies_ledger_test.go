@@ -8,7 +8,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // copyLedger knows what the queues of a history of copies owe their clients, and what they must not deliver.

@@ -12,10 +12,10 @@ import (
 
 	"warren/bench/proc"
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/relay"
+	"warren/dataplane/broker/queues/relay"
 	"warren/dataplane/gm/driver"
-	"warren/dataplane/info"
 	"warren/dataplane/link"
 )
 

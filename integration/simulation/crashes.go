@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // crashesInTurn is a fault of the histories with plain policies, which has unsynchronised mirrors promoted. The nodes

@@ -11,7 +11,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/ctl/history"
+	"warren/ctl/admin/history"
 )
 
 var withDetours = Options{Path: usual.Path, Disk: usual.Disk, Detours: true}

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/mqtt/mqtttest"
-	mqtt "warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	mqtt "warren/dataplane/door/mqtt/packet"
 )
 
 const mqttPort = 1883

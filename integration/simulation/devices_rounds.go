@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	mqtt "warren/dataplane/mqtt/packet"
-	"warren/dataplane/stomp/stomptest"
+	mqtt "warren/dataplane/door/mqtt/packet"
+	"warren/dataplane/door/stomp/stomptest"
 )
 
 // The clients in this file are owed messages only while their connections do not break. Each works in rounds, and a round whose

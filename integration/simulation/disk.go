@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // Speed is how fast a disk is.

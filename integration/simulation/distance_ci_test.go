@@ -12,8 +12,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/mqtt/mqtttest"
-	mqtt "warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	mqtt "warren/dataplane/door/mqtt/packet"
 )
 
 // A mirror that is a second away answers late, but is not silent.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // Fault breaks something at a node and returns what mends it.

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 const storeDir = dataDir + "/queues"

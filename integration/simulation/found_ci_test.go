@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // A copy returns with a message that the two others have lost, and the master fails while it passes that on. The

@@ -3,7 +3,7 @@ package simulation
 import (
 	"strings"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // loseOneOfThree leaves the queue q running on two nodes whose disks have lost its second message. The third is stopped.

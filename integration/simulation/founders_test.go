@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // A founder votes before it is up. A disk from that time is older than its node, like any other.

@@ -14,8 +14,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // TestFullDisks fills the disks of three nodes to the brim and drains them, twenty times, while a client publishes all the time. It waits while

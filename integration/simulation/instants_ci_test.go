@@ -14,10 +14,10 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/ctl/admin/history"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/standby"
-	"warren/ctl/history"
 	"warren/dataplane/broker/config"
 )
 

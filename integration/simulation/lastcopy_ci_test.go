@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/state"
 )
 

@@ -10,9 +10,9 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/ctl/why"
-	"warren/dataplane/info"
-	"warren/dataplane/vfs"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/info"
 )
 
 // store publishes persistent messages to the queue q and waits for their confirms.

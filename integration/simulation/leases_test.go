@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // Leases alone keep two masters apart until the old master's node pauses, which it does only with a heartbeat. So these leases end between

@@ -9,7 +9,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Both nodes crash when the target has refused thousands of letters, and their sources have not heard of it.

@@ -6,7 +6,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func letterIsSentAgain(t *testing.T, c *Cluster, acked string) {

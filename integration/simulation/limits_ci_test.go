@@ -20,8 +20,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // request sends a request of guest to the node's HTTP API. The caller closes the answer.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/host/machine"
 	"warren/metadata/raftstore"
 )
 

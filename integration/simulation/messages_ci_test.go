@@ -13,8 +13,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/ctl/messagefile"
-	"warren/dataplane/selection"
+	"warren/ctl/admin/messagefile"
+	"warren/dataplane/queue/selection"
 )
 
 // TestSortingHistories plays an operator who moves and deletes messages by selection, beside a consumer.

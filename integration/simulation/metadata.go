@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 	"warren/metadata/raftstore"
 )
 

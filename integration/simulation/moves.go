@@ -13,7 +13,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // A history ends with planned moves under ordinary clients, who may notice nothing but a pause. The seed decides whether the links

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/info"
 )
 
 // stallMessages keeps the nodes from storing anything of their queues. Their metadata still work.

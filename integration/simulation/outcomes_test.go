@@ -11,8 +11,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // A history of outcomes plays one load twice, the second time with planned moves. Its worker keeps up with its publisher. With the

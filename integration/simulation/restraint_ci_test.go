@@ -12,8 +12,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/config"
-	"warren/dataplane/mqtt/mqtttest"
-	mqtt "warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	mqtt "warren/dataplane/door/mqtt/packet"
 )
 
 func (c *Cluster) hasNotOverreacted() {

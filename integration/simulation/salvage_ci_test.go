@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // A mirror loses its place while its node is away. If the master's disk has lost a message, the old copy gives that one back.

@@ -14,8 +14,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // A history of scarcity has a small memory watermark and small disks, so that its own clients raise the alarms. It consists of episodes,

@@ -11,9 +11,9 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/flow"
-	"warren/dataplane/info"
 )
 
 // In a history of sharing, a bulk sender keeps a queue's ring full over narrow links, with publishes or with dead letters. The other

@@ -11,8 +11,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // flood publishes to q as fast as a window of confirms allows, until the test ends. rate waits, and says how many were confirmed per second.

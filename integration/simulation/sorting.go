@@ -13,7 +13,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/selection"
+	"warren/dataplane/queue/selection"
 )
 
 // An operator moves and deletes dead letters by selection, while a client publishes more and another one consumes them.

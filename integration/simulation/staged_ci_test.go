@@ -12,8 +12,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/datadir"
-	"warren/metadata/clock"
+	"warren/dataplane/broker/host/datadir"
+	"warren/metadata/base/clock"
 )
 
 // A message that waits for room is taken when there is some, whatever the machine's clock shows.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/mqtt/mqtttest"
-	mqtt "warren/dataplane/mqtt/packet"
+	"warren/dataplane/door/mqtt/mqtttest"
+	mqtt "warren/dataplane/door/mqtt/packet"
 )
 
 func isConnected(t *testing.T, c *mqtttest.Client) bool {

@@ -10,7 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // A revocation waits for a node that is cut off. Its repeat finds nothing left to take away, and must wait all the same.

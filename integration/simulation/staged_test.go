@@ -10,8 +10,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 // These tests stage what once went wrong. A seed is no regression test: it fixes the choices of a history, but not the order of goroutines.

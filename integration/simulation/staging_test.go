@@ -9,7 +9,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // roles waits until all nodes serve, and returns the leader of the metadata and two others.

@@ -20,7 +20,7 @@ import (
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/standby"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 	"warren/metadata/state"
 )
 

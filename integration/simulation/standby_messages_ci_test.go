@@ -12,8 +12,8 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/standby"
-	"warren/dataplane/info"
-	"warren/dataplane/selection"
+	"warren/dataplane/base/info"
+	"warren/dataplane/queue/selection"
 )
 
 func TestStandbyGetsAllThatAnOperatorHasChanged(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/stomp/stomptest"
+	"warren/dataplane/door/stomp/stomptest"
 )
 
 const stompPort = 61613

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/integration/simulation/trace"
 )
 

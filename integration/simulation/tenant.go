@@ -10,7 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // A tenant floods a virtual host that has a quota, while an operator pauses and resumes its queue. The clients of "/" must

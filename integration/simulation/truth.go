@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // What nodes say about their cluster is compared with what the simulation has done to it.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // withOneQueue plays a history on three nodes with one publisher and the consumers of one queue, and judges it. The

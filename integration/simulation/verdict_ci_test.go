@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // The leader is refused by one node, and cannot ask the other. It must not take the first for dead, while those two elect a new leader.

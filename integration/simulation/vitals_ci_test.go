@@ -14,7 +14,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/ctl/why"
+	"warren/ctl/monitor/why"
 )
 
 func matches(t *testing.T, what, text, pattern string) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/why"
+	"warren/ctl/monitor/why"
 	"warren/dataplane/broker/config"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"warren/ctl/admin"
-	"warren/ctl/why"
+	"warren/ctl/monitor/why"
 	"warren/dataplane/broker/config"
 )
 

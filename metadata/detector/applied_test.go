@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 func TestWaitApplied(t *testing.T) {

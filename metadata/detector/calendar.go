@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // The cluster's real time is the median of its members' clocks (docs/design/time.md).

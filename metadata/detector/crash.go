@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // DialResult is what a dial to a node's inter-node listener came to.

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // Network is how the detector reaches the other nodes.

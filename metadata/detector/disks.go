@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // Shared storage stalls for all nodes at once, and nobody gains if they all give up. So a node reports a stall, its peers make test

@@ -3,7 +3,7 @@ package detector
 import (
 	"time"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // A node whose links were lossy gets no masters for a while. That time doubles with each relapse, so masters move ever more

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // gonePoll is how often a new leader looks at the nodes that have not answered.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // maxHeartbeat bounds what is decoded.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 

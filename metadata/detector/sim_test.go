@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 

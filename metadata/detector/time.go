@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // What expires (messages, unused queues) has to live as long on one node as on another, whatever their clocks show: a master may move at

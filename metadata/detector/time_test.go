@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // The nodes share a time whatever their clocks say, and a new leader goes on with it.

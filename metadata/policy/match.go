@@ -6,7 +6,7 @@ import (
 
 	"github.com/dlclark/regexp2"
 
-	"warren/metadata/pcre"
+	"warren/metadata/base/pcre"
 )
 
 // MatchTimeout limits one match, in nanoseconds: a pattern that backtracks for longer is not let near the queues.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // Raft's timeouts are those of nodes that are near each other. This file stretches them by the measured round trips and writes,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // When the leader is known to be dead, the voters stand for election in turn, without waiting for Raft's timeout.

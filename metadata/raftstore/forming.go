@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // Standing is how far a node is with its cluster.

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/policy"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 const (

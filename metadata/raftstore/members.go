@@ -9,10 +9,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/forecast"
 	"warren/metadata/placement"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // MaxVoters is how many nodes vote; more are non-voters and move up when seats fall free (metadata.md, Reads and writes).

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // nudge tells a follower that the entry with this index and term is committed; see the package comment.

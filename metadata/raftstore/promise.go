@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // With its answer to a catch-up the leader may promise that, for a while, it commits nothing that takes something

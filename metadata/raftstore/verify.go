@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // A leader may answer a read only if no other node had been elected when the read began. hashicorp/raft's VerifyLeader

@@ -1,6 +1,6 @@
 package state
 
-import "warren/metadata/clock"
+import "warren/metadata/base/clock"
 
 const numBeginEra = 210
 

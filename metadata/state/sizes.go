@@ -3,7 +3,7 @@ package state
 import (
 	"cmp"
 
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 // CheckSizes refuses a command that would store something beyond the limits of package bounds, with CodeInvalid. Proposers call it, Apply

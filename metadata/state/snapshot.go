@@ -7,7 +7,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // A snapshot is one version byte and a msgpack map of sorted lists: the same state gives the same bytes on every node.

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // State is the replicated metadata of a cluster. See the package documentation for who may call what when.

@@ -3,8 +3,8 @@ package analysis
 import (
 	"slices"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/info"
 	"warren/dataplane/queue"
 	"warren/metadata/policy"
 	"warren/metadata/state"

@@ -10,7 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/catalog"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )

@@ -11,11 +11,11 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/catalog"
-	"warren/dataplane/broker/deadletter"
-	"warren/dataplane/broker/routing"
-	"warren/dataplane/broker/shovel"
-	"warren/dataplane/info"
-	"warren/dataplane/loss"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/bridge/shovel"
+	"warren/dataplane/broker/queues/deadletter"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/exchange/loss"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

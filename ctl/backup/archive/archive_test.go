@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/snapshot"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/mirror/snapshot"
 )
 
 func must(t *testing.T, err error) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"warren/dataplane/message"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // One living message keeps its whole file, and a follower writes a file every few seconds. So it writes the living messages of some files

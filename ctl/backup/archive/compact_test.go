@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"warren/dataplane/message"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // Most messages live, but most bytes are dead.

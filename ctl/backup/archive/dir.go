@@ -24,7 +24,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // Format is the version of the format that this release writes. It reads all versions up to it.

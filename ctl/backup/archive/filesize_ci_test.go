@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // The clock stands still in the bubble, so only its size can end a file.

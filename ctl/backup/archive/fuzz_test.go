@@ -15,7 +15,7 @@ import (
 
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/message"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"warren/dataplane/snapshot"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // Backup is a manifest. It exists only for a backup that has finished.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // Retention says which backups stay, of each cluster and each choice of virtual hosts.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 func TestRecheckFindsFilesThatChangeDuringABackup(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // Clocks say what the times in a backup's messages mean: those are even times of its cluster (docs/design/time.md).

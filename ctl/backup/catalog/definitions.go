@@ -7,9 +7,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )

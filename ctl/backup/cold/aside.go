@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"warren/ctl/backup/archive"
-	"warren/dataplane/backingqueue/store"
+	"warren/dataplane/storage/store"
 )
 
 // A backup has what the queues hold. The messages that they went on without may have their last copy on the disks that

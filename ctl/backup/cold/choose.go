@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // queueCopy is a data directory's copy of a queue.

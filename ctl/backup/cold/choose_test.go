@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 func TestChoose(t *testing.T) {

@@ -28,8 +28,8 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/ctl/node"
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

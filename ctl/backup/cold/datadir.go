@@ -10,12 +10,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/store"
-	"warren/dataplane/broker/datadir"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/host/datadir"
 	"warren/dataplane/mirror"
-	"warren/dataplane/snapshot"
-	"warren/dataplane/vfs"
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/store"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"warren/ctl/backup/archive"
-	"warren/dataplane/broker/offline"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/broker/cluster/offline"
+	"warren/dataplane/mirror/snapshot"
 	"warren/metadata/state"
 )
 

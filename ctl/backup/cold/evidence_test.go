@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/broker/datadir"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/broker/host/datadir"
+	"warren/dataplane/mirror/snapshot"
 	"warren/metadata/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 )
 
 // Opening a message store repairs it, which must not happen to the operator's only copy. So the store opens a tree of symbolic links to

@@ -11,8 +11,8 @@ import (
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 )

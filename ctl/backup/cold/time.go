@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"warren/ctl/backup/archive"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // clocksOf is the calendar of the newest metadata. If they have none, the nodes remember how far their clocks were from the cluster's time.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"warren/ctl/backup"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // blockedFor is how long an alarm of the target may hold up a planned switch. No consumer can end it there, and neither site serves.

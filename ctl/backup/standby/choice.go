@@ -9,7 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/snapshot"
+	"warren/dataplane/mirror/snapshot"
 )
 
 // cutComparison compares the last complete cut with a newer one that lacks queues. The two cannot be mixed.

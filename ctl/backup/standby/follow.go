@@ -17,7 +17,7 @@ import (
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/link"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 const (

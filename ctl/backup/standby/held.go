@@ -10,7 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/ctl/disconnect"
+	"warren/ctl/monitor/disconnect"
 )
 
 // heldAtRisk returns a note for each queue of a cut whose unacknowledged messages a switch could lose by a time to live.

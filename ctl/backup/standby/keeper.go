@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
 	"warren/metadata/state"
 )
 

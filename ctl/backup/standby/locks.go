@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/dataplane/vfs"
-	"warren/retry"
+	"warren/dataplane/base/files/vfs"
+	"warren/metadata/base/retry"
 )
 
 // A follower and a take-over each lock a file for as long as they run. The follower closes the directory while the other one is locked.

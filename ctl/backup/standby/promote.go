@@ -12,9 +12,9 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 const (

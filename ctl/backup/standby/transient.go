@@ -7,7 +7,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 	"warren/metadata/state"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/info"
-	"warren/metadata/bounds"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
+	"warren/metadata/base/bounds"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )

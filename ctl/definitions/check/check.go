@@ -11,7 +11,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/routing"
-	"warren/dataplane/loss"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/exchange/loss"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )

@@ -3,7 +3,7 @@ package check
 import (
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestMappingsOfMQTT(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/info"
-	"warren/metadata/bounds"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/bounds"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"

@@ -5,7 +5,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/message/field"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 	"warren/metadata/state"
 )
 

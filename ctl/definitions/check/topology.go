@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 	"warren/dataplane/message/field"
 	"warren/metadata/placement"
 	"warren/metadata/state"

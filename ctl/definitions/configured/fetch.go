@@ -11,10 +11,10 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
-	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/base/files/textfile"
+	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/reissue"
-	"warren/dataplane/textfile"
 )
 
 const (

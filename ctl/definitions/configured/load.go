@@ -13,8 +13,8 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/textfile"
 	"warren/metadata/state"
 )
 

@@ -3,7 +3,7 @@ package bridge
 import (
 	"math"
 
-	"warren/dataplane/broker/transfer"
+	"warren/dataplane/broker/bridge/transfer"
 )
 
 // acknowledge acknowledges the deliveries that are ready for it, and counts them as moved. In a run with a Count it

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // alarmEvery is the interval at which a run checks in the background whether it is blocked.

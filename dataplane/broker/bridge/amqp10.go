@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/message/amqp10/wire"
 	"warren/metadata/parameter"
 )
 

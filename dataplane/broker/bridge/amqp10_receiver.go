@@ -7,12 +7,12 @@ import (
 	"strconv"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/amqp10/convert"
-	"warren/dataplane/amqp10/wire"
-	"warren/dataplane/broker/transfer"
+	"warren/dataplane/base/deque"
+	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/queue/deque"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/message/amqp10/wire"
 	"warren/metadata/parameter"
 )
 

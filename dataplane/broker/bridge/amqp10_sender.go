@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/amqp10/convert"
-	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/base/deque"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/message"
+	"warren/dataplane/message/amqp10/wire"
 	"warren/dataplane/message/field"
-	"warren/dataplane/queue/deque"
 	"warren/metadata/parameter"
 )
 

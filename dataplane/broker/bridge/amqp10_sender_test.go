@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/message/amqp10/wire"
 )
 
 func TestSenderGivesRabbitMQABody(t *testing.T) {

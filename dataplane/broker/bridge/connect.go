@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/broker/clienttls"
-	"warren/dataplane/reissue"
+	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/broker/auth/clienttls"
 	"warren/metadata/parameter"
 )
 

@@ -6,8 +6,8 @@ import (
 	"runtime/debug"
 	"time"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // A job that makes its node fail would be taken over by one node after the other (metadata.md, Jobs).

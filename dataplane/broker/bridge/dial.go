@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/parameter"
 )
 

@@ -18,8 +18,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/metadata/parameter"
 )
 

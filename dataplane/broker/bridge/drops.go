@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // With the modes on-publish and no-ack, the source forgets a message whatever the destination does with it. A run still

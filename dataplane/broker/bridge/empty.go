@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
-	"warren/retry"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 )
 
 // stragglerTime is how long a queue that was unbound waits for the messages that were routed to it before.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/broker/transfer"
+	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // end is what both ends of a Flow have. The methods here and below are those of outbound.Channel.

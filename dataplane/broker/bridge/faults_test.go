@@ -10,9 +10,9 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp/outbound"
-	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

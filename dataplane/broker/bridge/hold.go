@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // hold carries the current value of Job.Held, the reason why a job must not run, to the job's goroutine.

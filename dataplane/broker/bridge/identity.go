@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"reflect"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

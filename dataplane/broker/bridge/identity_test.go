@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/metadata/parameter"
 )
 

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
-	"warren/retry"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 )
 
 // redialEvery is how often a run that has lost its source tries to reach it again.

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/logcategory"
+	"warren/dataplane/base/logs/logcategory"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // Key names a job: a shovel, or a link of federation.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/retry"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 )
 
 // leftover is the queue that a replaced job still has at its source, for as long as its Clean goes on. Its troubles show in

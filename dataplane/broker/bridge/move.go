@@ -7,9 +7,9 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/broker/transfer"
+	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 )

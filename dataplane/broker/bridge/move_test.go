@@ -10,10 +10,10 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp/outbound"
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/broker/brokertest"
-	"warren/dataplane/broker/transfer"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/field"
 )
 

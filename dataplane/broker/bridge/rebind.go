@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
-	"warren/retry"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/base/retry"
 )
 
 // Bindings are made again after rebindEvery, or after rebindEach for each of them if that is longer.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
-	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 // ackCounter counts the frames basic.ack that a client writes.

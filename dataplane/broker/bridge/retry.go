@@ -7,9 +7,9 @@ import (
 	"math"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/property"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // The wait before a refused message is published again doubles from firstRetry to lastRetry.

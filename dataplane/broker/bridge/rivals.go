@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // A job's queue at another broker is named after its cluster. So a cluster of the same site (see Site), or a restored copy of this one,

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/state"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/codec"
 	"warren/metadata/state"
 )
 

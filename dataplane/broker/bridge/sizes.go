@@ -6,8 +6,8 @@ import (
 	"maps"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/stream"
 )
 

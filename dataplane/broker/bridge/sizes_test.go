@@ -9,10 +9,10 @@ import (
 	"sync"
 	"testing"
 
-	"warren/dataplane/amqp/outbound"
-	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/base/memory"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/memory"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/parameter"
 )
 

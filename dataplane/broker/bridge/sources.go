@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // Sources has the cluster remember where jobs have queues, so that any node can empty those after an edit (metadata.md, Jobs).

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"

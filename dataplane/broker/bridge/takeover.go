@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/metadata/state"
 )
 

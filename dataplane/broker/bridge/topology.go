@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/queue"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // copiesEvery is how often a job that waits for a copy of its queue asks again.

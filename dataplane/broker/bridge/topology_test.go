@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp/outbound"
-	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
 )
 
 func TestEnsureQueue(t *testing.T) {

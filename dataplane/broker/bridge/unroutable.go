@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // A run can keep the messages that its destination cannot route, and go on with those behind them (shovels.md, Unroutable

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp/outbound"
-	bt "warren/dataplane/broker/bridge/bridgetest"
-	"warren/dataplane/memory"
+	"warren/dataplane/base/memory"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"

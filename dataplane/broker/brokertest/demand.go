@@ -3,8 +3,8 @@ package brokertest
 import (
 	"context"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Demand is queuehost.Host's.

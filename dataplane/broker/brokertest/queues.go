@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
 

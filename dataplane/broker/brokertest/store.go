@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
-	"warren/metadata/clock"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
 )
 
 // store holds one queue's messages in memory (queue.Backing).

@@ -3,9 +3,9 @@ package clients
 import (
 	"cmp"
 
-	"warren/dataplane/amqp10"
-	"warren/dataplane/amqp10/convert"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp10"
+	"warren/dataplane/door/amqp10/convert"
 )
 
 // amqp10Config takes the limits of AMQP 0-9-1, whose ports it shares.

@@ -7,13 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/broker/accounts"
-	"warren/dataplane/broker/devices"
-	"warren/dataplane/broker/rights"
-	"warren/dataplane/broker/session"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/accounts"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 // backend is what the AMQP server serves.

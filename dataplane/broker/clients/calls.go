@@ -3,7 +3,7 @@ package clients
 import (
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // What nodes ask each other about clients. The names are never used for anything else.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/link"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // countTimeout bounds how long a client waits to be let in while other nodes are heard, but do not count.

@@ -4,7 +4,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/dataplane/places"
+	"warren/dataplane/base/network/places"
 )
 
 // The test changes the limit of the whole process, so it must not be parallel.

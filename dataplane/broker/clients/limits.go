@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/broker/accounts"
+	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/door"
 	"warren/metadata/state"
 )

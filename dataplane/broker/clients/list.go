@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/broker/accounts"
-	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/accounts"
+	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
-	"warren/retry"
+	"warren/metadata/base/retry"
 )
 
 // list describes this node's connections that have opened a virtual host.

@@ -9,8 +9,8 @@ import (
 
 	client "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/brokertest"
-	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 

@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/info"
-	"warren/dataplane/outgoing"
+	"warren/dataplane/broker/host/machine"
+	"warren/dataplane/door/outgoing"
 )
 
 // Listeners are the addresses where a node serves clients.

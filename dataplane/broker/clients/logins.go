@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"warren/dataplane/door"
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 // LoginCount counts clients' attempts to log in. Source and User are empty in the sum over all.

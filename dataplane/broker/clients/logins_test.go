@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/machine"
+	"warren/dataplane/broker/host/machine"
 	"warren/dataplane/door"
 )
 

@@ -12,14 +12,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
-	"warren/dataplane/mqtt"
-	"warren/dataplane/outgoing"
-	"warren/dataplane/stomp"
-	"warren/dataplane/websocket"
+	"warren/dataplane/door/mqtt"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/door/stomp"
+	"warren/dataplane/door/websocket"
 	"warren/metadata/state"
 )
 

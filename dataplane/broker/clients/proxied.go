@@ -11,7 +11,7 @@ import (
 
 	"github.com/pires/go-proxyproto"
 
-	"warren/dataplane/places"
+	"warren/dataplane/base/network/places"
 )
 
 // maxHeaders bounds how many connections may owe their PROXY header at once. Silent ones make room for further ones.

@@ -15,7 +15,7 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/machine"
+	"warren/dataplane/broker/host/machine"
 	"warren/metadata/state"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/info"
 )
 
 // firstRequest is above the numbers of AMQP connections, after which requests are listed.

@@ -12,17 +12,17 @@ import (
 	"syscall"
 	"time"
 
-	"warren/dataplane/amqp"
-	"warren/dataplane/broker/accounts"
-	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/broker/auth/accounts"
+	"warren/dataplane/broker/auth/clienttls"
+	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/devices"
-	"warren/dataplane/broker/session"
 	"warren/dataplane/door"
+	"warren/dataplane/door/amqp"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // Node is what a Server needs of its node. No method waits.

@@ -15,20 +15,20 @@ import (
 
 	client "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/broker/accounts"
+	"warren/dataplane/base/info/traffic"
+	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/machine"
-	"warren/dataplane/broker/queueproxy"
-	"warren/dataplane/broker/routing"
-	"warren/dataplane/broker/session"
+	"warren/dataplane/broker/host/machine"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/link"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
-	"warren/dataplane/traffic"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
 

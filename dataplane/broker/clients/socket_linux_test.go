@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/machine"
+	"warren/dataplane/broker/host/machine"
 )
 
 func listenWith(t *testing.T, conf string) *net.TCPListener {

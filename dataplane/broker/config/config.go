@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"warren/dataplane/logcategory"
+	"warren/dataplane/base/logs/logcategory"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )

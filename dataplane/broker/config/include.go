@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 )
 
 // maxIncludes is how many files the include lines of a configuration may name in all.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"warren/dataplane/logcategory"
+	"warren/dataplane/base/logs/logcategory"
 )
 
 func logKeys() []key {

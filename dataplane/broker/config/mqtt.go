@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // MQTT says where and how clients of that protocol are served.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 func TestMQTTPorts(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Serving is what the settings of STOMP and of MQTT have in common.

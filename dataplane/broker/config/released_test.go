@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"warren/integration/recorded"
+	"warren/integration/repository/recorded"
 )
 
 func TestReleasedKeys(t *testing.T) {

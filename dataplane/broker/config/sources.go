@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 )
 
 // Sources is all that a node's configuration is read from.

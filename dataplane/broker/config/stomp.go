@@ -3,7 +3,7 @@ package config
 import (
 	"errors"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // STOMP says where and how clients of that protocol are served.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 	"warren/metadata/parameter"
 )
 

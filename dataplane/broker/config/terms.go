@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 )
 
 // term is one of Erlang's terms, as rabbitmq.config and advanced.config have them.

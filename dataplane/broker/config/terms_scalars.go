@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"warren/dataplane/textfile"
+	"warren/dataplane/base/files/textfile"
 )
 
 // The spellings of Erlang's numbers, atoms, functions and binaries.

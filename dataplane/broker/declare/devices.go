@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/broker/tables"
+	"warren/dataplane/broker/declare/tables"
 	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 	"warren/dataplane/queue"

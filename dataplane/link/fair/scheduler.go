@@ -1,6 +1,6 @@
 package fair
 
-import "warren/dataplane/queue/deque"
+import "warren/dataplane/base/deque"
 
 // Lanes is the number of lanes that a queue has.
 const Lanes = 4

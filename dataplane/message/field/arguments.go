@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"warren/metadata/bounds"
+	"warren/metadata/base/bounds"
 )
 
 // CheckArguments applies to an encoded table the limits that the server applies to the tables in a client's methods. It is for

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // DecodeTable reads a table with its length in front, as AppendTable writes it. All of b must be used.

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"slices"
 
-	"warren/dataplane/info"
+	"warren/dataplane/base/info"
 )
 
 // Table is an AMQP field table as RabbitMQ encodes it. Values have these types, by tag:

@@ -2,7 +2,7 @@ package property
 
 import (
 	"warren/dataplane/message/field"
-	"warren/metadata/clock"
+	"warren/metadata/base/clock"
 )
 
 // HeaderTimestamp has the time of a stamp in Unix milliseconds.

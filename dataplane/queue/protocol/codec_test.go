@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"testing"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/dataplane/storage/backingqueue"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden file again (a new version only)")

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"unique"
 
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/message"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // What Decode returns, wrapped.

@@ -1,9 +1,9 @@
 package protocol
 
 import (
-	"warren/dataplane/backingqueue"
+	"warren/dataplane/base/wire"
 	"warren/dataplane/message"
-	"warren/dataplane/message/wire"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Version of the wire form. A change that does more than add elements at the end of an array gets a new one.

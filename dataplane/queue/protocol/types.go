@@ -3,8 +3,8 @@ package protocol
 import (
 	"cmp"
 
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/dataplane/storage/backingqueue"
 )
 
 // Limits of one message; the sender splits, the decoder refuses what exceeds them.

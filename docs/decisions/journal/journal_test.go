@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftwal "github.com/hashicorp/raft-wal"
 
-	"warren/dataplane/backingqueue/journal"
-	"warren/dataplane/vfs"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/journal"
 )
 
 // group is a log under group commit: put returns at once, done is called when the record is durable.

@@ -15,9 +15,9 @@ import (
 	"github.com/prometheus/common/model"
 
 	"warren/ctl/admin"
-	"warren/ctl/metrics"
+	"warren/ctl/monitor/metrics"
+	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/info"
 )
 
 func zero[A, R any](context.Context, A) (r R, _ error) { return r, nil }

@@ -1,0 +1,140 @@
+package locate
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/google/renameio/v2"
+
+	"warren/dataplane/base/files/textfile"
+)
+
+// CookieName is the cookie's file in a node's data directory.
+const CookieName = ".cookie"
+
+// Limits of a cookie, in bytes. Below MinCookie it would be guessed (dataplane/link refuses it too).
+const (
+	MinCookie = 8
+	maxCookie = 4096
+)
+
+// CookieError is a cookie file that cannot be used, and what to do about it.
+type CookieError struct {
+	File string
+	Err  error
+}
+
+// Error implements error.
+func (e *CookieError) Error() string { return fmt.Sprintf("cookie file %s: %v", e.File, e.Err) }
+
+// Unwrap returns the cause.
+func (e *CookieError) Unwrap() error { return e.Err }
+
+// ReadCookie reads the secret that the nodes of a cluster and their tools share; white space around it does not count. The
+// file must be readable by its owner alone (mode 0400 or 0600), but see sharedWithVolume.
+// Error: *CookieError; it wraps os.ErrNotExist if there is none.
+func ReadCookie(file string) ([]byte, error) {
+	info, err := os.Stat(file)
+	if err != nil {
+		return nil, &CookieError{file, err}
+	}
+	if perm := info.Mode().Perm(); perm&0o077 != 0 && !sharedWithVolume(file, perm) {
+		return nil, &CookieError{file, fmt.Errorf("mode %#o lets other users read it; make it 0400: chmod 400 %s", perm, file)}
+	}
+	if !info.Mode().IsRegular() {
+		return nil, &CookieError{file, errors.New("is not a regular file")}
+	}
+	if info.Size() > maxCookie {
+		return nil, &CookieError{file, fmt.Errorf("has %d bytes; the limit is %d", info.Size(), maxCookie)}
+	}
+	content, err := textfile.Read(file)
+	if err != nil {
+		return nil, &CookieError{file, err}
+	}
+	cookie := bytes.TrimSpace(content)
+	if len(cookie) == 0 {
+		return nil, &CookieError{file, errors.New("is empty; copy the cookie of another node of the cluster, or remove the file for a new one")}
+	}
+	if len(cookie) < MinCookie {
+		return nil, &CookieError{file, fmt.Errorf("has %d bytes; at least %d are needed", len(cookie), MinCookie)}
+	}
+	return cookie, nil
+}
+
+// sharedWithVolume recognises what the fsGroup of a Kubernetes pod makes of a node's own cookie at every mount. The
+// group may then write the whole data directory, so it could replace the cookie whatever its mode.
+func sharedWithVolume(file string, perm os.FileMode) bool {
+	dir, err := os.Stat(filepath.Dir(file))
+	return err == nil && filepath.Base(file) == CookieName && perm == 0o660 && dir.Mode().Perm()&0o070 == 0o070
+}
+
+// SetCookie makes secret the cookie in file (mode 0400, its directory 0700), and returns it without white space around it. The file is
+// replaced at once, or left alone if it has that cookie already. Error: *CookieError.
+func SetCookie(file string, secret []byte) ([]byte, error) {
+	secret = bytes.TrimSpace(secret)
+	if now, err := ReadCookie(file); err == nil && bytes.Equal(now, secret) {
+		return now, nil
+	}
+	if err := CheckCookie(file, secret); err != nil {
+		return nil, err
+	}
+	if err := withNewCookie(file, secret, (*renameio.PendingFile).CloseAtomicallyReplace); err != nil {
+		return nil, &CookieError{file, err}
+	}
+	return ReadCookie(file)
+}
+
+// CheckCookie says whether SetCookie takes a secret. Error: *CookieError.
+func CheckCookie(file string, secret []byte) error {
+	if size := len(bytes.TrimSpace(secret)); size < MinCookie || size > maxCookie {
+		return &CookieError{file, fmt.Errorf("the cookie given has %d bytes; there must be %d to %d", size, MinCookie, maxCookie)}
+	}
+	return nil
+}
+
+// withNewCookie writes secret to a new file beside file, and has place put it there.
+func withNewCookie(file string, secret []byte, place func(*renameio.PendingFile) error) error {
+	dir := filepath.Dir(file)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	temp, err := renameio.NewPendingFile(file, renameio.WithTempDir(dir), renameio.WithStaticPermissions(0o400))
+	if err != nil {
+		return err
+	}
+	defer temp.Cleanup()
+	if _, err := temp.Write(append(secret, '\n')); err != nil {
+		return err
+	}
+	return place(temp)
+}
+
+// EnsureCookie returns the cookie, and makes the file (mode 0400, its directory 0700, a random secret) if there is none. Two
+// processes that start at once end up with the same cookie. Error: *CookieError.
+func EnsureCookie(file string) ([]byte, error) {
+	cookie, err := ReadCookie(file)
+	if !errors.Is(err, os.ErrNotExist) {
+		return cookie, err
+	}
+	random := make([]byte, 32)
+	if _, err := rand.Read(random); err != nil {
+		return nil, &CookieError{file, fmt.Errorf("generate random bytes: %w", err)}
+	}
+	secret := []byte(hex.EncodeToString(random))
+	// A link fails if somebody was faster, and never shows half a file.
+	err = withNewCookie(file, secret, func(temp *renameio.PendingFile) error {
+		if err := temp.Sync(); err != nil {
+			return err
+		}
+		return os.Link(temp.Name(), file)
+	})
+	if err != nil && !errors.Is(err, os.ErrExist) {
+		return nil, &CookieError{file, err}
+	}
+	return ReadCookie(file)
+}

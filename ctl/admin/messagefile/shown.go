@@ -1,0 +1,119 @@
+package messagefile
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/legible"
+	"warren/dataplane/message/property"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/base/clock"
+)
+
+// Shown is a message as the HTTP API and the command line list it: as a consumer would see it, and perhaps cut short.
+type Shown struct {
+	ID           string    `json:"id"`
+	Position     uint64    `json:"position"`
+	State        string    `json:"state"`
+	Arrived      string    `json:"arrived"`
+	Age          int64     `json:"age"` // seconds
+	AtLeast      bool      `json:"age_at_least,omitempty"`
+	Reason       string    `json:"reason"`
+	Source       string    `json:"source"`
+	Redelivered  bool      `json:"redelivered"`
+	Returns      int       `json:"delivery_count,omitempty"`
+	Exchange     string    `json:"exchange"`
+	RoutingKey   string    `json:"routing_key"`
+	Properties   info.JSON `json:"properties"`
+	PayloadBytes int64     `json:"payload_bytes"`
+	Payload      string    `json:"payload"`
+	Encoding     string    `json:"payload_encoding"` // string or base64
+	// Value is the payload as text, if that is an encoded value of AMQP 1.0. AMQP10 is what else only its receivers see.
+	Value  *string           `json:"amqp10_value,omitempty"`
+	AMQP10 map[string]string `json:"amqp10_properties,omitempty"`
+	// Cut: the payload is only the body's beginning.
+	Cut bool `json:"-"`
+}
+
+// Show describes a hit that has its content.
+func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
+	c := hit.Content
+	s = Shown{
+		ID: found.ID(hit).String(), Position: hit.Seq, State: hit.State.String(), Arrived: timeText(c.Arrived), Age: c.Age, AtLeast: c.AtLeast,
+		Reason: hit.Death.Reason, Source: hit.Death.Queue, Redelivered: c.Redelivered, Returns: c.Returns, Exchange: c.Exchange,
+		RoutingKey: c.RoutingKey, PayloadBytes: hit.Size, Cut: int64(len(c.Body)) < hit.Size, AMQP10: convert.Unshared(c.Properties),
+	}
+	if value, ok := legible.Body(c.Properties, c.Body); ok {
+		s.Value = &value
+	}
+	if body := WholeCharacters(c.Body, hit.Size); utf8.Valid(body) {
+		s.Payload, s.Encoding = string(body), "string"
+	} else {
+		s.Payload, s.Encoding = base64.StdEncoding.EncodeToString(body), "base64"
+	}
+	if s.Properties, err = VisibleProperties(c.Properties); err != nil {
+		err = fmt.Errorf("message %s: %w", s.ID, err)
+	}
+	return s, err
+}
+
+func timeText(at clock.Real) string { return at.Time().UTC().Format(time.RFC3339) }
+
+// Size is about how many bytes it has beside its payload.
+func (s *Shown) Size() int {
+	size := len(s.Properties)
+	if s.Value != nil {
+		size += len(*s.Value)
+	}
+	for name, value := range s.AMQP10 {
+		size += len(name) + len(value)
+	}
+	return size
+}
+
+// WholeCharacters drops the last bytes of a body's beginning if that is text and was cut within a character.
+func WholeCharacters(body []byte, size int64) []byte {
+	for n := len(body); int64(len(body)) < size && n > 0 && n > len(body)-utf8.UTFMax; n-- {
+		if utf8.Valid(body[:n]) {
+			return body[:n]
+		}
+	}
+	return body
+}
+
+// VisibleProperties writes the properties that a consumer sees, by RabbitMQ's names.
+func VisibleProperties(encoded []byte) (info.JSON, error) {
+	if len(encoded) == 0 {
+		return "{}", nil
+	}
+	p, err := property.Decode(property.Visible(encoded))
+	if err != nil {
+		return "", err
+	}
+	named := p.Named()
+	if p.Present&property.Headers != 0 {
+		named["headers"] = selection.Legible(p.Headers).(field.Table).Describe()
+	}
+	text, err := json.Marshal(named)
+	return info.JSON(text), err
+}
+
+// Groups describes a tally. Each group has its facets, messages, bytes and oldest_age.
+func Groups(t *selection.Tally, by []selection.Facet) []map[string]any {
+	t.Sort()
+	all := []map[string]any{}
+	for _, g := range t.Groups {
+		row := map[string]any{"messages": g.Messages, "bytes": g.Bytes, "oldest_age": g.OldestAge}
+		for i, facet := range by {
+			row[string(facet)] = g.Values[i]
+		}
+		all = append(all, row)
+	}
+	return all
+}

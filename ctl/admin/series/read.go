@@ -1,0 +1,143 @@
+package series
+
+import (
+	"slices"
+	"time"
+
+	"warren/metadata/base/clock"
+)
+
+// Sample is the figures of one or more objects at a time, in Unix milliseconds.
+type Sample struct {
+	Time    int64   `msgpack:"t"`
+	Figures []int64 `msgpack:"f"`
+}
+
+// Range chooses samples: those at the multiples of Step, from Now back to Age before. Step is at least a second.
+type Range struct {
+	Now       int64
+	Age, Step time.Duration
+	// Calendar translates the even times that the Store was told. Now and the times of the samples are real.
+	Calendar clock.Calendar
+	// Began is when the node's run began, for ReadOwn.
+	Began int64
+}
+
+// Newest is the time of the newest sample.
+func (r Range) Newest() int64 { return r.Now - r.Now%r.Step.Milliseconds() }
+
+// moment is a sample while it is added up.
+type moment struct {
+	Sample
+	round    round
+	seen     bool // a part has had one of the objects by then
+	measured int  // by how many parts
+	lacking  bool // a part may have dropped one of the objects
+}
+
+// moments are oldest first. Those that the clocks have stepped over are left out.
+func (r Range) moments() []moment {
+	all := make([]moment, 0, r.Age/r.Step+1)
+	for back := int64(r.Age / r.Step); back >= 0; back-- {
+		t := clock.Real(r.Newest() - back*r.Step.Milliseconds())
+		if even := r.Calendar.Even(t); back == 0 || r.Calendar.Real(even) == t {
+			all = append(all, moment{Sample: Sample{Time: int64(t)}, round: roundAt(int64(even))})
+		}
+	}
+	return all
+}
+
+// Read returns the sums of the figures of objects of one kind in all parts, newest first. A time for which some of the
+// figures are missing has no sample.
+func (s *Store) Read(r Range, kind string, keys []Key) []Sample {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all, of := r.moments(), s.kinds[kind]
+	for _, p := range s.parts {
+		counts := func(when round) bool {
+			span := p.spanAt(when)
+			return span != nil && (of.Home == Fixed || len(span.Serving) > 0)
+		}
+		for _, k := range keys {
+			p.addTo(all, k, of, counts)
+		}
+	}
+	return newestFirst(all, func(m *moment) bool {
+		switch {
+		case of.Home == Fixed:
+			return m.measured > 0
+		case of.Home == Moving && m.seen:
+			return m.measured == 1
+		}
+		return !m.lacking && s.whole(m.round)
+	})
+}
+
+// ReadOwn is Read for this node's share, which is zero where it has measured nothing. It begins with the node's run.
+func (s *Store) ReadOwn(r Range, kind string, keys []Key) []Sample {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := r.moments()
+	for _, k := range keys {
+		s.own.addTo(all, k, s.kinds[kind], func(round) bool { return true })
+	}
+	return newestFirst(all, func(m *moment) bool { return m.Time >= r.Began || m.Time == r.Newest() })
+}
+
+func newestFirst(all []moment, known func(*moment) bool) []Sample {
+	samples := []Sample{}
+	for i := len(all) - 1; i >= 0; i-- {
+		if known(&all[i]) {
+			samples = append(samples, all[i].Sample)
+		}
+	}
+	return samples
+}
+
+// addTo adds an object's figures to each moment. Its levels are added only where the part counts, and what it has
+// counted stays for ever: sums of counters do not fall when a node dies.
+func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
+	var r reader
+	lacks := slices.Contains(p.lacking, k.Kind)
+	if c := p.courses[k]; c != nil {
+		r.log = c.log
+	} else if !lacks {
+		return
+	}
+	for i := range all {
+		m := &all[i]
+		if !r.advance(m.round) {
+			m.lacking = m.lacking || lacks && counts(m.round)
+			continue
+		}
+		m.seen = true
+		measured := at(r.figures, 0) != 0 && counts(m.round)
+		if measured {
+			m.measured++
+		}
+		m.Figures = append(m.Figures, make([]int64, max(0, len(r.figures)-1-len(m.Figures)))...)
+		for j := 1; j < len(r.figures); j++ {
+			if measured || kind.counts(j) {
+				m.Figures[j-1] += r.figures[j]
+			}
+		}
+	}
+}
+
+// whole reports whether the nodes that served in a round agree on who did, and the Store has the figures of them all.
+func (s *Store) whole(when round) bool {
+	var serving, present []string
+	for _, p := range s.parts {
+		span := p.spanAt(when)
+		if span == nil || len(span.Serving) == 0 {
+			continue
+		}
+		if serving != nil && !slices.Equal(serving, span.Serving) {
+			return false
+		}
+		serving = span.Serving
+		present = append(present, p.id.Node)
+	}
+	slices.Sort(present)
+	return serving != nil && slices.Equal(present, serving)
+}

@@ -1,0 +1,189 @@
+// Package scratch runs the temporary node of warren backup rehearse inside the tool's process. The node opens no port
+// and reaches nobody: its only connections are socket pairs with the tool.
+package scratch
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"warren/ctl/admin"
+	"warren/ctl/node/launch"
+	"warren/ctl/node/logtail"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/link"
+)
+
+const (
+	// prefix begins the names of the nodes' directories.
+	prefix = "warren-rehearsal-"
+	// ownerFile is locked for as long as the directory is in use.
+	ownerFile = "owner"
+	// spareBytes is the room that a node needs beside its messages.
+	spareBytes   = 256 << 20
+	startTimeout = 2 * time.Minute
+	startPoll    = 20 * time.Millisecond
+)
+
+// ErrNoRoom means that the disk is too small for the node.
+var ErrNoRoom = errors.New("not enough free space")
+
+// Options of Start.
+type Options struct {
+	Run launch.Run
+	// Parent is the directory in which the node gets its own.
+	Parent string
+	// Bytes is how much of messages it has to hold.
+	Bytes   int64
+	Version string
+	// Log gets the node's errors.
+	Log slog.Handler
+}
+
+// Node is a running node.
+type Node struct {
+	dir     string
+	owner   *os.File
+	cookie  []byte
+	machine *island
+	stop    context.CancelFunc
+	done    chan struct{}
+	err     error // of Run, once done is closed
+}
+
+// Start returns when a new node serves. It first removes the directories that killed rehearsals have left in the parent.
+func Start(ctx context.Context, o Options) (_ *Node, err error) {
+	sweep(o.Parent)
+	if err := checkRoom(o.Parent, o.Bytes); err != nil {
+		return nil, err
+	}
+	n := &Node{cookie: []byte(rand.Text()), machine: &island{}, done: make(chan struct{})}
+	if n.dir, n.owner, err = makeDir(o.Parent); err != nil {
+		return nil, fmt.Errorf("make a directory for the temporary node: %w", err)
+	}
+	conf := config.Default()
+	conf.Listeners = nil
+	conf.Internode.Address, conf.Internode.Encryption = internodeAddress, "off"
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	n.stop = stop
+	go func() {
+		defer close(n.done)
+		n.err = o.Run(running, launch.Config{
+			Node: "rehearsal@localhost", DataDir: filepath.Join(n.dir, "data"), Config: conf, Cookie: n.cookie, Version: o.Version,
+			Machine: n.machine, Log: slog.New(o.Log), LogLevel: new(slog.LevelVar), LogTail: logtail.New(io.Discard),
+		})
+	}()
+	if err := n.await(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("start the temporary node: %w", err), n.Close())
+	}
+	return n, nil
+}
+
+func checkRoom(dir string, messages int64) error {
+	space, err := vfs.OS{}.Space(dir)
+	if err != nil {
+		return fmt.Errorf("find the free space: %w", err)
+	}
+	free, needed := space.Free, uint64(messages+messages/4+spareBytes)
+	if free < needed {
+		return fmt.Errorf("%w in %s: it has %d MB, and the rehearsal needs %d MB; name another directory with --work-dir",
+			ErrNoRoom, dir, free/1e6, needed/1e6)
+	}
+	return nil
+}
+
+// makeDir gives the owner's file its name only when it is locked, so that no other rehearsal sweeps the directory away.
+func makeDir(parent string) (dir string, owner *os.File, err error) {
+	if parent, err = filepath.Abs(parent); err != nil {
+		return "", nil, err
+	}
+	if dir, err = os.MkdirTemp(parent, prefix); err != nil {
+		return "", nil, err
+	}
+	if owner, err = os.CreateTemp(dir, ownerFile); err != nil {
+		return "", nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	if err = unix.Flock(int(owner.Fd()), unix.LOCK_EX); err == nil {
+		err = os.Rename(owner.Name(), filepath.Join(dir, ownerFile))
+	}
+	if err != nil {
+		return "", nil, errors.Join(err, owner.Close(), os.RemoveAll(dir))
+	}
+	return dir, owner, nil
+}
+
+// sweep removes the directories whose owners have ended. Those of other users cannot be opened, and stay.
+func sweep(parent string) {
+	entries, _ := os.ReadDir(parent) // checkRoom reports a bad parent
+	for _, e := range entries {
+		if ours, _ := filepath.Match(prefix+"*", e.Name()); !ours || !e.IsDir() {
+			continue
+		}
+		dir := filepath.Join(parent, e.Name())
+		owner, err := os.Open(filepath.Join(dir, ownerFile))
+		if err != nil {
+			continue
+		}
+		if unix.Flock(int(owner.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+			_ = os.RemoveAll(dir) // what stays costs only room, which checkRoom sees
+		}
+		_ = owner.Close() // it was only read
+	}
+}
+
+// await waits until the node answers, for at most startTimeout.
+func (n *Node) await(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for {
+		err := n.serves(ctx)
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-time.After(startPoll):
+		case <-n.done:
+			return errors.New("it has ended")
+		case <-ctx.Done():
+			return errors.Join(err, ctx.Err())
+		}
+	}
+}
+
+func (n *Node) serves(ctx context.Context) error {
+	client, err := n.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	_, err = admin.BackupCluster.Ask(ctx, client, admin.None{})
+	return err
+}
+
+// Dial connects a tool to the node.
+func (n *Node) Dial(ctx context.Context) (*admin.Client, error) {
+	conn, err := link.Dialer(n.machine.Dial).Authenticated(ctx, internodeAddress, link.ProtoAdmin, n.cookie, nil)
+	if err != nil {
+		return nil, err
+	}
+	return admin.NewClient(conn), nil
+}
+
+// Close stops the node and removes its directory.
+func (n *Node) Close() error {
+	n.stop()
+	<-n.done
+	if err := errors.Join(n.err, os.RemoveAll(n.dir), n.owner.Close()); err != nil {
+		return fmt.Errorf("temporary node in %s: %w", n.dir, err)
+	}
+	return nil
+}

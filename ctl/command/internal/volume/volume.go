@@ -1,0 +1,186 @@
+// Package volume finds a node's data on a container's volume, and keeps any node from starting while its volume is missing.
+//
+// A container's volume may be in any of the places that RabbitMQ's or Bitnami's image uses. Data go where the volume is, and a node never starts
+// empty in silence beside data that look like its own. A [Layout] only reads, so that a node and its tools come to the same answers.
+// A [Guard] notes outside each volume that the node's data are on it.
+package volume
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"warren/dataplane/broker/host/datadir"
+)
+
+// HomeVariable is set by the image, and names the directory that it declares as its volume.
+const HomeVariable = "WARREN_VOLUME"
+
+// ownDir holds the nodes' directories, apart from RabbitMQ's, which have the same names.
+const ownDir = "warren"
+
+// SystemDir is where a node outside the image keeps its data.
+const SystemDir = "/var/lib/warren"
+
+// Layout is what a container's environment and mounts say about the place for data.
+type Layout struct {
+	Home   string   // HomeVariable
+	Base   string   // RABBITMQ_MNESIA_BASE, or empty
+	Dir    string   // RABBITMQ_MNESIA_DIR, or empty
+	System string   // SystemDir
+	Mounts []string // mount points
+	Root   string   // where the places of Bitnami's image are; empty: at the root
+}
+
+// Of returns the layout of this container. ok is false outside the image.
+func Of(getenv func(string) string) (l Layout, ok bool) {
+	l = Layout{Home: getenv(HomeVariable), Base: getenv("RABBITMQ_MNESIA_BASE"), Dir: getenv("RABBITMQ_MNESIA_DIR"), System: SystemDir}
+	if l.Home == "" {
+		return l, false
+	}
+	table, err := os.ReadFile("/proc/self/mounts")
+	if err != nil { // this directory is on the volume in both of the usual cases
+		l.Mounts = []string{l.mnesia()}
+	}
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Fields(line); len(fields) > 1 {
+			l.Mounts = append(l.Mounts, fields[1])
+		}
+	}
+	return l, true
+}
+
+func (l Layout) mnesia() string { return filepath.Join(l.Home, "mnesia") }
+
+// rabbitDir is where RabbitMQ would keep the data of a node.
+func (l Layout) rabbitDir(node string) string {
+	return filepath.Clean(cmp.Or(l.Dir, filepath.Join(cmp.Or(l.Base, l.BitnamiDir(), l.mnesia()), node)))
+}
+
+// PIDFile is where scripts for RabbitMQ's image wait for a node's process id. It is "" if that is beside the volume,
+// where RabbitMQ could not write either.
+func (l Layout) PIDFile(node string) string {
+	file := l.rabbitDir(node) + ".pid"
+	if l.Dir != "" && closed(filepath.Dir(file), unix.W_OK) {
+		return ""
+	}
+	return file
+}
+
+// CookieFile is where RabbitMQ's image takes its cookie from.
+func (l Layout) CookieFile() string { return filepath.Join(l.Home, ".erlang.cookie") }
+
+// mounted also counts a link, which can lead to a volume elsewhere.
+func (l Layout) mounted(dir string) bool {
+	_, err := os.Readlink(dir)
+	return err == nil || slices.Contains(l.Mounts, dir)
+}
+
+// newBase is the directory in which a new node makes its own.
+func (l Layout) newBase(node string) string {
+	usual, theirs := filepath.Join(l.Home, ownDir), l.rabbitDir(node)
+	switch {
+	case l.Base == "" && (l.mounted(usual) || l.mounted(filepath.Join(usual, node))):
+		return usual
+	case l.Base != "" && l.Dir == "" && !IsRabbitMQ(theirs):
+		return filepath.Clean(l.Base)
+	case l.Dir != "" || l.mounted(theirs):
+		return filepath.Join(theirs, ownDir)
+	case l.Base != "" || l.mounted(l.mnesia()) || l.BitnamiDir() != "":
+		return filepath.Join(filepath.Dir(theirs), ownDir)
+	}
+	return usual
+}
+
+// stored is a data directory that a node has used.
+type stored struct {
+	datadir.Identity
+	dir string
+}
+
+// nodes lists the data directories in all places that any mounts or any release would have chosen, the best place first.
+func (l Layout) nodes(node string) (all []stored) {
+	bases := []string{l.newBase(node), l.Base}
+	for _, dir := range slices.Concat([]string{l.Home, l.mnesia(), l.Base}, l.bitnamiDirs(), l.rabbitDirs()) {
+		if dir != "" {
+			bases = append(bases, filepath.Join(dir, ownDir))
+		}
+	}
+	for _, dir := range children(append(bases, l.mnesia(), l.Home, l.System)...) {
+		if strings.Contains(filepath.Base(dir), "@") && isWarren(dir) {
+			id, _ := datadir.ReadIdentity(dir) // the start reports one that cannot be read
+			id.Node = filepath.Base(dir)
+			all = append(all, stored{id, dir})
+		}
+	}
+	return all
+}
+
+// rabbitDirs are the directories that may be those of RabbitMQ's nodes.
+func (l Layout) rabbitDirs() []string {
+	all := children(append([]string{l.Base, l.mnesia(), l.Home, filepath.Join(l.mnesia(), "mnesia")}, l.bitnamiDirs()...)...)
+	if dir := filepath.Clean(l.Dir); l.Dir != "" && !slices.Contains(all, dir) {
+		all = append(all, dir)
+	}
+	return all
+}
+
+func children(dirs ...string) (all []string) {
+	for _, dir := range dirs {
+		entries, _ := os.ReadDir(dir) // most do not exist, and Check refuses those that are closed
+		for _, e := range entries {
+			if path := filepath.Join(dir, e.Name()); !e.Type().IsRegular() && !slices.Contains(all, path) {
+				all = append(all, path)
+			}
+		}
+	}
+	return all
+}
+
+func hasAny(dir string, names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return err == nil
+	})
+}
+
+func isWarren(dir string) bool { return hasAny(dir, "node") }
+
+// IsRabbitMQ says whether a directory has the data of a node of RabbitMQ, with Mnesia or with Khepri.
+func IsRabbitMQ(dir string) bool {
+	return hasAny(dir, "schema.DAT", "msg_stores", "coordination", "cluster_nodes.config", "node-type.txt")
+}
+
+// madeUpHost matches the host names that Docker and Podman give a container, and Kubernetes the pod of a Deployment.
+var madeUpHost = regexp.MustCompile(`^[0-9a-f]{12}$|-[bcdfghj-np-tv-xz24-9]{8,10}-[bcdfghj-np-tv-xz24-9]{5}$`)
+
+// Name returns the name under which the node runs whose host name would make it node. A made-up host name never comes
+// again, so the next container continues the node that ran last under one.
+func (l Layout) Name(node string) string {
+	prefix, _, _ := strings.Cut(node, "@")
+	last := datadir.Identity{Node: node}
+	for _, s := range l.nodes(node) {
+		if s.Node == node {
+			return node
+		}
+		if host, ok := strings.CutPrefix(s.Node, prefix+"@"); ok && madeUpHost.MatchString(host) && s.Incarnation >= last.Incarnation {
+			last = s.Identity
+		}
+	}
+	return last.Node
+}
+
+// DataDir is the directory that has the node's data, or is going to have them.
+func (l Layout) DataDir(node string) string {
+	for _, s := range l.nodes(node) {
+		if s.Node == node {
+			return s.dir
+		}
+	}
+	return filepath.Join(l.newBase(node), node)
+}

@@ -1,0 +1,156 @@
+// Package disconnect finds out which messages are lost if a command closes the connections of consumers.
+package disconnect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/message/field"
+)
+
+// Loss is what some queues lose for one cause.
+type Loss struct {
+	Messages uint64
+	// Remedy avoids it. It is the beginning of a sentence.
+	Remedy string
+
+	cause  string
+	queues []admin.QueueName
+}
+
+func (l *Loss) add(q *info.Queue, messages uint64) {
+	if messages > 0 {
+		l.queues = append(l.queues, admin.QueueName{VHost: q.VHost, Name: q.Name})
+		l.Messages += messages
+	}
+}
+
+// String describes a loss that has messages.
+func (l Loss) String() string {
+	return fmt.Sprintf("up to %d messages are dropped because %s (queues: %d, such as '%s' in vhost '%s')",
+		l.Messages, l.cause, len(l.queues), l.queues[0].Name, l.queues[0].VHost)
+}
+
+// Losses has a Loss for each cause.
+type Losses struct{ Deletion, Transient, Exclusive, Restart, Overflow, Expiry, Pause, Stranded Loss }
+
+// addDeleted counts the backlog of an auto-delete queue that loses its last consumer. byMove says that the move of its master cancels
+// that consumer.
+func (all *Losses) addDeleted(q *info.Queue, byMove bool) {
+	loss := &all.Deletion
+	if !q.Durable {
+		loss = &all.Transient
+	}
+	if !HasBacklog(q) {
+		return
+	}
+	loss.add(q, q.Messages)
+	if byMove {
+		loss.Remedy = "Let them get empty, consume without x-cancel-on-ha-failover at a node that stays up"
+	}
+}
+
+// HasBacklog says whether the deletion of an auto-delete queue counts as a loss. A subscriber of a transient queue that keeps up always
+// holds a few messages, and those do not count.
+func HasBacklog(q *info.Queue) bool {
+	if q.Durable {
+		return q.Messages > 0
+	}
+	return q.MessagesReady > 0
+}
+
+// Plan says whose consumers are closed. Closing one node after the other saves nothing, since the consumers gather on the remaining ones.
+type Plan struct {
+	Nodes []string
+	// Sheltered: a seal has the durable queues take dead letters beyond their limits.
+	Sheltered bool
+	// Restarts: the nodes stop and start, one after the other.
+	Restarts bool
+	// Pause is how long a switch of sites keeps all consumers away.
+	Pause time.Duration
+}
+
+// Losses asks a cluster what the plan would cost now.
+func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
+	all := Losses{
+		Deletion:  Loss{cause: "auto-delete queues lose their last consumers", Remedy: "Let them get empty, consume at a node that stays up"},
+		Transient: Loss{cause: "transient auto-delete queues lose their last consumers", Remedy: "Let them get empty"},
+		Overflow:  Loss{cause: "full queues get back what their consumers hold", Remedy: "Let them get shorter, route their dead letters to a queue with room"},
+		Expiry: Loss{
+			cause: "consumers hold them beyond their time to live", Remedy: "Let the consumers finish, route the dead letters to a queue with room",
+		},
+		Exclusive: Loss{cause: "exclusive queues end with their connections", Remedy: "Let them get empty"},
+		Restart:   Loss{cause: "they or their queues are transient, and have no mirror", Remedy: "Mirror the queues by a policy, let them get empty"},
+		Pause: Loss{
+			cause: "their time to live is within the pause of about " + admin.Span(p.Pause), Remedy: "Let the queues get empty, add a dead letter exchange",
+		},
+		Stranded: Loss{cause: "they expire into queues that are not durable", Remedy: "Let the queues get empty, route their dead letters to durable ones"},
+	}
+	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
+	for i := 0; err == nil && i < len(vhosts); i++ {
+		err = p.judgeVHost(ctx, n, vhosts[i].Name, &all)
+	}
+	return all, err
+}
+
+func (p Plan) judgeVHost(ctx context.Context, n admin.Node, vhost string, all *Losses) error {
+	var queues, consumed []*info.Queue
+	err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: vhost, Figures: true}, func(q info.Queue) error {
+		if ends := q.Messages > 0 && p.judgeTransient(&q, all); !ends {
+			queues = append(queues, &q)
+		}
+		return nil
+	})
+	for _, q := range queues {
+		if q.Messages > 0 && q.Consumers+q.MessagesUnacknowledged > 0 {
+			consumed = append(consumed, q)
+		}
+		if q.ReturnLoss == nil {
+			q.ReturnLoss = &info.ReturnLoss{}
+		}
+	}
+	if err == nil {
+		err = p.judgeLetters(ctx, n, queues, all)
+	}
+	for i := 0; err == nil && i < len(consumed); i++ {
+		err = p.judge(ctx, n, consumed[i], all)
+	}
+	return err
+}
+
+func (p Plan) expired(q *info.Queue) (messages uint64) {
+	for _, node := range p.Nodes {
+		messages += q.ReturnLoss.Expired[node]
+	}
+	return messages
+}
+
+func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losses) error {
+	all.Expiry.add(q, p.expired(q))
+	if !q.AutoDelete && q.ReturnLoss.Overflow == 0 {
+		return nil
+	}
+	consumers, err := admin.ListConsumers.All(ctx, n, admin.Named{VHost: q.VHost, Name: q.Name})
+	if err != nil {
+		return err
+	}
+	consumers = slices.DeleteFunc(consumers, func(c info.Consumer) bool { return c.Queue != q.Name })
+	closed := func(c info.Consumer) bool { return slices.Contains(p.Nodes, c.Channel.Node) }
+	masterMoves := q.Mirrored && slices.Contains(p.Nodes, q.Node)
+	cancelled := func(c info.Consumer) bool {
+		return masterMoves && !closed(c) && field.TableOf(c.Arguments)["x-cancel-on-ha-failover"] == true
+	}
+	stays := func(c info.Consumer) bool { return !closed(c) && !cancelled(c) }
+	if q.AutoDelete && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays) {
+		all.addDeleted(q, slices.ContainsFunc(consumers, cancelled))
+	}
+	// Without a consumer, the messages were taken by basic.get, at any node.
+	if len(consumers) == 0 || slices.ContainsFunc(consumers, func(c info.Consumer) bool { return c.Ack && closed(c) }) {
+		all.Overflow.add(q, q.ReturnLoss.Overflow)
+	}
+	return nil
+}

@@ -1,0 +1,111 @@
+package disconnect
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/admin/reach"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/deadletter"
+	"warren/dataplane/exchange/loss"
+	"warren/dataplane/message/field"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+func settingsOf(q *info.Queue) declare.Settings {
+	record := &state.Queue{Name: q.Name, Compared: []state.Argument{{Key: state.ArgQueueType, Text: q.TypeName()}}}
+	record.Type, _ = state.ParseQueueType(q.TypeName())
+	var entries map[string]json.RawMessage
+	_ = q.EffectivePolicy.Read(&entries) // a queue without a policy has no definition
+	for _, key := range slices.Sorted(maps.Keys(entries)) {
+		record.Effective = append(record.Effective, policy.Entry{Key: key, Value: string(entries[key])})
+	}
+	return declare.SettingsOf(record, field.TableOf(q.Arguments))
+}
+
+// topology describes a virtual host, whose queues are given, as the plan finds it.
+func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues []*info.Queue) (t loss.Topology, _ error) {
+	exchanges, err := admin.ListExchanges.All(ctx, n, admin.Named{VHost: vhost})
+	if err != nil {
+		return t, err
+	}
+	bindings, err := admin.ListBindings.All(ctx, n, admin.Named{VHost: vhost})
+	if err != nil {
+		return t, err
+	}
+	alternates, facts := map[string]string{}, map[string]*loss.Queue{}
+	err = admin.ListPolicies.Each(ctx, n, admin.Named{VHost: vhost}, func(rule info.Policy) error {
+		definition, _ := policy.Parse(string(rule.Definition), false)
+		for _, x := range exchanges {
+			if x.Policy == rule.Name {
+				alternates[x.Name], _ = definition.String("alternate-exchange")
+			}
+		}
+		return nil
+	})
+	for _, q := range queues {
+		set := settingsOf(q)
+		f := deadletter.Facts(vhost, set)
+		f.Holds = loss.Amount{Messages: int64(q.Messages), Bytes: int64(q.MessageBytes)}
+		f.Expires = p.Pause > 0 && q.Consumers == 0 && set.TTL.Set && set.TTL.Value <= p.Pause.Milliseconds()
+		if p.Sheltered && q.Durable {
+			f.Limits = loss.Limits{}
+		}
+		facts[q.Name] = f
+	}
+	return reach.Topology(facts, exchanges, bindings, alternates), err
+}
+
+func dying(q *info.Queue, messages, bytes uint64) loss.Arrival {
+	amount := loss.Amount{Messages: int64(messages), Bytes: int64(bytes)}
+	return loss.Arrival{Queue: loss.Name{VHost: q.VHost, Name: q.Name}, Amount: amount, Dying: true}
+}
+
+// judgeLetters is about the messages that die because of the plan, in the queues of one virtual host. It clears the ReturnLoss
+// of the queues whose dead letters find room, and counts what expires during the pause.
+func (p Plan) judgeLetters(ctx context.Context, n admin.Node, queues []*info.Queue, all *Losses) error {
+	var returns []loss.Arrival
+	var expiring []*info.Queue
+	byName := map[string]*info.Queue{}
+	for _, q := range queues {
+		byName[q.Name] = q
+		if len(q.ReturnLoss.Bounded) > 0 {
+			returns = append(returns, dying(q, min(p.expired(q)+q.ReturnLoss.Overflow, q.MessagesUnacknowledged), q.MessageBytesUnacknowledged))
+		}
+		if p.Pause > 0 && q.Messages > 0 && q.Durable && !q.Exclusive && settingsOf(q).TTL.Set {
+			expiring = append(expiring, q)
+		}
+	}
+	if len(returns)+len(expiring) == 0 {
+		return nil
+	}
+	t, err := p.topology(ctx, n, queues[0].VHost, queues)
+	if err != nil {
+		return err
+	}
+	risks := t.Predict(returns...).Risks()
+	for _, a := range returns {
+		if !slices.ContainsFunc(risks, func(l loss.Loss) bool { return l.Origin == a.Queue }) {
+			byName[a.Queue.Name].ReturnLoss = &info.ReturnLoss{}
+		}
+	}
+	staysBehind := func(v *loss.Visit) bool {
+		q := byName[v.Queue.Name]
+		return !q.Durable && !q.Exclusive && !q.AutoDelete
+	}
+	for _, q := range expiring {
+		ttl, outcome := settingsOf(q).TTL.Value, t.Predict(dying(q, q.Messages, q.MessageBytes))
+		consumed := q.Consumers > 0 && !q.Paused // otherwise its messages would expire anyway
+		if ttl <= q.OldestAge*1000+p.Pause.Milliseconds() && slices.ContainsFunc(outcome.Visits, staysBehind) {
+			all.Stranded.add(q, q.Messages)
+		} else if consumed && ttl <= p.Pause.Milliseconds() && len(outcome.Risks()) > 0 {
+			all.Pause.add(q, q.Messages-min(q.Messages, p.expired(q)))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package doctor
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
+	"warren/metadata/state"
+)
+
+// ChecklistFacts are the facts that only the checklist for production needs (docs/start/production.md).
+type ChecklistFacts struct {
+	// DefaultGuest: the user guest exists, and has the password guest.
+	DefaultGuest bool
+	// DefaultDiskLimit is the disk_free_limit of a node that does not set it, in bytes.
+	DefaultDiskLimit uint64
+}
+
+const (
+	// leastNodes is how many voters keep a majority when one fails.
+	leastNodes = 3
+	// leastInSync is the ha-min-in-sync with which a confirm never rests on one disk.
+	leastInSync = 2
+)
+
+// checklistNotes are the kinds of notes that are items of the checklist, and count as warnings there.
+var checklistNotes = []string{"queues_unmirrored", "key_files", "no_backup"}
+
+// checklist warns of the items of the checklist for production that are open, and names those that it cannot check.
+func (e *examination) checklist() {
+	for i, f := range e.found {
+		if slices.Contains(checklistNotes, f.Kind) && f.Severity == admin.SeverityNote {
+			e.found[i].Severity = admin.SeverityWarning
+		}
+	}
+	e.fewNodes()
+	e.lowDiskLimits()
+	e.guest()
+	e.plainPorts()
+	e.weakMirroring()
+
+	unchecked := "The doctor cannot judge the hosts and their sizes, the cookie, firewalls, the applications and their users, " +
+		"load balancers, alert rules, or whether a backup can be restored."
+	if absent := e.absentNodes(); len(absent) > 0 {
+		unchecked += " The settings of " + why.Listed(absent) + " are unknown."
+	}
+	e.add(admin.Finding{
+		Kind: "checklist_unchecked", Severity: admin.SeverityNote, Summary: "Some items of the checklist are left to you", Cause: unchecked,
+		Cure: "Go through the manual's checklist for production, and check the configuration on each host.", Command: "warren check-config",
+	})
+}
+
+func (e *examination) fewNodes() {
+	if len(e.Cluster.Nodes) >= leastNodes {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "few_nodes", Severity: admin.SeverityWarning, Summary: "The cluster has fewer than three nodes",
+		Cause: "It serves only while more than half of its nodes run, so it cannot spare one.",
+		Cure:  "Run three nodes on separate hosts, or two and a witness.", Command: e.ctl("cluster_status"),
+	})
+}
+
+func (e *examination) lowDiskLimits() {
+	nodes := e.nodesThat(func(n info.Node) bool {
+		return e.answers(n) && !n.Witness && e.Reports[n.Name].Status.DiskFreeLimit <= e.Checklist.DefaultDiskLimit
+	})
+	if len(nodes) == 0 {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "low_disk_limit", Severity: admin.SeverityWarning, Summary: "The limit of free disk space is low on " + why.Listed(nodes),
+		Cause:   fmt.Sprintf("Publishers are blocked only when %d MB or less are free, which leaves no time to react.", e.Checklist.DefaultDiskLimit/1e6),
+		Cure:    "Raise disk_free_limit.absolute in the configuration of each node. The command sets the limit until the node restarts.",
+		Command: Command("rabbitmqctl", nodes[0], "set_disk_free_limit", "2GB"),
+	})
+}
+
+func (e *examination) guest() {
+	if !e.Checklist.DefaultGuest {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "guest_user", Severity: admin.SeverityWarning, Summary: "The user guest has the password guest",
+		Cause: "Even if it may log in only from a node's own host, so may every client of a proxy there.",
+		Cure:  "Add an administrator of your own. Then delete guest, or change its password.", Command: e.ctl("delete_user", "guest"),
+	})
+}
+
+// The protocols of the listeners at which clients log in, without and with TLS.
+var (
+	plainProtocols  = []string{"amqp", "mqtt", "stomp", "http", "http/web-mqtt", "http/web-stomp"}
+	secureProtocols = []string{"amqp/ssl", "mqtt/ssl", "stomp/ssl", "https", "https/web-mqtt", "https/web-stomp"}
+)
+
+// plainPorts finds the ports without TLS. A node that has TLS may keep such ports on its loopback interface.
+func (e *examination) plainPorts() {
+	var nodes, ports []string
+	for _, n := range e.Cluster.Nodes {
+		listeners := e.Reports[n.Name].Status.Listeners
+		hasTLS := slices.ContainsFunc(listeners, func(l info.Listener) bool { return slices.Contains(secureProtocols, l.Protocol) })
+		var open []string
+		for _, l := range listeners {
+			address, _ := netip.ParseAddr(strings.Trim(l.Interface, "[]")) // what is no address is not the loopback's either
+			if tolerated := hasTLS && address.IsLoopback(); slices.Contains(plainProtocols, l.Protocol) && !tolerated {
+				open = append(open, fmt.Sprintf("%d (%s)", l.Port, l.Protocol))
+			}
+		}
+		if len(open) > 0 {
+			nodes, ports = append(nodes, n.Name), append(ports, n.Name+" at "+why.Listed(slices.Compact(open)))
+		}
+	}
+	if len(nodes) == 0 {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "no_tls", Severity: admin.SeverityWarning, Summary: "Clients can log in without TLS",
+		Cause:   "Passwords and messages travel in clear text to " + strings.Join(ports, "; ") + ".",
+		Cure:    "Turn on TLS for clients and for the console, and close these ports. If a proxy ends TLS for the nodes, use --ignore no_tls.",
+		Command: Command("rabbitmq-diagnostics", nodes[0], "listeners"),
+	})
+}
+
+// weakMirroring finds the queues that need further keys because the feature flag warren_0_8 is not enabled yet. It goes by the queues,
+// since a queue's keys may come from a policy and an operator policy together.
+func (e *examination) weakMirroring() {
+	if slices.Contains(e.Outlook.Features, state.FeatureRelease8) {
+		return
+	}
+	var weak subjects
+	for _, q := range e.Outlook.Queues {
+		ha := q.Effective.HA()
+		if ha.Mode == "" || q.Type.ByMajority() || q.CopiesWanted(e.Outlook.Nodes) < leastInSync {
+			continue
+		}
+		var lacks []string
+		if ha.SyncMode != "automatic" {
+			lacks = append(lacks, "ha-sync-mode: automatic")
+		}
+		if q.MinCopies() < leastInSync {
+			lacks = append(lacks, "ha-min-in-sync: 2")
+		}
+		if len(lacks) > 0 {
+			weak.add(q.Vhost, q.Name, "its policy lacks "+why.Listed(lacks))
+		}
+	}
+	e.addAbout(weak, "mirrored queue can come to rest on one disk", "mirrored queues can come to rest on one disk", admin.Finding{
+		Kind: "weak_mirroring", Severity: admin.SeverityWarning,
+		Cause: "Without these keys and without the feature flag " + state.FeatureRelease8 + ", a mirror that returns empty stays " +
+			"incomplete until somebody synchronises it, and a master confirms without a mirror although another node could take one.",
+		Cure: "Finish the upgrade, and enable that flag. Until then, set the policy with both keys.",
+	}, func(admin.Subject) string { return e.ctl("list_feature_flags") })
+}

@@ -1,0 +1,82 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+)
+
+// KeptLetters counts the dead letters that stay in a queue until their targets have confirmed them.
+func KeptLetters(f info.Figures) uint64 {
+	return min(f.MessagesDLX, f.Messages-min(f.Messages, f.MessagesReady+f.MessagesDelayed+f.MessagesUnacknowledged))
+}
+
+// deadLetters finds the queues that have kept dead letters over two measurements, and passed none on in between.
+func (e *examination) deadLetters() {
+	var stuck subjects
+	for _, q := range e.Outlook.Queues {
+		if q.IsTable() { // see releasedMessages
+			continue
+		}
+		before, now := e.Earlier[q.ID], e.Figures[q.ID]
+		if _, delayed := q.HoldsFor(); !delayed && now.StalledLetters > 0 { // also while letters for other targets pass
+			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", now.StalledLetters))
+			continue
+		}
+		if KeptLetters(before) == 0 || now.Discarded.DeadLettered < before.Discarded.DeadLettered { // the latter: a new master
+			continue
+		}
+		if died := now.Discarded.DeadLettered - before.Discarded.DeadLettered; KeptLetters(now) >= KeptLetters(before)+died {
+			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", KeptLetters(now)))
+		}
+	}
+	e.addAbout(stuck, "queue cannot pass its dead letters on", "queues cannot pass their dead letters on", admin.Finding{
+		Kind: "dead_letters_stuck", Severity: admin.SeverityWarning,
+		Cause: "They wait for a target that is missing, full or down, or that would close a cycle. With at-least-once dead-lettering they count towards " +
+			"the length limit at which publishes are refused.",
+		Cure: "Declare the dead letter exchange and bind a queue to it, or make room in that queue or bring it back.",
+	}, e.explain)
+}
+
+// letterCycles names the queues that dead-letter into each other. That is only a note, because the repeats are dropped.
+func (e *examination) letterCycles() {
+	var cycles subjects
+	for _, vhost := range slices.Sorted(maps.Keys(e.LetterCycles)) {
+		for _, queues := range e.LetterCycles[vhost] {
+			others := queues[1:]
+			detail := "with " + strings.Join(others[:min(len(others), namedInCycle)], ", ")
+			if len(others) > namedInCycle {
+				detail += fmt.Sprintf(" and %d more", len(others)-namedInCycle)
+			}
+			cycles.add(vhost, queues[0], detail)
+		}
+	}
+	e.addAbout(cycles, "group of queues dead-letters into itself", "groups of queues dead-letter into themselves", admin.Finding{
+		Kind: "dead_letters_multiply", Severity: admin.SeverityNote,
+		Cause: "These queues get each other's dead letters, and pass them on when they expire or overflow. " +
+			"Warren drops the letters that would only repeat a message there, but other queues behind the exchange get a letter from each of them.",
+		Cure: "Unbind the queues from their dead letter exchange, or give them one that leads only to queues without a dead letter exchange.",
+	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
+}
+
+// namedInCycle is how many further queues of a cycle a finding names.
+const namedInCycle = 5
+
+// delayedMessages finds the messages of x-delayed-message exchanges that are due, and that a queue does not take.
+func (e *examination) delayedMessages() {
+	var stuck subjects
+	for _, q := range e.Outlook.Queues {
+		if exchange, delayed := q.HoldsFor(); delayed && e.Figures[q.ID].StalledLetters > 0 {
+			stuck.add(q.Vhost, exchange, fmt.Sprintf("%d overdue messages", e.Figures[q.ID].StalledLetters))
+		}
+	}
+	e.addAbout(stuck, "exchange cannot pass its delayed messages on", "exchanges cannot pass their delayed messages on", admin.Finding{
+		Kind: "delayed_messages_stuck", Severity: admin.SeverityWarning,
+		Cause: "They are due, and a queue that they go to is full, is down, or confirms nothing. They wait for as long as that queue is bound.",
+		Cure:  "Make room in that queue, or bring it back. The bindings of the exchange name it.",
+	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
+}

@@ -1,0 +1,123 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
+	"warren/dataplane/mirror"
+)
+
+// failingWork finds the queues that stay short because their messages are rejected or destroyed.
+func (e *examination) failingWork() {
+	var rejecting, dropping, expiring subjects
+	for _, q := range e.Outlook.Queues {
+		f := e.Figures[q.ID]
+		if f.Rejections != nil {
+			rejecting.add(q.Vhost, q.Name, why.Rejecting(f.Rejections, e.Now))
+		}
+		if f.DroppedLetters != nil {
+			dropping.add(q.Vhost, q.Name, "its dead letters "+why.Dropping(f.DroppedLetters, e.Now))
+		}
+		if text := why.Expiring(q, f, e.Now); text != "" {
+			expiring.add(q.Vhost, q.Name, text)
+		}
+	}
+	e.addAbout(expiring, "queue lets its messages expire unread", "queues let their messages expire unread", admin.Finding{
+		Kind: "messages_expiring", Severity: admin.SeverityNote,
+		Cause: "Nobody has consumed from the queue since its master began, and what expires there is destroyed.",
+		Cure:  "If the messages are needed, start a consumer, or give the queue a dead letter exchange.",
+	}, e.explain)
+	e.addAbout(rejecting, "queue gets no work done", "queues get no work done", admin.Finding{
+		Kind: "consumers_failing", Severity: admin.SeverityWarning,
+		Cause: "The consumers reject at least nine messages in ten, as after a bad release, or while a service that they need is down.",
+		Cure:  "Read the consumers' logs. Until they are fixed, 'rabbitmqctl pause_queue' keeps the messages in their queue.",
+	}, e.explain)
+	e.addAbout(dropping, "queue drops its dead letters", "queues drop their dead letters", admin.Finding{
+		Kind: "dead_letters_dropped", Severity: admin.SeverityWarning,
+		Cause: "The queue has a dead letter exchange, but no queue takes the messages from there, so they are destroyed.",
+		Cure: "Declare and bind the queue that is to take them, or make room in it. " +
+			"If they are not wanted, take the dead letter exchange away.",
+	}, e.explain)
+}
+
+// doubts finds the quarantined messages that their queues may lack. They are no loss, since they are on disk, and many were never confirmed.
+func (e *examination) doubts() {
+	var owed, kept, gone subjects
+	var first string
+	untold := e.nodesThat(func(n info.Node) bool { return !e.Reports[n.Name].Fine(admin.ReportQuarantine) })
+	for _, q := range e.Outlook.Queues {
+		if q.LateMessages() == 0 {
+			continue
+		}
+		detail, command := fmt.Sprintf("%d possibly confirmed", q.LateMessages()), why.SalvageCommand(q, e.Reports)
+		switch owing := why.Owing(q, e.Reports, e.Outlook.Features); {
+		case command != "":
+			first = cmp.Or(first, command)
+			kept.add(q.Vhost, q.Name, detail+"; "+command)
+		case owing != "":
+			owed.add(q.Vhost, q.Name, detail+"; "+owing)
+		case len(untold) > 0:
+			kept.add(q.Vhost, q.Name, detail+"; the quarantine of "+why.Listed(untold)+" is unknown")
+		default:
+			gone.add(q.Vhost, q.Name, detail)
+		}
+	}
+	if first == "" && len(untold) > 0 {
+		first = Command("rabbitmqctl", untold[0], "salvage")
+	}
+	const one, many = "queue lacks messages that were possibly confirmed", "queues lack messages that were possibly confirmed"
+	const cause = "A copy has returned with messages that its queue had continued without, and its node has quarantined them."
+	e.addAbout(owed, one, many, admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
+		Cure: "The node gives them back by itself, so only end what it waits for. Consumers may then get some messages twice.",
+	}, e.explain)
+	e.addAbout(kept, one, many, admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
+		Cure: "Publish them again, unless their node is away and has yet to give them back. Consumers may then get some twice.",
+	}, func(admin.Subject) string { return first })
+	e.addAbout(gone, one, many, admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityNote, Cause: cause,
+		Cure: "No node has them in quarantine any more. A queue keeps this note until it is deleted.",
+	}, e.explain)
+}
+
+// unconfirmedEnds names what any kill can leave behind. But only the operator knows whether several disks were set back.
+func (e *examination) unconfirmedEnds() {
+	var ends subjects
+	var first string
+	for _, node := range slices.Sorted(maps.Keys(e.Reports)) {
+		for _, set := range e.Reports[node].Quarantine {
+			if set.Reason == mirror.WhyUnconfirmed && (!e.Limited || slices.Contains(e.VHosts, set.VHost)) {
+				command := Command("rabbitmqctl", node, "salvage", set.Name)
+				first = cmp.Or(first, command)
+				ends.add(set.VHost, set.Queue, fmt.Sprintf("%d in quarantine; %s", set.Messages, command))
+			}
+		}
+	}
+	e.addAbout(ends, "copy has messages that its queue went on without", "copies have messages that their queues went on without", admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityNote,
+		Cause: "The other copies lack them, so they were never confirmed, unless those disks were all set back.",
+		Cure:  "If disks were restored from snapshots, publish the messages again within seven days. Otherwise nothing is to be done.",
+	}, func(admin.Subject) string { return first })
+}
+
+// blameQuarantine adds to a disk alarm the space of the queues that were deleted while the node was away.
+func (e *examination) blameQuarantine(f *admin.Finding) {
+	var bytes uint64
+	for _, set := range e.Reports[f.Node].Quarantine {
+		if set.Reason == mirror.WhyDeleted {
+			bytes += uint64(set.Bytes)
+		}
+	}
+	if bytes < 1<<20 {
+		return
+	}
+	f.Cause += " The messages of deleted queues take " + size(bytes) + " in its quarantine."
+	f.Cure = "First delete the folders that the command lists with the reason '" + mirror.WhyDeleted + "'. " + f.Cure
+	f.Command = Command("rabbitmqctl", f.Node, "salvage")
+}

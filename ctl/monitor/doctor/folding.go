@@ -1,0 +1,101 @@
+package doctor
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
+	"warren/metadata/state"
+)
+
+// effectsOfPause are the kinds of findings that a node without a majority cannot judge, or that need no cure of their own.
+var effectsOfPause = []string{
+	"queues_down", "queues_unknown", "queues_not_confirming", "queues_one_disk", "queues_short_of_copies", "shovels_failing",
+	"links_failing", "link_queues_unread",
+}
+
+// acts says whether the node that examines has a majority, and is not paused for another reason.
+func (e *examination) acts() bool {
+	return e.Cluster.HasLeader && !e.Cluster.Knowledge.Stale && e.Cluster.Knowledge.Cause == ""
+}
+
+// fold marks the findings that only follow from the pause of the node that examines. That is the first finding.
+func (e *examination) fold() {
+	if e.acts() {
+		return
+	}
+	pause := e.found[0]
+	for i, f := range e.found {
+		toBeStarted := f.Kind == "node_down" && f.Command == e.start(f.Node) && slices.Contains(e.toStart, f.Node)
+		if toBeStarted || slices.Contains(effectsOfPause, f.Kind) {
+			e.found[i].Follows = pause.Kind
+		}
+	}
+}
+
+func (e *examination) absentNodes() []string {
+	return e.nodesThat(func(n info.Node) bool { return !e.answers(n) })
+}
+
+// lacksOnlyAbsentNodes says whether the nodes that are away account for a queue's trouble and its missing copies.
+func (e *examination) lacksOnlyAbsentNodes(q *state.Queue, missing int) bool {
+	absent := e.absentNodes()
+	behind := func(m state.Member) bool {
+		return !m.Synchronised && !m.StandsInTemporarily() && !slices.Contains(absent, m.Node)
+	}
+	away := missing > 0 || slices.ContainsFunc(q.Members, func(m state.Member) bool { return slices.Contains(absent, m.Node) })
+	return slices.Contains(absent, q.Master) || away && missing <= len(absent) && !slices.ContainsFunc(q.Members, behind)
+}
+
+// start is the command that starts some nodes.
+func (e *examination) start(nodes ...string) string {
+	dataDir := e.Reports[e.Cluster.Node].Status.DataDir
+	var commands []string
+	for _, node := range nodes {
+		number, local := localNode.FindStringSubmatch(node), localDataDir.MatchString(dataDir)
+		switch {
+		case number != nil && local && e.Limited: // paths are not for everybody
+			commands = append(commands, "warren cluster start-node "+number[1])
+		case number != nil && local:
+			commands = append(commands, "warren cluster start-node --dir "+why.Quote(path.Dir(path.Dir(dataDir)))+" "+number[1])
+		default:
+			if command := StartCommand(node); !slices.Contains(commands, command) { // nodes may share a host
+				commands = append(commands, command)
+			}
+		}
+	}
+	return strings.Join(commands, "; ")
+}
+
+// The names that `warren cluster` and the Helm chart give to nodes and their directories.
+var (
+	localNode    = regexp.MustCompile(`^rabbit(\d+)@localhost$`)
+	localDataDir = regexp.MustCompile(`/rabbit\d+/data$`)
+	podHost      = regexp.MustCompile(`^([a-z0-9-]+-\d+)\.[a-z0-9-]+-nodes\.([a-z0-9-]+)`)
+)
+
+// StartCommand starts a node on the host that its name has. Of a pod it shows why Kubernetes has not done so.
+func StartCommand(node string) string {
+	const start = "systemctl start warren"
+	_, host, _ := strings.Cut(node, "@")
+	if pod := podHost.FindStringSubmatch(host); pod != nil {
+		return "kubectl --namespace " + pod[2] + " describe pod " + pod[1]
+	}
+	if host == "" || host == "localhost" {
+		return start
+	}
+	return "ssh " + why.Quote(host) + " " + start
+}
+
+// Followers are the findings that are shown under the one at an index.
+func Followers(all []admin.Finding, index int) (some []admin.Finding) {
+	kind := all[index].Kind
+	if slices.IndexFunc(all, func(f admin.Finding) bool { return f.Kind == kind && f.Follows == "" }) != index {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(f admin.Finding) bool { return f.Follows != kind })
+}

@@ -1,0 +1,271 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/ctl/monitor/health"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
+	"warren/metadata/state"
+)
+
+// queueTroubles are the queues by what is wrong with them.
+type queueTroubles struct {
+	down, refusing, heldUp, lost, held, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects
+	// absentHolders are the nodes to start, so that the queues in held get their messages back.
+	absentHolders []string
+	// needsSyncQueue: a mirror on a running node waits for an operator.
+	needsSyncQueue bool
+}
+
+// addLoss notes a queue that lacks messages. They are not gone while a holder is left.
+func (t *queueTroubles) addLoss(q *state.Queue, number string, absent []string) {
+	holders := q.Holders()
+	if len(holders) == 0 {
+		t.lost.add(q.Vhost, q.Name, number)
+		return
+	}
+	t.held.add(q.Vhost, q.Name, number+"; expected from "+why.Listed(holders))
+	for _, node := range holders {
+		if slices.Contains(absent, node) && !slices.Contains(t.absentHolders, node) {
+			t.absentHolders = append(t.absentHolders, node)
+		}
+	}
+}
+
+func (e *examination) queues() {
+	var t queueTroubles
+	several := len(e.nodesThat(func(n info.Node) bool { return !n.Witness })) > 1
+	known, absent := e.knowledgeOfNodes(), e.absentNodes()
+	for _, q := range e.Outlook.Queues {
+		figures := e.Figures[q.ID]
+		figures.Lost = figures.KnownLost()
+		if figures.Lost > 0 || figures.LostMore {
+			t.addLoss(q, lossOf(figures), absent)
+		}
+		waits := func(m state.Member) bool { return q.WaitsForSyncQueue(m) && !slices.Contains(absent, m.Node) }
+		t.needsSyncQueue = t.needsSyncQueue || q.Status == state.QueueRunning && slices.ContainsFunc(q.Members, waits)
+		if q.Recovered {
+			t.recovered.add(q.Vhost, q.Name, "an unknown number")
+		}
+		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
+		add := func(to *subjects, detail string) {
+			to.add(q.Vhost, q.Name, detail+e.leftOut(q))
+			if e.lacksOnlyAbsentNodes(q, wanted-copies) {
+				to.ofAbsence++
+			}
+		}
+		switch hindrance := health.HeldUp(q, known); {
+		case q.Status == state.QueueDown:
+			t.down.add(q.Vhost, q.Name, e.awaited(q))
+		case !e.Cluster.Knowledge.Stale && hindrance != "":
+			t.heldUp.add(q.Vhost, q.Name, hindrance)
+		case e.Cluster.Knowledge.Stale || !figures.Known:
+			add(&t.unknown, "its master was last on "+q.Master)
+		case copies < q.MinCopies():
+			add(&t.refusing, fmt.Sprintf("%d of the %d copies that a confirm needs", copies, q.MinCopies()))
+		case copies == 1 && wanted > 1:
+			add(&t.oneDisk, "on "+q.Master+standIn(q))
+		case copies < wanted:
+			add(&t.short, fmt.Sprintf("%d of %d copies", copies, wanted))
+		case copies == 1 && several && q.Durable && !q.Exclusive:
+			t.unmirrored.add(q.Vhost, q.Name, "on "+q.Master)
+		case copies > 1 && copies == q.MinCopies():
+			add(&t.noSpare, fmt.Sprintf("a confirm needs all of its %d copies", copies))
+		}
+	}
+	e.reportOutages(t)
+	e.reportRisks(t)
+}
+
+// standIn names, after a semicolon, the temporary stand-in in a queue's ring. It returns "" if there is none.
+func standIn(q *state.Queue) string {
+	for _, m := range q.Members {
+		if m.State == state.MemberUp && m.StandsInTemporarily() {
+			return "; new messages also go to a temporary stand-in on " + m.Node
+		}
+	}
+	return ""
+}
+
+// knowledgeOfNodes is what the nodes that answer know of each other.
+func (e *examination) knowledgeOfNodes() map[string]admin.Knowledge {
+	known := map[string]admin.Knowledge{}
+	for node, report := range e.Reports {
+		k := report.Status.Knowledge
+		k.Unreachable = slices.DeleteFunc(slices.Clone(k.Unreachable), func(s admin.Silence) bool {
+			_, answers := e.Reports[s.Node]
+			return !answers
+		})
+		known[node] = k
+	}
+	return known
+}
+
+// completeCopies counts the synchronised copies on nodes that answer.
+func (e *examination) completeCopies(q *state.Queue) (copies int) {
+	for _, m := range q.Members {
+		if m.Synchronised && !slices.Contains(e.Outlook.Silent, m.Node) {
+			copies++
+		}
+	}
+	return copies
+}
+
+func lossOf(f info.Figures) string {
+	switch {
+	case f.Lost == 0:
+		return "an unknown number"
+	case f.LostMore:
+		return fmt.Sprintf("at least %d", f.Lost)
+	}
+	return fmt.Sprint(f.Lost)
+}
+
+func (e *examination) awaited(q *state.Queue) string {
+	if node := q.Fallback(); node != "" {
+		return "waits for a complete copy; after warren.recovery_wait, the unsynchronised mirror on " + node + " is promoted instead"
+	}
+	running := e.nodesThat(info.Node.Running)
+	standsBy := func(p state.Place) bool { return slices.Contains(running, p.Node) && q.Vouches(p.Node) }
+	if i := slices.IndexFunc(q.LastSynchronised, standsBy); i >= 0 && !q.Type.ByMajority() && !slices.Contains(running, q.Master) {
+		return "waits for its last master " + q.Master + "; after warren.recovery_wait, the copy on " + q.LastSynchronised[i].Node +
+			" may go on instead"
+	}
+	var nodes []string
+	for _, p := range q.LastSynchronised {
+		if m, ok := q.Member(p.Node); !ok || m.State == state.MemberAway || !q.Type.ByMajority() {
+			nodes = append(nodes, p.Node)
+		}
+	}
+	if len(nodes) == 0 && len(q.LastSynchronised) > 0 {
+		return "waits for a majority of its members"
+	}
+	if len(nodes) == 0 {
+		nodes = q.Awaited()
+	}
+	if len(nodes) == 0 {
+		return "waits for an operator to promote a copy"
+	}
+	return "waits for " + strings.Join(nodes, " or ")
+}
+
+func (e *examination) explain(s admin.Subject) string { return e.ctlAbout("why", s) }
+
+func (e *examination) reportOutages(t queueTroubles) {
+	e.addAbout(t.down, "queue is down", "queues are down", admin.Finding{
+		Kind: "queues_down", Severity: admin.SeverityCritical,
+		Cause: "No copy on a running node is known to have all messages, so nobody can publish or consume.",
+		Cure:  "Start the nodes that they wait for, with their volumes mounted. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
+	}, e.explain)
+	e.addAbout(t.refusing, "queue confirms no publishes", "queues confirm no publishes", admin.Finding{
+		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
+		Cause: "Fewer copies are synchronised than the queue's majority or its ha-min-in-sync demands.",
+		Cure:  "Start the missing nodes, synchronise the mirrors, or lower ha-min-in-sync.",
+	}, e.explain)
+	e.addAbout(t.heldUp, "queue hangs", "queues hang", admin.Finding{
+		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
+		Cause: "The master's node is paused, or two nodes with copies cannot reach each other, so publishers wait.",
+		Cure:  "Fix the findings about nodes first.",
+	}, e.explain)
+	e.reportHeld(t)
+	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
+		Kind: "messages_lost", Severity: admin.SeverityCritical,
+		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised, and no other copy has brought the messages back. " +
+			"An unknown number can stay unknown even if all messages have come back, so check that some are missing before you restore any.",
+		Cure: "Start any node that is away, and check 'rabbitmqctl salvage' on each node. If the messages stay lost, restore a backup. " +
+			"A queue keeps this count until it is deleted, so afterwards use --ignore messages_lost.",
+	}, e.explain)
+	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{
+		Kind: "queues_recovered", Severity: admin.SeverityNote,
+		Cause: "'warren recover' gave up a majority. What those nodes had confirmed without the survivor is missing, and cannot be counted.",
+		Cure:  "Have the publishers send again what they sent shortly before the loss. A queue keeps this note until it is deleted.",
+	}, e.explain)
+	e.addAbout(t.unknown, "queue is in an unknown state", "queues are in an unknown state", admin.Finding{
+		Kind: "queues_unknown", Severity: admin.SeverityWarning,
+		Cause: "The master does not answer, or this node has no majority to tell who the master is.",
+		Cure:  "Fix the findings about nodes first. If there are none, the master is overloaded or is being replaced.",
+	}, e.explain)
+}
+
+// reportHeld reports the queues whose missing messages may still come back from a holder.
+func (e *examination) reportHeld(t queueTroubles) {
+	cure, command := "The master is fetching them, so nothing is to be done.", e.explain
+	if len(t.absentHolders) > 0 {
+		cure = "Start " + why.Listed(t.absentHolders) + " with the old data. The messages that are on disk there then return by themselves."
+		command = func(admin.Subject) string { return e.start(t.absentHolders...) }
+	}
+	e.addAbout(t.held, "queue waits for missing messages", "queues wait for missing messages", admin.Finding{
+		Kind: "messages_lost", Severity: admin.SeverityCritical, Cure: cure,
+		Cause: "The queue has continued from a copy that lacks confirmed messages, and another copy may still have them.",
+	}, command)
+}
+
+func (e *examination) reportRisks(t queueTroubles) {
+	fill := "Start the missing nodes. "
+	if len(e.absentNodes()) == 0 {
+		fill = "All nodes run. A mirror that was left out as slow or silent returns by itself. "
+	}
+	if t.needsSyncQueue {
+		fill += "Under ha-sync-mode manual, a new mirror is filled by 'rabbitmqctl sync_queue'."
+	} else {
+		fill += "A mirror that was synchronised before is filled again by itself."
+	}
+	e.addAbout(t.oneDisk, "replicated queue is complete on one disk only", "replicated queues are complete on one disk only", admin.Finding{
+		Kind: "queues_one_disk", Severity: admin.SeverityWarning, Cure: fill,
+		Cause: "No mirror is synchronised, so one more fault stops the queue or takes its backlog away, for good if the disk is lost.",
+	}, e.explain)
+	e.addAbout(t.short, "queue has fewer copies than it should", "queues have fewer copies than they should", admin.Finding{
+		Kind: "queues_short_of_copies", Severity: admin.SeverityWarning, Cure: fill,
+		Cause: "Some mirrors are away, left out, or not synchronised.",
+	}, e.explain)
+	e.addAbout(t.noSpare, "queue cannot spare a copy", "queues cannot spare a copy", admin.Finding{
+		Kind: "queues_without_spare", Severity: admin.SeverityNote,
+		Cause: "A confirm needs every copy, so publishes are not confirmed while one of their nodes is away.",
+		Cure:  "Give a quorum queue or stream a third member, and a classic queue more copies than its ha-min-in-sync.",
+	}, e.explain)
+	e.addAbout(t.unmirrored, "durable queue is on one disk by choice", "durable queues are on one disk by choice", admin.Finding{
+		Kind: "queues_unmirrored", Severity: admin.SeverityNote,
+		Cause: "Nothing asks for a second copy, so the queue is down while its node is, and is lost with that disk.",
+		Cure:  "Give a classic queue a policy with ha-mode, a quorum queue add_member, and a stream add_replica.",
+	}, e.explain)
+}
+
+func (e *examination) policies() {
+	for _, p := range e.Policies {
+		e.uselessPolicy(p)
+		e.missingUpstream(p)
+		sentence, fatal := check.Unmet(p, e.Outlook.Nodes)
+		if sentence == "" {
+			continue
+		}
+		f := admin.Finding{
+			Kind: "policy_unmet", Severity: admin.SeverityWarning,
+			Summary: fmt.Sprintf("Policy '%s' in vhost '%s' cannot be met", p.Name, p.Vhost),
+			Cause:   strings.ToUpper(sentence[:1]) + sentence[1:] + ".",
+			Cure:    "Set the policy again with values that fit the cluster, or add nodes.", Command: e.ctl("list_policies", "-p", p.Vhost),
+		}
+		if fatal && slices.ContainsFunc(e.Outlook.Queues, func(q *state.Queue) bool { return q.Vhost == p.Vhost && q.Policy == p.Name }) {
+			f.Severity = admin.SeverityCritical
+		}
+		e.add(f)
+	}
+}
+
+// uselessPolicy reports a policy whose keys no single type of queue has, so that it applies to none.
+func (e *examination) uselessPolicy(p *state.Policy) {
+	reasons := check.PassedOver(p, nil)
+	if len(reasons) == 0 {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "policy_unmet", Severity: admin.SeverityWarning,
+		Summary: fmt.Sprintf("Policy '%s' in vhost '%s' applies to no queue", p.Name, p.Vhost),
+		Cause:   "No type of queue has all of its keys: " + strings.Join(reasons, "; ") + ".",
+		Cure:    "Give each type of queue a policy of its own.", Command: e.ctl("list_policies", "-p", p.Vhost),
+	})
+}

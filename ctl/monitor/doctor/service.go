@@ -1,0 +1,225 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/health"
+	"warren/dataplane/base/info"
+)
+
+const descriptorsCure = "Raise the limit (LimitNOFILE in the systemd unit) and restart the node, or close connections."
+
+var refusalCures = map[string]string{
+	admin.RefusalDescriptors: descriptorsCure,
+	admin.RefusalLogins:      "Find in its log the clients that connect and do not log in, and stop them.",
+	admin.RefusalConnections: "Close connections, or raise connection_max and restart the node.",
+	admin.RefusalMemory:      "Close connections, or give the node more memory; 'rabbitmq-diagnostics memory_breakdown' shows its use.",
+	admin.RefusalChannels:    "Close connections that have many channels, or raise channel_max_per_node and restart the node.",
+	admin.RefusalCertificate: "Replace the files. New connections use them without a restart.",
+	admin.RefusalPortFull:    "Close connections, or raise that limit and restart the node.",
+	admin.RefusalDefault:     "Create it, or name one that exists and restart the node.",
+}
+
+func (e *examination) refuses(node, kind string) bool {
+	return slices.ContainsFunc(e.Reports[node].Refusals, func(r admin.Refusal) bool { return r.Kind == kind })
+}
+
+func (e *examination) sees(vhost string) bool { return !e.Limited || slices.Contains(e.VHosts, vhost) }
+
+// withOwnFinding are the refusals that other findings report.
+var withOwnFinding = []string{admin.RefusalState, admin.RefusalSealed, admin.RefusalDisk, admin.RefusalLoginService}
+
+// ports finds the ports that turn clients away, unless a finding about their whole node has said so.
+func (e *examination) ports() {
+	for _, n := range e.Cluster.Nodes {
+		report := e.Reports[n.Name]
+		for _, p := range report.Prospects {
+			told := slices.ContainsFunc(report.Prospects, func(other admin.Prospect) bool { // ports may share their obstacle
+				return other.Refusal == p.Refusal && slices.Contains(report.Refusals, health.RefusalOfNode(other))
+			})
+			if r := p.Refusal; r.Kind == "" || told || !r.Trouble() || slices.Contains(withOwnFinding, r.Kind) {
+				continue
+			}
+			f := e.refusal(n.Name, p.Refusal)
+			f.Summary = fmt.Sprintf("%s turns new clients away at port %d (%s)", n.Name, p.Port, p.Protocol)
+			if p.Partly {
+				f.Severity, f.Cause = admin.SeverityWarning, f.Cause+" Clients that choose another virtual host are served."
+			}
+			e.add(f)
+		}
+	}
+}
+
+// refusals finds the nodes that run, are in service, and turn clients away all the same.
+func (e *examination) refusals() {
+	for _, n := range e.Cluster.Nodes {
+		report := e.Reports[n.Name]
+		for _, r := range report.Refusals {
+			if !slices.Contains(withOwnFinding, r.Kind) && (r.VHost == "" || e.sees(r.VHost)) {
+				e.add(e.refusal(n.Name, r))
+			}
+		}
+		if s := report.Status; s.SocketsLimit > 0 && s.FilesUsed > s.SocketsLimit/5*4 && !e.refuses(n.Name, admin.RefusalDescriptors) {
+			e.add(admin.Finding{
+				Kind: "clients_refused", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " will soon turn new clients away",
+				Cause: fmt.Sprintf("It uses %d file descriptors, and takes clients up to %d.", s.FilesUsed, s.SocketsLimit),
+				Cure:  descriptorsCure, Command: e.listConnections(),
+			})
+		}
+	}
+}
+
+func (e *examination) listConnections() string {
+	return e.ctl("list_connections", "node", "vhost", "user", "peer_host", "channels")
+}
+
+func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
+	f := admin.Finding{
+		Kind: "clients_refused", Severity: admin.SeverityCritical, Node: node, Summary: node + " turns new clients away",
+		Cause: "The node runs, but " + r.Text + ".", Cure: refusalCures[r.Kind], Command: e.listConnections(),
+	}
+	switch r.Kind {
+	case admin.RefusalCertificate:
+		f.Command = Command("rabbitmq-diagnostics", node, "certificates")
+	case admin.RefusalDefault:
+		f.Command = Command("rabbitmq-diagnostics", node, "environment")
+	case admin.RefusalAdoption:
+		f.Kind, f.Summary = "adoption_refusing", fmt.Sprintf("%s refuses the clients of vhost '%s'", node, r.VHost)
+		f.Cure = "Bring the old cluster back, name its nodes with 'warren adopt start', or switch with --force."
+		f.Command = Command("rabbitmqctl", node, "adopt", "status")
+	case admin.RefusalNoListener:
+		f.Kind, f.Severity, f.Summary = "no_listener", admin.SeverityNote, node+" takes no clients"
+		f.Cure = "If it is meant to, set listeners.tcp or listeners.ssl and restart it."
+		f.Command = Command("rabbitmq-diagnostics", node, "listeners")
+	case admin.RefusalClosed:
+		f.Kind, f.Severity, f.Summary = "node_suspended", admin.SeverityWarning, node+" takes no new connections"
+		f.Cure = "If an operator has run suspend_listeners, open its listeners again. Otherwise look at connection_max and at firewalls."
+		f.Command = Command("rabbitmqctl", node, "resume_listeners")
+	}
+	return f
+}
+
+// fullVHosts finds the virtual hosts that have reached max-connections, which holds for all nodes together.
+func (e *examination) fullVHosts() {
+	for _, vhost := range slices.Sorted(maps.Keys(e.ConnectionLimits)) {
+		open, limit := int64(0), e.ConnectionLimits[vhost]
+		for _, report := range e.Reports {
+			open += report.Status.LimitedConnections[vhost]
+		}
+		if limit < 0 || open < limit || !e.sees(vhost) {
+			continue
+		}
+		f := admin.Finding{
+			Kind: "vhost_full", Severity: admin.SeverityCritical, Summary: fmt.Sprintf("Vhost '%s' takes no new connections", vhost),
+			Cause: fmt.Sprintf("It has %d connections, and its max-connections is %d.", open, limit),
+			Cure:  "Close connections, or raise the limit with set_vhost_limits.", Command: e.ctl("list_vhost_limits", "-p", vhost),
+		}
+		if limit == 0 { // an operator has closed it, as with suspend_listeners
+			f.Severity = admin.SeverityWarning
+		}
+		e.add(f)
+	}
+}
+
+// loginServices finds the services of auth_backends that a node cannot use. One that no node can use is one finding.
+func (e *examination) loginServices() {
+	told := map[string]bool{}
+	for _, n := range e.Cluster.Nodes {
+		for _, fault := range e.Reports[n.Name].LoginFaults {
+			if told[fault.Service] {
+				continue
+			}
+			f := admin.Finding{
+				Kind: "login_service", Severity: admin.SeverityCritical, Node: n.Name,
+				Summary: n.Name + " cannot use its login service (" + fault.Service + ")",
+				Cause: "The users of that service can log in only from the cache. Connected ones keep their permissions " +
+					"for warren.auth_outage_grace.",
+				Cure:    "Bring the service back, or fix the network or the settings for it. The node notices that by itself.",
+				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
+			}
+			told[fault.Service] = e.allHave(fault)
+			if told[fault.Service] {
+				f.Summary = "No node can use the login service (" + fault.Service + ")"
+			}
+			if !fault.Refuses {
+				f.Severity = admin.SeverityWarning
+				f.Cause = "Tokens are checked with the keys that the node knows, and those with a new key are refused."
+			}
+			if !e.Limited { // the error has addresses
+				f.Cause += " The node says: " + reasonOf(fault.Text) + "."
+			}
+			e.add(f)
+		}
+	}
+}
+
+// allHave says whether there are several nodes for clients, and all have a fault of the same service.
+func (e *examination) allHave(fault admin.LoginFault) bool {
+	alike := func(f admin.LoginFault) bool { return f.Service == fault.Service && f.Refuses == fault.Refuses }
+	serving := e.nodesThat(func(n info.Node) bool { return !n.Witness && e.answers(n) })
+	return len(serving) > 1 &&
+		!slices.ContainsFunc(serving, func(node string) bool { return !slices.ContainsFunc(e.Reports[node].LoginFaults, alike) })
+}
+
+// users finds a cluster into which nobody can log in.
+func (e *examination) users() {
+	if e.NoUsers && !e.Cluster.Knowledge.Stale {
+		e.add(admin.Finding{
+			Kind: "no_users", Severity: admin.SeverityCritical, Summary: "Nobody can log in",
+			Cause: "The cluster has no user. With load_definitions, a new cluster has only the users that are defined there.",
+			Cure:  "Add a user, and give it permissions.", Command: e.ctl("add_user", "NAME"),
+		})
+	}
+}
+
+// queueCeiling is a limit on the queues of the cluster.
+type queueCeiling struct {
+	kind, what, key, cure string
+	count                 int
+	limit                 func(*admin.NodeStatus) int // 0: none, or unknown
+}
+
+func (e *examination) queueLimit() {
+	e.nearCeiling(queueCeiling{
+		kind: "queue_limit", what: "queues", key: "cluster_queue_limit", cure: "Delete queues", count: e.QueueCount,
+		limit: func(s *admin.NodeStatus) int { return s.QueueLimit },
+	})
+}
+
+// nearCeiling finds a cluster that has as many queues as a limit allows, or nearly. The setting of the node
+// that leads counts, and any node may come to lead, so the lowest one is taken.
+func (e *examination) nearCeiling(c queueCeiling) {
+	lowest, highest := 0, 0
+	for _, report := range e.Reports {
+		limit := c.limit(&report.Status)
+		highest = max(highest, limit)
+		if limit > 0 && (lowest == 0 || limit < lowest) {
+			lowest = limit
+		}
+	}
+	if lowest == 0 || !nearly(int64(c.count), int64(lowest)) {
+		return
+	}
+	f := admin.Finding{
+		Kind: c.kind, Severity: admin.SeverityNote, Summary: "The cluster will soon refuse new " + c.what,
+		Cause:   fmt.Sprintf("It has %d %s, and %s is %d.", c.count, c.what, c.key, lowest),
+		Cure:    c.cure + ", or raise " + c.key + " on all nodes and restart them one by one.",
+		Command: e.ctl("list_queues", "name", "consumers", "messages"),
+	}
+	switch refuses := "The cluster refuses new " + c.what; {
+	case c.count >= highest:
+		f.Severity, f.Summary = admin.SeverityCritical, refuses
+	case c.count >= lowest:
+		f.Severity, f.Summary = admin.SeverityWarning, refuses+" while the node with the lowest limit leads"
+	}
+	if e.Limited {
+		f.Cause = "Its " + c.what + " are limited by " + c.key + "."
+	}
+	e.add(f)
+}
+
+// nearly says whether a count has reached nine tenths of its limit.
+func nearly(count, limit int64) bool { return count >= limit-limit/10 }

@@ -1,0 +1,54 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+)
+
+// unroutableMemory is for how long after its last message an exchange that has never routed one stays a finding.
+const unroutableMemory = 10 * time.Minute
+
+// unroutable finds the exchanges whose messages reach no queue: at present, or all of them.
+func (e *examination) unroutable() {
+	sums := map[admin.Named]*info.Messages{}
+	for _, t := range e.Traffic {
+		if !t.OfExchange || !e.sees(t.VHost) {
+			continue
+		}
+		name := admin.Named{VHost: t.VHost, Name: t.Exchange}
+		if sums[name] == nil {
+			sums[name] = &info.Messages{}
+		}
+		sums[name].Add(t.Messages)
+		sums[name].Since = max(sums[name].Since, t.Messages.Since)
+	}
+	var exchanges subjects
+	byName := func(a, b admin.Named) int { return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name)) }
+	for _, name := range slices.SortedFunc(maps.Keys(sums), byName) {
+		m := sums[name]
+		rate, all := m.Rate(info.Dropped, info.Returned), m.Count(info.Dropped, info.Returned)
+		routesNothing := all > 0 && m.Count(info.Routed) == 0 && e.Now.Sub(m.Since.Time()) < unroutableMemory
+		if rate == 0 && !routesNothing {
+			continue
+		}
+		detail := fmt.Sprintf("%d of %d messages so far", all, m.Count(info.PublishedIn))
+		if rate > 0 {
+			detail += fmt.Sprintf(", and %.1f a second at present", rate)
+		}
+		if returned := m.Count(info.Returned); returned > 0 {
+			detail += fmt.Sprintf("; their publishers got %d back", returned)
+		}
+		exchanges.add(name.VHost, cmp.Or(name.Name, "amq.default"), detail)
+	}
+	e.addAbout(exchanges, "exchange gets messages that reach no queue", "exchanges get messages that reach no queue", admin.Finding{
+		Kind: "messages_unroutable", Severity: admin.SeverityNote, Mark: admin.MarkAttention,
+		Cause: "No binding matches them, so they are dropped, or returned if they are mandatory.",
+		Cure:  "If they are needed, compare the publishers' routing keys with the bindings, or give the exchange an alternate exchange.",
+	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
+}

@@ -1,0 +1,135 @@
+// Package health has the health checks: it judges what nodes report, so that rabbitmq-diagnostics, the HTTP API and the forecast give the
+// same answer. Package probe makes and gathers the reports.
+package health
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+)
+
+// Alarms returns the alarms of the node named of, or of all for "", and how far the node that was asked can know them.
+func Alarms(ctx context.Context, node admin.Node, of string) ([]info.Alarm, admin.Knowledge, error) {
+	began := time.Now()
+	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: of})
+	if err != nil {
+		return nil, admin.Knowledge{}, err
+	}
+	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // after the wait for the peers, so that it is current
+	all := slices.DeleteFunc(c.Alarms, func(a info.Alarm) bool { return of != "" && a.Node != of })
+	for i, a := range all {
+		if slices.ContainsFunc(c.Nodes, func(n info.Node) bool { return n.Name == a.Node && n.Status == "down" }) {
+			all[i].Text += " (as last heard; that node is down now)"
+		}
+	}
+	k := c.Knowledge
+	for _, n := range short {
+		switch {
+		case !n.Silent:
+			all = append(all, info.Alarm{Node: n.Name, Text: "File descriptor limit alarm on node " + n.Name, Resource: info.ResourceDescriptors})
+		case !k.Misses(n.Name):
+			k.Unreachable = append(k.Unreachable, admin.Silence{Node: n.Name, For: time.Since(began)})
+		}
+	}
+	return all, k, err
+}
+
+// protocolAliases are other names of the protocols of listeners.
+var protocolAliases = map[string][]string{
+	"amqp":             {"amqp09", "amqp091", "amqp0.9.1", "amqp0-9-1", "amqp0_9_1", "amqp_0_9_1", "amqp10", "amqp1.0"},
+	"amqp/ssl":         {"amqps", "amqp091s"},
+	"http":             {"http1", "http1.1", "http_api", "management", "management_ui", "ui"},
+	"http/prometheus":  {"prometheus"},
+	"https/prometheus": {"prometheus/ssl", "prometheus/tls"},
+	"stomp":            {"stomp1.0", "stomp1.1", "stomp1.2", "stomp10", "stomp11", "stomp12"},
+	"stomp/ssl":        {"stomps", "stomp/tls", "stomp+tls", "stomp+ssl"},
+	"http/web-stomp":   {"web-stomp", "web_stomp"},
+	"https/web-stomp":  {"web-stomp/tls", "web-stomp/ssl", "web-stomp+tls", "web-stomp+ssl", "web_stomp/tls", "web_stomp/ssl"},
+	"mqtt":             {"mqtt3.1", "mqtt3.1.1", "mqtt5", "mqtt5.0", "mqtt31", "mqtt311", "mqtt50"},
+	"mqtt/ssl":         {"mqtts", "mqtt/tls", "mqtt+tls", "mqtt+ssl"},
+	"http/web-mqtt":    {"web-mqtt", "web_mqtt"},
+	"https/web-mqtt":   {"web-mqtt/tls", "web-mqtt/ssl", "web-mqtt+tls", "web-mqtt+ssl", "web_mqtt/tls", "web_mqtt/ssl"},
+	"clustering":       {"cli", "distribution"},
+}
+
+// Protocol is what listings call a protocol that may be given by another name.
+func Protocol(typed string) string {
+	typed = strings.ToLower(typed)
+	for name, aliases := range protocolAliases {
+		if slices.Contains(aliases, typed) {
+			return name
+		}
+	}
+	return typed
+}
+
+// ListensFor reports whether one of the listeners is for a protocol, and returns the protocols of all, sorted.
+func ListensFor(listeners []info.Listener, protocol string) (ok bool, protocols []string) {
+	protocols = []string{}
+	for _, l := range listeners {
+		protocols = append(protocols, l.Protocol)
+	}
+	slices.Sort(protocols)
+	return slices.Contains(protocols, Protocol(protocol)), slices.Compact(protocols)
+}
+
+// ListensOn reports whether one of the listeners has a port.
+func ListensOn(listeners []info.Listener, port uint64) bool {
+	return slices.ContainsFunc(listeners, func(l info.Listener) bool { return uint64(l.Port) == port })
+}
+
+// MaxPeriod is how many units a check of certificates may look ahead.
+const MaxPeriod = 10_000
+
+// Deadline is the end of a period of days, weeks, months or years; ok is false for another unit.
+func Deadline(now time.Time, count int, unit string) (until time.Time, ok bool) {
+	until, ok = map[string]time.Time{
+		"days": now.AddDate(0, 0, count), "weeks": now.AddDate(0, 0, 7*count), "months": now.AddDate(0, count, 0), "years": now.AddDate(count, 0, 0),
+	}[unit]
+	return until, ok
+}
+
+// Expiring returns the certificates that are not valid beyond a time, and those that cannot be used: how long the one
+// that serves in their place is valid is unknown.
+func Expiring(all []admin.Certificate, until time.Time) []admin.Certificate {
+	return slices.DeleteFunc(slices.Clone(all), func(c admin.Certificate) bool { return c.NotAfter.After(until) && c.Fault == "" })
+}
+
+// Endangered is a queue that forbids stopping a node, as RabbitMQ describes it.
+type Endangered struct {
+	Name         string `json:"name"`
+	ReadableName string `json:"readable_name"`
+	Type         string `json:"type"`
+	VirtualHost  string `json:"virtual_host"`
+}
+
+// Verdict says whether a node may stop.
+type Verdict struct {
+	admin.Critical
+	Endangered []Endangered
+}
+
+// Safe reports whether nothing forbids the stop.
+func (v Verdict) Safe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
+
+// Critical asks a node what forbids stopping it: admin.CriticalQueues or admin.QuorumCritical. Nothing does if the cluster has no
+// other node.
+func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (Verdict, error) {
+	critical, err := request.Ask(ctx, node, admin.None{})
+	if err != nil || critical.Alone {
+		return Verdict{Critical: admin.Critical{Alone: critical.Alone}}, err
+	}
+	v := Verdict{Critical: critical, Endangered: []Endangered{}}
+	for i, q := range critical.Queues {
+		kind := "classic"
+		if i < len(critical.Types) && (request == admin.QuorumCritical || critical.Types[i] != kind) {
+			kind = "rabbit_" + critical.Types[i] + "_queue"
+		}
+		v.Endangered = append(v.Endangered, Endangered{q.Name, "queue '" + q.Name + "' in vhost '" + q.VHost + "'", kind, q.VHost})
+	}
+	return v, nil
+}

@@ -1,0 +1,32 @@
+package metrics
+
+import (
+	"slices"
+
+	"warren/dataplane/base/info"
+	"warren/metadata/state"
+)
+
+var ofAge = metric[info.Queue]{
+	"queue_metrics", "queue_oldest_message_age_seconds",
+	"Age of the oldest message; without labels, the greatest among the queues that are neither streams nor the broker's own",
+	func(q *info.Queue) float64 { return float64(q.OldestAge) },
+}
+
+// ages reports how old the backlogs are. Their sum would mean nothing.
+func (c *collector) ages(all []info.Queue, of func(*info.Queue) labels) {
+	if c.perObject {
+		known := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { _, known := q.Age(); return !known })
+		objects(c, "warren_", []metric[info.Queue]{ofAge}, known, of)
+		return
+	}
+	greatest := 0.0
+	for i := range all {
+		if q := &all[i]; q.Type != "stream" && !state.IsHoldingQueue(q.Name) {
+			greatest = max(greatest, ofAge.of(q))
+		}
+	}
+	if c.wants(ofAge.family) {
+		c.sendAs("warren_"+ofAge.name, ofAge.help, greatest, nil)
+	}
+}

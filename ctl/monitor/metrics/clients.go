@@ -1,0 +1,84 @@
+package metrics
+
+import (
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+)
+
+// seriesCost is about how many bytes one series takes until the answer is sent.
+const seriesCost = 300
+
+// clientCounts is what the metrics keep of a node's clients. Descriptions are counted as they come and not kept, since a
+// node near its limit has no memory for those of a crowd.
+type clientCounts struct {
+	channels, consumers     float64
+	connections             map[string]float64 // by info.ProtocolLabel
+	publishing, consumersOf map[string]float64 // by info.GlobalLabel
+	ofConnections           clientTable[info.Connection]
+	ofChannels              clientTable[info.Channel]
+}
+
+// clientTable has the values of the wanted metrics: a row for each object, or one row of sums.
+type clientTable[T any] struct {
+	metrics   []metric[T]
+	perObject bool
+	names     []labels
+	values    []float64 // row after row
+}
+
+func newClientTable[T any](s selection, all []metric[T]) clientTable[T] {
+	t := clientTable[T]{perObject: s.perObject}
+	t.metrics = slices.DeleteFunc(slices.Clone(all), func(m metric[T]) bool { return !s.wants(m.family) })
+	if !t.perObject {
+		t.names, t.values = []labels{nil}, make([]float64, len(t.metrics))
+	}
+	return t
+}
+
+func (t *clientTable[T]) add(one *T, pid info.PID) {
+	if t.perObject && len(t.metrics) > 0 {
+		t.names = append(t.names, label("channel", pid.String()))
+		t.values = append(t.values, make([]float64, len(t.metrics))...)
+	}
+	row := t.values[len(t.values)-len(t.metrics):]
+	for i, m := range t.metrics {
+		row[i] += m.of(one)
+	}
+}
+
+func (t *clientTable[T]) send(c *collector) {
+	for column, m := range t.metrics {
+		c.found.series(c.prefix()+m.name, m.help, len(t.names), func(i int) (float64, labels) {
+			return t.values[i*len(t.metrics)+column], t.names[i]
+		})
+	}
+}
+
+func (c *collector) countClients() (clientCounts, error) {
+	n := clientCounts{
+		connections: map[string]float64{}, publishing: map[string]float64{}, consumersOf: map[string]float64{},
+		ofConnections: newClientTable(c.selection, ofConnection), ofChannels: newClientTable(c.selection, ofChannel),
+	}
+	series := func() int { return len(n.ofConnections.values) + len(n.ofChannels.values) }
+	err := admin.ClientsOfNode.Each(c.ctx, c.node, admin.None{}, func(some admin.NodeClients) error {
+		before := series()
+		for i := range some.Connections {
+			conn := &some.Connections[i]
+			n.connections[info.ProtocolLabel(conn.Protocol)]++
+			n.ofConnections.add(conn, conn.PID)
+		}
+		for i := range some.Channels {
+			ch := &some.Channels[i]
+			protocol := info.GlobalLabel(info.ProtocolLabel(ch.Connection.Protocol))
+			n.channels++
+			n.consumers += float64(ch.Consumers)
+			n.publishing[protocol] += is(ch.MessageStats.Count(info.Published) > 0)
+			n.consumersOf[protocol] += float64(ch.Consumers)
+			n.ofChannels.add(ch, ch.PID)
+		}
+		return c.listing.Add(c.ctx, int64(series()-before)*seriesCost)
+	})
+	return n, err
+}

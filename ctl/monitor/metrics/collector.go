@@ -1,0 +1,260 @@
+package metrics
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/memory"
+)
+
+// selection says which metrics are wanted, and of which virtual hosts if not of all.
+type selection struct {
+	perObject bool
+	detailed  bool // only families, under names of their own
+	families  []string
+	vhosts    []string
+}
+
+func (s selection) wants(family string) bool {
+	return !s.detailed || family != "" && slices.Contains(s.families, family)
+}
+
+func (s selection) wantsVHost(name string) bool {
+	return len(s.vhosts) == 0 || slices.Contains(s.vhosts, name)
+}
+
+// collector collects once, for one request.
+type collector struct {
+	selection
+	ctx   context.Context
+	node  admin.Node
+	about About
+	found families
+	sizes *info.Sizes // nil: not asked for
+
+	listing memory.Listing // of the series of single clients
+}
+
+func (c *collector) collect() error {
+	var f figures
+	var err error
+	if f.NodeActivity, err = admin.Activity.Ask(c.ctx, c.node, admin.None{}); err != nil {
+		return err
+	}
+	c.identify(f.NodeActivity)
+	if c.detailed && len(c.families) == 0 {
+		return nil
+	}
+	if f.NodeStatus, err = admin.Status.Ask(c.ctx, c.node, admin.None{}); err != nil {
+		return err
+	}
+	if f.prospects, err = admin.Prospects.All(c.ctx, c.node, admin.None{}); err != nil {
+		return err
+	}
+	if f.refusals, err = admin.Refusals.All(c.ctx, c.node, admin.None{}); err != nil {
+		return err
+	}
+	if f.clients, err = c.countClients(); err != nil {
+		return err
+	}
+	if f.cluster, err = admin.ClusterStatus.Ask(c.ctx, c.node, admin.None{}); err != nil {
+		return err
+	}
+	for _, m := range ofWarren {
+		if c.wants(m.family) && f.knows(m.name) {
+			c.sendAs("warren_"+m.name, m.help, m.of(&f), nil)
+		}
+	}
+	if c.wants("warren") {
+		for _, e := range f.Events {
+			var reason labels
+			if e.Reason != "" {
+				reason = label("reason", e.Reason)
+			}
+			c.sendAs("warren_"+e.Name+"_total", ofEvents[e.Name], float64(e.Count), reason)
+		}
+	}
+	c.knowledge(&f)
+	c.bridges()
+	c.mqtt(&f)
+	c.memory(&f)
+	c.vitals(&f.Vitals)
+	for _, m := range ofNode {
+		if c.wants(m.family) && f.knows(m.name) {
+			c.send(m.name, m.help, m.of(&f), nil)
+		}
+	}
+	if !c.detailed {
+		c.global(f)
+		c.sizes = &f.Sizes
+	}
+	f.clients.ofConnections.send(c)
+	f.clients.ofChannels.send(c)
+	c.traffic(f.Traffic)
+	c.exchanges(f.Traffic)
+	if err := errors.Join(c.logins(), c.certificates(), c.neighbours(&f), c.topology(&f)); err != nil {
+		return err
+	}
+	return c.queues(&f)
+}
+
+// prefix of all names that are RabbitMQ's.
+func (c *collector) prefix() string {
+	if c.detailed {
+		return "rabbitmq_detailed_"
+	}
+	return "rabbitmq_"
+}
+
+func (c *collector) send(name, help string, value float64, l labels) {
+	c.sendAs(c.prefix()+name, help, value, l)
+}
+
+func (c *collector) sendAs(name, help string, value float64, l labels) {
+	c.found.series(name, help, 1, func(int) (float64, labels) { return value, l })
+}
+
+// identify sends what the panels of dashboards are joined with.
+func (c *collector) identify(a admin.NodeActivity) {
+	endpoint := "aggregated"
+	switch {
+	case c.detailed:
+		endpoint = "detailed"
+	case c.perObject:
+		endpoint = "per-object"
+	}
+	c.sendAs("rabbitmq_identity_info", "The node and its cluster", 1, label(
+		"rabbitmq_cluster", a.ClusterName, "rabbitmq_cluster_permanent_id", a.ClusterID, "rabbitmq_endpoint", endpoint, "rabbitmq_node", c.about.Node,
+	))
+	c.sendAs("rabbitmq_build_info", "The versions that the node tells clients, and its own", 1, label(
+		"erlang_version", "", "product_name", "Warren", "product_version", c.about.ProductVersion, "prometheus_client_version", "expfmt",
+		"prometheus_plugin_version", c.about.Version, "rabbitmq_version", c.about.Version,
+	))
+}
+
+// objects sends the metrics of all objects: each with labels, or summed up.
+func objects[T any](c *collector, prefix string, metrics []metric[T], all []T, of func(*T) labels) {
+	metrics = slices.DeleteFunc(slices.Clone(metrics), func(m metric[T]) bool { return !c.wants(m.family) })
+	if !c.perObject {
+		for _, m := range metrics {
+			sum := 0.0
+			for i := range all {
+				sum += m.of(&all[i])
+			}
+			c.sendAs(prefix+m.name, m.help, sum, nil)
+		}
+		return
+	}
+	if len(metrics) == 0 {
+		return
+	}
+	names := make([]labels, len(all))
+	for i := range all {
+		names[i] = of(&all[i])
+	}
+	for _, m := range metrics {
+		c.found.series(prefix+m.name, m.help, len(all), func(i int) (float64, labels) { return m.of(&all[i]), names[i] })
+	}
+}
+
+func (c *collector) logins() error {
+	if !c.wants("auth_attempt_metrics") {
+		return nil
+	}
+	counts, err := admin.Logins.All(c.ctx, c.node, admin.Switch{})
+	if err != nil {
+		return err
+	}
+	for _, l := range counts {
+		protocol := label("protocol", "amqp091")
+		c.send("auth_attempts_total", "Logins of clients", float64(l.Failed+l.Succeeded), protocol)
+		c.send("auth_attempts_succeeded_total", "Logins that succeeded", float64(l.Succeeded), protocol)
+		c.send("auth_attempts_failed_total", "Logins that failed", float64(l.Failed), protocol)
+	}
+	return nil
+}
+
+// queues sends the metrics of the queues whose masters are on this node.
+func (c *collector) queues(f *figures) error {
+	if !slices.ContainsFunc(ofQueue, func(m metric[info.Queue]) bool { return c.wants(m.family) }) && !c.wants("queue_mirrors") &&
+		!c.wantsQueueTraffic() {
+		return nil
+	}
+	if !f.hasMetadata() {
+		return nil
+	}
+	vhosts, err := admin.ListVHosts.All(c.ctx, c.node, admin.None{})
+	if err != nil && admin.CodeOf(err) != admin.CodeUnavailable { // a node that is starting has no masters
+		return err
+	}
+	var all, orphans []info.Queue
+	for _, v := range vhosts {
+		if !c.wantsVHost(v.Name) {
+			continue
+		}
+		some, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: v.Name, Local: true, Figures: true})
+		if err != nil && admin.CodeOf(err) != admin.CodeTimeout { // queues that do not answer are counted as such
+			return err
+		}
+		all = append(all, some...)
+		if some, err = c.orphans(f, v.Name); err != nil {
+			return err
+		}
+		orphans = append(orphans, some...)
+	}
+	of := func(q *info.Queue) labels { return label("queue", q.Name, "vhost", q.VHost) }
+	measured := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Known })
+	objects(c, c.prefix(), ofQueue, measured, of)
+	objects(c, "warren_", ofMirrors, all, of)
+	objects(c, "warren_", ofOutages, append(all, orphans...), of)
+	objects(c, "warren_", ofUnknown, append(all, orphans...), of)
+	objects(c, "warren_", ofDiscards, measured, of)
+	c.queueTraffic(measured, f.Streams)
+	c.worst(all, of)
+	c.ages(measured, of)
+	c.backlogs(measured, of)
+	c.failures(measured, of)
+	c.tenants(vhosts, measured)
+	c.retained(measured)
+	if c.perObject {
+		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)
+	}
+	return nil
+}
+
+// orphans are the queues whose master's node is not running. Only one node has any, so that a sum over the nodes counts each once: the
+// leader of the metadata or, without a majority, the first of those that are left.
+func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
+	first := slices.IndexFunc(f.cluster.Nodes, info.Node.Running)
+	standsIn := f.cluster.Knowledge.Stale && first >= 0 && f.cluster.Nodes[first].Name == f.cluster.Node
+	if !f.leads() && !standsIn {
+		return nil, nil
+	}
+	queues, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: vhost, Offline: len(f.cluster.Knowledge.Unreachable) == 0})
+	return slices.DeleteFunc(queues, func(q info.Queue) bool {
+		return q.Node == f.cluster.Node || // it counts among the local ones, whatever the state of this node
+			slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == q.Node && n.Running() })
+	}), err
+}
+
+// worst sends figures of mirrors: of each queue, or of the one that is worst off.
+func (c *collector) worst(all []info.Queue, of func(*info.Queue) labels) {
+	if c.perObject {
+		mirrored := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Mirrored })
+		objects(c, "warren_", worstOfMirrors, mirrored, of)
+		return
+	}
+	for _, m := range worstOfMirrors {
+		if !c.wants(m.family) {
+			continue
+		}
+		greatest := 0.0
+		for i := range all {
+			greatest = max(greatest, m.of(&all[i]))
+		}
+		c.sendAs("warren_"+m.name, m.help, greatest, nil)
+	}
+}

@@ -1,0 +1,101 @@
+package metrics
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/memory"
+	"warren/dataplane/base/network/places"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/config"
+)
+
+// Limits of requests.
+const (
+	requestTimeout     = 30 * time.Second
+	requestsAtOnce     = 8
+	requestsGuaranteed = 2 // for each client address, whatever the others do
+)
+
+// About is what the metrics know of the node itself.
+type About struct {
+	Node           string
+	Version        string // of RabbitMQ, as clients are told
+	ProductVersion string
+	// Answers, which may be nil, is the node's pool for large answers.
+	Answers *memory.Pool
+}
+
+type handler struct {
+	cfg     config.Prometheus
+	node    admin.Node
+	about   About
+	log     *slog.Logger
+	running *places.Shares
+}
+
+// New returns what serves a node's metrics: sums under the configured path, below it those of each object (per-object), and chosen families
+// (detailed).
+func New(cfg config.Prometheus, node admin.Node, about About, log *slog.Logger) http.Handler {
+	h := &handler{cfg: cfg, node: node, about: about, log: log}
+	h.running = &places.Shares{Total: requestsAtOnce, PerUser: requestsAtOnce, Guaranteed: requestsGuaranteed}
+	mux := http.NewServeMux()
+	base := cfg.Path
+	if base == "" {
+		base = "/{$}"
+	}
+	mux.HandleFunc("GET "+base, func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, selection{perObject: cfg.PerObject}) })
+	mux.HandleFunc("GET "+cfg.Path+"/per-object", func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, selection{perObject: true}) })
+	mux.HandleFunc("GET "+cfg.Path+"/detailed", func(w http.ResponseWriter, r *http.Request) {
+		q := r.URL.Query()
+		h.serve(w, r, selection{perObject: true, detailed: true, families: q["family"], vhosts: q["vhost"]})
+	})
+	return mux
+}
+
+func (h *handler) serve(w http.ResponseWriter, r *http.Request, s selection) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	if h.cfg.Authentication && !h.mayRead(ctx, r) {
+		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Prometheus"`)
+		http.Error(w, "a user with the tag monitoring is needed", http.StatusUnauthorized)
+		return
+	}
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // addresses without a port count as one
+	release, ok := h.running.TryTake(host, 1)
+	if !ok {
+		http.Error(w, "too many requests at once", http.StatusServiceUnavailable)
+		return
+	}
+	defer release()
+	c := &collector{selection: s, ctx: ctx, node: h.node, about: h.about, found: families{}}
+	c.listing = memory.Listing{Pool: h.about.Answers, Who: "metrics"}
+	defer c.listing.Release()
+	if err := c.collect(); err != nil {
+		h.log.Warn("could not collect metrics", "error", err)
+		http.Error(w, "the metrics cannot be collected: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
+	// A client that does not read gives its place up. Not every writer has deadlines.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout))
+	if err := c.answer(w, r); err != nil {
+		h.log.Debug("could not send metrics", "error", err)
+	}
+}
+
+func (h *handler) mayRead(ctx context.Context, r *http.Request) bool {
+	name, password, ok := r.BasicAuth()
+	if !ok {
+		return false
+	}
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return false
+	}
+	user, err := admin.LogIn.Ask(ctx, h.node, admin.Login{Name: name, Password: password, Address: host})
+	return err == nil && rights.Monitoring.In(user.Tags)
+}

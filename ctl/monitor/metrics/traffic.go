@@ -1,0 +1,174 @@
+package metrics
+
+import (
+	"slices"
+
+	"warren/dataplane/base/info"
+)
+
+// deeds is a metric that counts what is done with messages.
+type deeds struct {
+	name, help string
+	of         []info.Deed
+}
+
+// published and consumed are counted for the whole node, by protocol and by type of queue.
+var (
+	published = []deeds{
+		{"received_total", "Messages published", []info.Deed{info.Published}},
+		{"received_confirm_total", "Messages published by clients that wait for confirms", []info.Deed{info.ToConfirm}},
+		{"routed_total", routedHelp, []info.Deed{info.Enqueued}},
+		{"confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
+		{"unroutable_dropped_total", "Unroutable messages", []info.Deed{info.Dropped}},
+		{"unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
+	}
+	consumed = []deeds{
+		{"acknowledged_total", "Messages acknowledged", []info.Deed{info.Acked}},
+		{"delivered_total", "Messages delivered", []info.Deed{info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck}},
+		{"delivered_consume_auto_ack_total", "Messages delivered to consumers that do not acknowledge", []info.Deed{info.DeliveredNoAck}},
+		{"delivered_consume_manual_ack_total", "Messages delivered to consumers that acknowledge", []info.Deed{info.Delivered}},
+		{"delivered_get_auto_ack_total", "Messages fetched without acknowledgement", []info.Deed{info.GotNoAck}},
+		{"delivered_get_manual_ack_total", "Messages fetched with acknowledgement", []info.Deed{info.Got}},
+		{"get_empty_total", "Attempts to get a message from an empty queue", []info.Deed{info.GotNothing}},
+		{"redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
+	}
+	// ofVHost are counted by virtual host, as RabbitMQ's plugin counts them by channel.
+	ofVHost = []deeds{
+		{"channel_messages_published_total", "Messages published", []info.Deed{info.Published}},
+		{"channel_messages_confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
+		{"channel_messages_unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
+		{"channel_messages_unroutable_dropped_total", "Unroutable messages", []info.Deed{info.Dropped}},
+		{"channel_get_ack_total", "Messages fetched with acknowledgement", []info.Deed{info.Got}},
+		{"channel_get_total", "Messages fetched without acknowledgement", []info.Deed{info.GotNoAck}},
+		{"channel_get_empty_total", "Attempts to get a message from an empty queue", []info.Deed{info.GotNothing}},
+		{"channel_messages_delivered_total", "Messages delivered to consumers that do not acknowledge", []info.Deed{info.DeliveredNoAck}},
+		{"channel_messages_delivered_ack_total", "Messages delivered to consumers that acknowledge", []info.Deed{info.Delivered}},
+		{"channel_messages_redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
+		{"channel_messages_acked_total", "Messages acknowledged", []info.Deed{info.Acked}},
+	}
+	// publishing is how many of ofVHost belong to the family channel_exchange_metrics; the others are of channel_queue_metrics.
+	publishing = 4
+)
+
+// global sends what concerns all of the node's clients.
+func (c *collector) global(f figures) {
+	c.protocols(f)
+	for i, protocol := range info.GlobalLabels() {
+		if i == 0 || f.servesMQTT() {
+			c.globalOf(&f, protocol)
+		}
+	}
+	if f.servesMQTT() {
+		c.send("global_messages_dead_lettered_maxlen_total", deathsHelp, float64(f.MQTT.Dropped),
+			label("dead_letter_strategy", "disabled", "queue_type", queueTypeLabel(info.TypeQoS0)))
+	}
+	c.sendAs("warren_dead_letters_abandoned_total", "Dead letters that were deleted with their queue before their targets had them",
+		float64(f.AbandonedLetters), label())
+	c.sendAs("warren_messages_expired_with_queue_total", "Messages that were deleted because their unused queue or MQTT session expired",
+		float64(f.ExpiredWithQueues), label())
+	c.sendAs("warren_protocol_defects_total", "Times that a queue or its ring saw something that its protocol excludes, which shows a bug",
+		float64(f.Defects), label())
+	// Dead letters are never lost here, but alerts select those of classic queues by at_most_once.
+	for _, d := range f.Deaths {
+		name, help := "global_messages_dead_lettered_"+d.Cause+"_total", deathsHelp
+		kind := "rabbit_classic_queue"
+		if d.Quorum {
+			kind = "rabbit_quorum_queue"
+			c.send(name, help, float64(d.AtLeastOnce), label("dead_letter_strategy", "at_least_once", "queue_type", kind))
+		}
+		c.send(name, help, float64(d.DeadLettered), label("dead_letter_strategy", "at_most_once", "queue_type", kind))
+		c.send(name, help, float64(d.Dropped), label("dead_letter_strategy", "disabled", "queue_type", kind))
+	}
+}
+
+const deathsHelp = "Messages dropped or dead-lettered for this reason"
+
+func queueTypeLabel(queueType string) string { return "rabbit_" + queueType + "_queue" }
+
+// globalOf sends what the clients of one of info.GlobalLabels do.
+func (c *collector) globalOf(f *figures, name string) {
+	protocol := label("protocol", name)
+	c.send("global_publishers", "Channels that publish", f.clients.publishing[name], protocol)
+	c.send("global_consumers", "Consumers", f.clients.consumersOf[name], protocol)
+	var all info.Messages
+	for _, p := range f.Protocols {
+		if info.GlobalLabel(p.Protocol) == name {
+			all.Add(p.Messages)
+		}
+	}
+	for _, d := range published {
+		c.send("global_messages_"+d.name, d.help, float64(all.Count(d.of...)), protocol)
+	}
+	for _, t := range f.QueueTypes {
+		if t.Protocol != name {
+			continue
+		}
+		queues := label("protocol", name, "queue_type", queueTypeLabel(t.Type))
+		for _, d := range consumed {
+			c.send("global_messages_"+d.name, d.help, float64(t.Messages.Count(d.of...)), queues)
+		}
+	}
+}
+
+// protocols sends what the metrics with RabbitMQ's names do not tell apart: those count STOMP and AMQP 1.0 as amqp091.
+func (c *collector) protocols(f figures) {
+	connections := f.clients.connections
+	for _, p := range f.Protocols {
+		protocol, count := label("protocol", p.Protocol), func(of ...info.Deed) float64 { return float64(p.Messages.Count(of...)) }
+		c.sendAs("warren_protocol_connections", "Connections of clients of the protocol", connections[p.Protocol], protocol)
+		c.sendAs("warren_protocol_messages_received_total", "Messages that clients of the protocol have published",
+			count(info.Published), protocol)
+		c.sendAs("warren_protocol_messages_delivered_total", "Messages delivered to clients of the protocol",
+			count(info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck), protocol)
+	}
+}
+
+const routedHelp = "Messages that went to queues, once for each queue"
+
+// traffic sends what clients did in each virtual host, or in all.
+func (c *collector) traffic(traffic []info.Traffic) {
+	var metrics []metric[info.Traffic]
+	add := func(family string, all ...deeds) {
+		for _, d := range all {
+			metrics = append(metrics, metric[info.Traffic]{family, d.name, d.help, func(t *info.Traffic) float64 { return float64(t.Messages.Count(d.of...)) }})
+		}
+	}
+	add("channel_exchange_metrics", ofVHost[:publishing]...)
+	if !c.perObject { // otherwise they are sent by queue
+		add("channel_queue_metrics", ofVHost[publishing:]...)
+		add("channel_queue_exchange_metrics", deeds{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
+	}
+	vhosts := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool { return t.OfExchange })
+	objects(c, c.prefix(), metrics, vhosts, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
+}
+
+// wantsQueueTraffic says whether queueTraffic sends anything.
+func (c *collector) wantsQueueTraffic() bool {
+	return c.perObject && (c.wants("channel_queue_metrics") || c.wants("channel_queue_exchange_metrics"))
+}
+
+// queueTraffic sends what was done with each queue whose master is here. A stream's readers are counted on their own nodes.
+func (c *collector) queueTraffic(queues []info.Queue, streams []info.QueueTraffic) {
+	if !c.wantsQueueTraffic() {
+		return
+	}
+	all := slices.DeleteFunc(slices.Clone(streams), func(s info.QueueTraffic) bool { return !c.wantsVHost(s.VHost) })
+	read := map[[2]string]bool{}
+	for _, s := range all {
+		read[[2]string{s.VHost, s.Name}] = true
+	}
+	for _, q := range queues {
+		if !read[[2]string{q.VHost, q.Name}] {
+			all = append(all, info.QueueTraffic{VHost: q.VHost, Name: q.Name, Messages: q.MessageStats})
+		}
+	}
+	var metrics []metric[info.QueueTraffic]
+	for _, d := range ofVHost[publishing:] {
+		count := func(t *info.QueueTraffic) float64 { return float64(t.Messages.Count(d.of...)) }
+		metrics = append(metrics, metric[info.QueueTraffic]{"channel_queue_metrics", d.name, d.help, count})
+	}
+	objects(c, c.prefix(), metrics, all, func(t *info.QueueTraffic) labels { return label("queue", t.Name, "vhost", t.VHost) })
+	stored := func(q *info.Queue) float64 { return float64(q.MessageStats.Count(info.Published)) }
+	objects(c, c.prefix(), []metric[info.Queue]{{"channel_queue_exchange_metrics", "queue_messages_published_total", routedHelp, stored}},
+		queues, func(q *info.Queue) labels { return label("queue", q.Name, "queue_vhost", q.VHost, "vhost", q.VHost) })
+}

@@ -1,0 +1,118 @@
+package past
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"math"
+	"path/filepath"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"warren/ctl/admin/history"
+	"warren/ctl/admin/series"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/host/datadir"
+)
+
+// A file is a byte with its format, the content in msgpack, and the CRC-32 of both.
+const format = 1
+
+// The losses are in both files. Their own is small, and so can be written as soon as one happens.
+const (
+	wholeFile  = "past"
+	lossesFile = "losses"
+)
+
+type content struct {
+	Events []history.Event `msgpack:"events"`
+	Parts  []storedPart    `msgpack:"parts"`
+}
+
+type storedPart struct {
+	Offer series.Offer  `msgpack:"offer"`
+	News  []series.News `msgpack:"news"`
+}
+
+// ErrUnreadable says that the file is damaged, or of a later version. Nothing but the past is lost with it.
+var ErrUnreadable = errors.New("the file is damaged, or has a format that this version does not know")
+
+func fileIn(dataDir, name string) string { return filepath.Join(dataDir, datadir.History, name) }
+
+// Open adds what Save and SaveLosses have stored in a data directory, and prepares that for them.
+func (p *Past) Open(files vfs.FS, dataDir string) error {
+	if err := files.MkdirAll(filepath.Join(dataDir, datadir.History)); err != nil {
+		return fmt.Errorf("create the directory of the history: %w", err)
+	}
+	whole, losses := p.read(files, fileIn(dataDir, wholeFile)), p.read(files, fileIn(dataDir, lossesFile))
+	for _, err := range []error{whole, losses} {
+		if err != nil && !errors.Is(err, ErrUnreadable) { // another attempt may succeed
+			return err
+		}
+	}
+	return errors.Join(whole, losses)
+}
+
+func (p *Past) read(files vfs.FS, path string) error {
+	b, err := vfs.ReadFile(files, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = p.decode(b)
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	return nil
+}
+
+func (p *Past) decode(b []byte) error {
+	end := len(b) - crc32.Size
+	var c content
+	if end < 1 || b[0] != format || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) ||
+		msgpack.Unmarshal(b[1:end], &c) != nil {
+		return ErrUnreadable
+	}
+	p.Events.Add(c.Events...)
+	for _, part := range c.Parts {
+		if p.Series.TakePage(part.Offer.Part, part.News) != nil {
+			return ErrUnreadable
+		}
+		p.Series.Take(part.Offer)
+	}
+	return nil
+}
+
+// Save stores the past. It fails with fs.ErrNotExist if the data directory was emptied since Open: the past is then
+// that of a cluster which the node has left.
+func (p *Past) Save(files vfs.FS, dataDir string) error {
+	c := content{Events: p.Events.News(history.Cursor{}, math.MaxInt).Events}
+	for _, o := range p.Series.Offers(nil) {
+		if news, kept := p.Series.Page(series.PageQuery{Holding: o.Holding, Pages: 1}); kept {
+			c.Parts = append(c.Parts, storedPart{o, news})
+		}
+	}
+	return c.write(files, fileIn(dataDir, wholeFile))
+}
+
+// SaveLosses stores the events that tell of lost messages. It fails as Save does.
+func (p *Past) SaveLosses(files vfs.FS, dataDir string) error {
+	losses := p.Events.Read(history.Query{Kinds: []history.Kind{history.Loss}, Everywhere: true, Limit: MostEvents})
+	return content{Events: losses}.write(files, fileIn(dataDir, lossesFile))
+}
+
+func (c content) write(files vfs.FS, path string) error {
+	encoded, err := msgpack.Marshal(c)
+	if err != nil {
+		return fmt.Errorf("encode the history: %w", err)
+	}
+	b := append([]byte{format}, encoded...)
+	b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+	if err := vfs.ReplaceFile(files, path, b); err != nil {
+		return fmt.Errorf("store the history: %w", err)
+	}
+	return nil
+}

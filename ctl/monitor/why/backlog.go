@@ -1,0 +1,334 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/clock"
+	"warren/metadata/state"
+)
+
+// The thresholds of docs/reference/rules/backlogs.md.
+const (
+	leastGraceMillis = 60_000
+	usualTimes       = 10
+	longestTimes     = 2
+	leastRepeats     = 3
+	// leastGrowth tells consumers that never began from those at their first long task.
+	leastGrowth = 10
+	// fewRetries is how many messages may go round in a quiet queue that is well otherwise.
+	fewRetries = 10
+	// hoardMillis is how long messages must wait at a consumer to be a backlog.
+	hoardMillis = 5000
+	// restartMillis is how long a worker that has crashed may take to come back. Supervisors back off for five minutes.
+	restartMillis = 600_000
+)
+
+// Queue is what a backlog is judged by.
+type Queue struct {
+	Name           string
+	Stream, Paused bool
+	info.Figures
+}
+
+// QueueOf joins a queue's record and its figures.
+func QueueOf(q *state.Queue, f info.Figures) Queue {
+	return Queue{q.Name, q.Type == state.Stream, q.Paused, f}
+}
+
+// Client is what is known of a consumer's connection. Blocked: it has published, and is not read any more.
+type Client struct {
+	Name    string
+	Blocked bool
+}
+
+// Clients finds the connection of a channel, if it can.
+type Clients func(channel info.PID) Client
+
+// Backlog says why a queue has its messages; nil if none waits, or the master does not answer. A consumer without a
+// name is called by its tag.
+func Backlog(q Queue, clients Clients) *admin.Backlog {
+	switch {
+	case q.Paused && !q.Known:
+		return verdict(admin.BacklogPaused, false, "An operator has paused the queue.")
+	case q.Paused:
+		return verdict(admin.BacklogPaused, false, "An operator has paused the queue, so it delivers nothing; %s.%s", q.waiting(), q.stillHeld())
+	case q.Messages == 0:
+		return nil
+	case q.Stream:
+		return verdict(admin.BacklogIntended, false, "A stream keeps its messages after they are read, until its retention ends.")
+	case state.IsHoldingQueue(q.Name):
+		return verdict(admin.BacklogIntended, false, "The broker keeps %s here for its own use.", counted(q.Messages, "message"))
+	case q.Work == nil:
+		return verdict(admin.BacklogUnknown, false, "Its master cannot tell yet how the consumers get on.")
+	}
+	b := cmp.Or(q.stuck(clients), q.returning(), q.unconsumed(), q.retrying(), q.trend(clients), q.poisoned(), q.lingering(clients))
+	if b == nil {
+		return nil
+	}
+	b.Waiting = q.waited() / 1000
+	if state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name) { // devices sleep, and bridges have findings of their own
+		b.Trouble, b.Stuck = false, 0
+	}
+	return b
+}
+
+func verdict(cause string, trouble bool, format string, args ...any) *admin.Backlog {
+	return &admin.Backlog{Cause: cause, Trouble: trouble, Text: fmt.Sprintf(format, args...)}
+}
+
+// gracePeriod is for how many milliseconds a consumer of this queue may settle nothing before it counts as stuck.
+func (q *Queue) gracePeriod() int64 {
+	return max(leastGraceMillis, usualTimes*q.Work.Usual, longestTimes*q.Work.Longest)
+}
+
+// hoarder is the consumer with which a backlog lies, as it does without a prefetch; nil if there is none.
+func (q *Queue) hoarder() *info.Holder {
+	h := q.Work.Fullest
+	if h == nil || h.Messages <= info.Hoard && h.Prefetch > 0 || q.Work.Now.Sub(h.Reached) < hoardMillis {
+		return nil
+	}
+	return h
+}
+
+// waited is for how many milliseconds messages have been ready, or lain with a consumer. The oldest may have waited for
+// a retry instead.
+func (q *Queue) waited() (millis int64) {
+	if h := q.hoarder(); h != nil {
+		millis = q.Work.Now.Sub(h.Reached)
+	}
+	if q.MessagesReady > 0 {
+		millis = max(millis, q.Work.Now.Sub(q.Work.Dry))
+	}
+	return min(1000*q.OldestAge, millis)
+}
+
+func (q *Queue) waiting() string {
+	if q.MessagesReady == 0 {
+		return "no message is ready"
+	}
+	age := span(max(1000*q.OldestAge, 1000))
+	if q.OldestAgeAtLeast {
+		age = "at least " + age
+	}
+	return fmt.Sprintf("it has %s ready, and its oldest is %s old", counted(q.MessagesReady, "message"), age)
+}
+
+// stillHeld tells of the messages that a pause does not take back.
+func (q *Queue) stillHeld() string {
+	if q.MessagesUnacknowledged == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" Consumers still hold %s.", counted(q.MessagesUnacknowledged, "message"))
+}
+
+// quiet counts the consumers that had been quiet for the grace period at the given time.
+func (q *Queue) quiet(at clock.Even) (n int) {
+	for n < len(q.Work.Quiet) && at.Sub(q.Work.Quiet[n].Since) >= q.gracePeriod() {
+		n++
+	}
+	return n
+}
+
+// allQuiet is for how many milliseconds every consumer that is given messages has held some, and settled none.
+func (q *Queue) allQuiet() int64 {
+	w, working := q.Work, int(q.Consumers)
+	if q.SingleActiveConsumerTag != "" {
+		working = 1
+	}
+	switch named := len(w.Quiet); {
+	case named == 0:
+	case named >= working:
+		return w.Now.Sub(w.Quiet[named-1].Since)
+	case named == info.MostQuiet && w.Finished == 0: // of the others, only the trend tells
+		return min(w.Now.Sub(w.Quiet[named-1].Since), w.Period)
+	}
+	return 0
+}
+
+func (q *Queue) stuck(clients Clients) *admin.Backlog {
+	w := q.Work
+	stuck := q.quiet(w.Now)
+	if stuck == 0 {
+		return nil
+	}
+	first, client := w.Quiet[0], clients(w.Quiet[0].Channel)
+	held := span(w.Now.Sub(first.Since))
+	if first.Earlier {
+		held = "at least " + held
+	}
+	holds := fmt.Sprintf("Consumer '%s' has held %s for %s", cmp.Or(client.Name, first.Tag), counted(first.Messages, "message"), held)
+	if w.Blocked != "" { // a worker that publishes its results cannot finish
+		stuck = q.quiet(w.BlockedSince)
+		if stuck == 0 && client.Blocked {
+			return verdict(admin.BacklogBlocked, true, "%s: its connection also publishes, and is blocked (%s).", holds, w.Blocked)
+		} else if stuck == 0 {
+			return verdict(admin.BacklogBlocked, true, "%s, and may be waiting to publish: publishers are blocked (%s).", holds, w.Blocked)
+		}
+	}
+	var contrast string
+	switch {
+	case w.Usual == 0 && w.Change < leastGrowth:
+		return verdict(admin.BacklogBusy, false, "%s; none was finished yet, so it is stuck or has a long task.", holds)
+	case w.Usual == 0:
+		contrast = fmt.Sprintf("and has finished none, while %d more came in %s", w.Change, span(w.Period))
+	case w.Finished > 0:
+		contrast = "while the others take " + span(w.Usual)
+	default:
+		contrast = "while a message used to take " + span(w.Usual)
+	}
+	if stuck == len(w.Quiet) && stuck == info.MostQuiet {
+		contrast += fmt.Sprintf("; at least %d consumers are stuck", stuck)
+	} else if stuck > 1 {
+		contrast += fmt.Sprintf("; %d consumers are stuck", stuck)
+	}
+	b := verdict(admin.BacklogStuck, true, "%s, %s.", holds, contrast)
+	isFull := func(h info.Holder) bool { return h.Prefetch > 0 && h.Messages >= int64(h.Prefetch) }
+	b.Stuck, b.HasRoom = stuck, q.MessagesReady == 0 && !slices.ContainsFunc(w.Quiet[:stuck], isFull)
+	return b
+}
+
+func (q *Queue) returning() *admin.Backlog {
+	w := q.Work
+	switch {
+	case w.Poison.Abandoned && q.poisoned() != nil:
+	case w.Repeats >= leastRepeats && w.Repeats > w.Finished:
+		return verdict(admin.BacklogReturning, 1000*q.OldestAge >= leastGraceMillis,
+			"The same messages keep coming back: in the last %s consumers returned them %d times, and finished %s.",
+			span(w.Period), w.Repeats, counted(w.Finished, "message"))
+	case w.Finished > 0: // one bad message among good ones does not explain a backlog
+		return nil
+	}
+	return q.poisoned()
+}
+
+// poisoned tells of a message that comes back, however slowly.
+func (q *Queue) poisoned() *admin.Backlog {
+	w, p := q.Work, q.Work.Poison
+	if p.Times < leastRepeats || w.Now.Sub(p.Last) > max(restartMillis, 2*(p.Last.Sub(p.First))/(p.Times-1)) {
+		return nil
+	}
+	how := "consumers have returned one %d times in %s."
+	if p.Abandoned {
+		how = "one has returned %d times in %s, and its last consumer ended without an answer, as in a crash."
+	}
+	return verdict(admin.BacklogReturning, w.Now.Sub(p.First) >= leastGraceMillis, "The same messages keep coming back: "+how, p.Times, span(w.Now.Sub(p.First)))
+}
+
+// retrying tells of a queue in which every attempt fails, and only leads to a delayed retry.
+func (q *Queue) retrying() *admin.Backlog {
+	w, r := q.Work, q.Work.Retries
+	over := q.MessagesDelayed == 0 && w.Now.Sub(r.Last) >= q.gracePeriod()
+	if r.Times < leastRepeats || r.Last.Sub(r.First) < leastGraceMillis || over {
+		return nil
+	}
+	return verdict(admin.BacklogReturning, q.Messages > fewRetries,
+		"The same messages keep coming back: in the last %s, %d delayed retries have failed and no message was finished; the queue has %s.",
+		span(w.Now.Sub(r.First)), r.Times, counted(q.Messages, "message"))
+}
+
+func (q *Queue) unconsumed() *admin.Backlog {
+	w := q.Work
+	switch polled := w.Finished > 0 || q.MessagesUnacknowledged > 0; {
+	case q.Consumers > 0 || q.MessagesReady == 0 || polled && q.MessageStats.Count(info.Got, info.GotNoAck) > 0:
+		return nil
+	case w.Delays():
+		return verdict(admin.BacklogIntended, false,
+			"The queue delays messages until they expire into its dead letter exchange; %s.", q.waiting())
+	case w.Parks():
+		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.waiting())
+	case w.Consumed && w.Expired > 0 && w.Now.Sub(w.Attended) >= leastGraceMillis: // expiry keeps the backlog young
+		return verdict(admin.BacklogNoConsumer, true, "The queue has no consumer, and %s expired in the last %s; %s.",
+			counted(w.Expired, "message"), span(w.Now.Sub(w.Attended)), q.waiting())
+	}
+	return verdict(admin.BacklogNoConsumer, q.waited() >= leastGraceMillis, "The queue has no consumer; %s.", q.waiting())
+}
+
+func (q *Queue) trend(clients Clients) *admin.Backlog {
+	w, hoarder, length := q.Work, q.hoarder(), q.MessagesReady
+	if hoarder != nil {
+		length += q.MessagesUnacknowledged
+	}
+	if length == 0 {
+		return nil
+	}
+	if w.Change < 0 && w.Period > 0 {
+		left := float64(length) / float64(-w.Change) * float64(w.Period)
+		return verdict(admin.BacklogShrinking, false, "The backlog of %s has shrunk by %d in the last %s, and will be gone in about %s.",
+			counted(length, "message"), -w.Change, span(w.Period), span(max(int64(left), 1000)))
+	}
+	var growth string
+	if w.Change > 0 {
+		growth = fmt.Sprintf("the queue has grown by %d in the last %s", w.Change, span(w.Period))
+	}
+	firstTask := w.Usual == 0 && q.MessagesUnacknowledged > 0
+	trouble := !firstTask && q.waited() >= q.gracePeriod()
+	if q.MessagesReady == 0 {
+		// A batch that came within the period is no growth.
+		return verdict(admin.BacklogBusy, trouble && hoarder.Messages > info.Hoard && q.waited() > w.Period,
+			"%s%s.", q.hoarding(hoarder, clients), after("; ", growth))
+	}
+	who := fmt.Sprintf("All %d consumers are busy", q.Consumers)
+	switch {
+	case q.Consumers == 0:
+		who = "Clients poll the queue"
+	case q.Consumers == 1:
+		who = "The only consumer is busy"
+	case q.SingleActiveConsumerTag != "":
+		who = "The single active consumer is busy"
+	}
+	if quiet := q.allQuiet(); w.Usual > 0 && quiet >= max(hoardMillis, usualTimes*w.Usual) {
+		who += fmt.Sprintf(", but no message was settled for %s, while one used to take %s", span(quiet), span(w.Usual))
+	} else if w.Usual > 0 {
+		who += ", and a message is held for " + span(w.Usual)
+	}
+	return verdict(admin.BacklogBusy, trouble, "%s%s; %s.", who, after(": ", growth), q.waiting())
+}
+
+// lingering explains old messages in a queue that keeps up: one consumer is slow, or has forgotten to acknowledge some.
+func (q *Queue) lingering(clients Clients) *admin.Backlog {
+	if h := q.Work.Fullest; h != nil && q.Work.Now.Sub(h.Reached) >= leastGraceMillis {
+		return verdict(admin.BacklogBusy, false, "%s.", q.hoarding(h, clients))
+	}
+	if q.MessagesUnacknowledged < q.Messages || 1000*q.OldestAge < q.gracePeriod() {
+		return nil
+	}
+	return verdict(admin.BacklogBusy, false, "No message is ready, but consumers hold %s, and the oldest is %s old.",
+		counted(q.Messages, "unacknowledged message"), span(1000*q.OldestAge))
+}
+
+func (q *Queue) hoarding(h *info.Holder, clients Clients) string {
+	prefetch := "no prefetch"
+	if h.Prefetch > 0 {
+		prefetch = fmt.Sprintf("a prefetch of %d", h.Prefetch)
+	}
+	return fmt.Sprintf("Consumer '%s' is busy, and has %s: it holds %s, which stay there for %s",
+		cmp.Or(clients(h.Channel).Name, h.Tag), prefetch, counted(h.Messages, "message"), span(q.Work.Now.Sub(h.Reached)))
+}
+
+// after puts a separator before a text, if there is one.
+func after(separator, text string) string {
+	if text == "" {
+		return ""
+	}
+	return separator + text
+}
+
+func counted[N int64 | uint64](n N, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return fmt.Sprintf("%d %ss", n, thing)
+}
+
+func span(millis int64) string {
+	const century = 100 * 365 * 24 * 3600_000 // a Duration ends soon after
+	if millis < 1000 {
+		return fmt.Sprintf("%d ms", max(millis, 1))
+	}
+	return admin.Span(time.Duration(min(millis, century)) * time.Millisecond)
+}

@@ -1,0 +1,165 @@
+package why
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/mirror"
+	"warren/metadata/state"
+)
+
+// Troubles says what the length of a queue does not show.
+func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []admin.Trouble) {
+	if s := v.Slowness(q); s != nil {
+		all = append(all, s.Trouble)
+	}
+	if f.Rejections != nil {
+		all = append(all, admin.Trouble{Cause: admin.TroubleRejecting, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, Rejecting(f.Rejections, now))})
+	}
+	if f.DroppedLetters != nil {
+		text := fmt.Sprintf("The dead letters of '%s' %s.", q.Name, Dropping(f.DroppedLetters, now))
+		all = append(all, admin.Trouble{Cause: admin.TroubleDropped, Text: text})
+	}
+	if expiring := Expiring(q, f, now); expiring != "" {
+		all = append(all, admin.Trouble{Cause: admin.TroubleExpiring, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, expiring)})
+	}
+	if f.Overflow != nil {
+		all = append(all, admin.Trouble{Cause: admin.TroubleFull, Text: overflowing(*f.Overflow, f.Discarded)})
+	}
+	return all
+}
+
+// Rejecting is the rest of a sentence that begins with the queue.
+func Rejecting(r *info.Rejections, now time.Time) string {
+	text := fmt.Sprintf("has rejected everything %s: %s", since(r.Run, now), counted(r.Messages, "message"))
+	if r.Acknowledged > 0 {
+		text = fmt.Sprintf("has rejected nearly everything %s: %d of %d messages", since(r.Run, now), r.Messages, r.Messages+r.Acknowledged)
+	}
+	if r.Discarded > 0 {
+		text += fmt.Sprintf("; it has no dead letter exchange, so %s dropped", were(r.Discarded))
+	}
+	return text
+}
+
+// expiryMemory is for how long after its last use an empty queue is still said to let messages expire.
+const expiryMemory = time.Hour
+
+// Expiring is the rest of a sentence that begins with the queue, if its messages expire into nothing and no client has
+// ever consumed one; otherwise "". Devices may sleep, and a queue of dead letters has its time to live to clear them away.
+func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
+	consumed := f.Consumers > 0 || f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) > 0
+	destroys := f.Discarded.Expired > 0 && f.Discarded.DeadLettered == 0
+	inUse := f.Messages > 0 || now.Sub(f.MessageStats.Since.Time()) < expiryMemory
+	parks := f.Work != nil && f.Work.Parks()
+	ownUse := state.IsHoldingQueue(q.Name) || state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name)
+	if consumed || !destroys || !inUse || parks || ownUse {
+		return ""
+	}
+	return fmt.Sprintf("has no consumer and no dead letter exchange: %s expired, and none was consumed", counted(f.Discarded.Expired, "message"))
+}
+
+// Dropping is the rest of a sentence that begins with a queue's dead letters.
+func Dropping(d *info.DroppedLetters, now time.Time) string {
+	dropped := fmt.Sprintf(", and %s dropped %s", were(d.Messages), since(d.Run, now))
+	switch {
+	case d.Cause == info.LetterRefused:
+		return "are refused" + dropped + ": the queue that they go to is full, or cannot store them"
+	case d.Cause == info.LetterCycle:
+		return "go round in a cycle" + dropped + ": they return to a queue in which they have died, without a rejection in between"
+	case d.Cause == info.LetterMalformed:
+		return "have headers that cannot be rewritten" + dropped
+	case d.Cause == info.LetterNoExchange:
+		return fmt.Sprintf("have no route%s: the exchange '%s' does not exist", dropped, d.Exchange)
+	case d.Exchange == "":
+		return fmt.Sprintf("have no route%s: there is no queue '%s'", dropped, d.Key)
+	}
+	return fmt.Sprintf("have no route%s: the exchange '%s' routes the key '%s' to no queue", dropped, d.Exchange, d.Key)
+}
+
+func overflowing(o info.Overflow, d info.Discards) string {
+	deed, count := "drops its oldest messages", d.OverLength
+	switch {
+	case o.Refuses && o.Lettered:
+		deed = "refuses and dead-letters new messages"
+	case o.Refuses:
+		deed, count = "refuses new messages", d.Refused
+	case o.Lettered:
+		deed += " into its dead letter exchange"
+	}
+	return fmt.Sprintf("The queue is full, and %s (%d so far).", deed, count)
+}
+
+func were(n int64) string {
+	if n == 1 {
+		return "1 was"
+	}
+	return fmt.Sprintf("%d were", n)
+}
+
+// since says when a run began and, unless it is under way, when it last went on.
+func since(r info.Run, now time.Time) string {
+	ago, layout := time.Duration(r.First)*time.Millisecond, "15:04 MST"
+	if ago > 12*time.Hour {
+		layout = "2006-01-02 " + layout
+	}
+	text := "since " + now.Add(-ago).UTC().Format(layout)
+	if r.Last >= leastGraceMillis {
+		text += " (the last " + span(r.Last) + " ago)"
+	}
+	return text
+}
+
+// inDoubt reports whether a set has messages that count as in doubt for the queue.
+func inDoubt(q *state.Queue, set admin.AsideSet) bool {
+	return set.Reason != mirror.WhyUnconfirmed && set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name
+}
+
+// Owing says which nodes give the messages in doubt back to a queue without an operator, and what they wait for. It returns "" if no
+// report has such messages. features are the enabled feature flags.
+func Owing(q *state.Queue, reports map[string]admin.NodeReport, features []string) string {
+	var nodes []string
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		if slices.ContainsFunc(reports[node].Quarantine, func(set admin.AsideSet) bool { return set.Owed && inDoubt(q, set) }) {
+			nodes = append(nodes, node)
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	when := "as soon as the queue runs and has room, and no alarm is on"
+	if !slices.Contains(features, state.FeatureRelease8) {
+		when = "once the feature flag " + state.FeatureRelease8 + " is enabled"
+	}
+	return "they return from " + Listed(nodes) + " by themselves " + when
+}
+
+// SalvageCommand publishes those messages in doubt of a queue that need an operator; "" if no report has any. Several copies may
+// have the same end, so it takes the longest.
+func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (command string) {
+	most := 0
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		for _, set := range reports[node].Quarantine {
+			if !set.Owed && inDoubt(q, set) && set.Messages > most {
+				most, command = set.Messages, "rabbitmqctl -n "+Quote(node)+" salvage "+Quote(set.Name)
+			}
+		}
+	}
+	return command
+}
+
+// doubt tells of quarantined messages that the queue may lack.
+func doubt(r admin.RingInfo) Reason {
+	text := fmt.Sprintf("A copy has returned with %s that the queue lacks, possibly confirmed", counted(r.Late, "message"))
+	if r.Salvage == "" && r.Owing != "" {
+		return Reason{Kind: Warn, Text: text + "; " + r.Owing + "."}
+	}
+	text += "."
+	if r.Salvage == "" {
+		return Reason{Kind: Warn, Text: text + " 'rabbitmqctl salvage' on its node lists what is still in quarantine."}
+	}
+	return Reason{Kind: Warn, Text: text + " This publishes what is in quarantine again: " + r.Salvage}
+}

@@ -1,0 +1,155 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info/vitals"
+	"warren/metadata/state"
+)
+
+// slowConfirm is from when on the time of a confirm is explained.
+const slowConfirm = 20 * time.Millisecond
+
+// Slowness says why the confirms of a queue are slow (docs/design/vitals.md).
+type Slowness struct {
+	admin.Trouble
+	vitals.Reading
+	// Nodes are those whose disks, links or processors are the slowest Step.
+	Step  string
+	Nodes []string
+}
+
+// step is one of the things that a confirm waits for.
+type step struct {
+	cause, name string
+	takes       time.Duration
+	nodes       []string
+}
+
+// Slowness explains the confirms of a queue at the node where they take longest; nil if they are quick, or there are none.
+func (v Vitals) Slowness(q *state.Queue) *Slowness {
+	var confirms vitals.Confirms
+	var entry string
+	for node, r := range v {
+		if c := r.Confirms[q.ID]; cmp.Or(cmp.Compare(c.Took, confirms.Took), cmp.Compare(entry, node)) > 0 {
+			confirms, entry = c, node
+		}
+	}
+	if confirms.Took < slowConfirm || q.Status != state.QueueRunning {
+		return nil
+	}
+	var ring []string
+	for _, m := range q.Members {
+		if m.State == state.MemberUp {
+			ring = append(ring, m.Node)
+		}
+	}
+	hops := hopsOf(entry, q.Master, ring)
+	total, links := confirms.Took, v.links(hops)
+	links.takes = min(links.takes, total)
+	var disks step
+	if q.Durable && (confirms.Persistent || q.Type.ByMajority()) {
+		disks = v.disks(ring)
+		// A publish waits for its own commit, and perhaps for the one that is under way.
+		disks.takes = min(max(disks.takes, min(2*disks.takes, total-links.takes)), total)
+	}
+	rest := total - links.takes - disks.takes
+	processor := v.processor(append(slices.Clip(ring), entry), rest)
+	// A ping overtakes the messages that wait for a full link, so it shows that they wait, but not for how long.
+	full := v.links(slices.DeleteFunc(hops, func(hop [2]string) bool { return !v.congested(hop[0], hop[1]) }))
+	if full.takes > 0 && 2*rest > total && (processor.takes == 0 || full.takes >= slowLink) {
+		links = step{admin.TroubleLink, full.name + ", where messages wait to be sent", links.takes + rest, full.nodes}
+	}
+	slowest := slices.MaxFunc([]step{disks, links, processor}, func(a, b step) int { return cmp.Compare(a.takes, b.takes) })
+	unknown := slices.DeleteFunc(ring, func(node string) bool { _, told := v[node]; return told })
+	return &Slowness{Trouble: slowest.explain(total, unknown), Reading: confirms.Reading, Step: slowest.cause, Nodes: slowest.nodes}
+}
+
+// explain names a step as the cause if it takes a good part of the total. unknown are the nodes without readings.
+func (s step) explain(total time.Duration, unknown []string) admin.Trouble {
+	text := "Confirms take " + Took(total) + "."
+	if s.takes >= time.Millisecond {
+		text += fmt.Sprintf(" %s of that is %s.", Took(s.takes), s.name)
+	}
+	switch {
+	case 3*s.takes >= total:
+		return admin.Trouble{Cause: s.cause, Text: text}
+	case len(unknown) > 0:
+		text += " The times of " + Listed(unknown) + " are unknown."
+	default:
+		text += " No single step takes most of the time, so messages probably wait behind earlier ones, or are large."
+	}
+	return admin.Trouble{Cause: admin.TroubleLoad, Text: text}
+}
+
+// alike says whether a time is so near the worst that curing only that one would be of little use.
+func alike(took, worst time.Duration) bool { return 3*took >= 2*worst }
+
+// disks work at the same time, so the slowest counts.
+func (v Vitals) disks(ring []string) step {
+	s := step{cause: admin.TroubleDisk}
+	commit := func(node string) time.Duration { return max(v[node].Disk.Took-v.lag(node), 0) }
+	for _, node := range ring {
+		s.takes = max(s.takes, commit(node))
+	}
+	s.nodes = slices.DeleteFunc(slices.Sorted(slices.Values(ring)), func(node string) bool { return !alike(commit(node), s.takes) })
+	s.name = "the disk of " + Listed(s.nodes)
+	if len(s.nodes) > 1 {
+		s.name = "the disks of " + Listed(s.nodes) + ", which are about equally slow"
+	}
+	return s
+}
+
+// hopsOf is the way of a publish: to the master, once round the ring, and back.
+func hopsOf(entry, master string, ring []string) [][2]string {
+	hops := [][2]string{{entry, master}, {master, entry}}
+	for i, node := range ring {
+		hops = append(hops, [2]string{node, ring[(i+1)%len(ring)]})
+	}
+	return hops
+}
+
+// links are passed one after the other, so their times add up.
+func (v Vitals) links(hops [][2]string) step {
+	s := step{cause: admin.TroubleLink}
+	var worst time.Duration
+	for _, hop := range hops {
+		trip := v.roundTrip(hop[0], hop[1])
+		s.takes, worst = s.takes+trip/2, max(worst, trip)
+	}
+	hops = slices.DeleteFunc(slices.Clone(hops), func(hop [2]string) bool { return !alike(v.roundTrip(hop[0], hop[1]), worst) })
+	s.name, s.nodes = NameLinks(hops)
+	return s
+}
+
+// NameLinks names some links, each given by its ends. nodes are those in the name.
+func NameLinks(links [][2]string) (name string, nodes []string) {
+	for _, ends := range links {
+		nodes = append(nodes, ends[:]...)
+	}
+	slices.Sort(nodes)
+	nodes = slices.Compact(nodes)
+	if len(nodes) == 2 {
+		return "the link between " + Listed(nodes), nodes
+	}
+	for _, node := range nodes {
+		if !slices.ContainsFunc(links, func(ends [2]string) bool { return !slices.Contains(ends[:], node) }) {
+			return "the links of " + node, []string{node}
+		}
+	}
+	return "the links between " + Listed(nodes), nodes
+}
+
+// processor blames the time that disks and links do not explain on the node that lacks processor time most, if one does.
+func (v Vitals) processor(nodes []string, rest time.Duration) step {
+	nodes = slices.DeleteFunc(nodes, func(node string) bool { return v.Shortage(node) == "" })
+	if len(nodes) == 0 {
+		return step{}
+	}
+	node := slices.MaxFunc(nodes, func(a, b string) int { return cmp.Compare(v.lag(a), v.lag(b)) })
+	return step{admin.TroubleProcessor, "the processor of " + node + ": " + v.Shortage(node), rest, []string{node}}
+}

@@ -1,0 +1,20 @@
+package why
+
+import (
+	"fmt"
+
+	"warren/dataplane/base/info"
+)
+
+// raisedLimits says why a queue may be longer than its limits allow.
+func raisedLimits(s info.Surplus) (all []Reason) {
+	add := func(key string, by int64) {
+		if by > 0 {
+			all = append(all, Reason{Kind: OK, Text: fmt.Sprintf("Its %s is raised by %d until its consumers have caught up, "+
+				"so that it keeps what a switch of sites or a restore has brought.", key, by)})
+		}
+	}
+	add("max-length", s.Messages)
+	add("max-length-bytes", s.Bytes)
+	return all
+}

@@ -1,0 +1,151 @@
+package why
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info/vitals"
+	"warren/dataplane/broker/queues/mastership"
+)
+
+// The thresholds of docs/reference/rules/vitals.md. The packaged alerts have the same.
+const (
+	slowLink        = 20 * time.Millisecond
+	unusualFactor   = 4
+	hopelessLink    = 1200 * time.Millisecond // a cluster may span one second
+	leastCongestion = 2 * time.Millisecond
+	throttledShare  = 0.25
+	waitingShare    = 0.5
+	busyShare       = 0.9
+	// limitPeriod is how often Linux renews a processor limit, unless it is told otherwise. timeSlice is how long Go
+	// lets a goroutine run while others wait.
+	limitPeriod = 100 * time.Millisecond
+	timeSlice   = 10 * time.Millisecond
+)
+
+// Vitals are the readings of the nodes that have told theirs.
+type Vitals map[string]vitals.Readings
+
+// VitalsOf takes them from reports.
+func VitalsOf(reports map[string]admin.NodeReport) Vitals {
+	v := Vitals{}
+	for node, r := range reports {
+		if r.Fine(admin.ReportVitals) {
+			v[node] = r.Vitals
+		}
+	}
+	return v
+}
+
+// lag is by how much a node's lack of processor time may lengthen whatever it measures or answers.
+func (v Vitals) lag(node string) time.Duration {
+	p := v[node].Processor
+	lag := p.Turn.Took + time.Duration(p.Throttled*float64(limitPeriod))
+	if p.Busy >= busyShare {
+		lag += timeSlice
+	}
+	return lag
+}
+
+// Throttled says whether a limit keeps stopping a node.
+func (v Vitals) Throttled(node string) bool {
+	p := v[node].Processor
+	return p.Turn.Lasting() && p.Throttled >= throttledShare
+}
+
+// ThrottledFor says how much of the time that is. It is an upper bound, since the node may also have been idle in those periods.
+func (v Vitals) ThrottledFor(node string) string {
+	if share := v[node].Processor.Throttled; share < busyShare {
+		return fmt.Sprintf("for up to %.0f%% of the time", 100*share)
+	}
+	return "most of the time"
+}
+
+// Shortage says in a clause why a node lacks processor time; "" if it does not.
+func (v Vitals) Shortage(node string) string {
+	switch p := v[node].Processor; {
+	case p.Throttled >= throttledShare:
+		return "its processor limit stops the node " + v.ThrottledFor(node)
+	case p.Busy >= busyShare:
+		return fmt.Sprintf("the node keeps its processors %.0f%% busy", 100*p.Busy)
+	case p.Waiting >= waitingShare:
+		return "the machine has more work than processors"
+	}
+	return ""
+}
+
+// SlowDisk says whether a node's disk keeps being slow, and not just busy.
+func (v Vitals) SlowDisk(node string) bool {
+	latency := v[node].DiskLatency
+	return latency.Lasting() && latency.Took-v.lag(node) >= vitals.SlowDisk
+}
+
+// Link is the link between two nodes, by the better of their readings.
+func (v Vitals) Link(a, b string) vitals.Link {
+	there, back := v[a].Links[b], v[b].Links[a]
+	if there.Periods == 0 || back.Periods > 0 && back.Took < there.Took {
+		there, back = back, there
+	}
+	if back.Usual > 0 && (there.Usual == 0 || back.Usual < there.Usual) { // one of the two may have just started
+		there.Usual = back.Usual
+	}
+	return there
+}
+
+// roundTrip is the network's part of a link's reading.
+func (v Vitals) roundTrip(a, b string) time.Duration {
+	return max(v.Link(a, b).Took-v.lag(a)-v.lag(b), 0)
+}
+
+// SlowLink says whether a link keeps being slow. faulty: distance is not a likely reason.
+func (v Vitals) SlowLink(a, b string) (slow, faulty bool) {
+	l, trip := v.Link(a, b), v.roundTrip(a, b)
+	slow = l.Lasting() && trip >= slowLink
+	return slow, slow && (trip >= unusualFactor*l.Usual || trip >= hopelessLink)
+}
+
+// congested says whether pings wait behind other bytes on a link, or for lost packets.
+func (v Vitals) congested(a, b string) bool {
+	usual := v.Link(a, b).Usual
+	return usual > 0 && v.roundTrip(a, b) >= max(unusualFactor*usual, usual+leastCongestion)
+}
+
+// LeftOut adds to a master's reason for leaving a mirror out what that node measures now.
+func (v Vitals) LeftOut(reason, node, master string) string {
+	slow, _ := v.SlowLink(master, node)
+	disk, link := reason == string(mastership.CauseDisk), reason == string(mastership.CauseLink)
+	switch {
+	case reason == "":
+		return ""
+	case v.SlowDisk(node) && !link:
+		return fmt.Sprintf("%s (a commit of its disk takes %s)", reason, Took(v[node].Disk.Took))
+	case v.Throttled(node): // to the master, that looks like a slow disk or link
+		return fmt.Sprintf("it is slow (%s)", v.Shortage(node))
+	case slow && !disk:
+		return fmt.Sprintf("%s (a round trip to it takes %s)", reason, Took(v.Link(master, node).Took))
+	case disk && v[node].Disk.Took > 0:
+		return fmt.Sprintf("its disk was slow (a commit of its disk now takes %s)", Took(v[node].Disk.Took))
+	}
+	return reason
+}
+
+// Took writes a short time for people.
+func Took(d time.Duration) string {
+	switch {
+	case d < time.Millisecond:
+		return "under 1 ms"
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", d.Round(time.Millisecond).Milliseconds())
+	}
+	return fmt.Sprintf("%.1f s", d.Seconds())
+}
+
+// Listed joins names as a sentence does.
+func Listed(names []string) string {
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
+}

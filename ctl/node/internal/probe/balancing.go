@@ -1,0 +1,68 @@
+package probe
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/health"
+)
+
+// comparisonTimeout bounds the comparison with the other nodes. It leaves time for a probe of a login service, which
+// may have to wait a second for its turn.
+const comparisonTimeout = 1500 * time.Millisecond
+
+// inService answers load balancers. A trouble that all nodes share takes none of them out of service.
+func (p *Prober) inService(ctx context.Context, _ admin.None) (admin.Service, error) {
+	own, err := p.refusals(ctx, admin.None{})
+	if err != nil || len(own) == 0 || health.Unfit(own) {
+		return admin.Service{Refusals: own, InService: len(own) == 0}, err
+	}
+	return admin.Service{Refusals: own, InService: !p.outdone(ctx, own)}, nil
+}
+
+// outdone says whether another node is known to serve clients better. One that does not answer is not.
+func (p *Prober) outdone(ctx context.Context, own []admin.Refusal) bool {
+	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
+	defer cancel()
+	// A service that has come back may have been noticed by another node first.
+	recovered := sync.OnceValue(func() bool { return p.n.Accounts.Proven(ctx) })
+	var better atomic.Bool
+	var asking sync.WaitGroup
+	for _, n := range p.n.Masters.OutlookOf().Nodes {
+		if n.Name == p.cfg.Node || !p.n.Hears(n.Name) {
+			continue
+		}
+		asking.Go(func() {
+			other := p.reportOf(ctx, n.Name, admin.ReportRefusals)
+			if !other.Fine(admin.ReportRefusals) || !health.ServesBetter(other.Refusals, own) {
+				return
+			}
+			onlyByLogins := !health.ServesBetter(other.Refusals, health.WithoutLogins(own))
+			if !onlyByLogins || p.logsInAlone(ctx, n.Name, recovered) {
+				better.Store(true)
+			}
+		})
+	}
+	asking.Wait()
+	return better.Load()
+}
+
+// logsInAlone says whether a peer can use the login services now, and this node cannot. Nodes notice the beginning and
+// the end of an outage at different times, so both try anew.
+func (p *Prober) logsInAlone(ctx context.Context, peer string, recovered func() bool) bool {
+	var here bool
+	var trying sync.WaitGroup
+	trying.Go(func() { here = recovered() })
+	there, _ := admin.LoginsProven.Ask(ctx, p.peer(peer), admin.None{}) // a peer that does not answer has proved nothing
+	trying.Wait()
+	return !here && there
+}
+
+func (p *Prober) loginsProven(ctx context.Context, _ admin.None) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
+	defer cancel()
+	return p.n.Accounts.Proven(ctx), nil
+}

@@ -1,0 +1,145 @@
+package recorder
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/ctl/admin/history"
+	"warren/ctl/monitor/doctor"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/bridge"
+	"warren/metadata/parameter"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+const (
+	conditionInterval = time.Second
+	// bridgeGrace keeps a shovel or link that reconnects at once out of the history.
+	bridgeGrace = 10 * time.Second
+)
+
+// followConditions adds to the history what only this node knows: its pauses, and the failures of its shovels and
+// links.
+func (r *Recorder) followConditions() {
+	paused, bridges := false, map[bridgeName]bridgeState{}
+	tick := time.NewTicker(conditionInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			paused = r.notePause(paused)
+			bridges = r.noteBridges(bridges)
+		case <-r.ctx.Done():
+			return
+		}
+	}
+}
+
+func (r *Recorder) notePause(was bool) (paused bool) {
+	why := r.n.Paused()
+	paused = why != "" && r.n.CaughtUp()
+	if paused == was {
+		return paused
+	}
+	e := history.Event{Time: r.n.Now().UnixMilli(), Kind: history.Pause, Node: r.cfg.Node}
+	e.Reason, e.Text = history.Ends, r.cfg.Node+" is not paused any more"
+	if paused {
+		e.Reason, e.Text = history.Begins, fmt.Sprintf("%s paused, and served no clients: %s", r.cfg.Node, why)
+		if silent := r.n.Silent(); len(silent) > 0 {
+			e.Text += "; it did not hear " + strings.Join(silent, ", ")
+		}
+	}
+	r.past.Events.Add(e)
+	return paused
+}
+
+type bridgeName struct{ vhost, subject string }
+
+type bridgeState struct {
+	failing int64 // since when, in Unix milliseconds; 0: it runs
+	noted   bool  // the history has the failure
+	defined func(*state.State) bool
+}
+
+// noteBridges returns the new states. A failure ends only where the shovel or link is seen to run, which may be on
+// another node than the one where it began.
+func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]bridgeState {
+	now, states := r.n.Now().UnixMilli(), map[bridgeName]bridgeState{}
+	note := func(vhost, subject, status, failure string, defined func(*state.State) bool) {
+		name := bridgeName{vhost, subject}
+		s, known := before[name]
+		e := history.Event{Time: now, Kind: history.Bridge, Node: r.cfg.Node, VHost: vhost, Subject: subject}
+		switch {
+		case failure == "" && status != bridge.Running:
+			return
+		case failure == "":
+			if (!known || s.failing != 0) && r.past.Events.Lasts(e) {
+				e.Reason, e.Text = history.Ends, subject+" runs again"
+				r.past.Events.Add(e)
+			}
+			s = bridgeState{}
+		case s.failing == 0:
+			s.failing = now
+		case !s.noted && now-s.failing >= bridgeGrace.Milliseconds():
+			s.noted = true
+			if !r.past.Events.Lasts(e) {
+				e.Time, e.Reason, e.Text = s.failing, history.Begins, subject+" failed: "+failure
+				r.past.Events.Add(e)
+			}
+		}
+		s.defined = defined
+		states[name] = s
+	}
+	for _, s := range r.from.Shovels() {
+		note(s.VHost, fmt.Sprintf("shovel '%s'", s.Name), s.State, doctor.ShovelFailure(s), func(st *state.State) bool {
+			_, exists := st.Parameter(s.VHost, parameter.ComponentShovel, s.Name)
+			return exists
+		})
+	}
+	for _, l := range r.from.Links() {
+		subject := fmt.Sprintf("the federation link from '%s' to %s '%s'", l.Upstream, l.Type, l.Queue+l.Exchange)
+		note(l.VHost, subject, l.Status, doctor.LinkFailure(l), func(st *state.State) bool {
+			return linkIsDefined(st, l)
+		})
+	}
+	for name, s := range before {
+		if _, present := states[name]; !present && s.noted {
+			r.noteDeletion(name, s, states)
+		}
+	}
+	return states
+}
+
+// noteDeletion ends the failure of a shovel or link that is not defined any more. One that is stays among the states
+// while its failure lasts, since it may be deleted before it has run anywhere.
+func (r *Recorder) noteDeletion(name bridgeName, s bridgeState, states map[bridgeName]bridgeState) {
+	e := history.Event{
+		Time: r.n.Now().UnixMilli(), Kind: history.Bridge, Node: r.cfg.Node, VHost: name.vhost, Subject: name.subject,
+		Reason: history.Ends, Text: name.subject + " was deleted",
+	}
+	defined := false
+	r.n.View(func(st *state.State) { defined = s.defined(st) })
+	switch {
+	case !r.past.Events.Lasts(e):
+	case defined:
+		states[name] = s
+	default:
+		r.past.Events.Add(e)
+	}
+}
+
+// linkIsDefined says whether a link's upstream exists, and a policy still federates its queue or exchange.
+func linkIsDefined(s *state.State, l info.FederationLink) bool {
+	var effective policy.Definition
+	if q, ok := s.Queue(l.VHost, l.Queue); ok && l.Queue != "" {
+		effective = q.Effective
+	} else if x, ok := s.Exchange(l.VHost, l.Exchange); ok {
+		effective = x.Effective
+	}
+	_, one := effective.Raw("federation-upstream")
+	_, set := effective.Raw("federation-upstream-set")
+	_, exists := s.Parameter(l.VHost, parameter.ComponentUpstream, l.Upstream)
+	return exists && (one || set)
+}

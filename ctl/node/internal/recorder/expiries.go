@@ -1,0 +1,66 @@
+package recorder
+
+import (
+	"fmt"
+	"time"
+
+	"warren/ctl/admin/history"
+	"warren/ctl/monitor/past"
+	"warren/metadata/base/retry"
+)
+
+const (
+	expiryInterval = time.Minute
+	// renewalInterval is how often the files are read while a certificate has expired.
+	renewalInterval = 5 * time.Second
+)
+
+// followExpiries tells the log and the history when a certificate expires and when it is replaced.
+func (r *Recorder) followExpiries() {
+	logged := map[string]bool{}
+	for pause := renewalInterval; ; {
+		if !retry.Sleep(r.ctx, pause) {
+			return
+		}
+		pause = expiryInterval
+		expired := map[string]bool{}
+		for _, c := range r.from.Certificates() {
+			left, subject := time.Until(c.NotAfter), fmt.Sprintf("the certificate %s of %s", c.Subject, r.cfg.Node)
+			switch {
+			case c.Unused || c.NotAfter.IsZero() || expired[subject]:
+			case left > 0:
+				pause = min(pause, left+time.Second)
+			default:
+				expired[subject], pause = true, min(pause, renewalInterval)
+				if !logged[subject] {
+					r.cfg.Log.Error("certificate has expired", "name", c.Subject, "path", c.File)
+				}
+			}
+		}
+		for subject := range logged {
+			if !expired[subject] {
+				r.cfg.Log.Info("expired certificate replaced", "name", subject)
+			}
+		}
+		logged = expired
+		noteExpiries(r.past.Events, r.cfg.Node, expired, r.n.Now())
+	}
+}
+
+// noteExpiries goes by what the history has, since an expiry may have begun before the node's start.
+func noteExpiries(events *history.Log, node string, expired map[string]bool, now time.Time) {
+	e := history.Event{Time: now.UnixMilli(), Kind: history.Certificate, Node: node}
+	for e.Subject = range expired {
+		if !events.Lasts(e) {
+			e.Reason, e.Text = history.Begins, e.Subject+" has expired"
+			events.Add(e)
+		}
+	}
+	for _, old := range events.Read(history.Query{Kinds: []history.Kind{history.Certificate}, Limit: past.MostEvents}) {
+		e.Subject = old.Subject
+		if old.Node == node && !expired[e.Subject] && events.Lasts(e) {
+			e.Reason, e.Text = history.Ends, e.Subject+" was replaced"
+			events.Add(e)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package recorder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"warren/ctl/admin/history"
+	"warren/dataplane/broker/cluster/events"
+	"warren/dataplane/door"
+	"warren/metadata/state"
+)
+
+// Observe notes what the metadata's changes mean to operators.
+func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
+	if at.IsZero() { // a Reset
+		return
+	}
+	r.past.Events.Add(history.Of(index, at.UnixMilli(), changes)...)
+	if r.isNews(at) {
+		r.tally.Apply(r.cfg.Node, changes)
+	}
+}
+
+// isNews tells a change from one that the node has found in its log after its start.
+func (r *Recorder) isNews(at time.Time) bool {
+	return r.attached.Load() && !at.Before(r.n.RealTime(r.began).Truncate(time.Millisecond))
+}
+
+// Add notes what an operator has done through this node.
+func (r *Recorder) Add(e history.Event) { r.past.Events.Add(e) }
+
+func (r *Recorder) history(_ context.Context, q history.Query) ([]history.Event, error) {
+	return r.past.Events.Read(q), nil
+}
+
+// silentClientsPause is the least time between two entries about silent clients of a virtual host. A broken network silences thousands.
+const silentClientsPause = time.Minute
+
+// followEvents notes what only this node knows: its alarms, detours and silent clients, and how many messages were lost.
+func (r *Recorder) followEvents() {
+	silentClientNoted := map[string]time.Time{}              // by virtual host
+	_ = r.n.Events.Watch(r.ctx, func(h events.Event) error { // it ends with the context
+		about := map[string]any{}
+		for _, f := range h.Fields {
+			about[f.Name] = f.Value
+		}
+		if about["node"] != r.cfg.Node {
+			return nil
+		}
+		e := history.Event{Time: h.At.UnixMilli(), Node: r.cfg.Node}
+		switch h.Name {
+		case "alarm.set":
+			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s is short of %v: publishers are blocked", r.cfg.Node,
+				resourceOf(about))
+			e.Reason, e.Subject = history.Begins, resourceOf(about)
+		case "alarm.cleared":
+			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s has enough %v again", r.cfg.Node, resourceOf(about))
+			e.Reason, e.Subject = history.Ends, resourceOf(about)
+		case "node.link.rerouted":
+			e.Kind, e.Subject = history.Detour, about["peer"].(string)
+			e.Reason, e.Text = history.Ends, fmt.Sprintf("the link between %s and %s is direct again", e.Node, e.Subject)
+			if about["via"] != "" {
+				e.Reason = history.Begins
+				e.Text = fmt.Sprintf("the link between %s and %s is broken, and takes a detour through %s", e.Node, e.Subject, about["via"])
+			}
+		case "connection.heartbeats.missed":
+			e.Kind, e.VHost = history.Heartbeats, about["vhost"].(string)
+			now := time.Now()
+			maps.DeleteFunc(silentClientNoted, func(_ string, at time.Time) bool { return now.Sub(at) >= silentClientsPause })
+			if _, noted := silentClientNoted[e.VHost]; noted {
+				return nil
+			}
+			silentClientNoted[e.VHost] = now
+			e.Text = fmt.Sprintf("client '%s' missed its heartbeats for %s, and %s closed its connection; %s",
+				about["client"], about["silence"], e.Node, door.SilenceRemedy)
+		case "queue.messages.doubted":
+			e.Kind, e.VHost, e.Queue = history.Doubt, about["vhost"].(string), about["name"].(string)
+			e.Text = fmt.Sprintf("queue '%s' lacks messages that were possibly confirmed (%d); %s has quarantined them", e.Queue, about["messages"], e.Node)
+		case "queue.messages.lost":
+			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)
+			e.Text = fmt.Sprintf("queue '%s' lost %d messages", e.Queue, about["messages"])
+			lost := about["messages"].(int64)
+			if lost < 0 {
+				e.Text = fmt.Sprintf("queue '%s' lost an unknown number of messages", e.Queue)
+				known, _ := about["at_least"].(int64)
+				lost = max(known, 1) // a loss of unknown size must not look like none
+			}
+			r.tally.Add(history.MessagesLost, uint64(lost))
+		default:
+			return nil
+		}
+		r.past.Events.Add(e)
+		return nil
+	})
+}
+
+// resourceOf is an alarm's resource in words: the event has RabbitMQ's.
+func resourceOf(about map[string]any) string {
+	name, _ := about["resource"].(string)
+	return cmp.Or(map[string]string{"Memory": "memory", "Free disk space": "disk space"}[name], name)
+}

@@ -1,0 +1,184 @@
+package startup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/configured"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/cluster/offline"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/link"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// The part of check-config that depends on the machine and on the data directory.
+
+// checkHosts finds listeners, of those that a start needs, whose hosts are not addresses of this machine, or whose
+// ports this process may not use.
+func checkHosts(cfg *config.Config) (faults error) {
+	needed := []config.Listener{cfg.Internode.Listen}
+	if !cfg.Witness {
+		needed = slices.Concat(needed, cfg.Listeners, cfg.SSLListeners)
+	}
+	for _, p := range cfg.Ports(cfg.Plugins) {
+		needed = append(needed, p.Listener)
+	}
+	for _, l := range needed {
+		// The kernel decides as for the listener, and nothing can connect to this socket.
+		socket, err := net.ListenPacket("udp", l.Address())
+		switch {
+		case err == nil:
+			err = socket.Close()
+		case errors.Is(err, unix.EADDRINUSE): // by UDP, which says nothing about TCP
+			err = nil
+		case errors.Is(err, unix.EACCES):
+			err = fmt.Errorf("%w; choose a port from 1024 on, or give the node and this command the capability "+
+				"CAP_NET_BIND_SERVICE", err)
+		}
+		if err != nil {
+			faults = errors.Join(faults, fmt.Errorf("this machine cannot listen on %s: %w", l.Address(), err))
+		}
+	}
+	return faults
+}
+
+// checkOwnFiles finds the first file of the node that this user cannot use, such as one that root has left.
+func checkOwnFiles(dataDir string) error {
+	for _, name := range []string{"lock", "members", "raft", "queues"} {
+		root := filepath.Join(dataDir, name)
+		if target, err := filepath.EvalSymlinks(root); err == nil { // it may be on a volume of its own
+			root = target
+		}
+		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && (d.Name() == "aside" || d.Name() == "lost+found") && d.IsDir() {
+				return fs.SkipDir // a start does not need what was set aside, or the file system's own directory
+			}
+			if err == nil {
+				err = unix.Access(path, unix.R_OK|unix.W_OK)
+			}
+			if err == nil || errors.Is(err, fs.ErrNotExist) {
+				return nil
+			}
+			return fmt.Errorf("data directory %s: cannot use %s: %w", dataDir, path, err)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// toleratedAtStart are the refusals that do not fail a start: other nodes may be up by then.
+var toleratedAtStart = []state.Code{state.CodeNoNode}
+
+// rehearseStart goes through the steps of a start that depend on the metadata, on a copy of them.
+func rehearseStart(
+	ctx context.Context, settings broker.Config, cookieFile string, definitions []admin.Definition,
+) error {
+	cfg, err := settings.Offline()
+	if err != nil {
+		return err
+	}
+	stored, unread := offline.Metadata(cfg)
+	if errors.Is(unread, offline.ErrChanged) {
+		settings.Log.Warn("the metadata in the data directory were not checked", "error", unread)
+	} else if err := checkMetadata(settings, cfg, stored, unread); err != nil {
+		return err
+	} else if stored == nil {
+		if err := checkListed(ctx, settings); err != nil {
+			return err
+		}
+	} else if err := checkCookieKept(settings.CookieKnown, cookieFile, len(stored.Nodes())); err != nil {
+		// The start itself succeeds, and the service may have an option or a variable that this command was not given.
+		settings.Log.Warn("unless the node gets its cookie from another --cookie-file or from RABBITMQ_ERLANG_COOKIE, "+
+			"it will be locked out", "error", err)
+	}
+	warnOfAccessChanges(settings.Log, settings.Config, stored)
+	tolerated := slices.Clone(toleratedAtStart)
+	if stored == nil && (unread != nil || len(settings.Peers) > 1 || settings.JoinOnly) { // it may join a cluster that has more
+		tolerated = append(tolerated, state.CodeNotFound)
+	}
+	s, err := broker.Rehearse(settings, stored)
+	if err != nil || settings.Witness {
+		return err
+	}
+	definitions = configured.NewFile(definitions, settings.Config, settings.Node).Pending(s).Definitions
+	if len(definitions) > 0 {
+		err = rehearseImport(settings, func(read func(*state.State)) { read(s) }, definitions, tolerated)
+	}
+	definesUsers := slices.ContainsFunc(definitions, func(d admin.Definition) bool {
+		return d.Section == admin.SectionUsers
+	})
+	definesUsers = definesUsers || settings.ImportsFirstData() && len(s.Vhosts()) == 0
+	if err == nil && unread == nil && len(s.Users()) == 0 && !definesUsers && OnlyOwnUsers(settings.Config) {
+		settings.Log.Warn("neither the data directory nor load_definitions has a user, so nobody can log in unless " +
+			"the node joins a cluster")
+	}
+	return err
+}
+
+// checkListed refuses an empty node that is not in its own list of peers, unless there is a peer to join. Most often
+// the list has the node under another name, for which it would wait for ever.
+func checkListed(ctx context.Context, settings broker.Config) error {
+	listed := slices.ContainsFunc(settings.Peers, func(p config.Peer) bool { return p.Node == settings.Node })
+	if len(settings.Peers) == 0 || listed || settings.JoinOnly {
+		return nil
+	}
+	for _, p := range settings.Peers {
+		if found, _ := link.Probe(ctx, p.Address); found == link.Alive {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s is not in its own list of peers (cluster_formation), and none of those answers, so "+
+		"it would wait for them: "+
+		"add it to the list, give --node the name that the list has, or start the cluster that it is to join",
+		settings.Node)
+}
+
+// rehearseImport is loadDefinitions without its changes. view lends it the metadata for short whiles.
+func rehearseImport(
+	settings broker.Config, view func(func(*state.State)), all []admin.Definition, tolerated []state.Code,
+) error {
+	nodes, err := config.ParseNodeMap(settings.DefinitionsNodes)
+	if err != nil {
+		return err
+	}
+	var image *state.Image
+	view(func(s *state.State) { image = s.Image() })
+	r := check.File(all, image, check.Options{
+		Node: settings.DeclareNode(), MapNodes: nodes, Skip: settings.DefinitionsSkip,
+		Hash: configured.Hasher(settings.Config), Tolerated: tolerated,
+		Defaults: configured.Defaults(settings.Config),
+	})
+	if r.Report.Refused > 0 && !settings.DefinitionsSkip {
+		return configured.Refused(&r.Report)
+	}
+	whole, err := state.NewImport(r.Commands)
+	if err != nil {
+		return err
+	}
+	var refused *state.Error
+	view(func(s *state.State) {
+		refused = settings.Quotas.Check(s, whole)
+		if refused != nil {
+			return
+		}
+		limit := raftstore.QueueCounts{Ordinary: settings.Replication.MaxQueues(), Sessions: settings.MQTT.SessionLimit}
+		_, refused = raftstore.RoomForQueues(s, state.Declarations(whole), raftstore.QueueCounts{}, limit)
+	})
+	if refused != nil {
+		return fmt.Errorf("import the definitions that load_definitions names: nothing was imported: %w", refused)
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+package traffic
+
+import (
+	"sync/atomic"
+
+	"warren/dataplane/base/info"
+)
+
+// Fate is what becomes of a message that a queue gives up.
+type Fate int
+
+// All fates.
+const (
+	Dropped  Fate = iota
+	Lettered      // it becomes a dead letter
+	Kept          // it becomes a dead letter of the strategy at-least-once
+	fates
+)
+
+// Deaths counts the messages that the queues of a node give up. Its methods may be called from any goroutine.
+type Deaths struct {
+	classic, quorum [info.Causes][fates]atomic.Uint64
+	abandoned       atomic.Uint64
+	withQueue       atomic.Uint64
+}
+
+// Abandon adds n dead letters that were deleted with their queue before their targets had them. It may be called on nil.
+func (d *Deaths) Abandon(n uint64) {
+	if d != nil {
+		d.abandoned.Add(n)
+	}
+}
+
+// Abandoned returns their count.
+func (d *Deaths) Abandoned() uint64 { return d.abandoned.Load() }
+
+// ExpireWithQueue adds n messages that were deleted because their queue has expired.
+func (d *Deaths) ExpireWithQueue(n uint64) { d.withQueue.Add(n) }
+
+// ExpiredWithQueues returns their count.
+func (d *Deaths) ExpiredWithQueues() uint64 { return d.withQueue.Load() }
+
+// Count adds n messages of a classic or a quorum queue. It may be called on nil.
+func (d *Deaths) Count(cause info.Cause, quorum bool, fate Fate, n uint64) {
+	switch {
+	case d == nil:
+	case quorum:
+		d.quorum[cause][fate].Add(n)
+	default:
+		d.classic[cause][fate].Add(n)
+	}
+}
+
+// All returns the counts of every cause: those of classic queues, and then those of quorum queues.
+func (d *Deaths) All() (all []info.Deaths) {
+	for _, of := range []*[info.Causes][fates]atomic.Uint64{&d.classic, &d.quorum} {
+		for c := range info.Causes {
+			all = append(all, info.Deaths{
+				Cause: c.String(), Quorum: of == &d.quorum,
+				Dropped: of[c][Dropped].Load(), DeadLettered: of[c][Lettered].Load(), AtLeastOnce: of[c][Kept].Load(),
+			})
+		}
+	}
+	return all
+}

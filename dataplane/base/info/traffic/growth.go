@@ -1,0 +1,34 @@
+package traffic
+
+import (
+	"warren/dataplane/base/info"
+	"warren/metadata/base/clock"
+)
+
+// Growth measures how fast a queue's length changes. Rates of publishes and acknowledgements cannot tell that: messages also expire, are
+// rejected, pushed out and purged. The zero value has not begun. It is not for several goroutines.
+type Growth struct {
+	from           clock.Even
+	ready, unacked int // at from
+	rates          info.Growth
+}
+
+// Due reports whether it is time to call Measure.
+func (g *Growth) Due(now clock.Even) bool { return now < g.from || now.Sub(g.from) >= windowMillis }
+
+// Measure notes the queue's lengths.
+func (g *Growth) Measure(now clock.Even, ready, unacked int) {
+	if g.from != 0 && now > g.from {
+		seconds := float64(now.Sub(g.from)) / 1000
+		g.rates = info.Growth{Ready: float64(ready-g.ready) / seconds, Unacknowledged: float64(unacked-g.unacked) / seconds}
+	}
+	g.from, g.ready, g.unacked = now, ready, unacked
+}
+
+// Rates are those between the last two measurements.
+func (g *Growth) Rates() info.Growth { return g.rates }
+
+// Still reports whether the rates are zero, and stay so while the queue has these lengths.
+func (g *Growth) Still(ready, unacked int) bool {
+	return g.rates == info.Growth{} && (g.from == 0 || ready == g.ready && unacked == g.unacked)
+}

@@ -1,0 +1,76 @@
+package traffic
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"warren/dataplane/base/info"
+)
+
+// ByQueueType counts what the node's consumers do with each type of queue. Its methods may be called from any goroutine.
+type ByQueueType struct{ classic, quorum, stream, qos0 Meter }
+
+// Of is the meter of a type, by its name in x-queue-type.
+func (b *ByQueueType) Of(queueType string) *Meter {
+	switch queueType {
+	case "quorum":
+		return &b.quorum
+	case "stream":
+		return &b.stream
+	case info.TypeQoS0:
+		return &b.qos0
+	}
+	return &b.classic
+}
+
+// QueueTypesOf are the meters of a protocol; see info.ProtocolLabel.
+func (r *Register) QueueTypesOf(protocol string) *ByQueueType {
+	return r.queueTypes[info.GlobalLabel(protocol)]
+}
+
+// QueueTypes returns the counts of every protocol of info.GlobalLabels with every type that it has, without rates.
+func (r *Register) QueueTypes() (all []info.QueueTraffic) {
+	for i, protocol := range info.GlobalLabels() {
+		last := info.TypeQoS0
+		if i == 0 {
+			last = "stream"
+		}
+		for _, name := range []string{"classic", "quorum", last} {
+			all = append(all, info.QueueTraffic{Protocol: protocol, Type: name, Messages: r.queueTypes[protocol].Of(name).counted()})
+		}
+	}
+	return all
+}
+
+func (m *Meter) counted() info.Messages {
+	t := m.tally()
+	return info.Messages{Counts: used(t[:])}
+}
+
+// Streams counts what the node's consumers read from each stream, of which its master hears nothing. Its methods may
+// be called from any goroutine.
+type Streams struct{ meters sync.Map }
+
+type streamName struct{ vhost, name string }
+
+// Of is the meter of a stream. It needs no closing.
+func (s *Streams) Of(vhost, name string) *Meter {
+	m, _ := s.meters.LoadOrStore(streamName{vhost, name}, &Meter{})
+	return m.(*Meter)
+}
+
+// Forget drops the meter of a stream that was deleted.
+func (s *Streams) Forget(vhost, name string) { s.meters.Delete(streamName{vhost, name}) }
+
+// All returns the counts of the streams that were read here, without rates.
+func (s *Streams) All() (all []info.QueueTraffic) {
+	for key, m := range s.meters.Range {
+		n := key.(streamName)
+		all = append(all, info.QueueTraffic{Type: "stream", VHost: n.vhost, Name: n.name, Messages: m.(*Meter).counted()})
+	}
+	slices.SortFunc(all, func(a, b info.QueueTraffic) int {
+		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name))
+	})
+	return all
+}

@@ -1,0 +1,277 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/metadata/base/clock"
+)
+
+// Meter counts what one channel does, or does with one exchange. Its methods may be called from any goroutine, and on nil.
+type Meter struct {
+	key    key
+	counts [info.Deeds]atomic.Uint64
+	sizes  sizes
+	told   Tally // of counts, what is in the sum of key
+	window Window
+
+	forgotten atomic.Bool
+	protocol  *Tally // of the register, which locks it; nil: none
+}
+
+// Forgotten reports whether the meter's exchange or virtual host was deleted. Such a meter counts in no sum.
+func (m *Meter) Forgotten() bool { return m.forgotten.Load() }
+
+// Count adds n.
+func (m *Meter) Count(d info.Deed, n int) {
+	if m != nil && n > 0 {
+		m.counts[d].Add(uint64(n))
+	}
+}
+
+func (m *Meter) tally() (t Tally) {
+	for i := range t {
+		t[i] = m.counts[i].Load()
+	}
+	return t
+}
+
+// key names a sum: of a virtual host, or of an exchange.
+type key struct {
+	vhost, exchange string
+	ofExchange      bool
+}
+
+type sum struct {
+	tally  Tally
+	window Window
+}
+
+// Register knows all meters of a node and sums them up. Its methods may be called from any goroutine.
+type Register struct {
+	// Clock is this machine's, unless it is set before the register is used.
+	Clock clock.Source
+	// Node counts what comes and goes on the node, but for channels, which Channel and Close count.
+	Node *Meter
+	// Deaths are of the queues whose masters are here.
+	Deaths Deaths
+	// Defects counts how often a queue or its ring has seen something that its protocol excludes.
+	Defects atomic.Uint64
+	// Streams and queueTypes count deliveries and acknowledgements once more.
+	Streams    Streams
+	queueTypes map[string]*ByQueueType // by info.GlobalLabel; it never changes
+
+	mu     sync.Mutex
+	open   map[*Meter]struct{}
+	sums   map[key]*sum
+	closed info.Sizes // of the meters that are closed
+
+	protocols map[string]*Tally
+
+	ofExchange map[key]map[*Meter]struct{} // those of open that count for an exchange
+}
+
+// NewRegister makes a register.
+func NewRegister() *Register {
+	r := &Register{Clock: clock.Lone(time.Now), open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
+	r.Node = r.meter(key{})
+	r.protocols = map[string]*Tally{}
+	for _, name := range info.ProtocolLabels() {
+		r.protocols[name] = &Tally{}
+	}
+	r.queueTypes = map[string]*ByQueueType{}
+	for _, name := range info.GlobalLabels() {
+		r.queueTypes[name] = &ByQueueType{}
+	}
+	return r
+}
+
+// Channel opens the meter of a channel. Every meter has to be closed.
+func (r *Register) Channel(vhost string) *Meter {
+	r.Node.Count(info.ChannelCreated, 1)
+	return r.meter(key{vhost: vhost})
+}
+
+// Attribute has a new meter of a channel count for a protocol, too; see info.ProtocolLabel.
+func (r *Register) Attribute(m *Meter, protocol string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m.protocol = r.protocols[protocol]
+}
+
+// Protocols returns what the clients of each protocol have done, without rates.
+func (r *Register) Protocols() (all []info.ProtocolTraffic) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for m := range r.open {
+		r.add(m)
+	}
+	for _, name := range info.ProtocolLabels() {
+		all = append(all, info.ProtocolTraffic{Protocol: name, Messages: new(Window).Messages(r.protocols[name])})
+	}
+	return all
+}
+
+// Exchange opens the meter of what a channel publishes to an exchange.
+func (r *Register) Exchange(vhost, exchange string) *Meter {
+	return r.meter(key{vhost, exchange, true})
+}
+
+func (r *Register) meter(k key) *Meter {
+	m := &Meter{key: k}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open[m] = struct{}{}
+	if k.ofExchange {
+		if r.ofExchange[k] == nil {
+			r.ofExchange[k] = map[*Meter]struct{}{}
+		}
+		r.ofExchange[k][m] = struct{}{}
+	}
+	return m
+}
+
+// Close ends a meter; the sums keep what it counted.
+func (r *Register) Close(m *Meter) {
+	if !m.key.ofExchange {
+		r.Node.Count(info.ChannelClosed, 1)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.add(m)
+	if _, open := r.open[m]; open {
+		m.sizes.addTo(&r.closed)
+	}
+	delete(r.open, m)
+	delete(r.ofExchange[m.key], m)
+	if len(r.ofExchange[m.key]) == 0 {
+		delete(r.ofExchange, m.key)
+	}
+}
+
+// add brings a meter's sum up to date. It is called with mu held.
+func (r *Register) add(m *Meter) {
+	t, told := m.tally(), m.told
+	if t == told {
+		return
+	}
+	m.told = t
+	if m.protocol != nil {
+		m.protocol.advance(&told, &t)
+	}
+	if m.Forgotten() {
+		return
+	}
+	s := r.sums[m.key]
+	if s == nil {
+		s = &sum{}
+		s.window.Roll(r.Clock.Time(), &s.tally)
+		r.sums[m.key] = s
+	}
+	s.tally.advance(&told, &t)
+}
+
+// advance adds what was counted between two tallies.
+func (t *Tally) advance(from, to *Tally) {
+	for i := range t {
+		t[i] += to[i] - from[i]
+	}
+}
+
+// Forget drops the sum of an exchange that was deleted, and closes its meters, which would begin the sum again.
+func (r *Register) Forget(vhost, exchange string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forget(key{vhost, exchange, true})
+}
+
+func (r *Register) forget(k key) {
+	delete(r.sums, k)
+	for m := range r.ofExchange[k] {
+		m.forgotten.Store(true)
+		delete(r.open, m)
+	}
+	delete(r.ofExchange, k)
+}
+
+// ForgetVHost is Forget for a virtual host and all its exchanges.
+func (r *Register) ForgetVHost(vhost string) {
+	r.Keep(func(other, _ string) bool { return other != vhost })
+}
+
+// Keep forgets all that does not exist. A virtual host is asked for with the empty name of its default exchange.
+func (r *Register) Keep(exists func(vhost, exchange string) bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	gone := func(k key) bool { return k != r.Node.key && !exists(k.vhost, k.exchange) }
+	for m := range r.open {
+		if gone(m.key) {
+			m.forgotten.Store(true) // that of a channel stays open, since it also counts for its protocol
+			r.forget(m.key)
+		}
+	}
+	for k := range r.sums {
+		if gone(k) {
+			r.forget(k)
+		}
+	}
+}
+
+// Run measures rates until ctx ends.
+func (r *Register) Run(ctx context.Context) {
+	tick := time.NewTicker(windowMillis * time.Millisecond)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			r.roll(r.Clock.Time())
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (r *Register) roll(now clock.Even) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for m := range r.open {
+		r.add(m)
+		m.window.Roll(now, &m.told)
+	}
+	for _, s := range r.sums {
+		s.window.Roll(now, &s.tally)
+	}
+}
+
+// Messages returns what a meter has counted.
+func (r *Register) Messages(m *Meter) info.Messages {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.add(m)
+	return m.window.Messages(&m.told).Dated(m.window.Since(), r.Clock.Calendar())
+}
+
+// Sums returns what the node's clients have done, by virtual host and exchange.
+func (r *Register) Sums() []info.Traffic {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for m := range r.open {
+		r.add(m)
+	}
+	out := make([]info.Traffic, 0, len(r.sums))
+	for k, s := range r.sums {
+		if k == (key{}) {
+			continue
+		}
+		out = append(out, info.Traffic{VHost: k.vhost, OfExchange: k.ofExchange, Exchange: k.exchange, Messages: s.window.Messages(&s.tally).Dated(s.window.Since(), r.Clock.Calendar())})
+	}
+	slices.SortFunc(out, func(a, b info.Traffic) int {
+		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Exchange, b.Exchange))
+	})
+	return out
+}

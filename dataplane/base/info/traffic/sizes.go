@@ -1,0 +1,44 @@
+package traffic
+
+import (
+	"sync/atomic"
+
+	"warren/dataplane/base/info"
+)
+
+// sizes are counted for each meter, so that publishers share no counter.
+type sizes struct {
+	counts [len(info.SizeBounds) + 1]atomic.Uint64
+	bytes  atomic.Uint64
+}
+
+func (s *sizes) addTo(sum *info.Sizes) {
+	for i := range s.counts {
+		sum.Counts[i] += s.counts[i].Load()
+	}
+	sum.Bytes += s.bytes.Load()
+}
+
+// CountSize notes the size of a message that was published.
+func (m *Meter) CountSize(bytes int) {
+	if m == nil {
+		return
+	}
+	class := 0
+	for class < len(info.SizeBounds) && bytes > info.SizeBounds[class] {
+		class++
+	}
+	m.sizes.counts[class].Add(1)
+	m.sizes.bytes.Add(uint64(bytes))
+}
+
+// Sizes returns what all meters have noted, closed ones too.
+func (r *Register) Sizes() info.Sizes {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	sum := r.closed
+	for m := range r.open {
+		m.sizes.addTo(&sum)
+	}
+	return sum
+}

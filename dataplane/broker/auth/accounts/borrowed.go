@@ -1,0 +1,39 @@
+package accounts
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/config"
+	"warren/metadata/parameter"
+)
+
+// CheckBorrowed returns an error if the address of a shovel or upstream logs in with something that a node has and the address's author
+// lacks: the node's key files, or its place on the loopback interface. Only administrators may use such an address. The host makes no
+// difference, because any name or address may lead back to the node.
+func CheckBorrowed(cfg *config.Config, u parameter.URI) error {
+	if cfg.Auth.GuardKeyFiles && u.Options().KeyFile != "" {
+		return errors.New("it names a certfile or keyfile of the node; to let policymakers use those, set warren.key_files = policymaker")
+	}
+	anonymous, _ := cfg.AMQP10.Anonymous()
+	user, password := u.Login(anonymous)
+	return CheckBorrowedUser(cfg, user, password)
+}
+
+// CheckBorrowedUser is the part of CheckBorrowed that concerns loopback_users. It compares names as a directory would, since one may check
+// the login.
+func CheckBorrowedUser(cfg *config.Config, user, password string) error {
+	i := slices.IndexFunc(cfg.LoopbackUsers, func(name string) bool { return directoryName(name) == directoryName(user) })
+	if user == "" || i < 0 {
+		return nil
+	}
+	name := cfg.LoopbackUsers[i]
+	if (rights.Loopback{PrivateGuest: cfg.PrivateGuest}).Exempts(name, password) {
+		return nil
+	}
+	return fmt.Errorf("it logs in as '%s', whom loopback_users admits only from a node's own host; give the address another user, "+
+		"or set loopback_users.%s = false to admit that user from anywhere", name, strings.ReplaceAll(name, ".", `\.`))
+}

@@ -1,0 +1,81 @@
+package accounts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/auth/tokens"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
+)
+
+// issuer accepts access tokens as passwords.
+type issuer struct{ verifier *tokens.Verifier }
+
+func newIssuer(cfg config.OAuth2, log *slog.Logger) (*issuer, error) {
+	v, err := tokens.New(cfg, log)
+	return &issuer{v}, err
+}
+
+func (i *issuer) logIn(ctx context.Context, _, password string, _ Device) (*Account, error) {
+	if !tokens.IsToken(password) {
+		return nil, nil
+	}
+	token, err := i.verifier.Verify(ctx, password)
+	if err != nil {
+		return nil, err
+	}
+	h := &holder{verifier: i.verifier}
+	h.token.Store(&heldToken{Token: token})
+	return &Account{Name: token.User, Tags: token.Tags, Rights: h, Pass: h}, nil
+}
+
+// holder is who has logged in with a token.
+type holder struct {
+	verifier *tokens.Verifier
+	token    atomic.Pointer[heldToken]
+}
+
+// heldToken keeps answers with the token that gave them, so that none outlives a renewal.
+type heldToken struct {
+	*tokens.Token
+	answers answers
+}
+
+// Allows implements door.Rights.
+func (h *holder) Allows(q door.Question) bool {
+	token := h.token.Load()
+	if token.answers.has(q) {
+		return true
+	}
+	if !time.Now().Before(token.Expires) || !token.Allows(q) {
+		return false
+	}
+	token.answers.add(q, token.Expires)
+	return true
+}
+
+// Expires implements door.Pass.
+func (h *holder) Expires() time.Time { return h.token.Load().Expires }
+
+// Renew implements door.Pass.
+func (h *holder) Renew(ctx context.Context, secret string) error {
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	if !tokens.IsToken(secret) {
+		return errors.New("it is not an access token")
+	}
+	token, err := h.verifier.Verify(ctx, secret)
+	if err != nil {
+		return err
+	}
+	if old := h.token.Load().User; token.User != old {
+		return fmt.Errorf("the new token belongs to another user: %s instead of %s", token.User, old)
+	}
+	h.token.Store(&heldToken{Token: token})
+	return nil
+}

@@ -1,0 +1,263 @@
+package accounts
+
+import (
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/broker/config"
+	"warren/metadata/base/retry"
+)
+
+const (
+	// probeEvery is how often a service is tried, and probeIssuerEvery an issuer of tokens that answers.
+	probeEvery       = 10 * time.Second
+	probeIssuerEvery = time.Minute
+	// probePause is the least time between two probes, however many logins fail and however many checks ask.
+	probePause = time.Second
+	// probeWait is how long a check waits for a probe. After that, the last result holds.
+	probeWait = 250 * time.Millisecond
+	// hangingFrom is after how long a request that fails has hung.
+	hangingFrom = time.Second
+)
+
+// Reach says whom the fault of a service keeps from logging in.
+type Reach int
+
+// The reaches of faults.
+const (
+	Nobody    Reach = iota // the issuer does not answer, and its keys are known
+	SomeUsers              // those of one of several issuers
+	AllUsers               // of that service
+)
+
+// Fault is a service of auth_backends that cannot be used.
+type Fault struct {
+	Service string
+	Reason  string
+	Reach   Reach
+}
+
+// history is what the questions of real clients have come to.
+type history struct {
+	failing  bool // the last one has failed
+	failed   time.Time
+	failure  error     // the last
+	answered time.Time // last
+}
+
+// watch is what a node knows of whether a service works. Only probes decide that: a login can fail for reasons of its
+// own, and a node that is reported as out of service gets no logins that would show the recovery.
+type watch struct {
+	wanted chan struct{} // has a value if somebody wants a probe soon
+
+	mu      sync.Mutex
+	clients history
+	fault   *Fault
+	changed time.Time     // when the present fault began, or the last one ended
+	hanging time.Time     // until when the service is expected to hang
+	probed  time.Time     // when the last probe began that has ended
+	ended   chan struct{} // closed when the next probe ends
+}
+
+func newWatch() *watch { return &watch{wanted: make(chan struct{}, 1), ended: make(chan struct{})} }
+
+func (w *watch) want() {
+	select {
+	case w.wanted <- struct{}{}:
+	default:
+	}
+}
+
+// note takes the outcome of a client's question.
+func (w *watch) note(began time.Time, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.noteWait(began, err)
+	w.clients.failing = err != nil
+	if err != nil {
+		w.clients.failed, w.clients.failure = time.Now(), err
+	} else {
+		w.clients.answered = time.Now()
+	}
+	if w.clients.failing != (w.fault != nil && w.fault.Reach == AllUsers) {
+		w.want()
+	}
+}
+
+// noteWait takes the outcome of any request. The caller holds mu.
+func (w *watch) noteWait(began time.Time, err error) {
+	if took := time.Since(began); err == nil {
+		w.hanging = time.Time{}
+	} else if took >= hangingFrom {
+		w.hanging = time.Now().Add(probeEvery + maxWait + probePause) // until the next probe has ended
+	}
+}
+
+// hangs says whether a question would probably make its client wait in vain.
+func (w *watch) hangs() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Now().Before(w.hanging)
+}
+
+// awaySince is since when a question that has just failed counts as unanswered. first is its first failure since its
+// last answer, or zero. An outage counts from its beginning, also for a client that was idle then.
+func (w *watch) awaySince(first time.Time) time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case w.fault != nil:
+		return w.changed
+	case first.IsZero(), first.Before(w.changed): // the latter was in an earlier outage
+		return time.Now()
+	}
+	return first
+}
+
+// Watch probes the services until ctx ends.
+func (c *Checker) Watch(ctx context.Context) {
+	var watching sync.WaitGroup
+	for _, a := range c.services {
+		watching.Go(func() { a.keepProbing(ctx) })
+	}
+	watching.Wait()
+}
+
+func (a *asked) keepProbing(ctx context.Context) {
+	for ctx.Err() == nil {
+		a.probe(ctx)
+		retry.Sleep(ctx, probePause)
+		select {
+		case <-time.After(a.interval() - probePause):
+		case <-a.watch.wanted:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (a *asked) interval() time.Duration {
+	a.watch.mu.Lock()
+	defer a.watch.mu.Unlock()
+	if a.name == config.BackendOAuth2 && a.watch.fault == nil {
+		return probeIssuerEvery
+	}
+	return probeEvery
+}
+
+// urlSecrets matches a URL, with its scheme, host and path as groups. Its user and its query may hold secrets.
+var urlSecrets = regexp.MustCompile(`(https?://)(?:[^/\s]*@)?([^?\s"]*)(?:\?[^\s"]*)?`)
+
+func (a *asked) probe(ctx context.Context) {
+	w, began := a.watch, time.Now()
+	w.mu.Lock()
+	clients, before := w.clients, w.fault
+	clients.failing = clients.failing && clients.failed.After(w.probed) || before != nil
+	w.mu.Unlock()
+	probing, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	reach, err := a.service.probe(probing, clients)
+	if ctx.Err() != nil {
+		return
+	}
+	var fault *Fault
+	if err != nil {
+		fault = &Fault{Service: a.name, Reason: urlSecrets.ReplaceAllString(err.Error(), "$1$2"), Reach: reach}
+	}
+	switch {
+	case fault != nil && before == nil:
+		a.log.Warn("authentication service unavailable", "service", a.name, "error", fault.Reason)
+	case fault == nil && before != nil:
+		a.log.Info("authentication service available again", "service", a.name)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if (fault == nil) != (before == nil) {
+		w.changed = time.Now()
+	}
+	w.noteWait(began, err)
+	w.fault, w.probed = fault, began
+	close(w.ended)
+	w.ended = make(chan struct{})
+}
+
+// refresh asks for a probe if the last one is not recent, and returns what is closed at its end; nil: there is no need.
+func (a *asked) refresh() <-chan struct{} {
+	w, recent := a.watch, a.interval()/5
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.probed) < recent && (w.fault != nil || !w.clients.failed.After(w.probed)) {
+		return nil
+	}
+	w.want()
+	return w.ended
+}
+
+// Proven says whether probes that began during the call have shown that somebody could log in. It is false if they
+// have not ended when ctx does.
+func (c *Checker) Proven(ctx context.Context) bool {
+	began, works := time.Now(), map[string]bool{config.BackendInternal: true}
+	for _, a := range c.services {
+		a.watch.want()
+	}
+	for name, a := range c.services {
+		works[name] = a.watch.worksAfter(ctx, began)
+	}
+	return slices.ContainsFunc(c.backends, func(b config.AuthBackend) bool { return works[b.Authn] && works[b.Authz] })
+}
+
+func (w *watch) worksAfter(ctx context.Context, began time.Time) bool {
+	for {
+		w.mu.Lock()
+		probed, fault, ended := w.probed, w.fault, w.ended
+		w.mu.Unlock()
+		if !probed.Before(began) {
+			return fault == nil || fault.Reach != AllUsers
+		}
+		if ctx.Err() != nil {
+			return false
+		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Faults lists the services that cannot be used, while Watch runs. shut says that no entry of auth_backends is left
+// with which anybody could log in.
+func (c *Checker) Faults(ctx context.Context) (faults []Fault, shut bool) {
+	timeout := probeWait
+	if end, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(end)/4)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var probes []<-chan struct{}
+	for _, a := range c.services {
+		if ended := a.refresh(); ended != nil {
+			probes = append(probes, ended)
+		}
+	}
+	for _, ended := range probes {
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
+	}
+	down := map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(c.services)) {
+		w := c.services[name].watch
+		w.mu.Lock()
+		if w.fault != nil {
+			faults = append(faults, *w.fault)
+			down[name] = w.fault.Reach == AllUsers
+		}
+		w.mu.Unlock()
+	}
+	works := func(b config.AuthBackend) bool { return !down[b.Authn] && !down[b.Authz] }
+	return faults, len(faults) > 0 && !slices.ContainsFunc(c.backends, works)
+}

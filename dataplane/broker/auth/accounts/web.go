@@ -1,0 +1,146 @@
+package accounts
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/dataplane/broker/auth/clienttls"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
+)
+
+// web asks an HTTP service as RabbitMQ's plugin does. Its answer begins with allow or deny.
+type web struct {
+	cfg    config.AuthHTTP
+	client *http.Client
+	asked  *asked
+	// authorises: it is asked about permissions, too.
+	authorises bool
+
+	// These belong to probe.
+	tried, answersStrangers bool
+	takesOptions            map[string]bool // the paths that have ever answered OPTIONS
+}
+
+// newWeb uses no proxy from the environment, and follows no redirection: a password goes to the configured address only.
+func newWeb(auth config.Auth, a *asked) (*web, error) {
+	cfg := auth.HTTP
+	secure, err := clienttls.OpenService("auth_http.ssl_options", auth.HTTPTLS, a.log)
+	if err != nil {
+		return nil, err
+	}
+	authorises := slices.ContainsFunc(auth.Backends, func(b config.AuthBackend) bool { return b.Authz == config.BackendHTTP })
+	return &web{cfg: cfg, asked: a, authorises: authorises, takesOptions: map[string]bool{}, client: &http.Client{
+		Transport: secure.Transport(&http.Transport{
+			DialContext:         (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext,
+			MaxIdleConnsPerHost: maxAsking, IdleConnTimeout: time.Minute,
+		}),
+		Timeout:       cfg.Timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}, nil
+}
+
+func (w *web) logIn(ctx context.Context, name, password string, from Device) (*Account, error) {
+	values := url.Values{"username": {name}}
+	if password != "" {
+		values.Set("password", password)
+	}
+	if from.ClientID != "" {
+		values.Set("client_id", from.ClientID)
+	}
+	if from.VHost != "" {
+		values.Set("vhost", from.VHost)
+	}
+	tags, ok, err := w.ask(ctx, w.cfg.UserPath, values)
+	if err != nil || !ok {
+		return nil, err
+	}
+	return &Account{Name: name, Tags: tags, Rights: w.rights(name, tags)}, nil
+}
+
+// rights are those of a user, whose tags the service is told with each question.
+func (w *web) rights(name string, tags []string) *serviceRights {
+	joined := strings.Join(tags, " ")
+	return &serviceRights{asked: w.asked, name: name, identity: joined, decide: func(ctx context.Context, q door.Question) (bool, error) {
+		path, values := w.question(name, joined, q)
+		_, ok, err := w.ask(ctx, path, values)
+		if refusesByStatus(err) {
+			w.asked.log.Warn("permission refused by the authorisation service", "service", w.asked.name, "user", name, "error", err)
+			return false, nil
+		}
+		return ok, err
+	}}
+}
+
+// denial matches an answer whose first word is deny, also in quotes or with a reason.
+var denial = regexp.MustCompile(`(?i)^\W*(deny|denied)`)
+
+// ask returns the words after allow: a user's tags.
+func (w *web) ask(ctx context.Context, path string, values url.Values) (more []string, ok bool, err error) {
+	form := values.Encode()
+	method, target, body := http.MethodGet, path, io.Reader(nil)
+	switch {
+	case w.cfg.Post:
+		method, body = http.MethodPost, strings.NewReader(form)
+	case strings.Contains(target, "?"):
+		target += "&" + form
+	default:
+		target += "?" + form
+	}
+	request, err := http.NewRequestWithContext(ctx, method, target, body)
+	if err != nil {
+		return nil, false, fmt.Errorf("ask %s: the URL is not valid", path) // err would show the password
+	}
+	if w.cfg.Post {
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	answer, err := w.client.Do(request)
+	if err != nil {
+		if e, ok := err.(*url.Error); ok { // it has the URL, and so the password
+			err = e.Err
+		}
+		return nil, false, fmt.Errorf("ask %s: %w", path, err)
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(answer.Body, 4096))
+	if err != nil {
+		return nil, false, fmt.Errorf("read the answer of %s: %w", path, err)
+	}
+	switch words := append(strings.Fields(strings.ToLower(string(text))), ""); {
+	case denial.Match(text): // under any status: no proxy says that for a service that is away
+		return nil, false, nil
+	case words[0] == "allow" && (answer.StatusCode == http.StatusOK || answer.StatusCode == http.StatusCreated):
+		return slices.Clip(words[1 : len(words)-1]), true, nil
+	}
+	return nil, false, &oddAnswer{path, answer.StatusCode}
+}
+
+// question is where and how the service is asked.
+func (w *web) question(name, tags string, q door.Question) (path string, values url.Values) {
+	values = url.Values{"username": {name}, "vhost": {q.VHost}, "tags": {tags}}
+	if q.ClientID != "" {
+		values.Set(clientIDVariable(q), q.ClientID)
+	}
+	if q.Kind == door.KindVHost {
+		values.Set("ip", q.Address)
+		return w.cfg.VHostPath, values
+	}
+	values.Set("resource", q.Kind)
+	values.Set("name", q.Name)
+	values.Set("permission", q.Permission)
+	if q.Kind != door.KindTopic {
+		return w.cfg.ResourcePath, values
+	}
+	values.Set("routing_key", q.RoutingKey)
+	values.Set("variable_map.username", name)
+	values.Set("variable_map.vhost", q.VHost)
+	return w.cfg.TopicPath, values
+}

@@ -1,0 +1,124 @@
+package clienttls
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/stall"
+)
+
+// directory holds what the files of a directory say, and reads them again when they change.
+type directory[T any] struct {
+	path  string
+	parse func(content []byte) ([]T, error)
+	keep  onFault
+	log   *slog.Logger
+
+	mu     sync.Mutex
+	looked time.Time
+	seen   map[string]stamp
+	byFile map[string][]T
+	items  []T
+	faults map[string]fault // by file; it is replaced, never changed
+}
+
+// fault is why a file cannot be used.
+type fault struct {
+	err error
+	// bridged: the file was whole earlier, and what it held then stays in effect.
+	bridged bool
+}
+
+// onFault says what becomes of the content of a file or directory that can no longer be read. The safe choice is to
+// drop what lets clients in, and to keep what shuts them out.
+type onFault bool
+
+const (
+	dropLast onFault = false
+	keepLast onFault = true
+)
+
+func openDirectory[T any](path string, parse func([]byte) ([]T, error), keep onFault, log *slog.Logger) (*directory[T], error) {
+	d := &directory[T]{path: path, parse: parse, keep: keep, log: log, looked: time.Now()}
+	return d, d.reload(atStart)
+}
+
+// current looks at the directory at most once in lookInterval.
+func (d *directory[T]) current() []T {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.looked) >= lookInterval {
+		d.looked = time.Now()
+		if err := d.reload(inService); err != nil && d.seen != nil {
+			d.log.Error("cannot read a directory of certificates or revocation lists", "error", err)
+			d.seen = nil
+			if d.keep == dropLast {
+				d.items = nil
+			}
+		}
+	}
+	return d.items
+}
+
+// currentFaults are those that current has found.
+func (d *directory[T]) currentFaults() map[string]fault {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.faults
+}
+
+func (d *directory[T]) reload(from disk) error {
+	entries, err := from.readDir(d.path)
+	if err != nil {
+		return fmt.Errorf("list the directory: %w", err)
+	}
+	seen := map[string]stamp{}
+	for _, e := range entries {
+		name := filepath.Join(d.path, e.Name())
+		if info, err := from.stat(name); err == nil && info.Mode().IsRegular() { // Stat follows the links of c_rehash and Kubernetes
+			seen[name] = from.stampOf(name)
+		} else if err != nil { // a link that leads nowhere is reported below
+			seen[name] = stamp{}
+		} else if info.IsDir() && d.keep == keepLast && !strings.HasPrefix(e.Name(), ".") { // Kubernetes has ..data
+			seen[name] = stamp{} // reported, too: lists in it would be passed over
+		}
+	}
+	if d.seen != nil && maps.Equal(seen, d.seen) {
+		return nil
+	}
+	last, lastFaults := d.byFile, d.faults
+	d.faults = map[string]fault{}
+	d.seen, d.byFile, d.items = seen, map[string][]T{}, nil
+	for name := range seen {
+		var items []T
+		content, err := from.readFile(name)
+		if errors.Is(err, stall.ErrNoAnswer) { // the file may be good, and need not change again
+			seen[name] = stamp{}
+		}
+		if err == nil {
+			items, err = d.parse(content)
+		}
+		d.byFile[name] = items
+		if err != nil && d.keep == keepLast {
+			d.log.Error("cannot use a file of revocation lists; what it last held stays in effect", "file", name, "error", err)
+			was, faulty := lastFaults[name]
+			d.faults[name] = fault{err: err, bridged: len(last[name]) > 0 && (!faulty || was.bridged)}
+			if len(last[name]) > 0 {
+				d.byFile[name] = last[name]
+				items = slices.Concat(items, last[name])
+			}
+		} else if err != nil {
+			d.log.Warn("file left out", "file", name, "error", err)
+			d.faults[name] = fault{err: err}
+		}
+		d.items = append(d.items, items...)
+	}
+	return nil
+}

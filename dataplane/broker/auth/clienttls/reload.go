@@ -1,0 +1,65 @@
+package clienttls
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/stall"
+	"warren/dataplane/broker/config"
+)
+
+// lookInterval is how often at most the files are looked at.
+const lookInterval = time.Second
+
+// reloading is a configuration that follows its files.
+type reloading struct {
+	options config.ClientTLS
+	log     *slog.Logger
+	read    func(disk) (*tls.Config, error)
+
+	mu      sync.Mutex
+	current *tls.Config
+	looked  time.Time
+	seen    [3]stamp // of the files that current was read from, or that could not be used
+}
+
+// start reads the files for the first time.
+func (f *reloading) start(read func(disk) (*tls.Config, error)) (err error) {
+	f.read, f.seen, f.looked = read, atStart.stamps(f.options), time.Now()
+	f.current, err = read(atStart)
+	return err
+}
+
+// newest reads the files again if they have changed.
+func (f *reloading) newest(now time.Time) *tls.Config {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if now.Sub(f.looked) < lookInterval {
+		return f.current
+	}
+	f.looked = now
+	seen := inService.stamps(f.options)
+	if seen == f.seen {
+		return f.current
+	}
+	f.seen = seen
+	changed, err := f.read(inService)
+	if errors.Is(err, stall.ErrNoAnswer) { // the files may be good, and need not change again
+		f.seen = [3]stamp{}
+	}
+	if err != nil {
+		f.log.Error("cannot load the changed TLS files; keeping the previous certificates", "error", err)
+		return f.current
+	}
+	f.log.Info("TLS certificates reloaded", "file", cmp.Or(f.options.CertFile, f.options.CACertFile))
+	f.current = changed
+	return f.current
+}
+
+func (d disk) stamps(o config.ClientTLS) [3]stamp {
+	return [3]stamp{d.stampOf(o.CACertFile), d.stampOf(o.CertFile), d.stampOf(o.KeyFile)}
+}

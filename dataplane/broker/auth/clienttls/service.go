@@ -1,0 +1,90 @@
+package clienttls
+
+import (
+	"cmp"
+	"crypto/tls"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/broker/config"
+)
+
+// Service is what the node connects with to a service that checks logins. It reads changed files again. Its methods may
+// be called from any goroutine.
+type Service struct{ reloading }
+
+// OpenService reads the files. group begins the keys that errors name.
+func OpenService(group string, o config.ServiceTLS, log *slog.Logger) (*Service, error) {
+	o.KeyFile = cmp.Or(o.KeyFile, o.CertFile)
+	revoked, err := newRevocation(o.ClientTLS, log)
+	if err != nil {
+		return nil, err
+	}
+	s := &Service{reloading{options: o.ClientTLS, log: log}}
+	if err := s.start(func(d disk) (*tls.Config, error) { return d.serviceConfig(group, o, revoked, log) }); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Config is for the next connection. The caller does not change it.
+func (s *Service) Config() *tls.Config { return s.newest(time.Now()) }
+
+// Transport makes the connections of an HTTP client like its pattern, with the newest files.
+func (s *Service) Transport(pattern *http.Transport) *Transport {
+	pattern.TLSClientConfig = s.Config() // or its first clone would set HTTP/2 up
+	return &Transport{Pattern: pattern, service: s}
+}
+
+// Transport is an http.RoundTripper.
+type Transport struct {
+	Pattern *http.Transport
+	service *Service
+
+	mu      sync.Mutex
+	current *http.Transport
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	secure := t.service.Config()
+	t.mu.Lock()
+	if t.current == nil || t.current.TLSClientConfig != secure { // idle connections of the old one time out
+		t.current = t.Pattern.Clone()
+		t.current.TLSClientConfig = secure
+	}
+	current := t.current
+	t.mu.Unlock()
+	answer, err := current.RoundTrip(r)
+	return answer, reissue.Explain(err)
+}
+
+func (d disk) serviceConfig(group string, o config.ServiceTLS, revoked *revocation, log *slog.Logger) (*tls.Config, error) {
+	c := &tls.Config{
+		MinVersion: o.MinVersion, MaxVersion: o.MaxVersion, CipherSuites: o.Ciphers, ServerName: o.ServerName, InsecureSkipVerify: o.SkipVerify,
+	}
+	pool, text, err := d.authorities(group, o.CACertFile)
+	if err != nil {
+		return nil, err
+	}
+	c.RootCAs = pool
+	if o.CertFile != "" {
+		own, err := d.keyPair(group, o.ClientTLS)
+		if err != nil {
+			return nil, err
+		}
+		c.Certificates = []tls.Certificate{own}
+	}
+	reportMisplacedLists(o.CACertFile, text, log)
+	inPool := authorityCertificates(text)
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		if err := checkDepth(group, s.VerifiedChains, o.Depth); err != nil {
+			return err
+		}
+		return revoked.check(s.VerifiedChains, inPool...)
+	}
+	return c, nil
+}

@@ -1,0 +1,173 @@
+package tokens
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/files/textfile"
+	"warren/dataplane/broker/auth/clienttls"
+	"warren/dataplane/broker/config"
+)
+
+const (
+	// keysLast is how long keys are used before the issuer is asked whether they still hold.
+	keysLast = time.Hour
+	// keysPause is the least time between two questions to the issuer, whatever tokens name as their keys.
+	keysPause = 10 * time.Second
+	// fetchTimeout bounds a question to the issuer.
+	fetchTimeout = 5 * time.Second
+	maxDocument  = 1 << 20 // bytes of an issuer's answer
+	maxKeys      = 1000
+)
+
+// ErrKeys: the issuer of the tokens could not be asked for its keys.
+var ErrKeys = errors.New("the issuer's keys are unavailable")
+
+// keys are those that tokens may be signed with: from files, and the issuer's. Who needs an issuer's key that is known does not wait.
+type keys struct {
+	cfg    config.OAuth2
+	log    *slog.Logger
+	client *http.Client
+	own    map[string]any // from files
+	asking chan struct{}  // held by who asks the issuer
+
+	mu      sync.Mutex
+	issued  publication
+	got     time.Time // issued
+	asked   time.Time // the last attempt
+	failure error     // of the last attempt
+}
+
+func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
+	k := &keys{cfg: cfg, log: log, own: map[string]any{}, asking: make(chan struct{}, 1)}
+	for name, path := range cfg.SigningKeys {
+		text, err := textfile.Read(path)
+		if err != nil {
+			return nil, fmt.Errorf("auth_oauth2.signing_keys.%s: %w", name, err)
+		}
+		if k.own[name], err = publicKey(text); err != nil {
+			return nil, fmt.Errorf("auth_oauth2.signing_keys.%s: read %s: %w", name, path, err)
+		}
+	}
+	secure, err := clienttls.OpenService("auth_oauth2.https", cfg.TLS.WithCA(cfg.CAFile), log)
+	if err != nil {
+		return nil, err
+	}
+	k.client = &http.Client{
+		Transport: secure.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}), Timeout: fetchTimeout,
+		CheckRedirect: func(r *http.Request, via []*http.Request) error {
+			if r.URL.Scheme != "https" || len(via) > 3 {
+				return errors.New("the issuer redirects to a URL without TLS, or too many times")
+			}
+			return nil
+		},
+	}
+	return k, nil
+}
+
+// publicKey reads a PEM file with a public key or a certificate.
+func publicKey(text []byte) (any, error) {
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil, errors.New("it is not a PEM file")
+	}
+	switch block.Type {
+	case "CERTIFICATE":
+		cert, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil, fmt.Errorf("%w; a file with the public key alone will do (openssl x509 -pubkey -noout)", err)
+		}
+		return cert.PublicKey, nil
+	case "RSA PUBLIC KEY":
+		return x509.ParsePKCS1PublicKey(block.Bytes)
+	case "PUBLIC KEY":
+		return x509.ParsePKIXPublicKey(block.Bytes)
+	}
+	return nil, fmt.Errorf("it has a %s, not a public key", strings.ToLower(block.Type))
+}
+
+// find returns the key with an id.
+func (k *keys) find(ctx context.Context, id string) (any, error) {
+	if key := k.own[id]; key != nil {
+		return key, nil
+	}
+	if k.cfg.Issuer == "" && k.cfg.JWKS == "" {
+		return nil, fmt.Errorf("there is no auth_oauth2.signing_keys.%s, with which the token is signed", clip(id))
+	}
+	key, current, _ := k.look(id)
+	if key != nil && current {
+		return key, nil
+	}
+	if key != nil { // who comes first asks whether it still holds
+		select {
+		case k.asking <- struct{}{}:
+		default:
+			return key, nil
+		}
+	} else {
+		select {
+		case k.asking <- struct{}{}:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("%w: %w", ErrKeys, ctx.Err())
+		}
+	}
+	defer func() { <-k.asking }()
+	if key, current, _ := k.look(id); key != nil && current {
+		return key, nil
+	}
+	k.refresh(ctx)
+	key, _, err := k.look(id)
+	switch {
+	case key != nil:
+		return key, nil
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrKeys, err)
+	}
+	if why := k.published().unreadable[id]; why != nil {
+		return nil, fmt.Errorf("the issuer's key %q, with which the token is signed, cannot be read: %w", clip(id), why)
+	}
+	return nil, fmt.Errorf("the issuer has no key %q, with which the token is signed", clip(id))
+}
+
+func (k *keys) look(id string) (key any, current bool, failure error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.issued.keys[id], time.Since(k.got) < keysLast, k.failure
+}
+
+// published returns the issuer's last answer.
+func (k *keys) published() publication {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.issued
+}
+
+// refresh asks the issuer, unless that was done a moment ago. Keys that are known stay if it does not answer. The caller holds asking.
+func (k *keys) refresh(ctx context.Context) {
+	k.mu.Lock()
+	recent := !k.asked.IsZero() && time.Since(k.asked) < keysPause
+	k.mu.Unlock()
+	if recent {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fetchTimeout) // others wait for the answer, too
+	defer cancel()
+	issued, err := k.fetch(ctx)
+	if err != nil {
+		k.log.Warn("cannot fetch the token issuer's keys; keeping the known ones", "error", err)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.asked, k.failure = time.Now(), err
+	if err == nil {
+		k.issued, k.got = issued, k.asked
+	}
+}

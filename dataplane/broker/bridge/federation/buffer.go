@@ -1,0 +1,286 @@
+package federation
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/state"
+)
+
+// BufferPrefix begins the names of what a link declares at its upstream.
+const BufferPrefix = "federation: "
+
+// interims is how many queues can stand in for a buffer at once. Each of them has other arguments.
+const interims = 4
+
+// buffer is the queue at the upstream in which the messages for a federated exchange wait.
+type buffer struct {
+	name    string
+	control *outbound.Channel // for its bindings
+	bound   map[binding]bool
+	// interim: it stands in until the queue of the proper name, which has other arguments, is gone.
+	interim bool
+	// rival is the version of another link that reads this queue and wants other arguments; "" if there is none.
+	rival string
+	// earlier are the queues that it has replaced. They are unbound, and their messages come first.
+	earlier []string
+	// takesOverFor is the name for bridge.Connection.EndTakeover if earlier includes claimed queues, and otherwise "".
+	takesOverFor string
+}
+
+// presentSite stands for this cluster in the name that the buffer should have now.
+func (l *link) presentSite() (site string) {
+	l.View(func(s *state.State) { site = l.site.Follow(s) })
+	return site
+}
+
+// bufferNames are the buffer's name followed by those of its interim queues, and its name in earlier releases.
+func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy string) {
+	name := fmt.Sprintf("%s%s -> %s", BufferPrefix, l.Source(), site)
+	legacy = fmt.Sprintf("%s:%s:%s", name, l.VHost, l.Name)
+	switch {
+	case upstreamVHost != l.VHost:
+		name = legacy
+	case l.Source() != l.Name:
+		name += ":" + l.Name
+	}
+	names = []string{bridge.FitName(name), bridge.FitName(name + " (interim)")}
+	for i := 2; i <= interims; i++ {
+		names = append(names, bridge.FitName(fmt.Sprintf("%s (interim %d)", name, i)))
+	}
+	return names, bridge.FitName(legacy)
+}
+
+// openBuffer binds a buffer, and only then unbinds its predecessors. Each step can be repeated after a failure.
+func (l *link) openBuffer(ctx context.Context, control *outbound.Channel) (*buffer, error) {
+	before := l.site.Name()
+	names, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
+	claimed, err := l.claimPlainQueues(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	var b *buffer
+	marked := names[0]
+	err = l.site.Declare(l.progress, func(site string) (err error) {
+		names, legacy = l.bufferNames(site, l.up.VHost)
+		b, err = l.chooseBuffer(ctx, names)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	b.control = control
+	if claimed != nil {
+		b.takesOverFor = marked
+	}
+	if err := l.bind(b, l.bindings()); err != nil {
+		return nil, err
+	}
+	l.dropInlets(b.name)
+	candidates := slices.Concat(claimed, []string{legacy}, names)
+	// The cluster may have been renamed since the link began, or have taken the name of one that it replaces.
+	for _, site := range slices.Compact(append(l.site.Others(l.Cluster, l.OwnSite), before)) {
+		renamed, _ := l.bufferNames(site, l.up.VHost)
+		if renamed[0] == names[0] {
+			continue
+		}
+		if q, err := l.up.Inspect(renamed[0]); err != nil || q.Consumers == 0 {
+			candidates = append(candidates, renamed...)
+		}
+	}
+	candidates = slices.DeleteFunc(candidates, func(name string) bool { return name == b.name })
+	if b.earlier, err = l.up.Existing(candidates...); err != nil {
+		return nil, err
+	}
+	return b, l.unbind(b.earlier, control)
+}
+
+// claimPlainQueues returns the queues with the cluster's plain name that a link with a tagged site takes over. own are the names
+// of the link's own queues.
+func (l *link) claimPlainQueues(ctx context.Context, own []string) ([]string, error) {
+	site, tagged := l.site.Plain()
+	if !tagged {
+		return nil, nil
+	}
+	plain, _ := l.bufferNames(site, l.up.VHost)
+	if claimed, err := l.up.ClaimPlainQueue(ctx, plain[0], own...); !claimed {
+		return nil, err
+	}
+	return plain, nil
+}
+
+// chooseBuffer declares the first of the names that is free or has the arguments of the settings, since a queue's
+// arguments cannot be changed.
+func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error) {
+	for i, name := range names {
+		err := l.declareBuffer(name)
+		if err == nil {
+			return &buffer{name: name, interim: i > 0}, l.refuseStream(name)
+		}
+		if !inequivalent(err) {
+			return nil, fmt.Errorf("declare queue '%s' at the upstream: %w", name, err)
+		}
+		if i > 0 {
+			continue
+		}
+		if rival, ok := l.rival(ctx, name); ok {
+			l.progress.Warn("link shares a queue that has other settings", fmt.Errorf(
+				"upstream '%s' leads to queue '%s', too: give both the same settings, or remove one", rival.Upstream.Name, name))
+			return &buffer{name: name, rival: rival.Version}, nil
+		}
+	}
+	last := names[len(names)-1]
+	l.progress.Warn("link keeps earlier settings until its messages have arrived",
+		fmt.Errorf("queue '%s' and %d others with other settings are still to be emptied", last, interims))
+	return &buffer{name: last, interim: true}, nil
+}
+
+// declareBuffer declares a queue with the arguments of the settings. At a Warren, a new classic queue also gets mirrors. That is
+// refused for a queue of another type, and for an existing queue without mirrors, which the link then uses as it is.
+func (l *link) declareBuffer(name string) error {
+	d := door.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs}
+	var mirrors bool // a node of 0.7.0 would replace such a queue when it takes the link over
+	l.View(func(s *state.State) { mirrors = s.FeatureEnabled(state.FeatureRelease8) })
+	if mirrors && l.up.MayMirror() && d.Arguments[state.ArgQueueType] != "quorum" {
+		mirrored := d
+		mirrored.Arguments = maps.Clone(d.Arguments)
+		mirrored.Arguments[state.ArgMirrored] = true
+		if _, err := l.up.Declare(mirrored); !outbound.Refused(err, door.PreconditionFailed) {
+			return err
+		}
+	}
+	_, err := l.up.Declare(d)
+	return err
+}
+
+// refuseStream fails if the upstream's default type has made a stream of a buffer. The link would read it from its end
+// at each connection, and skip what came in between.
+func (l *link) refuseStream(name string) error {
+	if _, typed := l.Upstream.QueueArgs["x-queue-type"]; typed {
+		return nil
+	}
+	if isStream, err := l.up.IsStream(name); !isStream {
+		return err
+	}
+	cure := "set the upstream's queue-type to classic or quorum"
+	if q, err := l.up.Inspect(name); err != nil || q.Messages > 0 || l.up.DeleteQueue(name) != nil {
+		cure = "read what you need of it, delete it, and " + cure
+	}
+	return fmt.Errorf("queue '%s' is a stream by the default of the upstream's virtual host; %s", name, cure)
+}
+
+// rival finds another link of the exchange that has the same queue and wants other arguments. Each of the two would
+// unbind the queue of the other.
+func (l *link) rival(ctx context.Context, queue string) (Link, bool) {
+	for _, other := range l.siblings() {
+		if other.Upstream.Name == l.Upstream.Name || other.Source() != l.Source() ||
+			reflect.DeepEqual(other.Upstream.QueueArgs, l.Upstream.QueueArgs) {
+			continue
+		}
+		if same, _ := l.Dialer.LeadsTo(ctx, other.Upstream.URIs, l.VHost, l.up, queue); same { // who cannot connect is no rival
+			return other, true
+		}
+	}
+	return Link{}, false
+}
+
+// siblings are the links that the exchange has now, on all nodes.
+func (l *link) siblings() (all []Link) {
+	l.View(func(s *state.State) { all = linksOfExchange(s, l.VHost, l.Name) })
+	return all
+}
+
+func inequivalent(err error) bool {
+	return outbound.Refused(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
+}
+
+// unbind ends the supply of queues that are to be retired.
+func (l *link) unbind(queues []string, control *outbound.Channel) error {
+	for _, name := range queues {
+		if err := l.bind(&buffer{name: name, control: control, bound: l.bindings()}, nil); err != nil {
+			return err
+		}
+		l.dropInlets(name)
+	}
+	return nil
+}
+
+// dropInlets deletes the exchanges through which a link of RabbitMQ has bound the queue. They would keep its bindings for ever.
+func (l *link) dropInlets(queue string) {
+	for _, suffix := range []string{" A", " B"} {
+		inlet := door.ExchangeDelete{Name: queue + suffix}
+		_ = l.up.Do(func(ch *outbound.Channel) error { return ch.ExchangeDelete(inlet) }) // whoever may not has declared none
+	}
+}
+
+// retireEarlier retires the queues that a buffer has replaced. That lasts for as long as the exchange here refuses, so
+// meanwhile the buffer follows the bindings.
+func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
+	began := time.Now()
+	for i, name := range b.earlier {
+		waiting := append([]string{b.name}, b.earlier[i+1:]...)
+		follow := func(ctx context.Context) error { return l.followBindings(ctx, b, waiting) }
+		read := func(ctx context.Context) error { return l.readBeforeExpiry(ctx, b, began) }
+		keep := func(ctx context.Context) error { return bridge.Beside(ctx, read, follow) }
+		if err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return l.retire(ctx, name) }); err != nil {
+			return err
+		}
+	}
+	if b.takesOverFor != "" {
+		l.up.EndTakeover(b.takesOverFor)
+	}
+	return nil
+}
+
+// readBeforeExpiry begins to read a buffer that has waited for half of its expiry at a RabbitMQ, although its messages
+// then overtake older ones. Only a consumer keeps RabbitMQ's quorum queues from expiring. It lasts until ctx ends.
+func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time) error {
+	var due <-chan time.Time
+	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !outbound.TakesResends(l.up.Server) {
+		due = time.After(time.Duration(min(ms/2, time.Hour.Milliseconds()))*time.Millisecond - time.Since(since))
+	}
+	select {
+	case <-due:
+	case <-ctx.Done():
+		return nil
+	}
+	err := l.up.Do(func(in *outbound.Channel) error {
+		flow := l.flow(in, b.name, l.forward)
+		flow.Sizes = &bridge.Sizes{} // the link's own belong to the other run
+		flow.OwnQueue = true
+		return flow.Run(ctx)
+	})
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// retire moves the messages of a queue that is unbound, and deletes it.
+func (l *link) retire(ctx context.Context, name string) error {
+	return l.up.RetireWhole(ctx, name, l.progress, l.emptier(ctx, name))
+}
+
+// emptier moves the backlog of a queue that is retired.
+func (l *link) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
+	return func(left bridge.Backlog) (more bool, err error) {
+		l.progress.Warn("link empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
+		flow := l.flow(left.Source, name, l.forward)
+		flow.Started = l.connected
+		return true, flow.Empty(ctx, left)
+	}
+}
+
+// outdated reports whether the link would choose another buffer now: the cluster has another name, or the rival is gone.
+func (l *link) outdated(b *buffer) (is bool) {
+	l.View(func(s *state.State) { is = l.site.Outdated(s) })
+	return is || b.rival != "" && !slices.ContainsFunc(l.siblings(), func(other Link) bool { return other.Version == b.rival })
+}

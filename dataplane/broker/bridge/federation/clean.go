@@ -1,0 +1,144 @@
+package federation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// cleaner is the link of an exchange that has ended.
+type cleaner struct {
+	link
+	// elsewhere are addresses that do not lead to the buffer. Once a link runs there, a cluster of the same name looks like
+	// this one.
+	elsewhere [][]parameter.URI
+}
+
+// outlook is what the metadata say about a link that has ended.
+type outlook struct {
+	// heirs are the addresses of the links that would have its queue if they led to its upstream.
+	heirs [][]parameter.URI
+	// wanted: its messages are still to arrive, because neither its upstream nor the exchange's federation was removed.
+	wanted bool
+	// otherSite: the exchange has a link from the same source under another site, which does not use this link's queue.
+	otherSite bool
+}
+
+func (l *cleaner) outlook() (o outlook) {
+	l.View(func(s *state.State) {
+		links := linksOfExchange(s, l.VHost, l.Name)
+		_, defined := s.Parameter(l.VHost, parameter.ComponentUpstream, l.Upstream.Name)
+		o.wanted = defined && len(links) > 0
+		for _, h := range links {
+			switch {
+			case h.Source() != l.Source():
+			case cmp.Or(h.Record.Site, l.Cluster) != cmp.Or(l.Record.Site, l.Cluster):
+				o.otherSite = true
+			default:
+				o.heirs = append(o.heirs, h.Upstream.URIs)
+			}
+		}
+	})
+	return o
+}
+
+func includes(all [][]parameter.URI, one []parameter.URI) bool {
+	return slices.ContainsFunc(all, func(other []parameter.URI) bool { return reflect.DeepEqual(other, one) })
+}
+
+// clean deletes the buffer unless a link on any node still needs it. Otherwise it would take a copy of every message for ever.
+func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err error) {
+	now := l.outlook()
+	if includes(now.heirs, l.Upstream.URIs) {
+		return nil
+	}
+	l.up, err = l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
+	if outbound.Refused(err, door.NotAllowed) {
+		return nil // the virtual host is gone
+	}
+	if err != nil {
+		return err
+	}
+	defer l.up.Close()
+	edited := func() bool { return !reflect.DeepEqual(l.outlook(), now) }
+	l.Dialer.Guard(ctx, l.up, edited)
+	names, legacy := l.bufferNames(l.site.Name(), l.up.VHost)
+	queues, err := l.up.Existing(append([]string{legacy}, names...)...)
+	if err != nil || len(queues) == 0 {
+		return err
+	}
+	if used, err := l.inherited(ctx, now.heirs, queues[len(queues)-1]); used || err != nil {
+		return err
+	}
+	if now.otherSite {
+		if err := l.up.AwaitUnused(ctx, queues[0]); err != nil { // unbinding it would cost a cluster of the same name its messages
+			return err
+		}
+	}
+	if !now.wanted {
+		return l.delete(ctx, queues)
+	}
+	if err := l.up.MayRemove(); err != nil {
+		return err
+	}
+	err = l.up.Do(func(ch *outbound.Channel) error { return l.unbind(queues, ch) })
+	if err != nil && !outbound.Missing(err) { // the exchange may be gone
+		return err
+	}
+	l.progress = emptying
+	if emptying == nil {
+		return fmt.Errorf("queue '%s' at %s: %w", queues[0], l.up.URI.Redacted(), bridge.ErrEmptying)
+	}
+	return bridge.EmptyUntil(ctx, edited, func(ctx context.Context) error { return l.empty(ctx, queues) })
+}
+
+// inherited reports whether one of the heirs finds a queue of the link.
+func (l *cleaner) inherited(ctx context.Context, heirs [][]parameter.URI, queue string) (bool, error) {
+	for _, uris := range heirs {
+		if includes(l.elsewhere, uris) {
+			continue
+		}
+		if same, err := l.Dialer.LeadsTo(ctx, uris, l.VHost, l.up, queue); same || err != nil {
+			return same, err
+		}
+		l.elsewhere = append(l.elsewhere, uris)
+	}
+	return false, nil
+}
+
+func (l *cleaner) delete(ctx context.Context, queues []string) error {
+	for _, name := range queues {
+		if err := l.up.DeleteUnshared(ctx, name); err != nil && !outbound.Refused(err, door.AccessRefused) { // then it was never declared
+			return err
+		}
+	}
+	return nil
+}
+
+// empty publishes what the queues hold to the exchange here, and deletes them.
+func (l *cleaner) empty(ctx context.Context, queues []string) (err error) {
+	l.sizes = &bridge.Sizes{}
+	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil {
+		return err
+	}
+	defer l.here.Close()
+	for i, name := range queues {
+		keep := func(ctx context.Context) error {
+			l.rebinder().KeepRenewing(ctx, queues[i+1:])
+			return nil
+		}
+		retire := func(ctx context.Context) error { return l.up.Retire(name, l.emptier(ctx, name)) }
+		if err := bridge.Beside(ctx, keep, retire); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/bridge/transfer"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/message/property"
+	"warren/dataplane/queue"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// Kinds of jobs.
+const (
+	QueueLink    = "federated queue"
+	ExchangeLink = "federated exchange"
+)
+
+// Config is what links need of their node.
+type Config struct {
+	Dialer bridge.Dialer
+	// Cluster is the cluster's name, which upstreams see.
+	Cluster string
+	// OwnSite is the cluster's state.OwnSite.
+	OwnSite string
+	// Doubt is for how long a node that was declared down may still be at work.
+	Doubt time.Duration
+	// View reads the metadata.
+	View func(func(*state.State))
+	// Note replicates how the links of an upstream fare.
+	Note    bridge.Note
+	Sources bridge.Sources
+	// Demand says what a queue whose master is on this node needs.
+	Demand func(ctx context.Context, id uint64) (queue.Demand, error)
+}
+
+// Key names a link's job.
+func (l Link) Key() bridge.Key {
+	kind := QueueLink
+	if l.Kind == state.KindExchange {
+		kind = ExchangeLink
+	}
+	name := l.Name + " from " + l.Upstream.Name
+	if l.Source() != l.Name { // a set may name one upstream several times
+		name += " (" + l.Source() + ")"
+	}
+	return bridge.Key{Kind: kind, VHost: l.VHost, Name: name}
+}
+
+// Source is the name of the queue or exchange at the upstream.
+func (l Link) Source() string {
+	name := l.Upstream.Queue
+	if l.Kind == state.KindExchange {
+		name = l.Upstream.Exchange
+	}
+	if name == nil || *name == "" {
+		return l.Name
+	}
+	return *name
+}
+
+// Job runs a link until it is not wanted any more.
+func (c Config) Job(l Link) bridge.Job {
+	j := bridge.Job{Key: l.Key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), About: l}
+	var site *bridge.Site
+	if l.Kind == state.KindExchange {
+		j = j.After(l.Record, c.Doubt, c.Note)
+		site = bridge.NewSite(l.Record, c.Cluster)
+	}
+	if l.Kind == state.KindExchange && !l.Upstream.KeepQueue {
+		j.Clean = (&cleaner{link: link{Config: c, Link: l, site: site}}).clean
+	}
+	attempts, sizes := 0, &bridge.Sizes{}
+	j.Run = func(ctx context.Context, p *bridge.Progress) error {
+		r := &link{Config: c, Link: l, progress: p, sizes: sizes, site: site}
+		uri := l.Upstream.URIs[attempts%len(l.Upstream.URIs)]
+		attempts++
+		return r.run(ctx, uri)
+	}
+	return c.Sources.Record(j, l.Record, l.source, l.inUse)
+}
+
+// link is one attempt.
+type link struct {
+	Config
+	Link
+	progress *bridge.Progress
+	sizes    *bridge.Sizes
+	site     *bridge.Site // of an exchange's link
+	up, here *bridge.Connection
+}
+
+func (l *link) name() string { return l.ConnectionName() }
+
+// ConnectionName is the name that the link gives its connections.
+func (l Link) ConnectionName() string {
+	return fmt.Sprintf("Federation link (upstream: %s, policy of %s %s)", l.Upstream.Name, l.Kind, l.Name)
+}
+
+func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
+	if l.up, err = l.Dialer.Dial(ctx, uri, l.VHost, l.name()); err != nil {
+		return err
+	}
+	defer l.up.Close()
+	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil {
+		return err
+	}
+	defer l.here.Close()
+	if l.Kind != state.KindExchange {
+		return l.followQueue(ctx)
+	}
+	for {
+		if err := l.followExchange(ctx); !errors.Is(err, errOtherBuffer) {
+			return err
+		}
+	}
+}
+
+// flow passes the messages of an upstream queue on.
+func (l *link) flow(in *outbound.Channel, name string, address func(*outbound.Received) bridge.Letter) *bridge.Flow {
+	return &bridge.Flow{
+		Source: in, Queue: name, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Sizes: l.sizes, Open: l.here.Channel,
+		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, Moved: func(int) {},
+		Progress: l.progress, Refused: l.progress.Refused,
+		Redial: func(ctx context.Context) (*bridge.Connection, error) {
+			return l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
+		},
+	}
+}
+
+const receivedFrom = "x-received-from"
+
+// letter is a message with the header that says where it has been; visit is the new entry.
+func (l *link) letter(d *outbound.Received, p *property.Editor, exchange, key string, visit door.Table) bridge.Letter {
+	if !l.Upstream.TrustUserID {
+		p.Delete(property.UserID)
+	}
+	visit["uri"], visit["redelivered"] = l.up.URI.Redacted(), d.Redelivered
+	p.PrependHeader(receivedFrom, visit)
+	out := bridge.Letter{Content: outbound.Content{Exchange: exchange, RoutingKey: key, Body: d.Body}}
+	out.Properties, out.Err = p.Bytes()
+	return out
+}

@@ -1,0 +1,180 @@
+// Package holds says which queues are protected because a restore or an adoption fills them (backup.md, Holds).
+//
+// A hold is read from its owner's record in the metadata, so it begins and ends with that record, on every node.
+package holds
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/bridge/federation"
+	"warren/dataplane/broker/bridge/shovel"
+	"warren/dataplane/queue"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// hold is what one restore or adoption protects.
+type hold struct {
+	// vhost is where the owner's record is. That of a restore is global.
+	vhost string
+	owner string
+	// kept do not expire. No shovel or link reads those that are closed.
+	kept, closed parameter.Holds
+	// targets take dead letters beyond their length limits.
+	targets parameter.Holds
+	// emptied are those that no client reads, and whose messages have to leave for another cluster.
+	emptied parameter.Holds
+	// seal: the hold is on all queues, shovels and links.
+	seal bool
+}
+
+const global = ""
+
+// Set is the holds of a cluster. It is never changed.
+type Set []hold
+
+// Read returns the holds that the metadata have.
+func Read(s *state.State) Set {
+	set := ofGlobals(s)
+	for _, v := range s.Vhosts() {
+		set = append(set, ofAdoption(s, v.Name)...)
+	}
+	return set
+}
+
+// After is Read after a change in a virtual host, or a global one. It reads only the records there.
+func (set Set) After(s *state.State, c state.Change) Set {
+	others := slices.DeleteFunc(slices.Clone(set), func(h hold) bool { return h.vhost == c.Vhost })
+	if c.Vhost == global {
+		return append(ofGlobals(s), others...)
+	}
+	set = append(others, ofAdoption(s, c.Vhost)...)
+	slices.SortStableFunc(set, func(a, b hold) int { return strings.Compare(a.vhost, b.vhost) })
+	return set
+}
+
+// Equal reports whether two sets have the same holds.
+func (set Set) Equal(other Set) bool {
+	return len(set)+len(other) == 0 || reflect.DeepEqual(set, other)
+}
+
+func ofGlobals(s *state.State) (set Set) {
+	if s.Seal().Set() {
+		return Set{{vhost: global, seal: true}}
+	}
+	for _, g := range s.Globals() {
+		if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {
+			set = append(set, hold{
+				vhost: global, owner: fmt.Sprintf("the restore of backup %q", r.Backup), kept: r.Keeps, closed: r.Holds, targets: r.Targets,
+			})
+		}
+	}
+	return set
+}
+
+// ofAdoption holds a virtual host while its messages may be in two clusters, or belong in the other. It has no shovels or links then.
+func ofAdoption(s *state.State, vhost string) Set {
+	p := s.Adoption(vhost)
+	if p == nil {
+		return nil
+	}
+	h, all := hold{vhost: vhost, owner: "the adoption"}, parameter.Holds{vhost: {AllQueues: true}}
+	a, err := parameter.ParseAdoption(p.Value)
+	if err != nil || a.Split() {
+		h.kept = all
+	}
+	switch {
+	case a.Here && a.Phase == parameter.Copying:
+		h.emptied = parameter.Holds{vhost: {Queues: a.Withheld}}
+	case a.Here && a.Phase == parameter.Cutting, !a.Here && a.Phase == parameter.Settled:
+		h.emptied = all
+	}
+	if h.kept == nil && h.emptied == nil {
+		return nil
+	}
+	return Set{h}
+}
+
+// Whereabouts says whether messages of a virtual host may be in the old cluster of its adoption, and whether they are moving.
+func Whereabouts(s *state.State, vhost string) (away, moving bool) {
+	p := s.Adoption(vhost)
+	if p == nil {
+		return false, false
+	}
+	a, err := parameter.ParseAdoption(p.Value)
+	moving = err != nil || a.Split()
+	return moving || !a.Here, moving
+}
+
+// Empties says whether an adoption takes all messages of a queue away. Neither a pause nor a retry may hold them back then.
+func (set Set) Empties(q *state.Queue) bool {
+	return slices.ContainsFunc(set, func(h hold) bool {
+		return h.emptied.HasQueue(q.Vhost, func(name string) bool { return name == q.Name })
+	})
+}
+
+// Of says how a queue is held.
+func (set Set) Of(q *state.Queue) (held queue.Held) {
+	named := func(name string) bool { return name == q.Name }
+	if slices.ContainsFunc(set, func(h hold) bool { return h.targets.HasQueue(q.Vhost, named) }) {
+		return queue.HeldAsTarget
+	}
+	for _, h := range set {
+		if h.seal && q.Durable {
+			return queue.HeldBySeal
+		}
+		if h.seal || h.kept.HasQueue(q.Vhost, named) {
+			return queue.HeldByName
+		}
+		if h.vhost == global {
+			held = queue.HeldIfRestoring
+		}
+	}
+	return held
+}
+
+// Stop keeps the jobs from running that have to wait for a hold, whoever has defined them.
+func (set Set) Stop(jobs []bridge.Job) {
+	for _, h := range set {
+		for i, j := range jobs {
+			if h.seal {
+				jobs[i].Held = "the cluster is sealed"
+			} else if h.stops(j) {
+				jobs[i].Held = "it waits until " + h.owner + " is finished"
+			}
+		}
+	}
+}
+
+// stops takes any address for one of this cluster: to wait in error costs only time.
+func (h hold) stops(j bridge.Job) bool {
+	switch about := j.About.(type) {
+	case shovel.Definition:
+		reads := func(queue string) bool {
+			if name := about.Source.Queue; name != nil {
+				return queue == *name
+			}
+			return about.Source.MayAddress(queue) || strings.HasPrefix(queue, state.ShovelBuffer+j.Key.Name+" -> ")
+		}
+		return h.closed.HasMover(j.Key.VHost, parameter.ComponentShovel, j.Key.Name) ||
+			slices.ContainsFunc(about.Source.URIs, func(u parameter.URI) bool {
+				return h.closed.HasQueue(u.ShovelVHost(), reads)
+			})
+	case federation.Link:
+		reads := func(queue string) bool {
+			if about.Kind == state.KindQueue {
+				return queue == about.Source()
+			}
+			return strings.HasPrefix(queue, state.FederationBuffer+about.Source()+" -> ")
+		}
+		return h.closed.HasMover(about.VHost, parameter.ComponentUpstream, about.Upstream.Name) ||
+			slices.ContainsFunc(about.Upstream.URIs, func(u parameter.URI) bool {
+				return h.closed.HasQueue(u.VHostOr(about.VHost, about.VHost), reads)
+			})
+	}
+	return false
+}

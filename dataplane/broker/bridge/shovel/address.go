@@ -1,0 +1,71 @@
+package shovel
+
+import (
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/bridge/transfer"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/message/property"
+	"warren/metadata/parameter"
+)
+
+// address says where a message goes, and with which properties.
+func (s *shovel) address(d *outbound.Received) bridge.Letter {
+	l, to := bridge.Letter{Content: d.Content}, s.Destination
+	if to.Address != "" { // see editSections
+		return l
+	}
+	if to.Exchange != nil {
+		l.Exchange = *to.Exchange
+	}
+	if to.Key != nil {
+		l.RoutingKey = *to.Key
+	}
+	if to.Queue != nil {
+		l.Exchange, l.RoutingKey = "", *to.Queue
+	}
+	if s.properties.Present == 0 && !s.AddForwardHeaders && !s.AddTimestamp {
+		return l
+	}
+	p := property.Edit(d.Properties)
+	p.Replace(s.properties)
+	if s.AddForwardHeaders {
+		p.PrependHeader("x-shovelled", s.entry())
+	}
+	if s.AddTimestamp {
+		p.SetHeader("x-shovelled-timestamp", s.now().Seconds())
+	}
+	l.Properties, l.Err = p.Bytes()
+	return l
+}
+
+// unroutable says what becomes of a message that reaches no queue at the destination.
+func (s *shovel) unroutable() bridge.Unroutable {
+	switch {
+	case transfer.ModeOf(s.AckMode) != transfer.OnConfirm || s.Destination.IsQueue():
+		return bridge.AwaitQueue
+	case s.DropUnroutable:
+		return bridge.DropUnroutable
+	}
+	return bridge.KeepUnroutable
+}
+
+// entry is what the header x-shovelled says of this shovel.
+func (s *shovel) entry() door.Table {
+	from, to := s.uris()
+	t := door.Table{
+		"shovelled-by": s.Cluster, "shovel-type": s.Type, "shovel-name": s.key.Name, "src-uri": from, "dest-uri": to,
+	}
+	if s.Type == Static {
+		return t
+	}
+	t["shovel-vhost"] = s.key.VHost
+	for side, end := range map[string]parameter.End{"src": s.Source, "dest": s.Destination} {
+		for name, v := range map[string]*string{"-queue": end.Queue, "-exchange": end.Exchange, "-exchange-key": end.Key} {
+			if v != nil {
+				t[side+name] = *v
+			}
+		}
+	}
+	return t
+}

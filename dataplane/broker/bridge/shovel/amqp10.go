@@ -1,0 +1,114 @@
+package shovel
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/bridge/transfer"
+	"warren/dataplane/message/amqp10/wire"
+	"warren/metadata/parameter"
+)
+
+// followAddress moves the messages of a source of AMQP 1.0.
+func (s *shovel) followAddress(ctx context.Context) error {
+	in, err := bridge.FirstOf(s.Source.URIs, s.attempt, func(u parameter.URI) (*bridge.Receiver, error) {
+		return s.Dialer.Receive(ctx, u, s.Source.Address, "Shovel "+s.key.Name, transfer.ModeOf(s.AckMode))
+	})
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	defer in.Close()
+	defer s.closeDestination()
+	s.receiver = in
+	s.loadPosition()
+	if s.countsMessages() {
+		defer s.keepReplicated(ctx)()
+	}
+	return s.flow(ctx, in, s.Source.Address).Run(ctx)
+}
+
+func (s *shovel) attachDestination(ctx context.Context) (*bridge.Sender, error) {
+	out, err := bridge.FirstOf(s.Destination.URIs, s.attempt, func(u parameter.URI) (*bridge.Sender, error) {
+		return s.Dialer.Send(ctx, u, s.Destination.Address, "Shovel "+s.key.Name)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("destination: %w", err)
+	}
+	s.sender = out
+	if s.AddForwardHeaders || s.AddTimestamp || !s.Sections.Empty() {
+		out.Edit = s.editSections
+	}
+	return out, nil
+}
+
+// uris are those in use, as they are shown.
+func (s *shovel) uris() (from, to string) {
+	if s.receiver != nil {
+		from = s.receiver.URI.Redacted()
+	} else {
+		from = s.from.URI.Redacted()
+	}
+	if s.sender != nil {
+		return from, s.sender.URI.Redacted()
+	}
+	return from, s.to.URI.Redacted()
+}
+
+// editSections keeps the bytes of the sections for which the shovel has no settings.
+func (s *shovel) editSections(encoded []byte) ([]byte, error) {
+	m, err := wire.ParseMessage(encoded)
+	if err != nil {
+		return nil, err
+	}
+	annotations := map[string]any{}
+	maps.Copy(annotations, s.Sections.Annotations)
+	if s.AddForwardHeaders {
+		annotations["x-opt-shovelled-by"] = s.Cluster
+		annotations["x-opt-shovel-type"], annotations["x-opt-shovel-name"] = s.Type, s.key.Name
+	}
+	if s.AddTimestamp {
+		annotations["x-opt-shovelled-timestamp"] = int64(s.now())
+	}
+	return slices.Concat(
+		m.Encoded(wire.KindHeader),
+		withEntries[wire.Symbol](m, wire.KindMessageAnnotations, m.Annotations, annotations),
+		withProperties(m, s.Sections.Properties),
+		withEntries[string](m, wire.KindApplicationProperties, m.ApplicationProperties, s.Sections.Application),
+		m.Encoded(m.BodyKind), m.Encoded(wire.KindFooter),
+	), nil
+}
+
+func withEntries[Key string | wire.Symbol](m *wire.Message, kind wire.Kind, all wire.Map, set map[string]any) []byte {
+	if len(set) == 0 {
+		return m.Encoded(kind)
+	}
+	all = slices.DeleteFunc(all, func(e wire.Entry) bool {
+		name, _ := wire.Text(e.Key)
+		return set[name] != nil
+	})
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		all = append(all, wire.Entry{Key: Key(name), Value: set[name]})
+	}
+	return wire.Append(nil, kind.Of(all))
+}
+
+func withProperties(m *wire.Message, set map[string]any) []byte {
+	if len(set) == 0 {
+		return m.Encoded(wire.KindProperties)
+	}
+	for position, name := range parameter.TextProperties() {
+		switch text, given := set[name].(string); {
+		case !given || name == "":
+		case position == wire.UserID:
+			m.Properties[position] = []byte(text)
+		case position == wire.ContentType || position == wire.ContentEncoding:
+			m.Properties[position] = wire.Symbol(text)
+		default:
+			m.Properties[position] = text
+		}
+	}
+	return wire.Append(nil, wire.KindProperties.With(m.Properties[:]...))
+}

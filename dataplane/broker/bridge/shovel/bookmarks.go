@@ -1,0 +1,65 @@
+package shovel
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/link"
+	"warren/metadata/state"
+)
+
+// Bookmarks are the offsets of a node's static shovels. Each node runs its own, so they are files in
+// its data directory, and not in the metadata. A file has a state.Position in msgpack, and its SHA-256 in front.
+type Bookmarks struct {
+	Files vfs.FS
+	Dir   string
+}
+
+func (b *Bookmarks) file(shovel string) string {
+	return path.Join(b.Dir, fmt.Sprintf("shovel-%.8x.v1", sha256.Sum256([]byte(shovel))))
+}
+
+func (b *Bookmarks) write(shovel string, at state.Position) error {
+	if at.Source == "" { // it reads no stream
+		return nil
+	}
+	at.Moved = 0 // as in RabbitMQ, a restart begins the count again
+	encoded, err := link.Marshal(at)
+	if err != nil {
+		return err
+	}
+	sum := sha256.Sum256(encoded)
+	return vfs.ReplaceFile(b.Files, b.file(shovel), append(sum[:], encoded...))
+}
+
+// read returns the zero position for a shovel that has none.
+func (b *Bookmarks) read(shovel string) (at state.Position, err error) {
+	content, err := vfs.ReadFile(b.Files, b.file(shovel))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return at, nil
+	case err != nil:
+		return at, err
+	case len(content) < sha256.Size || sha256.Sum256(content[sha256.Size:]) != [sha256.Size]byte(content):
+		return at, fmt.Errorf("%s is damaged", b.file(shovel))
+	}
+	err = link.Unmarshal(content[sha256.Size:], &at)
+	return at, err
+}
+
+// openBookmark begins a static shovel where it has stopped.
+func (s *shovel) openBookmark() {
+	if s.Bookmarks == nil {
+		return
+	}
+	at, err := s.Bookmarks.read(s.key.Name)
+	if err != nil {
+		s.progress.Warn("shovel cannot read its offset", err)
+		at = state.UnknownPosition(*s.Source.Queue)
+	}
+	s.position.change(func(p *state.Position) { *p = at })
+}

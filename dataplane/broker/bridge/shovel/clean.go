@@ -1,0 +1,129 @@
+package shovel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/message/property"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// cleaner is a shovel that has ended.
+type cleaner struct {
+	shovel
+	emptying *bridge.Progress // nil until messages may be moved
+	// finite: as last seen, the shovel deletes itself when it is done.
+	finite  bool
+	present *state.Parameter // nil if the shovel was deleted
+	// elsewhere are addresses that do not lead to the buffer. Once the shovel runs there, a cluster of the same name looks
+	// like this one.
+	elsewhere []parameter.URI
+}
+
+// clean deals with the buffers of a shovel that was deleted or edited.
+func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
+	var now *parameter.End
+	s.emptying, s.present = emptying, s.Find(s.key.VHost, s.key.Name)
+	if p := s.present; p != nil {
+		next, err := parameter.ParseShovel(p.Value)
+		now = &next.Source
+		if err != nil || reflect.DeepEqual(*now, s.Source) {
+			return nil
+		}
+		s.finite = next.WholeQueue || next.Count >= 0
+	} else if s.finite { // it may have finished on another node, and nobody has given these messages up
+		return nil
+	}
+	c, err := s.dial(ctx, s.Source.URIs)
+	if outbound.Refused(err, door.NotAllowed) {
+		return nil // the virtual host is gone
+	}
+	if err != nil {
+		return fmt.Errorf("queue '%s': %w", s.bufferName(s.site.Name()), err)
+	}
+	defer c.Close()
+	s.Dialer.Guard(ctx, c, s.edited)
+	names := []string{s.bufferName(s.site.Name())}
+	if c.URI.Local || s.hasLocalBuffer(c) {
+		names = append(names, s.bufferName(localSite))
+	}
+	for _, name := range names {
+		err := s.cleanBuffer(ctx, c, name, now)
+		if err != nil && !outbound.Refused(err, door.AccessRefused) && !outbound.Missing(err) { // then it was never declared
+			return fmt.Errorf("queue '%s' at %s: %w", name, c.URI.Redacted(), err)
+		}
+	}
+	return nil
+}
+
+// cleanBuffer deletes the buffer of a shovel that is gone. If the shovel has the source now, it gives up the old binding,
+// and a buffer that it does not find there is emptied and deleted.
+func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name string, now *parameter.End) error {
+	if now == nil {
+		return c.DeleteUnshared(ctx, name)
+	}
+	if _, err := c.Inspect(name); err != nil {
+		return err
+	}
+	used, unreachable := s.finds(ctx, *now, c, name)
+	was := bindingOf(s.Source, name)
+	if unreachable != nil || used && reflect.DeepEqual(was, bindingOf(*now, name)) {
+		return unreachable
+	}
+	if err := c.MayRemove(); err != nil {
+		return err
+	}
+	if used { // what both bindings match must always find one; the shovel reports it if this one cannot be made
+		_ = c.Do(func(ch *outbound.Channel) error { return ch.QueueBind(bindingOf(*now, name), false) })
+	}
+	err := c.Do(func(ch *outbound.Channel) error { return ch.QueueUnbind(was) })
+	if used || now.Queue != nil && *now.Queue == name || err != nil && !outbound.Missing(err) { // the exchange may be gone
+		return err
+	}
+	return s.empty(ctx, c, name)
+}
+
+// finds reports whether a shovel from a source would find a buffer that c has.
+func (s *cleaner) finds(ctx context.Context, source parameter.End, c *bridge.Connection, name string) (bool, error) {
+	if source.Exchange == nil || reflect.DeepEqual(source.URIs, s.elsewhere) {
+		return false, nil
+	}
+	found, err := s.Dialer.LeadsTo(ctx, source.URIs, "/", c, name)
+	if !found && err == nil {
+		s.elsewhere = source.URIs
+	}
+	return found, err
+}
+
+// empty moves what a buffer holds to the destination that it was meant for, and then deletes the buffer.
+func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) (err error) {
+	if s.emptying == nil {
+		err := c.Retire(name, func(bridge.Backlog) (bool, error) { return false, bridge.ErrEmptying })
+		if errors.Is(err, bridge.ErrAwaitsCopy) {
+			return fmt.Errorf("%w: %w", bridge.ErrEmptying, err)
+		}
+		return err
+	}
+	last := s.shovel
+	last.from, last.progress = c, s.emptying
+	last.count, last.position = &count{left: -1, known: true}, &position{}
+	if last.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
+		return err
+	}
+	defer last.closeDestination()
+	return bridge.EmptyUntil(ctx, s.edited, func(ctx context.Context) error { return c.Retire(name, last.emptier(ctx, name)) })
+}
+
+func (s *cleaner) edited() bool {
+	p := s.Find(s.key.VHost, s.key.Name)
+	if p == nil || s.present == nil {
+		return p != s.present
+	}
+	return p.Value != s.present.Value
+}

@@ -1,0 +1,47 @@
+package shovel
+
+import (
+	"context"
+	"fmt"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// unbindFormer removes the bindings that the buffer had before edits. The job that an edit has ended does that, too, but only if it
+// reaches the source before its node stops.
+func (s *shovel) unbindFormer(ctx context.Context, buffer string) error {
+	p, own := s.Find(s.key.VHost, s.key.Name), bindingOf(s.Source, buffer)
+	if p == nil || len(p.Former) == 0 || state.SourceBindingOf(p.Value) != (state.SourceBinding{Exchange: own.Source, Key: own.RoutingKey}) {
+		return nil
+	}
+	c, err := s.dial(ctx, []parameter.URI{s.from.URI})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	s.Dialer.Guard(ctx, c, (&cleaner{shovel: *s, present: p}).edited)
+	if err := c.MayRemove(); err != nil {
+		return err
+	}
+	note := bridge.NoteOf(p)
+	note.Unbound = true
+	for _, b := range p.Former {
+		err := c.Do(func(ch *outbound.Channel) error {
+			return ch.QueueUnbind(door.Binding{Source: b.Exchange, Destination: buffer, RoutingKey: b.Key})
+		})
+		if err == nil || outbound.Missing(err) {
+			continue
+		}
+		if err = fmt.Errorf("unbind queue '%s' from exchange '%s' with key '%s': %w", buffer, b.Exchange, b.Key, err); !outbound.Refused(err, door.AccessRefused) {
+			return err
+		}
+		// It may be gone already, or have been made by another user at another broker.
+		s.progress.Warn("shovel may not remove a former binding; remove it if it exists", err)
+		note.Unbound = false
+	}
+	return s.Note(ctx, note)
+}

@@ -1,0 +1,45 @@
+package shovel
+
+import (
+	"context"
+	"errors"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/stream"
+)
+
+// A queue's length leaves out the messages that its disks have lost, although another copy may bring them back. So a
+// shovel that is to move a queue's length ends only when no such copy is left.
+
+func (s *shovel) awaitsCopies() bool {
+	return s.WholeQueue && s.ConsumerArgs[stream.AwaitCopies] != false
+}
+
+// noteLacking is called before the queue is counted.
+func (s *shovel) noteLacking(queue string) error {
+	if !s.awaitsCopies() {
+		return nil
+	}
+	_, err := s.from.InspectWhole(queue)
+	switch {
+	case errors.Is(err, bridge.ErrAwaitsCopy):
+		s.count.lacking = true
+	case !outbound.Missing(err): // the shovel may be about to declare it
+		return err
+	}
+	return nil
+}
+
+// awaitLacking is called when the shovel has moved what it had counted.
+func (s *shovel) awaitLacking(ctx context.Context, queue string) error {
+	if !s.awaitsCopies() {
+		return nil
+	}
+	waited, err := s.from.AwaitCopies(ctx, queue, s.progress)
+	s.count.lacking = s.count.lacking || waited
+	if outbound.Missing(err) && !s.count.lacking { // an auto-delete queue has gone with the consumer
+		return nil
+	}
+	return s.atSource(err)
+}

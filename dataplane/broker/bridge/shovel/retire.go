@@ -1,0 +1,85 @@
+package shovel
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"warren/dataplane/broker/bridge"
+	"warren/metadata/base/retry"
+)
+
+// retirements empty the earlier buffers that have unroutable messages, while the shovel goes on with its present buffer.
+type retirements struct {
+	running sync.WaitGroup
+	fail    context.CancelCauseFunc // ends the shovel's attempt
+}
+
+// retireEarlier retires the queues that a buffer has replaced. That lasts for as long as the destination refuses, so
+// meanwhile it keeps the buffer bound, and the waiting queues from expiring.
+func (s *shovel) retireEarlier(ctx context.Context, b buffer, background *retirements) error {
+	for i, name := range b.earlier {
+		waiting := append([]string{b.name}, b.earlier[i+1:]...)
+		keep := func(ctx context.Context) error {
+			again := s.rebinder()
+			defer again.Close()
+			for {
+				if !retry.Sleep(ctx, siteEvery) {
+					return nil
+				}
+				again.Renew(ctx, waiting)
+				s.keepBound(ctx, b, again)
+			}
+		}
+		err := bridge.Beside(ctx, keep, func(waiting context.Context) error {
+			if s.WholeQueue || s.countsMessages() || s.unroutable() != bridge.KeepUnroutable {
+				return s.retire(waiting, b, name)
+			}
+			return s.retireUntilKept(ctx, b, name, background)
+		})
+		if err != nil || s.count.reached() {
+			return err
+		}
+	}
+	return nil
+}
+
+// retireUntilKept is retire for a shovel without a count. It returns early if the earlier buffer has an unroutable message, so that
+// this message does not hold up the newer buffers. The retirement then goes on in the background, with its own connection to the destination.
+func (s *shovel) retireUntilKept(ctx context.Context, b buffer, name string, background *retirements) error {
+	proceed := make(chan struct{})
+	own := *s
+	own.to, own.sender, own.sizes, own.position = nil, nil, &bridge.Sizes{}, &position{}
+	own.kept = sync.OnceFunc(func() { close(proceed) })
+	background.running.Go(func() {
+		defer own.kept()
+		defer own.closeDestination()
+		if err := own.retire(ctx, b, name); err != nil {
+			background.fail(err)
+		}
+	})
+	<-proceed
+	return ctx.Err()
+}
+
+// retire moves the messages of one of a buffer's predecessors, and deletes that queue.
+func (s *shovel) retire(ctx context.Context, b buffer, name string) error {
+	err := s.from.RetireWhole(ctx, name, s.progress, s.emptier(ctx, name))
+	if err == nil && name == b.claimed && !s.count.reached() { // at its count, the shovel may have left messages there
+		s.from.EndTakeover(b.name)
+	}
+	return err
+}
+
+// emptier moves the backlog of an earlier buffer.
+func (s *shovel) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
+	return func(left bridge.Backlog) (more bool, err error) {
+		s.progress.Warn("shovel empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
+		flow := s.flow(ctx, left.Source, name)
+		if !s.count.known {
+			flow.Count = -1
+		}
+		err = flow.Empty(ctx, left)
+		return !s.count.reached(), err
+	}
+}

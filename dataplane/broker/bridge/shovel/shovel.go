@@ -1,0 +1,415 @@
+package shovel
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/bridge/transfer"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/message/property"
+	"warren/dataplane/stream"
+	"warren/metadata/base/clock"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// Config is what shovels need of their node.
+type Config struct {
+	Dialer bridge.Dialer
+	// Cluster is the cluster's name, for the header x-shovelled.
+	Cluster string
+	// OwnSite is the cluster's state.OwnSite.
+	OwnSite string
+	// Remove takes a shovel that is done out of the parameters.
+	Remove func(context.Context, *state.Parameter) error
+	// Doubt is for how long a node that was declared down may still be at work.
+	Doubt time.Duration
+	// Find returns the present parameter of a shovel; nil if there is none.
+	Find func(vhost, name string) *state.Parameter
+	// View reads the metadata: sites, and the queues of sources in this cluster.
+	View func(func(*state.State))
+	// Note replicates a shovel's progress.
+	Note bridge.Note
+	// Memory outlasts the jobs.
+	Memory  *Memory
+	Sources bridge.Sources
+	// Bookmarks keep the positions of static shovels. It may be nil.
+	Bookmarks *Bookmarks
+	// Clock dates the messages; nil: this machine's does.
+	Clock clock.Source
+}
+
+func (c Config) now() clock.Real {
+	if c.Clock == nil {
+		return clock.RealOf(time.Now())
+	}
+	return clock.Read(c.Clock).Real
+}
+
+// Types of shovels: of a runtime parameter, or of a node's configuration file.
+const (
+	Dynamic = "dynamic"
+	Static  = "static"
+)
+
+// A shovel that is to move a queue's length ends early when it has had nothing to do for drainedAfter, and the queue is
+// empty. After a failure the source may take until drainedAfterFailure to take back what the last connection held.
+const (
+	drainedAfter        = 2 * time.Second
+	drainedAfterFailure = 2 * time.Minute
+)
+
+// Definition is what the status of a shovel's job is about.
+type Definition struct {
+	parameter.Shovel
+	Type string
+}
+
+// Job is the shovel of a parameter.
+func (c Config) Job(p *state.Parameter) bridge.Job {
+	j := bridge.Job{
+		Key: bridge.Key{Kind: parameter.ComponentShovel, VHost: p.Vhost, Name: p.Name}, Version: fmt.Sprint(p.Version, " ", p.Term),
+		Done: func(ctx context.Context) error { return c.Remove(ctx, p) },
+	}
+	j = j.After(p, c.Doubt, c.Note)
+	settings, err := parameter.ParseShovel(p.Value)
+	if err != nil { // a newer version may have accepted it
+		j.Run = func(context.Context, *bridge.Progress) error {
+			return fmt.Errorf("this version cannot read the shovel: %w", err)
+		}
+		return j
+	}
+	s := shovel{Config: c, Definition: Definition{settings, Dynamic}, key: j.Key, site: bridge.NewSite(p, c.Cluster)}
+	if settings.Source.Exchange != nil {
+		j.Clean = (&cleaner{shovel: s}).clean
+	}
+	s.position = &position{note: func(ctx context.Context, at state.Position) error {
+		n := bridge.NoteOf(p)
+		n.Position = &at
+		return c.Note(ctx, n)
+	}}
+	s.position.tenure = tenure{j.Key, p.Term}
+	j = complete(j, s, p.Term > p.Version || p.Doubt)
+	return c.Sources.Record(j, p, state.JobSource{Value: p.Value}, func(s *state.State) bool {
+		now, exists := s.Parameter(p.Vhost, p.Component, p.Name)
+		return exists && now.Value == p.Value
+	})
+}
+
+// Ended are the jobs of a parameter's earlier values that may have left a queue.
+func (c Config) Ended(p *state.Parameter) (jobs []bridge.Job) {
+	for _, source := range p.Sources {
+		if earlier := *p; source.Value != p.Value {
+			earlier.Value = source.Value
+			jobs = append(jobs, c.Job(&earlier))
+		}
+	}
+	return jobs
+}
+
+// StaticJob is a shovel of the configuration file. As in RabbitMQ, each node that has it runs it.
+func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
+	j := bridge.Job{Key: bridge.Key{Kind: parameter.ComponentShovel, Name: s.Name}, Done: func(context.Context) error { return nil }}
+	first := shovel{Config: c, Definition: Definition{s.Shovel, Static}, key: j.Key, position: &position{}}
+	first.site = bridge.NewSite(&state.Parameter{}, "")
+	if c.Bookmarks != nil {
+		first.position.note = func(_ context.Context, at state.Position) error { return c.Bookmarks.write(s.Name, at) }
+	}
+	return complete(j, first, false)
+}
+
+// complete gives a job its attempts, each of which begins as a copy of first. takenOver: another node has run it before.
+func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
+	settings := first.Definition
+	j.Retry, j.About = settings.ReconnectDelay, settings
+	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, short: takenOver}
+	first.count, first.sizes = counted, &bridge.Sizes{}
+	attempts := 0
+	var lost bridge.LostConnection
+	if takenOver {
+		lost = bridge.LostConnection{At: time.Now(), Grace: j.Wait}
+	}
+	j.Run = func(ctx context.Context, progress *bridge.Progress) error {
+		s := first
+		s.progress, s.attempt = progress, attempts
+		if attempts == 0 {
+			for _, note := range s.Sections.Ineffective() {
+				progress.Warn("shovel has a setting without effect", errors.New(note))
+			}
+			if s.Type == Static && s.Source.Queue != nil {
+				s.openBookmark()
+			}
+			if settings.WholeQueue && s.Type == Dynamic && s.Memory.countsAgain(s.position.tenure, s.Find) {
+				counted.short, takenOver, lost.At = true, true, time.Now()
+			}
+		}
+		attempts++
+		err := s.run(ctx)
+		if err == nil && settings.WholeQueue && counted.short {
+			err = s.awaitReturns(ctx, lost)
+		}
+		if err == nil && settings.WholeQueue && counted.short && !counted.lacking {
+			*counted = (count{most: int64(attempts * settings.Prefetch)})
+			if takenOver {
+				counted.most = math.MaxInt64 // any number of nodes may have held a prefetch each
+			}
+			err = s.run(ctx)
+		}
+		for err == nil && counted.lacking {
+			*counted = count{most: math.MaxInt64}
+			err = s.run(ctx)
+		}
+		if err != nil && counted.known {
+			counted.short = true
+			if s.from != nil { // an attempt that did not reach the source has taken nothing
+				lost.At = time.Now()
+			}
+		}
+		return err
+	}
+	return j
+}
+
+// count is how many messages are left to move, over all attempts of this node.
+type count struct {
+	left  int64 // negative: no limit
+	known bool  // false: it is what is in the queue, up to most
+	most  int64
+	// short: the queue is counted once more at the end. Its length leaves out what the node before still held, and after a failure
+	// messages whose acknowledgements were lost count twice.
+	short bool
+	// lacking: the queue has waited for lost messages since it was counted, so it is counted again when they are back.
+	lacking bool
+}
+
+// learn takes the count from the length of the source queue, if that is still to be done.
+func (c *count) learn(q door.QueueInfo) {
+	if !c.known {
+		c.left, c.known = min(int64(q.Messages), c.most), true
+	}
+}
+
+func (c *count) reached() bool { return c.known && c.left == 0 }
+
+// shovel is one attempt.
+type shovel struct {
+	Config
+	Definition
+	key        bridge.Key
+	site       *bridge.Site // stands for this cluster in the name of a buffer at another broker
+	progress   *bridge.Progress
+	attempt    int
+	count      *count
+	position   *position
+	sizes      *bridge.Sizes
+	cursor     *streamCursor // nil unless the source is a stream
+	from, to   *bridge.Connection
+	receiver   *bridge.Receiver // in the place of from, with AMQP 1.0
+	sender     *bridge.Sender   // in that of to
+	properties property.List    // that replace those of the messages
+	kept       func()           // see bridge.Flow.Kept; it may be nil
+}
+
+func (s *shovel) run(ctx context.Context) (err error) {
+	if s.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
+		return fmt.Errorf("dest-publish-properties: %w", err)
+	}
+	if s.Source.Address != "" {
+		return s.followAddress(ctx)
+	}
+	if s.from, err = s.dial(ctx, s.Source.URIs); err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	defer s.from.Close()
+	defer s.closeDestination()
+	s.loadPosition()
+	if s.Source.Queue == nil {
+		if s.countsMessages() {
+			defer s.keepReplicated(ctx)()
+		}
+		return s.followExchange(ctx)
+	}
+	return s.followQueue(ctx)
+}
+
+func (s *shovel) closeDestination() {
+	if s.to != nil {
+		s.to.Close()
+	}
+}
+
+// atSource says where an error comes from.
+func (s *shovel) atSource(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("source %s: %w", s.from.URI.Redacted(), err)
+}
+
+// followQueue moves the messages of the source queue, or copies those of a stream.
+func (s *shovel) followQueue(ctx context.Context) error {
+	in, last, err := declared(s.from, s.Source.Declarations)
+	if err != nil {
+		return s.atSource(err)
+	}
+	defer in.Close()
+	name := cmp.Or(*s.Source.Queue, last)
+	if err := s.noteLacking(name); err != nil {
+		return s.atSource(err)
+	}
+	q, err := s.from.EnsureQueue(name, !s.declaresSource(name), s.Source.QueueArgs)
+	if err != nil {
+		return s.atSource(err)
+	}
+	isStream, err := s.isStream(q.Name)
+	start := s.ConsumerArgs[stream.OffsetHeader]
+	readsBacklog := isStream && s.WholeQueue && start != nil && start != "next"
+	if readsBacklog && !s.count.known && !outbound.TakesResends(s.from.Server) { // RabbitMQ's count of a stream is seconds old
+		q.Messages, err = s.streamLength(ctx, q.Name)
+	}
+	if err != nil {
+		return s.atSource(err)
+	}
+	s.count.learn(q)
+	args := bridge.Table(s.ConsumerArgs)
+	if isStream {
+		args, err = s.enterStream(ctx, q.Name)
+	}
+	if err != nil {
+		return s.atSource(err)
+	}
+	if isStream || s.countsMessages() {
+		defer s.keepReplicated(ctx)()
+	}
+	flow := s.flow(ctx, in, q.Name)
+	flow.Arguments, flow.CaughtUp = args, isStream && s.cursor.caughtUp
+	if readsBacklog {
+		flow.Idle, flow.Drained = drainedAfter, func() (bool, error) { return s.streamDrained(ctx, q.Name) }
+	}
+	if err := flow.Run(ctx); err != nil {
+		return err
+	}
+	return s.awaitLacking(ctx, q.Name)
+}
+
+// streamLength counts a stream by its offsets, which include RabbitMQ's own records.
+func (s *shovel) streamLength(ctx context.Context, name string) (uint32, error) {
+	end, err := s.from.StreamEnd(ctx, name, emptyStreamDoubt)
+	if err != nil || end == 0 {
+		return 0, err
+	}
+	first, err := s.from.StreamStart(ctx, name, "first", end)
+	if first == end { // it is slow, and too large a count ends at the stream's end
+		first = 0
+	}
+	return uint32(min(end-first, math.MaxUint32)), err
+}
+
+// flow leads from a queue at the source to the destination.
+func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *bridge.Flow {
+	flow := &bridge.Flow{
+		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
+		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, RetryOpen: s.ReconnectDelay > 0,
+		Moved: s.moved, Progress: s.progress, Refused: s.progress.Refused,
+		Open:   func() (*outbound.Channel, error) { return s.openDestination(ctx) },
+		Redial: func(ctx context.Context) (*bridge.Connection, error) { return s.dial(ctx, s.Source.URIs) },
+		Started: func() {
+			s.position.noStream = false
+			s.progress.Connected(s.uris())
+		},
+		Address: func(d *outbound.Received) bridge.Letter {
+			l := s.address(d)
+			l.Resume = s.delivered(ctx, d)
+			return l
+		},
+		Unroutable: s.unroutable(), Kept: s.kept,
+	}
+	if s.cursor != nil {
+		flow.Passed = s.passed
+	}
+	if s.WholeQueue && s.cursor == nil { // counted messages may expire, be lost, or go to another consumer
+		flow.Idle = drainedAfter
+		if s.count.short {
+			flow.Idle = drainedAfterFailure
+		}
+		flow.Drained = func() (bool, error) {
+			if err := s.noteLacking(queue); err != nil {
+				return false, err
+			}
+			q, err := s.from.Inspect(queue)
+			return err == nil && q.Messages == 0, err
+		}
+	}
+	if s.Destination.Address != "" {
+		flow.Attach = func() (*bridge.Sender, error) { return s.attachDestination(ctx) }
+	}
+	if name := s.Destination.Queue; name != nil {
+		flow.Depth = func() (int, error) { q, err := s.to.Inspect(*name); return int(q.Messages), err }
+	}
+	return flow
+}
+
+// dial connects to the first of an end's addresses that answers. Each attempt begins with the next one.
+func (s *shovel) dial(ctx context.Context, all []parameter.URI) (*bridge.Connection, error) {
+	return s.Dialer.DialAny(ctx, all, s.attempt, "/", "Shovel "+s.key.Name)
+}
+
+// openDestination connects again if the connection was lost. The source keeps its consumer meanwhile, and gets no message back.
+func (s *shovel) openDestination(ctx context.Context) (*outbound.Channel, error) {
+	if s.to == nil || s.to.Err() != nil {
+		to, err := s.dial(ctx, s.Destination.URIs)
+		if err != nil {
+			return nil, fmt.Errorf("destination: %w", err)
+		}
+		s.closeDestination()
+		s.to = to
+	}
+	ch, _, err := declared(s.to, s.Destination.Declarations)
+	if q := s.Destination.Queue; err == nil && q != nil {
+		if _, err = s.to.EnsureQueue(*q, s.Destination.Predeclared, s.Destination.QueueArgs); err != nil {
+			ch.Close()
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("destination %s: %w", s.to.URI.Redacted(), err)
+	}
+	return ch, nil
+}
+
+// declared opens a channel and makes declarations on it. It returns the last queue, which is what the name "" stands for.
+func declared(c *bridge.Connection, all []parameter.Declaration) (ch *outbound.Channel, last string, err error) {
+	if ch, err = c.Channel(); err != nil {
+		return nil, "", err
+	}
+	for _, d := range all {
+		args := bridge.Table(d.Arguments)
+		binding := door.Binding{Source: d.Source, Destination: d.Name, RoutingKey: d.Key, Arguments: args}
+		switch d.Method {
+		case "queue.declare":
+			var q door.QueueInfo
+			q, err = ch.QueueDeclare(door.QueueDeclare{
+				Name: d.Name, Passive: d.Passive, Durable: d.Durable, Exclusive: d.Exclusive, AutoDelete: d.AutoDelete, Arguments: args,
+			})
+			last = q.Name
+		case "exchange.declare":
+			err = ch.ExchangeDeclare(door.ExchangeDeclare{
+				Name: d.Name, Type: d.Type, Passive: d.Passive, Durable: d.Durable, AutoDelete: d.AutoDelete, Internal: d.Internal, Arguments: args,
+			})
+		case "queue.bind":
+			err = ch.QueueBind(binding, false)
+		case "exchange.bind":
+			err = ch.ExchangeBind(binding)
+		}
+		if err != nil {
+			ch.Close()
+			return nil, "", fmt.Errorf("%s of '%s': %w", d.Method, d.Name, err)
+		}
+	}
+	return ch, last, nil
+}

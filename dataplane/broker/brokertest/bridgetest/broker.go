@@ -1,0 +1,159 @@
+// Package bridgetest has brokers to move messages between, in memory and fit for virtual time: the real AMQP server, sessions and queue
+// processes on the metadata and stores of package brokertest.
+package bridgetest
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"warren/dataplane/base/info/traffic"
+	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/broker/clients/session"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
+)
+
+// Broker serves clients until its test ends.
+type Broker struct {
+	*amqp.Server
+	Meta   *brokertest.Metadata
+	Queues *brokertest.Queues
+	// Away has Local refuse connections.
+	Away atomic.Bool
+	// Site, if set, is what the broker announces as door.SiteProperty.
+	Site atomic.Pointer[string]
+
+	t    *testing.T
+	name string
+	log  logBuffer
+}
+
+// Password is what guest logs in with.
+const Password = "s3cret"
+
+// MaxMessageSize is that of every Broker.
+const MaxMessageSize = 1 << 20
+
+// New starts a cluster of that name.
+func New(t *testing.T, name string) *Broker { return start(t, name, door.Resends) }
+
+// NewForeign starts a cluster that, like RabbitMQ, does nothing special for publishers that repeat what is refused.
+func NewForeign(t *testing.T, name string) *Broker { return start(t, name) }
+
+func start(t *testing.T, name string, capabilities ...string) *Broker {
+	b := &Broker{t: t, name: name, Meta: brokertest.NewMetadata(t)}
+	log, self := slog.New(slog.DiscardHandler), protocol.NodeID{Name: brokertest.Self, Incarnation: 1}
+	ctx, cancel := context.WithCancel(context.Background())
+	var tasks sync.WaitGroup
+	var proxies *queueproxy.Table
+	b.Queues = brokertest.NewQueues(b.Meta, func(from protocol.NodeID, id backingqueue.ID, m protocol.Message) { proxies.Receive(from, id, m) })
+	proxies = queueproxy.New(ctx, queueproxy.Config{Self: self, Node: b.Queues, Go: tasks.Go})
+	routes := routing.New(log)
+	b.Meta.View(routes.Reload)
+	b.Meta.Follow(func(_ uint64, changes []state.Change) {
+		for _, c := range changes {
+			routes.Apply(c)
+			switch c.Kind {
+			case state.QueueCreated, state.QueueChanged:
+				proxies.QueueChanged(c.Queue)
+			case state.QueueDeleted:
+				proxies.QueueDeleted(backingqueue.ID(c.OldQueue.ID))
+			}
+		}
+	})
+	sessions := session.New(session.Config{
+		Log: log, Self: self, Node: node{b.Meta}, Routes: routes, Queues: proxies, Traffic: traffic.NewRegister(),
+		Declare: declare.Node{Name: self.Name},
+	})
+	b.Server = amqp.NewServer(amqp.Config{
+		Logger: slog.New(slog.NewTextHandler(&b.log, nil)), TakeOver: amqp10Config(name).TakeOver,
+		RefusalDelay: time.Millisecond, ClusterName: func() string { return name }, Capabilities: capabilities,
+		WindowMessages: new(queue.Limits).WithDefaults().ConsumerCount,
+		MaxMessageSize: MaxMessageSize, Site: func() string { return *cmp.Or(b.Site.Load(), &name) },
+	}, backend{sessions, capabilities == nil})
+	t.Cleanup(func() {
+		Check(t, b.Shutdown(ctx, "the test is over"))
+		cancel()
+		tasks.Wait()
+	})
+	return b
+}
+
+// Local is a bridge.Dialer's way to brokers. The user in the address names one: amqp://old@. Without a user it is the first.
+func Local(all ...*Broker) func(ctx context.Context, user, password string) (net.Conn, error) {
+	return func(_ context.Context, user, _ string) (net.Conn, error) {
+		for i, b := range all {
+			if (b.name == user || i == 0 && user == "") && !b.Away.Load() {
+				return b.pipe(), nil
+			}
+		}
+		return nil, syscall.ECONNREFUSED
+	}
+}
+
+func (b *Broker) pipe() net.Conn {
+	near, far := net.Pipe()
+	b.ServeSystem(far)
+	return near
+}
+
+// Disconnect closes all connections.
+func (b *Broker) Disconnect() {
+	for _, c := range b.Connections() {
+		b.CloseConnection(c.ID, "thrown out")
+	}
+	Settle()
+}
+
+type backend struct {
+	sessions *session.Service
+	foreign  bool
+}
+
+func (backend) Authenticate(_ context.Context, c door.Credentials) (door.User, error) {
+	if c.Password != Password {
+		return door.User{}, door.Errorf(door.AccessRefused, "wrong password")
+	}
+	return door.User{Name: c.Username}, nil
+}
+
+func (b backend) Open(_ context.Context, c door.ConnectionInfo) (door.Session, error) {
+	if b.foreign {
+		c.ClientProperties = nil
+	}
+	s, err := b.sessions.Open(c)
+	if err != nil {
+		return nil, err
+	}
+	return connection{s}, nil
+}
+
+type connection struct{ *session.Session }
+
+func (connection) UpdateSecret(context.Context, string, string) error { return nil }
+
+// node is alone in its cluster, and never short of anything.
+type node struct{ *brokertest.Metadata }
+
+func (node) Calm() <-chan struct{}                                               { return nil }
+func (node) Up(protocol.NodeID) bool                                             { return true }
+func (node) SendReply(protocol.NodeID, *message.Message) (bool, <-chan struct{}) { return false, nil }
+func (node) AwaitsReplies(context.Context, protocol.NodeID, string) bool         { return false }
+
+// AwaitRoute has no other node to wait for.
+func (node) AwaitRoute(context.Context, state.Route) error { return nil }

@@ -1,0 +1,132 @@
+package devices
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/clients/session"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/door"
+)
+
+// Device implements door.Device for one connection.
+type Device struct {
+	service *Service
+	session *session.Session
+	sink    door.DeviceSink
+	id      identity
+	user    string
+	gone    chan struct{} // closed when it can change nothing any more
+	stamp   stamp         // set by Claim
+	// seize is set by Claim, and refuses a user who may not end another user's connection.
+	seize    func() error
+	admitted atomic.Bool // all nodes have accepted the claim
+	denied   atomic.Bool // seize has refused, so the claim keeps no other user out
+
+	// Of the connection's goroutine.
+	claim  claim
+	hub    *hub
+	keys   []string  // of Listen
+	waited time.Time // last, for a subscriber
+	// overtakes: the will of an earlier connection may not be retained yet.
+	overtakes bool
+
+	mu         sync.Mutex
+	listensAs  string // the queue whose rights stand for those of Listen
+	closed     bool
+	writes     int // changes of the table that are not answered yet
+	will       string
+	expiry     time.Duration
+	subscribed bool
+	remembered bool // the table has the session's row
+	owned      bool // the row has had children, and so names its user
+	renewal    *time.Timer
+}
+
+var _ door.Device = (*Device)(nil)
+
+// Device makes the device of a session whose user has a ClientID.
+func (s *Service) Device(of *session.Session, sink door.DeviceSink) *Device {
+	about := of.Info()
+	return &Device{
+		service: s, session: of, sink: sink, id: identity{about.VHost, about.User.ClientID}, user: ownerName(about.User),
+		gone: make(chan struct{}),
+	}
+}
+
+// ownerName is how a session's row names its user. One whose rights come from outside is not the cluster's user of that name.
+func ownerName(user door.User) string {
+	if user.Rights != nil {
+		return "\x00" + user.Name
+	}
+	return user.Name
+}
+
+// May implements door.Device.
+func (d *Device) May(q door.Question) error { return d.session.May(q) }
+
+// CheckListening ends the connection if its user has lost the right to what it listens to.
+func (d *Device) CheckListening() {
+	if err := d.mayListen(); err != nil {
+		d.sink.Fail(err)
+	}
+}
+
+func (d *Device) mayListen() error {
+	d.mu.Lock()
+	queue := d.listensAs
+	d.mu.Unlock()
+	if queue == "" {
+		return nil
+	}
+	return d.May(door.Question{Kind: door.KindQueue, Permission: rights.Read, Name: queue})
+}
+
+// WhenSettled implements door.Device.
+func (d *Device) WhenSettled(t door.Token, then func()) {
+	if from, queued := t.Ref.(*queueproxy.Proxy); queued {
+		from.WhenSettled(then)
+		return
+	}
+	then()
+}
+
+// Count implements door.Device.
+func (d *Device) Count(sent, dropped int) {
+	if sent > 0 {
+		d.session.CountUnqueued(sent)
+	}
+	if dropped > 0 {
+		d.service.cfg.LastDropped.Store(time.Now().UnixMilli())
+		d.service.cfg.Dropped.Add(uint64(dropped))
+	}
+}
+
+// Close implements door.Device.
+func (d *Device) Close() {
+	for len(d.keys) > 0 {
+		d.Unlisten(d.keys[len(d.keys)-1])
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.leaveMemory()
+	d.closed = true
+	d.endIfDone()
+}
+
+// isClosed reports whether the connection has ended. Its claim stays until its last changes are stored.
+func (d *Device) isClosed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.closed
+}
+
+// endIfDone gives up the claim once the device can change nothing any more. The caller holds mu.
+func (d *Device) endIfDone() {
+	if d.closed && d.writes == 0 {
+		d.service.unclaim(d)
+		close(d.gone)
+	}
+}

@@ -1,0 +1,311 @@
+package devices
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// The keys of a client's rows are its identifier and one of these (docs/design/mqtt.md, Formats).
+const (
+	sessionPart = queue.KeySeparator + "s"
+	heldPart    = sessionPart + queue.KeySeparator + "i" // and the packet identifier
+	sentPart    = sessionPart + queue.KeySeparator + "o" // likewise
+	willPart    = queue.KeySeparator + "w"               // and a testament
+)
+
+const (
+	// A connection renews its session's row within these bounds, so that it outlasts the connection's node by the session's expiry.
+	soonestRenewal = 10 * time.Second
+	latestRenewal  = time.Hour
+	// queueMargin is how much longer the row of a session with queues lasts. A failover starts the expiry of those anew.
+	queueMargin = 24 * time.Hour
+	// leavingWait is how long a connection waits for the will of the one before it to arrive, which its own messages must follow.
+	leavingWait = time.Second
+	// rememberWait is how long a first message waits for its session's row. It does not depend on that row.
+	rememberWait = time.Second
+	// retriedWait outlasts the longest pause between two attempts of a released message.
+	retriedWait = 3 * time.Second
+)
+
+// Recall implements door.Device.
+func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m door.Memory, err error) {
+	s := d.service
+	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); !exists || d.claim.blank {
+		return m, nil
+	}
+	// Masters take changes from a node until they know that it is down, and keep what its consumers held.
+	s.cfg.Node.AwaitReachable(ctx, s.nodesChanged())
+	var wills []string
+	var owned bool
+	leaving, err := s.walk(ctx, d.id.VHost, state.SessionTable, d.rows(), func(r *queuehost.Row) error {
+		part := r.Key[len(d.id.ClientID):]
+		switch {
+		case part == sessionPart:
+			m.Known, m.Subscribed, owned = true, isSet(r.Body), len(r.Body) > 1
+			if owned && !m.Subscribed && string(r.Body[1:]) != d.user {
+				return seize()
+			}
+		case strings.HasPrefix(part, sentPart) && len(r.Body) > 0:
+			id, _ := strconv.ParseUint(part[len(sentPart):], 10, 16)
+			m.Sent = append(m.Sent, door.Sent{ID: uint16(id), Received: isSet(r.Body), Message: string(r.Body[1:])})
+		case strings.HasPrefix(part, willPart):
+			wills = append(wills, r.Key)
+		}
+		return nil
+	})
+	if err != nil {
+		return m, err
+	}
+	d.mu.Lock()
+	d.remembered, d.owned = m.Known, owned
+	d.mu.Unlock()
+	sent, err := d.endWills(ctx, wills, clean, seize)
+	if err == nil && (leaving || sent) {
+		d.overtakes, err = d.awaitLeaving(ctx, leavingWait)
+	}
+	return m, err
+}
+
+func isSet(body []byte) bool { return len(body) > 0 && body[0] == '1' }
+
+func flag(set bool) []byte {
+	if set {
+		return []byte{'1'}
+	}
+	return []byte{'0'}
+}
+
+// awaitLeaving waits for the client's released messages, and reports whether some are still under way.
+func (d *Device) awaitLeaving(ctx context.Context, timeout time.Duration) (leaving bool, err error) {
+	none := queuehost.LookupRequest{Prefix: d.id.ClientID + willPart}
+	for end := time.Now().Add(timeout); time.Now().Before(end); {
+		page, err := d.service.lookup(ctx, d.id.VHost, state.SessionTable, none)
+		if err != nil || !page.Leaving {
+			return false, err
+		}
+		if !retry.Sleep(ctx, retryPause) {
+			return false, context.Cause(ctx)
+		}
+	}
+	return true, nil
+}
+
+// followWill keeps a retained message behind the will of an earlier connection, which would otherwise replace it. That will may wait for
+// the table of retained messages. If it is still under way when the table has served for a while, it waits for a subscriber.
+func (d *Device) followWill(ctx context.Context) error {
+	if !d.overtakes {
+		return nil
+	}
+	_, err := d.service.lookup(ctx, d.id.VHost, state.RetainedTable, queuehost.LookupRequest{Prefix: queue.KeySeparator})
+	if err == nil {
+		_, err = d.awaitLeaving(ctx, retriedWait)
+	}
+	d.overtakes = err != nil
+	return err
+}
+
+// Describe implements door.Device.
+func (d *Device) Describe(expiry time.Duration, subscribed bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	changed := d.expiry != expiry || d.subscribed != subscribed || d.renewal == nil
+	d.expiry, d.subscribed = expiry, subscribed
+	switch {
+	case d.remembered && subscribed && !d.owned: // its queues say all that the row did
+		d.forget()
+	case d.remembered && changed:
+		d.renew(d.onFailure())
+	}
+}
+
+// Remember implements door.Device. The row names no user: it guards nothing.
+func (d *Device) Remember(ctx context.Context) {
+	answer := make(chan bool, 1)
+	d.mu.Lock()
+	if d.remembered {
+		d.mu.Unlock()
+		return
+	}
+	d.remembered = true
+	d.renew(func(ok bool) { answer <- ok })
+	d.mu.Unlock()
+	select {
+	case <-answer:
+	case <-time.After(rememberWait):
+	case <-ctx.Done():
+	}
+}
+
+// own writes the session's row with its user before its first child. The caller holds mu.
+func (d *Device) own() {
+	if !d.owned {
+		d.remembered, d.owned = true, true
+		d.renew(d.onFailure())
+	}
+}
+
+// renew writes the session's row, and has that repeated in time. The caller holds mu.
+func (d *Device) renew(done func(bool)) {
+	period := min(max(d.expiry/2, soonestRenewal), latestRenewal)
+	d.writeSession(2*period, done)
+	if d.renewal != nil {
+		d.renewal.Stop()
+	}
+	d.renewal = time.AfterFunc(period, func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.remembered && !d.closed {
+			d.renew(d.onFailure())
+		}
+	})
+}
+
+func (d *Device) writeSession(margin time.Duration, done func(bool)) {
+	m := message.Message{Body: flag(d.subscribed)}
+	if d.owned {
+		m.Body = append(m.Body, d.user...)
+	}
+	if d.subscribed {
+		margin += queueMargin
+	}
+	if d.expiry != door.NeverExpires {
+		m.Expiry = d.service.cfg.Node.Time().Add(d.expiry.Milliseconds()).Add(margin.Milliseconds())
+	}
+	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.Put, Message: m}, done)
+}
+
+// onFailure returns what ends a connection whose exchanges with QoS 2 would be forgotten. The caller holds mu.
+func (d *Device) onFailure() func(stored bool) {
+	if !d.owned {
+		return nil
+	}
+	return func(stored bool) {
+		if !stored {
+			d.sink.Fail(notStored(d.id.VHost))
+		}
+	}
+}
+
+func notStored(vhost string) error {
+	return door.Errorf(door.ResourceError, "queue '%s' in vhost '%s' is down or full", state.SessionTable, vhost)
+}
+
+// leaveMemory starts the expiry of the session's row. The caller holds mu.
+func (d *Device) leaveMemory() {
+	if d.renewal == nil { // the connection has not taken the session
+		return
+	}
+	d.renewal.Stop()
+	switch {
+	case !d.remembered:
+	case d.expiry == 0:
+		d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, nil)
+	default:
+		d.writeSession(0, d.onFailure())
+	}
+}
+
+// Forget implements door.Device.
+func (d *Device) Forget() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.forget()
+}
+
+func (d *Device) forget() {
+	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, d.onFailure())
+	d.remembered, d.owned = false, false
+}
+
+// Hold implements door.Device.
+func (d *Device) Hold(id uint16, m message.Message, done func(bool)) {
+	d.changeChild(heldPart, id, tables.Change{Kind: queue.Hold, Message: m}, done)
+}
+
+// Release implements door.Device.
+func (d *Device) Release(id uint16, done func(bool)) {
+	d.changeChild(heldPart, id, tables.Change{Kind: queue.Release}, done)
+}
+
+// DropHeld implements door.Device.
+func (d *Device) DropHeld(id uint16) {
+	d.changeChild(heldPart, id, tables.Change{Kind: queue.Delete}, nil)
+}
+
+// NoteSent implements door.Device.
+func (d *Device) NoteSent(s door.Sent, done func(bool)) {
+	m := message.Message{Body: append(flag(s.Received), s.Message...)}
+	d.changeChild(sentPart, s.ID, tables.Change{Kind: queue.Put, Message: m}, done)
+}
+
+// ForgetSent implements door.Device.
+func (d *Device) ForgetSent(id uint16) {
+	d.changeChild(sentPart, id, tables.Change{Kind: queue.Delete}, nil)
+}
+
+func (d *Device) changeChild(part string, id uint16, c tables.Change, done func(bool)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if creates(c.Kind) && !d.closed {
+		d.own()
+	}
+	c.Key = d.id.ClientID + part + strconv.Itoa(int(id))
+	d.change(c, done)
+}
+
+func creates(kind queue.Change) bool { return kind == queue.Put || kind == queue.Hold }
+
+// change hands a change to the table's writer, and keeps the device's claim until it is answered. The caller holds mu.
+func (d *Device) change(c tables.Change, done func(bool)) {
+	if d.closed {
+		return
+	}
+	d.writes++
+	d.service.change(d.id.VHost, c, func(ok bool) {
+		if done != nil {
+			done(ok)
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.writes--
+		d.endIfDone()
+	})
+}
+
+// change never calls done before it returns.
+func (s *Service) change(vhost string, c tables.Change, done func(bool)) {
+	m, err := tables.Wrap(c)
+	if err != nil {
+		s.cfg.Log.Error("change of an MQTT session cannot be stored", "vhost", vhost, "error", err)
+		s.cfg.Go(func() { done(false) })
+		return
+	}
+	s.write(tableKey{vhost, state.SessionTable}, write{message: m, creates: creates(c.Kind), done: done})
+}
+
+// changeNow returns when a change is stored.
+func (d *Device) changeNow(ctx context.Context, c tables.Change) error {
+	answer := make(chan bool, 1)
+	d.mu.Lock()
+	d.change(c, func(ok bool) { answer <- ok })
+	d.mu.Unlock()
+	select {
+	case ok := <-answer:
+		if !ok {
+			return notStored(d.id.VHost)
+		}
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

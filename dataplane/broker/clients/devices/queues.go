@@ -1,0 +1,159 @@
+package devices
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
+	"warren/dataplane/exchange"
+	"warren/metadata/state"
+)
+
+// SessionQueue implements door.Device.
+func (d *Device) SessionQueue(name string) (out door.SessionQueue, exists bool) {
+	var q *state.Queue
+	var bindings []*state.Binding
+	d.service.cfg.Node.View(func(s *state.State) {
+		q, exists = s.Queue(d.id.VHost, name)
+		if exists {
+			bindings = s.BindingsTo(d.id.VHost, state.KindQueue, name)
+		}
+	})
+	if !exists {
+		return out, false
+	}
+	out = door.SessionQueue{Exclusive: q.Exclusive, Incomplete: q.Incomplete, Expires: expiryOf(q)}
+	for _, b := range bindings {
+		args, _ := declare.Arguments(b.Arguments)
+		out.Bindings = append(out.Bindings, door.Binding{Destination: name, Source: b.Source, RoutingKey: b.RoutingKey, Arguments: args})
+	}
+	return out, true
+}
+
+// expiryOf is 0 for a queue that never expires.
+func expiryOf(q *state.Queue) time.Duration {
+	args, _ := declare.Arguments(q.Arguments) // what cannot be read has no effect
+	expires, _ := args["x-expires"].(int64)
+	return time.Duration(expires) * time.Millisecond
+}
+
+func (d *Device) mayQueue(permission, name string) error {
+	return d.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
+}
+
+// Provide implements door.Device. Whoever may read a session's queue may lengthen its expiry. A shorter one can end the session.
+func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires time.Duration) error {
+	return d.provide(ctx, name, quorum, expires, false)
+}
+
+// Prolong implements door.Device.
+func (d *Device) Prolong(ctx context.Context, name string, quorum bool, expires time.Duration) error {
+	return d.provide(ctx, name, quorum, expires, true)
+}
+
+func (d *Device) provide(ctx context.Context, name string, quorum bool, expires time.Duration, onlyLonger bool) error {
+	routes := d.service.cfg.Routes
+	if _, exists := routes.Queue(d.id.VHost, name); !exists {
+		err := d.declare(ctx, name, quorum, expires)
+		if _, exists := routes.Queue(d.id.VHost, name); err == nil || !exists { // else another member of its group was faster
+			return err
+		}
+	}
+	q, exists := routes.Queue(d.id.VHost, name)
+	if !exists {
+		return door.Errorf(door.NotFound, "queue '%s' in vhost '%s' was deleted just now", name, d.id.VHost)
+	}
+	if err := d.mayQueue(rights.Read, name); err != nil {
+		return err
+	}
+	cmd, err := declare.SessionExpiry(q, expires.Milliseconds())
+	if cmd == nil {
+		return err
+	}
+	cmd.OnlyLonger = onlyLonger
+	if (door.SessionQueue{Expires: expiryOf(q)}).Outlasts(expires) {
+		if onlyLonger {
+			return nil
+		}
+		if err := d.mayQueue(rights.Configure, name); err != nil {
+			return err
+		}
+	}
+	return d.session.Propose(ctx, cmd)
+}
+
+func (d *Device) declare(ctx context.Context, name string, quorum bool, expires time.Duration) error {
+	if err := d.mayQueue(rights.Configure, name); err != nil {
+		return err
+	}
+	queueType := state.Classic
+	if quorum {
+		queueType = state.Quorum
+	}
+	wanted := door.QueueDeclare{Name: name, Durable: true, Arguments: declare.SessionArguments(queueType, expires.Milliseconds())}
+	cmd, err := d.service.cfg.Sessions.QueueCommand(d.id.VHost, wanted, state.Owner{})
+	if err != nil {
+		return err
+	}
+	return d.session.Propose(ctx, cmd)
+}
+
+// Discard implements door.Device.
+func (d *Device) Discard(ctx context.Context, name string) error {
+	q, exists := d.service.cfg.Routes.Queue(d.id.VHost, name)
+	if !exists {
+		return nil
+	}
+	if err := d.mayQueue(rights.Configure, name); err != nil {
+		return err
+	}
+	err := d.session.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Expired: true})
+	if e := (*door.Error)(nil); errors.As(err, &e) && e.Code == door.NotFound {
+		return nil
+	}
+	return err
+}
+
+// Mark implements door.Device.
+func (d *Device) Mark(ctx context.Context, b door.Binding, on bool) error {
+	if err := d.mayQueue(rights.Write, b.Destination); err != nil {
+		return err
+	}
+	binding, err := declare.Binding(d.id.VHost, b, state.KindQueue)
+	if err != nil {
+		return err
+	}
+	if on {
+		return d.session.Propose(ctx, &state.Bind{Binding: binding})
+	}
+	return d.session.Propose(ctx, &state.Unbind{Binding: binding})
+}
+
+// Marked implements door.Device.
+func (d *Device) Marked(b door.Binding) bool {
+	var all []*state.Binding
+	d.service.cfg.Node.View(func(s *state.State) { all = s.BindingsFrom(d.id.VHost, b.Source) })
+	return slices.ContainsFunc(all, func(have *state.Binding) bool {
+		if have.RoutingKey != b.RoutingKey {
+			return false
+		}
+		args, _ := declare.Arguments(have.Arguments) // what cannot be read marks nothing
+		for name, value := range b.Arguments {
+			if !reflect.DeepEqual(args[name], value) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// RoutesByTopic implements door.Device.
+func (d *Device) RoutesByTopic(name string) bool {
+	x, _ := d.service.cfg.Routes.Exchange(d.id.VHost, name)
+	return x.Type == exchange.Topic
+}

@@ -1,0 +1,102 @@
+package devices
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/auth/accounts"
+	"warren/dataplane/broker/clients/session"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/link"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/clock"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// Node is what a Service needs of its node.
+type Node interface {
+	View(func(*state.State))
+	// Propose, CatchUp and Up are those of session.Node.
+	Propose(context.Context, state.Command) (state.Result, error)
+	CatchUp(context.Context) error
+	Up(protocol.NodeID) bool
+	// Applied is the newest entry that this node has applied, and WaitApplied waits for one.
+	Applied() uint64
+	WaitApplied(ctx context.Context, index uint64) error
+	// AwaitReachable returns when every node that can be reached has applied an entry.
+	AwaitReachable(ctx context.Context, index uint64)
+	// Time is the same on all nodes.
+	Time() clock.Even
+}
+
+// Links are the links to the nodes; see link.Transport.
+type Links interface {
+	link.Caller
+	Silent(node string) bool
+}
+
+// Config of a Service. Nothing may be left out.
+type Config struct {
+	Log      *slog.Logger
+	Self     protocol.NodeID
+	Node     Node
+	Links    Links
+	Routes   *routing.Table
+	Queues   *queueproxy.Table
+	Pager    *outgoing.Pager
+	Sessions *session.Service
+	Accounts *accounts.Checker
+	// WillGrace is how long a client whose node has gone has to come back before its will is sent.
+	WillGrace time.Duration
+	// Dropped counts the messages with QoS 0 that slow subscribers have lost.
+	Dropped *atomic.Uint64
+	// LastDropped is when the last of them was lost, in Unix milliseconds.
+	LastDropped *atomic.Int64
+	// Go runs a function on a goroutine that the owner waits for.
+	Go func(func())
+	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	Stalls *retry.Stalls
+}
+
+// Service serves devices until its context ends. All methods may be called from any goroutine.
+type Service struct {
+	ctx    context.Context
+	cfg    Config
+	remote queuehost.Remote
+
+	announced        announcements
+	awaitingRetained rounds
+
+	mu      sync.Mutex
+	claims  *claims
+	hubs    map[hubKey]*hub
+	hubsYet uint64
+	writers map[tableKey]*writer
+	retries []func() // ends of wills that a table has refused
+	reviews []review
+	removed map[subscription]bool // whose clients have yet to be told
+}
+
+// identity is what the cluster has one connection of.
+type identity struct {
+	VHost    string `msgpack:"v"`
+	ClientID string `msgpack:"c"`
+}
+
+// New makes a service; Run does its background work.
+func New(ctx context.Context, cfg Config) *Service {
+	return &Service{
+		ctx: ctx, cfg: cfg, remote: queuehost.Remote{Caller: cfg.Links},
+		claims: newClaims(), hubs: map[hubKey]*hub{}, writers: map[tableKey]*writer{},
+	}
+}
+
+// retryPause is how long a question waits before it is asked again.
+const retryPause = 20 * time.Millisecond

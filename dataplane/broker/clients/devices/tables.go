@@ -1,0 +1,165 @@
+package devices
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// lookupTimeout bounds the wait for a table's master.
+const lookupTimeout = 30 * time.Second
+
+// provide finds or declares a table.
+func (s *Service) provide(ctx context.Context, vhost, name string) (*state.Queue, error) {
+	if _, exists := s.cfg.Routes.Queue(vhost, name); !exists {
+		cmd, err := s.cfg.Sessions.QueueCommand(vhost, declare.TableDeclaration(name), state.Owner{})
+		if err == nil {
+			_, err = s.cfg.Node.Propose(ctx, cmd)
+		}
+		if errors.Is(err, state.ErrLimit) {
+			return nil, door.Errorf(door.PreconditionFailed, "%v", err).OfKind(door.LimitReached)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("declare queue '%s' in vhost '%s': %w", name, vhost, err)
+		}
+	}
+	q, exists := s.cfg.Routes.Queue(vhost, name)
+	if !exists || !q.IsTable() {
+		return nil, door.Errorf(door.NotFound, "queue '%s' in vhost '%s' was deleted just now, or is not the broker's own", name, vhost)
+	}
+	return q, nil
+}
+
+// lookup reads one page of a table, with every change that was confirmed before. A table that does not exist has no rows.
+func (s *Service) lookup(ctx context.Context, vhost, name string, r queuehost.LookupRequest) (a queuehost.LookupAnswer, err error) {
+	if _, exists := s.cfg.Routes.Queue(vhost, name); !exists {
+		return a, nil
+	}
+	ctx, cancel := s.cfg.Stalls.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	for {
+		a, err = s.tryLookup(ctx, vhost, name, r)
+		if errors.Is(err, protocol.ErrDown) {
+			return a, door.Errorf(door.NotFound, "queue '%s' in vhost '%s' is down; 'rabbitmqctl why' says what it waits for", name, vhost)
+		}
+		if err == nil {
+			return a, nil
+		}
+		if !retry.Sleep(ctx, retryPause) {
+			return a, fmt.Errorf("read queue '%s' in vhost '%s': %w", name, vhost, err)
+		}
+	}
+}
+
+func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost.LookupRequest) (a queuehost.LookupAnswer, err error) {
+	q, exists := s.cfg.Routes.Queue(vhost, name)
+	if !exists {
+		return a, nil
+	}
+	// Only a master that holds its leases answers this, and after what this node has sent it.
+	channel := s.cfg.Queues.NewInternalChannel(nil)
+	defer channel.Close(ctx)
+	if _, _, err := channel.Depth(ctx, s.cfg.Queues.Proxy(backingqueue.ID(q.ID))); err != nil {
+		return a, err
+	}
+	q, exists = s.cfg.Routes.Queue(vhost, name)
+	if !exists {
+		return a, nil
+	}
+	return s.askMaster(ctx, q, r)
+}
+
+// askMaster waits for the answer of a table's master for as long as that is its master.
+func (s *Service) askMaster(ctx context.Context, table *state.Queue, r queuehost.LookupRequest) (queuehost.LookupAnswer, error) {
+	ctx, stop := retry.Watch(ctx, func() bool {
+		now, exists := s.cfg.Routes.Queue(table.Vhost, table.Name)
+		return exists && now.ID == table.ID && now.Epoch == table.Epoch && now.Status == state.QueueRunning
+	})
+	defer stop()
+	r.Queue = table.ID
+	return s.remote.Lookup(ctx, table.Master, r)
+}
+
+// walk calls each for the rows of all pages, and reports whether released messages with the prefix were under way.
+func (s *Service) walk(
+	ctx context.Context, vhost, name string, r queuehost.LookupRequest, each func(*queuehost.Row) error,
+) (leaving bool, err error) {
+	for {
+		page, err := s.lookup(ctx, vhost, name, r)
+		for i := 0; i < len(page.Rows) && err == nil; i++ {
+			err = each(&page.Rows[i])
+		}
+		if err != nil || !page.More {
+			return page.Leaving, err
+		}
+		r.From = page.Next
+	}
+}
+
+// retainedRequest selects the retained messages that match a binding key.
+func retainedRequest(pattern string) queuehost.LookupRequest {
+	r := queuehost.LookupRequest{Pattern: pattern, Prefix: pattern}
+	if at := strings.IndexAny(pattern, "*#"); at >= 0 {
+		r.Prefix = strings.TrimSuffix(pattern[:at], ".")
+	}
+	return r
+}
+
+// ProvideRetained implements door.Device.
+func (d *Device) ProvideRetained(ctx context.Context) error {
+	if _, err := d.service.provide(ctx, d.id.VHost, state.RetainedTable); err != nil {
+		return err
+	}
+	return d.followWill(ctx)
+}
+
+// ListRetained calls each for the retained messages of a virtual host that match a binding key, without their bodies.
+func (s *Service) ListRetained(ctx context.Context, vhost, pattern string, each func(*queuehost.Row) error) error {
+	r := retainedRequest(pattern)
+	r.NoBodies = true
+	_, err := s.walk(ctx, vhost, state.RetainedTable, r, each)
+	return err
+}
+
+// DeleteRetained deletes those messages, and returns of how many that is confirmed. No subscriber hears of it.
+func (s *Service) DeleteRetained(ctx context.Context, vhost, pattern string) (deleted int, err error) {
+	answers, open := make(chan bool, deletions), 0
+	collect := func(leave int) error {
+		for ; open > leave; open-- {
+			select {
+			case ok := <-answers:
+				if !ok {
+					return fmt.Errorf("queue '%s' in vhost '%s' has refused a deletion: too few copies are up", state.RetainedTable, vhost)
+				}
+				deleted++
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+		return nil
+	}
+	err = s.ListRetained(ctx, vhost, pattern, func(r *queuehost.Row) error {
+		open++
+		empty := message.Message{RoutingKey: r.Key, Properties: []byte{0, 0}, Persistent: true}
+		s.write(tableKey{vhost, state.RetainedTable}, write{message: empty, done: func(ok bool) { answers <- ok }})
+		return collect(deletions - 1)
+	})
+	if err == nil {
+		err = collect(0)
+	}
+	return deleted, err
+}
+
+// deletions is how many retained messages are deleted at a time.
+const deletions = 1024

@@ -1,0 +1,282 @@
+package devices
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/dataplane/broker/auth/accounts"
+	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// testament is what the key of a will says. Each connection's is another, so a late change of an old will cannot hit a new one.
+type testament struct {
+	// Cluster tells the wills of a backup from those of a new node that has the old one's name, and counts its incarnations anew.
+	Cluster     string `json:"cluster,omitempty"`
+	Node        string `json:"node"`
+	Incarnation uint64 `json:"incarnation"`
+	Connection  uint64 `json:"connection"`
+	Delay       int64  `json:"delay,omitempty"` // milliseconds
+	// User is set if the cluster's metadata hold the user's permissions.
+	User string `json:"user,omitempty"`
+	// Outsider is the user's name otherwise.
+	Outsider string `json:"outsider,omitempty"`
+	// Grantor can be asked about the outsider.
+	Grantor *accounts.Grantor `json:"grantor,omitempty"`
+}
+
+// isOf reports whether a user has left the will.
+func (t testament) isOf(user door.User) bool {
+	if user.Rights != nil {
+		return t.User == "" && t.Outsider == user.Name
+	}
+	return t.User == user.Name
+}
+
+func readTestament(key string) (clientID string, t testament) {
+	clientID, text, _ := strings.Cut(key, willPart)
+	_ = json.Unmarshal([]byte(text), &t) // what cannot be read is of no node that is up
+	return clientID, t
+}
+
+// KeepWill implements door.Device.
+func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, delay time.Duration) error {
+	self, user := d.service.cfg.Self, d.session.Info().User
+	t := testament{Node: self.Name, Incarnation: self.Incarnation, Connection: d.session.Number(), Delay: delay.Milliseconds()}
+	t.Cluster = d.service.cluster()
+	if user.Rights == nil {
+		t.User = user.Name
+	} else {
+		t.Outsider = user.Name
+	}
+	t.Grantor = accounts.GrantorOf(user)
+	text, _ := json.Marshal(t) // numbers and strings always have an encoding
+	key := d.id.ClientID + willPart + string(text)
+	d.mu.Lock()
+	d.will = key
+	d.mu.Unlock()
+	return d.changeNow(ctx, tables.Change{Key: key, Kind: queue.Hold, Retained: retain, Message: m})
+}
+
+// SendWill implements door.Device.
+func (d *Device) SendWill(delay time.Duration, leaving bool) {
+	if leaving {
+		delay = max(delay, d.service.cfg.WillGrace)
+	}
+	d.endWill(d.service.releaseAfter(delay))
+}
+
+// DropWill implements door.Device.
+func (d *Device) DropWill() { d.endWill(tables.Change{Kind: queue.Delete}) }
+
+func (s *Service) releaseAfter(delay time.Duration) tables.Change {
+	c := tables.Change{Kind: queue.Release}
+	if delay > 0 {
+		c.Message.Expiry = s.cfg.Node.Time().Add(delay.Milliseconds())
+	}
+	return c
+}
+
+func (d *Device) endWill(c tables.Change) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c.Key, d.will = d.will, ""
+	if c.Key != "" {
+		d.change(c, d.service.insist(d.id.VHost, c))
+		d.service.reviewBeforeRelease(d.id.VHost, c)
+	}
+}
+
+// insist returns what has a change repeated until it is stored: nobody else looks after the wills of a node that is up.
+func (s *Service) insist(vhost string, c tables.Change) func(ok bool) {
+	return func(ok bool) {
+		if ok {
+			return
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.retries = append(s.retries, func() { s.change(vhost, c, s.insist(vhost, c)) })
+	}
+}
+
+// endWills deletes the wills of a client that has come back. A clean start ends the session, and so the delay of its will. The will of
+// another user stays as it is unless seize returns nil.
+func (d *Device) endWills(ctx context.Context, keys []string, clean bool, seize func() error) (sent bool, err error) {
+	for _, key := range keys {
+		_, t := readTestament(key)
+		if !t.isOf(d.session.Info().User) && seize() != nil {
+			continue
+		}
+		c := tables.Change{Key: key, Kind: queue.Delete}
+		if clean && t.Delay > 0 {
+			c.Kind, sent = queue.Release, true
+		}
+		if err := d.changeNow(ctx, c); err != nil {
+			return sent, err
+		}
+	}
+	return sent, nil
+}
+
+const (
+	// sweepLook is how often a node looks whether others have gone.
+	sweepLook = 500 * time.Millisecond
+	// sweepRepeat is after how many looks it reads its tables anyway: a restore may have brought wills.
+	sweepRepeat = 60
+)
+
+// Run sends the wills of clients whose nodes have gone, until the service ends. The master of each table does that.
+func (s *Service) Run() {
+	tick := time.NewTicker(sweepLook)
+	defer tick.Stop()
+	var swept map[uint64]string // by table: under which nodes, master and rights
+	for looks := 1; ; looks++ {
+		select {
+		case <-tick.C:
+		case <-s.ctx.Done():
+			return
+		}
+		s.retry()
+		s.reviewDue()
+		if looks%sweepRepeat == 0 {
+			swept = nil
+		}
+		swept = s.sweepAll(swept)
+	}
+}
+
+func (s *Service) retry() {
+	s.mu.Lock()
+	retries := s.retries
+	s.retries = nil
+	s.mu.Unlock()
+	for _, again := range retries {
+		again()
+	}
+}
+
+func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
+	var own []*state.Queue
+	var up []protocol.NodeID
+	permitted := map[uint64]uint64{}
+	s.cfg.Node.View(func(st *state.State) {
+		if st.Seal().Set() { // no client could come back in time
+			return
+		}
+		for _, v := range st.Vhosts() {
+			q, exists := st.Queue(v.Name, state.SessionTable)
+			if exists && q.Status == state.QueueRunning && q.Master == s.cfg.Self.Name {
+				own = append(own, q)
+				permitted[q.ID] = rightsDigest(st, v.Name)
+			}
+		}
+		for _, n := range st.Nodes() {
+			if n.Status.Up() {
+				up = append(up, protocol.NodeID{Name: n.Name, Incarnation: n.Incarnation})
+			}
+		}
+	})
+	now := map[uint64]string{}
+	for _, q := range own {
+		situation := fmt.Sprint(q.Epoch, up, permitted[q.ID])
+		if swept[q.ID] == situation || s.sweep(q.Vhost) {
+			now[q.ID] = situation
+		}
+	}
+	return now
+}
+
+// rightsDigest changes with what users may publish in a virtual host. A deleted user's permissions go with the user.
+func rightsDigest(st *state.State, vhost string) uint64 {
+	sum := fnv.New64a()
+	for _, p := range st.Permissions(vhost) {
+		fmt.Fprintln(sum, p.User, p.Write)
+		for _, t := range st.UserTopics(vhost, p.User) {
+			fmt.Fprintln(sum, t.Exchange, t.Write)
+		}
+	}
+	return sum.Sum64()
+}
+
+// sweep sets the time of the wills whose nodes have gone, and drops those that wait for their time and are no longer
+// permitted. It reports whether it has seen all.
+func (s *Service) sweep(vhost string) bool {
+	var releasing, orphans []string
+	wills := queuehost.LookupRequest{Part: willPart}
+	_, err := s.walk(s.ctx, vhost, state.SessionTable, wills, func(r *queuehost.Row) error {
+		if r.Releasing {
+			releasing = append(releasing, r.Key)
+		} else if s.orphaned(r.Key) {
+			orphans = append(orphans, r.Key)
+		}
+		return nil
+	})
+	if err == nil { // their time runs, also while there is no leader to catch up with
+		err = s.executeAll(vhost, releasing)
+	}
+	if err == nil && len(orphans) > 0 {
+		err = s.cfg.Node.CatchUp(s.ctx) // a node may have come up of which this one has not heard yet
+	}
+	if err == nil {
+		err = s.executeAll(vhost, orphans)
+	}
+	if err != nil && s.ctx.Err() == nil {
+		s.cfg.Log.Warn("could not look for the wills of nodes that have gone; trying again", "vhost", vhost, "error", err)
+	}
+	return err == nil
+}
+
+func (s *Service) orphaned(key string) bool {
+	_, t := readTestament(key)
+	return t.Cluster != s.cluster() || !s.cfg.Node.Up(protocol.NodeID{Name: t.Node, Incarnation: t.Incarnation})
+}
+
+func (s *Service) cluster() (id string) {
+	s.cfg.Node.View(func(st *state.State) { id = st.ClusterID() })
+	return id
+}
+
+// willsAtOnce is about how many wills a login service is asked at a time.
+const willsAtOnce = 16
+
+func (s *Service) executeAll(vhost string, keys []string) error {
+	all, ctx := errgroup.WithContext(s.ctx)
+	all.SetLimit(willsAtOnce)
+	for i := 0; i < len(keys) && ctx.Err() == nil; i++ {
+		all.Go(func() error { return s.execute(vhost, keys[i]) })
+	}
+	return all.Wait()
+}
+
+// execute has the will of a node that has gone sent in time, unless its user has lost the right to it.
+func (s *Service) execute(vhost, key string) error {
+	page, err := s.lookup(s.ctx, vhost, state.SessionTable, queuehost.LookupRequest{Prefix: key, Held: true, NoBodies: true})
+	if err != nil || len(page.Rows) == 0 {
+		return err
+	}
+	clientID, t := readTestament(key)
+	c := s.releaseAfter(max(time.Duration(t.Delay)*time.Millisecond, s.cfg.WillGrace))
+	will := new(page.Rows[0].Message())
+	if refusal := cmp.Or(mayPublish(s.cfg.Node.View, vhost, key, will), s.stillGranted(vhost, key, will)); refusal != nil {
+		s.cfg.Log.Warn("will dropped", "client_id", clientID, "vhost", vhost, "error", refusal)
+		c = tables.Change{Kind: queue.Delete}
+	} else if page.Rows[0].Releasing || !s.orphaned(key) {
+		return nil
+	}
+	c.Key = key
+	s.change(vhost, c, s.insist(vhost, c))
+	s.reviewBeforeRelease(vhost, c)
+	return nil
+}

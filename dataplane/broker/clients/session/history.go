@@ -1,0 +1,244 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/door"
+	"warren/dataplane/exchange"
+	"warren/dataplane/message"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+const (
+	// replayTimeout bounds a replay, and the wait for that of another connection.
+	replayTimeout = time.Minute
+	// releaseTimeout bounds the attempt to leave a failed replay to the next bind.
+	releaseTimeout = 5 * time.Second
+	claimPause     = 200 * time.Millisecond
+)
+
+// bindWithHistory adds a binding from an x-recent-history exchange, and returns when the destination has the history. If an earlier bind
+// was interrupted, the history is replayed from its beginning.
+func (c *topology) bindWithHistory(ctx context.Context, b state.Binding) error {
+	ctx, release := context.WithCancel(ctx)
+	defer release()
+	history, err := c.history(ctx, b.Source) // before the binding exists, so that nothing comes twice
+	if err != nil {
+		return err
+	}
+	if claimed, err := c.claimReplay(ctx, b); err != nil || !claimed {
+		return refusal(err)
+	}
+	end := &state.ReplayHistory{Binding: b, Owner: c.sess.owner(), Step: state.ReplayFinish}
+	failure := c.replay(ctx, history, &b)
+	if failure != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+		defer cancel()
+		end.Step = state.ReplayRelease
+	}
+	if _, err := c.propose(ctx, end); failure == nil {
+		return refusal(err)
+	}
+	return failure // if the release failed too, releaseReplays repeats it, or the next bind seizes the replay
+}
+
+// claimReplay adds the binding, and reports whether this connection has to replay the history. While another connection is
+// replaying it, claimReplay waits, and after replayTimeout takes the replay over.
+func (c *topology) claimReplay(ctx context.Context, b state.Binding) (bool, error) {
+	for deadline := time.Now().Add(replayTimeout); ; {
+		claim := &state.ReplayHistory{Binding: b, Owner: c.sess.owner(), Step: state.ReplayClaim}
+		if time.Now().After(deadline) {
+			claim.Step = state.ReplaySeize
+		}
+		if r, err := c.propose(ctx, claim); !errors.Is(err, state.ErrInUse) {
+			return r.Created, err
+		}
+		if !retry.Sleep(ctx, claimPause) {
+			return false, ctx.Err()
+		}
+	}
+}
+
+// releaseReplays gives up the replays that were claimed by this incarnation's connections which have ended, so that the next bind
+// need not wait for them. A connection cannot always do that itself: a node without a majority closes its clients, and cannot
+// propose anything then.
+func (s *Service) releaseReplays(ctx context.Context) {
+	var releases []*state.ReplayHistory
+	s.cfg.Node.View(func(st *state.State) { releases = st.ReplayReleases(s.cfg.Self.Name, s.cfg.Self.Incarnation) })
+	for _, release := range releases {
+		if s.owners.isOpen(release.Owner.Connection) {
+			continue
+		}
+		if _, err := s.cfg.Node.Propose(ctx, release); err != nil {
+			s.cfg.Log.Debug("could not release the replay of a connection that has ended; trying again", "error", err)
+			return
+		}
+	}
+}
+
+// history reads what an x-recent-history exchange remembers, oldest first.
+func (c *topology) history(ctx context.Context, name string) ([]message.Message, error) {
+	q, ok := c.service.cfg.Routes.Queue(c.vhost, state.HistoryQueue(name))
+	if !ok {
+		return nil, nil // the exchange was just deleted
+	}
+	// The answer comes after what this channel has published, and waits for a new master.
+	if _, _, err := c.queues.Depth(ctx, c.service.proxy(q)); err != nil {
+		return nil, callError(q, err)
+	}
+	if now, ok := c.service.cfg.Routes.Queue(c.vhost, q.Name); ok {
+		q = now
+	}
+	// The depth is no bound: it lacks the messages that are being fetched from another copy after damage.
+	all, err := c.service.cfg.Peek(ctx, q, int(settingsOf(q).MaxLength.Value))
+	if err != nil {
+		return nil, door.Errorf(door.NotFound, "the history of exchange '%s' cannot be read at present; bind again: %v", name, err)
+	}
+	return all, nil
+}
+
+// replay gives the destination of a binding the history of its source, and returns when the queues have it safely. As with any publish, a
+// queue that is full may refuse messages.
+func (c *topology) replay(ctx context.Context, history []message.Message, b *state.Binding) error {
+	limited, cancel := c.service.cfg.Stalls.WithTimeout(ctx, replayTimeout)
+	defer cancel()
+	err := c.publishHistory(limited, history, b)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return replayFailed(b, "a queue did not confirm it within "+replayTimeout.String())
+	}
+	return err
+}
+
+// publishHistory publishes the history to the binding's destination on an internal channel, and waits for all confirms. It fails
+// if a queue lacks the messages for another reason than being full.
+func (c *topology) publishHistory(ctx context.Context, history []message.Message, b *state.Binding) error {
+	confirms := &replayConfirms{done: make(chan struct{})}
+	confirms.open.Store(int64(len(history)) + 1)
+	ch := c.service.cfg.Queues.NewInternalChannel(confirms)
+	defer ch.Close(ctx)
+	used := map[string]bool{}
+	for i, m := range history {
+		queues, err := c.replayTargets(m, b)
+		if err != nil {
+			return err
+		}
+		var targets []*queueproxy.Proxy
+		for _, q := range queues {
+			targets, used[q.Name] = append(targets, c.service.proxy(q)), true
+		}
+		if len(targets) == 0 {
+			confirms.answered(1)
+		} else if room := ch.Publish(targets, uint64(i+1), m); room != nil {
+			ch.Flush()
+			if err := await(ctx, room); err != nil {
+				return err
+			}
+		}
+	}
+	ch.Flush()
+	confirms.answered(1)
+	if err := await(ctx, confirms.done); err != nil {
+		return err
+	}
+	if why := c.shortfall(used, confirms.refused.Load()); why != "" {
+		return replayFailed(b, why)
+	}
+	return nil
+}
+
+// shortfall says why the queues that have answered a replay lack the history; refused tells whether any message was nacked. It
+// returns "" if the queues have the history, or if a length limit can explain the nacks.
+func (c *topology) shortfall(queues map[string]bool, refused bool) string {
+	unexplained := refused
+	for name := range queues {
+		switch q, exists := c.service.cfg.Routes.Queue(c.vhost, name); {
+		case !exists:
+		case q.Status == state.QueueDown:
+			return "queue '" + name + "' is down"
+		case refused && !q.HasMinCopies():
+			return "queue '" + name + "' has too few synchronised copies"
+		default:
+			s := settingsOf(q)
+			refusesWhenFull := s.Overflow != queue.DropHead && (s.MaxLength.Set || s.MaxBytes.Set)
+			unexplained = unexplained && !refusesWhenFull
+		}
+	}
+	if unexplained {
+		return "a queue has refused it"
+	}
+	return ""
+}
+
+// settingsOf returns the settings that a queue's arguments and policy give it.
+func settingsOf(q *state.Queue) declare.Settings {
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	return declare.SettingsOf(q, args)
+}
+
+// replayFailed is the refusal of a bind whose history could not be replayed.
+func replayFailed(b *state.Binding, why string) error {
+	return door.Errorf(door.NotFound, "the history of exchange '%s' cannot be replayed at present; bind again: %s", b.Source, why)
+}
+
+// await waits until done is closed, or returns the cause of ctx's end.
+func await(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// replayTargets are the queues that a message of the history reaches through a binding.
+func (c *topology) replayTargets(m message.Message, b *state.Binding) (queues []*state.Queue, err error) {
+	if b.Kind == state.KindExchange {
+		m.Exchange = b.Destination
+		scratch := exchange.Scratch{Pick: rand.Uint64()}
+		if err := c.service.cfg.Routes.Route(c.vhost, &m, &scratch, func(q *state.Queue) { queues = append(queues, q) }); err != nil {
+			return nil, unroutable(c.vhost, &m, err)
+		}
+	} else if q, ok := c.service.cfg.Routes.Queue(c.vhost, b.Destination); ok && !state.IsHoldingQueue(q.Name) {
+		queues = append(queues, q)
+	}
+	return slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Name == state.HistoryQueue(b.Source) }), nil
+}
+
+// replayConfirms closes done when all publishes of a replay are answered.
+type replayConfirms struct {
+	open    atomic.Int64 // one more than the unanswered publishes until the last one is sent
+	done    chan struct{}
+	refused atomic.Bool
+}
+
+// answered counts n answers, and closes done after the last one.
+func (r *replayConfirms) answered(n int) {
+	if n > 0 && r.open.Add(-int64(n)) == 0 {
+		close(r.done)
+	}
+}
+
+// Confirm implements queueproxy.Receiver.
+func (r *replayConfirms) Confirm(seqs []uint64, ok bool) {
+	if !ok {
+		r.refused.Store(true)
+	}
+	r.answered(len(seqs))
+}
+
+// Deliver implements queueproxy.Receiver.
+func (*replayConfirms) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
+
+// ConsumerCancelled implements queueproxy.Receiver.
+func (*replayConfirms) ConsumerCancelled(string, bool) {}

@@ -1,0 +1,236 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/info/traffic"
+	"warren/dataplane/base/memory"
+	"warren/dataplane/broker/clients/tap"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/door"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/message"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/stream"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// Node is what sessions need of their node.
+type Node interface {
+	// View reads the metadata.
+	View(func(*state.State))
+	// Propose has a command executed, and returns when every node that can be reached has applied it: a client that goes on through another
+	// node finds what it made. The error is a *state.Error if the command was refused.
+	Propose(context.Context, state.Command) (state.Result, error)
+	// CatchUp returns when View and the routes show every change that was answered before, through whichever node.
+	// Like Propose, it fails on a node that has been declared down, and so may have missed that a right was taken away.
+	CatchUp(context.Context) error
+	// Refresh is CatchUp for removals alone: what View shows afterwards does exist. It usually asks no other node.
+	Refresh(context.Context) error
+	// AwaitRoute returns when every node that serves knows a queue, exchange or binding.
+	AwaitRoute(context.Context, state.Route) error
+	// Calm is closed when the node's store can take more messages; nil: it can.
+	Calm() <-chan struct{}
+	// Up says whether the metadata count an incarnation of a node as up.
+	Up(protocol.NodeID) bool
+	// SendReply hands a message to TakeReply of another node. It does not wait; ok is false if the message cannot be sent. If wait is not
+	// nil, the link is full, and the publisher should send nothing more before wait is closed.
+	SendReply(to protocol.NodeID, m *message.Message) (ok bool, wait <-chan struct{})
+	// AwaitsReplies asks AwaitsReplies of another node. One that cannot be asked is believed to have the name.
+	AwaitsReplies(ctx context.Context, node protocol.NodeID, name string) bool
+}
+
+// Config of a Service. Nothing may be left out.
+type Config struct {
+	Log    *slog.Logger
+	Self   protocol.NodeID
+	Node   Node
+	Routes *routing.Table
+	Queues *queueproxy.Table
+	// Peek reads the first messages of a queue, which stay in it. ctx has to end when they are no longer needed.
+	Peek func(ctx context.Context, q *state.Queue, count int) ([]message.Message, error)
+	// AwaitsCopy reports whether a queue has lost messages that another copy may still bring back.
+	AwaitsCopy func(ctx context.Context, q *state.Queue) (bool, error)
+	// ReadStream returns a reader that stands where a consumer of a stream starts.
+	ReadStream func(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (StreamReader, error)
+	// Declare is what declarations need to know of the node.
+	Declare declare.Node
+	// ConsumerWindow is how many direct replies or messages of a stream may be under way to a consumer whose client has not read them.
+	ConsumerWindow int64
+	// Pools and Pager are the node's. They may be left out: then nothing is limited.
+	Pools memory.Pools
+	Pager *outgoing.Pager
+	// Traffic counts what clients do with messages.
+	Traffic *traffic.Register
+	// Tap takes the messages of virtual hosts that are traced.
+	Tap *tap.Publisher
+	// Event, if not nil, tells observers of channels and consumers; fields are names and values in turn.
+	Event func(name string, fields ...any)
+	// EventVhost is the virtual host in which an administrator's binding creates the event exchange.
+	EventVhost string
+	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	Stalls *retry.Stalls
+}
+
+// Service carries out what clients ask for during one incarnation of the node. All methods may be called from any goroutine.
+type Service struct {
+	cfg         Config
+	users       atomic.Uint64 // grows when users or permissions change
+	connections atomic.Uint64 // the last Session.Number that was given out
+	replies     replies
+	owners      owners
+	noted       sync.Map // see firstOccurrence
+	// retaining is read-locked from the routing of a retained message until the table's proxy has that message.
+	retaining sync.RWMutex
+}
+
+// New makes a service.
+func New(cfg Config) *Service {
+	if cfg.Pager == nil {
+		cfg.Pager = outgoing.NewPager(outgoing.Config{})
+	}
+	return &Service{cfg: cfg, replies: replies{byName: map[string]*replyConsumer{}}, owners: owners{open: map[uint64]bool{}}}
+}
+
+// firstOccurrence reports whether this is the first warning with the note's reason. Clients may declare a queue without a name for
+// each request, which must not flood the log.
+func (s *Service) firstOccurrence(note declare.Note) bool {
+	_, known := s.noted.LoadOrStore(note.Reason, true)
+	return !known
+}
+
+// UsersChanged must be called when users or permissions have changed. It makes the connections check their rights anew.
+func (s *Service) UsersChanged() { s.users.Add(1) }
+
+// QueueCommand makes the command that declares a queue through this node. The error is an *door.Error.
+func (s *Service) QueueCommand(vhost string, d door.QueueDeclare, owner state.Owner) (*state.DeclareQueue, error) {
+	d, at, err := s.resolve(vhost, d)
+	if err != nil {
+		return nil, err
+	}
+	return declare.Queue(vhost, d, owner, at, rand.Uint64())
+}
+
+// resolve completes a declaration with the queue's type, which may come from a default, and returns the node's settings that apply
+// to the declaration.
+func (s *Service) resolve(vhost string, d door.QueueDeclare) (_ door.QueueDeclare, at declare.Node, err error) {
+	s.cfg.Node.View(func(st *state.State) { d, at, err = declare.Resolve(st, vhost, d, s.cfg.Declare) })
+	return d, at, refusal(err)
+}
+
+// DeclareNode is what declarations need to know of the node.
+func (s *Service) DeclareNode() declare.Node { return s.cfg.Declare }
+
+// NoteConsumer records that an auto-delete queue had a consumer, so that a new master knows it.
+func (s *Service) NoteConsumer(ctx context.Context, q *state.Queue) error {
+	if q.Exclusive { // it never gets another master
+		return nil
+	}
+	_, err := s.cfg.Node.Propose(ctx, &state.SetHadConsumers{Queue: q.ID})
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return refusal(err)
+}
+
+// PurgeQueue drops a queue's ready messages for an operator and returns how many.
+func (s *Service) PurgeQueue(ctx context.Context, q *state.Queue) (uint64, error) {
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	return purge(ctx, c, q, s.proxy(q))
+}
+
+// DeleteQueue deletes a queue for an operator, and returns how many ready messages it had. Errors:
+// protocol.ErrInUse (ifUnused), protocol.ErrNotEmpty (ifEmpty), an *door.Error where a client would get one.
+func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (uint64, error) {
+	messages, _, err := s.DeleteCounting(ctx, q, ifUnused, ifEmpty)
+	return messages, err
+}
+
+// DeleteCounting is DeleteQueue that also says whether the messages were counted; those of a queue that is down are not.
+func (s *Service) DeleteCounting(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (messages uint64, counted bool, err error) {
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	return s.deleteQueue(ctx, c, q, state.Owner{}, ifUnused, ifEmpty)
+}
+
+// deleteQueue deletes a queue for owner, and returns how many ready messages it had, if a master could count them. The master
+// checks the conditions, and takes no more messages while the metadata decide. A queue that is down can be deleted too, but not
+// with ifEmpty, since nobody can check that. ifEmpty also fails while another copy may still bring lost messages back.
+func (s *Service) deleteQueue(
+	ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, ifUnused, ifEmpty bool,
+) (messages uint64, counted bool, err error) {
+	if ifEmpty && len(q.Members) > 1 && q.Status != state.QueueDown {
+		if ready, _, err := c.Depth(ctx, s.proxy(q)); err == nil && ready == 0 { // this waits for a master, which knows what is lost
+			if err := s.refuseIfIncomplete(ctx, q); err != nil {
+				return 0, false, err
+			}
+		}
+	}
+	prepared := false
+	if q.Status != state.QueueDown {
+		messages, err = c.PrepareDelete(ctx, s.proxy(q), ifUnused, ifEmpty)
+		if err != nil && !errors.Is(err, protocol.ErrDown) {
+			return 0, false, err
+		}
+		prepared = err == nil
+	}
+	if !prepared && ifEmpty {
+		return 0, false, door.Errorf(door.PreconditionFailed,
+			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
+	}
+	return messages, prepared, s.proposeDeletion(ctx, c, q, state.DeleteQueue{Owner: owner}, prepared)
+}
+
+// DeleteExpired deletes a queue whose master has found it unused, and returns how many messages the queue held.
+// Error: protocol.ErrInUse if it has been used since.
+func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) (messages uint64, err error) {
+	c := s.cfg.Queues.NewInternalChannel(nil)
+	defer c.Close(ctx)
+	if messages, err = c.PrepareExpiry(ctx, s.proxy(q)); err != nil {
+		return 0, err
+	}
+	return messages, s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
+}
+
+// proposeDeletion removes q from the metadata. If that fails and the master was prepared for the deletion, the master is told to
+// go on. A queue that is gone already is no error.
+func (s *Service) proposeDeletion(ctx context.Context, c *queueproxy.Channel, q *state.Queue, end state.DeleteQueue, prepared bool) error {
+	at := s.proxy(q)
+	end.Vhost, end.Name, end.ID = q.Vhost, q.Name, q.ID
+	_, err := s.cfg.Node.Propose(ctx, &end)
+	if err != nil && prepared {
+		c.AbortDelete(at)
+	}
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return refusal(err)
+}
+
+// proxy returns this node's handle for a queue, wherever its master is.
+func (s *Service) proxy(q *state.Queue) *queueproxy.Proxy {
+	return s.cfg.Queues.Proxy(backingqueue.ID(q.ID))
+}
+
+// ConsumerTimeout is door.Config.QueueTimeout. It returns the consumer timeout of the queue that a delivery's Token.Ref stands
+// for; ok is false if the queue sets none.
+func (s *Service) ConsumerTimeout(ref any) (timeout time.Duration, ok bool) {
+	var q *state.Queue
+	s.cfg.Node.View(func(st *state.State) { q, ok = st.QueueByID(uint64(queueOf(ref).ID())) })
+	if !ok {
+		return 0, false
+	}
+	ms, ok := declare.ConsumerTimeout(q)
+	return time.Duration(ms) * time.Millisecond, ok
+}

@@ -1,0 +1,80 @@
+package session
+
+import (
+	"context"
+	"slices"
+
+	"warren/dataplane/broker/clients/tap"
+	"warren/dataplane/message"
+	"warren/dataplane/origin"
+	"warren/metadata/state"
+)
+
+// traced reports whether the firehose traces the messages of the channel's virtual host.
+func (c *channel) traced() bool { return c.service.cfg.Routes.Traced(c.vhost) }
+
+// tapChannel describes the channel for the headers of traced messages.
+func (c *channel) tapChannel() tap.Channel {
+	return tap.Channel{VHost: c.vhost, Connection: c.sess.info.Name(), User: c.sess.info.User.Name, Number: c.info.Number}
+}
+
+// tracePublish copies a message that was routed just now to the firehose.
+func (c *channel) tracePublish(m *message.Message) {
+	var queues []string
+	c.service.cfg.Node.View(func(s *state.State) {
+		for _, target := range c.targets {
+			if q, ok := s.QueueByID(uint64(target.ID())); ok {
+				queues = append(queues, q.Name)
+			}
+		}
+	})
+	c.service.cfg.Tap.Published(c.tapChannel(), *m, queues)
+}
+
+// traceDeliveries copies deliveries to the firehose. It is called with mu held.
+func (c *channel) traceDeliveries(ds []origin.Delivery) {
+	ch := c.tapChannel()
+	for _, d := range ds {
+		if k, consumes := c.consumers[d.Tag]; consumes {
+			c.service.cfg.Tap.Delivered(ch, d.Message, k.Queue, d.Redelivered)
+		}
+	}
+}
+
+// consumerEvent tells observers that a consumer has come or gone.
+func (c *channel) consumerEvent(name string, k consumer) {
+	c.event(name, "consumer_tag", k.Tag, "queue", k.Queue, "exclusive", k.Exclusive, "ack_required", k.Ack, "prefetch_count", int64(k.Prefetch))
+}
+
+// event publishes an event with the given fields, and adds the channel's virtual host, user and number.
+func (c *channel) event(name string, fields ...any) {
+	if publish := c.service.cfg.Event; publish != nil {
+		publish(name, append(fields, "vhost", c.vhost, "user", c.sess.info.User.Name, "number", int64(c.info.Number))...)
+	}
+}
+
+// closedEvents tells observers that the channel is closed, and its consumers with it.
+func (c *channel) closedEvents() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, k := range c.consumers {
+		c.consumerEvent("consumer.deleted", k)
+	}
+	c.event("channel.closed")
+}
+
+// provideEventExchange creates the event exchange for an administrator who binds to it. Other users do not find it before, since
+// events tell of all virtual hosts.
+func (c *topology) provideEventExchange(ctx context.Context) error {
+	var needed bool
+	c.service.cfg.Node.View(func(s *state.State) {
+		_, exists := s.Exchange(c.vhost, state.EventExchange)
+		u, known := s.User(c.sess.info.User.Name)
+		needed = !exists && known && c.sess.info.User.Rights == nil && slices.Contains(u.Tags, "administrator")
+	})
+	if !needed || c.vhost != c.service.cfg.EventVhost {
+		return nil
+	}
+	_, err := c.propose(ctx, state.DeclareEventExchange(c.vhost))
+	return refusal(err)
+}

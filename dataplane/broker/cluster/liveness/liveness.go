@@ -1,0 +1,195 @@
+// Package liveness connects the failure detector (metadata/detector) with the other nodes: heartbeats, reports of links that ended, questions
+// whether a node can be reached or has ended, and the connections that prove the end of a process (dataplane/link/lifeline).
+package liveness
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+
+	"warren/dataplane/link"
+	"warren/dataplane/link/lifeline"
+	"warren/metadata/detector"
+	"warren/metadata/state"
+)
+
+// Kinds of frames on the links between nodes. Numbers are never reused.
+const (
+	FrameHeartbeat link.FrameKind = 32 // the detector's payload
+	FrameReport    link.FrameKind = 33 // a place: "my link to it ended"
+)
+
+const (
+	callDial  = "detector.dial"
+	callEnded = "detector.ended"
+)
+
+// Detector is what takes the other nodes' messages; see detector.Detector.
+type Detector interface {
+	HandleHeartbeat(from string, payload []byte)
+	HandleReport(of state.Place)
+	HandleAskDial(ctx context.Context, node string) detector.DialResult
+	HandleAskEnded(ctx context.Context, of state.Place) bool
+	LinkEnded(node string, incarnation uint64)
+	ProcessEnded(node string, incarnation uint64)
+}
+
+// Config of Peers.
+type Config struct {
+	Self        string
+	Incarnation func() uint64 // the present one
+	Log         *slog.Logger
+	Links       *link.Transport
+	// Leaving, if not nil, says whether an incarnation has announced that it stops.
+	Leaving func(node string, incarnation uint64) bool
+	// Address is where a node's inter-node listener is, "" if nobody knows.
+	Address func(node string) string
+}
+
+// Peers are the other nodes, for the failure detector. Its methods may be called from any goroutine.
+type Peers struct {
+	cfg       Config
+	detector  Detector
+	lifelines *lifeline.Keeper
+}
+
+var _ detector.Network = (*Peers)(nil)
+
+// New makes the Peers that a detector is made with; Serve has to follow.
+func New(cfg Config) *Peers { return &Peers{cfg: cfg} }
+
+// Serve hands to the detector what the other nodes send. The links must not have been started yet.
+func (p *Peers) Serve(d Detector) {
+	p.detector = d
+	p.lifelines = lifeline.New(lifeline.Config{
+		Self: p.cfg.Self, Incarnation: p.cfg.Incarnation, Log: p.cfg.Log,
+		Dial: func(ctx context.Context, node, addr string) (net.Conn, error) {
+			return p.cfg.Links.DialNode(ctx, node, addr, link.ProtoLife)
+		},
+		Ended: func(node string, incarnation uint64) {
+			level := slog.LevelWarn // without a majority, no other line tells of this death
+			if p.cfg.Leaving != nil && p.cfg.Leaving(node, incarnation) {
+				level = slog.LevelInfo
+			}
+			p.cfg.Log.Log(context.Background(), level, "peer process has ended", "peer", node, "incarnation", incarnation)
+			d.ProcessEnded(node, incarnation)
+		},
+	})
+	links := p.cfg.Links
+	links.Handle(link.ProtoLife, p.lifelines.Serve)
+	links.HandleFrame(FrameHeartbeat, func(from link.PeerID, body []byte) {
+		d.HandleHeartbeat(from.Node, body)
+	})
+	links.HandleFrame(FrameReport, func(from link.PeerID, body []byte) {
+		of, err := readPlace(body)
+		if err != nil {
+			p.cfg.Log.Warn("cannot read a report of a broken link", "peer", from.Node, "error", err)
+			return
+		}
+		d.HandleReport(of)
+	})
+	links.HandleCall(callDial, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+		return []byte{byte(d.HandleAskDial(ctx, string(body)))}, nil
+	})
+	links.HandleCall(callEnded, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+		of, err := readPlace(body)
+		if err == nil && d.HandleAskEnded(ctx, of) {
+			return []byte{1}, nil
+		}
+		return []byte{0}, err
+	})
+}
+
+// A place crosses the links as its incarnation (uvarint) and the node's name.
+func appendPlace(of state.Place) []byte {
+	return append(binary.AppendUvarint(nil, of.Incarnation), of.Node...)
+}
+
+func readPlace(body []byte) (state.Place, error) {
+	incarnation, size := binary.Uvarint(body)
+	if size <= 0 {
+		return state.Place{}, errors.New("the incarnation is missing")
+	}
+	return state.Place{Node: string(body[size:]), Incarnation: incarnation}, nil
+}
+
+// LinkUp opens the connection that will prove the end of the peer's process; see link.Watcher.
+func (p *Peers) LinkUp(peer link.PeerID) {
+	addr := p.cfg.Address(peer.Node)
+	if info, ok := p.cfg.Links.Peer(peer.Node); ok && info.Hello.Addr != "" {
+		addr = info.Hello.Addr // as the peer itself says
+	}
+	p.lifelines.Connect(peer.Node, addr, peer.Incarnation)
+}
+
+// LinkDown tells the detector of a link whose end may be the peer's; see link.Watcher.
+func (p *Peers) LinkDown(peer link.PeerID, cause link.Cause) {
+	p.lifelines.Disconnect(peer.Node)
+	if cause.Kind == link.CauseLost || cause.Kind == link.CauseGoodbye {
+		p.detector.LinkEnded(peer.Node, peer.Incarnation)
+	}
+}
+
+// Renew tells the peers that this node's present incarnation is another.
+func (p *Peers) Renew() { p.lifelines.Renew() }
+
+// Close ends the connections that prove the end of this process, which tells the peers so.
+func (p *Peers) Close() { p.lifelines.Close() }
+
+// SendHeartbeat implements detector.Network; where there is no link, the silence is what the other node is to notice.
+func (p *Peers) SendHeartbeat(node string, payload []byte) {
+	_ = p.cfg.Links.Send(node, FrameHeartbeat, payload)
+	p.cfg.Links.Measure(node)
+}
+
+// Report implements detector.Network; a report that cannot be sent is replaced by the silence that the leader notices.
+func (p *Peers) Report(to string, of state.Place) {
+	_ = p.cfg.Links.Send(to, FrameReport, appendPlace(of))
+}
+
+// Dial implements detector.Network.
+func (p *Peers) Dial(ctx context.Context, node string) detector.DialResult {
+	addr := p.cfg.Address(node)
+	if addr == "" {
+		return detector.NoAnswer
+	}
+	r, _ := p.cfg.Links.Probe(ctx, addr)
+	switch r {
+	case link.Alive:
+		return detector.Accepted
+	case link.Refused:
+		return detector.Refused
+	}
+	return detector.NoAnswer
+}
+
+// Greet implements detector.Network. Raft's listener takes a connection that ends before its first message in silence.
+func (p *Peers) Greet(ctx context.Context, node string) bool {
+	conn, err := p.cfg.Links.DialNode(ctx, node, p.cfg.Address(node), link.ProtoRaft)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close() // the handshake is all that counts
+	return true
+}
+
+// AskDial implements detector.Network.
+func (p *Peers) AskDial(ctx context.Context, via, node string) (detector.DialResult, error) {
+	b, err := p.cfg.Links.Call(ctx, via, callDial, []byte(node))
+	if err != nil {
+		return detector.NoAnswer, err
+	}
+	if len(b) != 1 {
+		return detector.NoAnswer, fmt.Errorf("verdict of %s on %s has %d bytes", via, node, len(b))
+	}
+	return detector.DialResult(b[0]), nil
+}
+
+// AskEnded implements detector.Network.
+func (p *Peers) AskEnded(ctx context.Context, via string, of state.Place) (bool, error) {
+	b, err := p.cfg.Links.Call(ctx, via, callEnded, appendPlace(of))
+	return len(b) == 1 && b[0] == 1, err
+}

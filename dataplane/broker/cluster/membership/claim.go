@@ -1,0 +1,205 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/host/datadir"
+	"warren/dataplane/link"
+	"warren/metadata/base/retry"
+	"warren/metadata/raftstore"
+)
+
+// A node that joined by hand has no list of peers. When it loses its disk, only the calls of its old cluster tell it where it belongs
+// (metadata.md, An empty node without peers).
+
+const (
+	maxCallers   = 64
+	claimTimeout = time.Second // for each question to a caller, at first
+	claimPoll    = time.Second
+)
+
+// Called notes a node that wants a link; see link.Config.
+func (m *Members) Called(h link.Hello) {
+	m.contacted.Store(true)
+	m.noteRival(h)
+	listed := slices.ContainsFunc(m.cfg.Peers, func(p config.Peer) bool { return p.Node == h.Node }) // these are asked anyway
+	if listed || h.Cluster == "" || h.Addr == "" || h.Node == m.cfg.Self || !m.cfg.Data.Identity().Fresh {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, known := m.callers[h.Node]
+	if known || len(m.callers) < maxCallers {
+		m.callers[h.Node] = datadir.Caller{Node: h.Node, Address: h.Addr, Cluster: h.Cluster}
+	}
+	if !known {
+		wake(m.called)
+	}
+}
+
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// currentCallers are the callers by name; none once the node is not fresh.
+func (m *Members) currentCallers() (callers []datadir.Caller) {
+	if !m.cfg.Data.Identity().Fresh {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, c := range m.callers {
+		callers = append(callers, c)
+	}
+	slices.SortFunc(callers, func(a, b datadir.Caller) int { return strings.Compare(a.Node, b.Node) })
+	return callers
+}
+
+// verdict is what a caller says of this node's place in its cluster.
+type verdict uint8
+
+const (
+	undecided verdict = iota // it does not answer, or its cluster has no leader
+	wanted                   // this node is a member there, or the cluster was recovered and waits for it
+	forgotten                // the cluster's leader says that it is no member
+	moved                    // the caller is not in that cluster any more
+)
+
+func (m *Members) askCaller(ctx context.Context, c datadir.Caller) verdict {
+	put := func(kind string) (answer, error) {
+		ctx, cancel := context.WithTimeout(ctx, retry.Backoff{First: claimTimeout, Max: askTimeout}.Delay(int(m.lateCallers.Load())))
+		defer cancel()
+		a, err := ask(ctx, m.cfg.Links, c.Address, question{Kind: kind, Node: m.cfg.Self})
+		if ctx.Err() != nil && kind == askStanding { // the other question also times out for want of a leader
+			m.lateCallers.Add(1)
+		}
+		return a, err
+	}
+	switch a, err := put(askStanding); {
+	case err != nil:
+		return undecided
+	case a.Shunned:
+		return wanted
+	case a.Cluster != c.Cluster:
+		return moved
+	}
+	switch a, err := put(askKnows); {
+	case err != nil:
+		return undecided
+	case a.Known:
+		return wanted
+	}
+	return forgotten
+}
+
+// askCallers forgets the callers that have no claim to this node, and stores the others. via is one that would let it in.
+func (m *Members) askCallers(ctx context.Context) (left []datadir.Caller, via *raftstore.Peer) {
+	callers := m.currentCallers()
+	verdicts := make([]verdict, len(callers))
+	var wg sync.WaitGroup
+	for i, c := range callers {
+		wg.Go(func() { verdicts[i] = m.askCaller(ctx, c) })
+	}
+	wg.Wait()
+	disowning := map[string]bool{} // clusters
+	for i, c := range callers {
+		disowning[c.Cluster] = disowning[c.Cluster] || verdicts[i] == forgotten
+	}
+	m.mu.Lock()
+	for i, c := range callers {
+		if verdicts[i] == moved || disowning[c.Cluster] {
+			delete(m.callers, c.Node)
+			continue
+		}
+		left = append(left, c)
+		if verdicts[i] == wanted && via == nil {
+			via = &raftstore.Peer{Name: c.Node, Addr: c.Address}
+		}
+	}
+	m.mu.Unlock()
+	if err := m.cfg.Data.SetCallers(left); err != nil {
+		m.cfg.Log.Warn("could not store which cluster has called this node", "error", err)
+	}
+	return left, via
+}
+
+func callerNames(callers []datadir.Caller) (names []string) {
+	for _, c := range callers {
+		names = append(names, c.Node)
+	}
+	return names
+}
+
+// Claim is raftstore's Config.Claim.
+func (m *Members) Claim(ctx context.Context) raftstore.Claim {
+	callers, via := m.askCallers(ctx)
+	switch names := callerNames(callers); {
+	case via != nil:
+		return raftstore.Claim{Via: via}
+	case len(callers) > 0:
+		return raftstore.Claim{Waiting: fmt.Sprintf("%s called it as a member of a cluster that has no majority now: start the other nodes "+
+			"of that cluster. If too many have lost their disks, run 'warren recover' on one that has its data. If all are lost for good, "+
+			"stop this node and run: %s --lost %s", strings.Join(names, ", "), m.cfg.RecoverCommand, strings.Join(names, " --lost "))}
+	}
+	return raftstore.Claim{Early: m.cfg.Data.Identity().Fresh && time.Now().Before(m.listenUntil)}
+}
+
+// alone says whether this node is the only member of a cluster.
+func (m *Members) alone() bool {
+	members, err := m.metadata.Members()
+	return err == nil && len(members) == 1 && members[0].Name == m.cfg.Self
+}
+
+// Claimed says why a node that has formed a cluster of its own must not serve clients, or is empty.
+func (m *Members) Claimed() string {
+	why, _ := m.claimed.Load().(string)
+	return why
+}
+
+func (m *Members) setClaimed(callers []datadir.Caller) (changed bool) {
+	why, before := "", m.Claimed()
+	own := m.cfg.Data.Identity().Cluster // a node that is just joining this one calls too
+	callers = slices.DeleteFunc(slices.Clone(callers), func(c datadir.Caller) bool { return c.Cluster == own })
+	if len(callers) > 0 && m.alone() {
+		why = fmt.Sprintf("it started empty and formed a cluster of its own, but is a member of the cluster of %s. What clients have stored "+
+			"here is kept. To let it rejoin: stop it, save its messages with %s, move %s away, and start it. To keep it apart: run "+
+			"'rabbitmqctl -n %s forget_cluster_node %s'",
+			strings.Join(callerNames(callers), ", "), RescueCommand, m.cfg.DataDir, callers[0].Node, m.cfg.Self)
+	}
+	m.claimed.Store(why)
+	return why != before
+}
+
+// WatchCallers keeps Claimed up to date until ctx ends or the node is not fresh any more. It calls changed at each change, and at once if
+// the node is claimed already.
+func (m *Members) WatchCallers(ctx context.Context, changed func()) {
+	if m.Claimed() != "" {
+		changed()
+	}
+	tick := time.NewTicker(claimPoll)
+	defer tick.Stop()
+	for m.cfg.Data.Identity().Fresh || m.Claimed() != "" {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.called:
+		case <-tick.C:
+		}
+		var callers []datadir.Caller
+		if m.alone() {
+			callers, _ = m.askCallers(ctx)
+		}
+		if ctx.Err() == nil && m.setClaimed(callers) {
+			changed()
+		}
+	}
+}

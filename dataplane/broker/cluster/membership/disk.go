@@ -1,0 +1,190 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/link"
+	"warren/metadata/base/retry"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// A disk that is older than its node (a restored backup, a snapshot of a machine, a disk that was swapped) lacks votes that the node
+// gave, metadata that it confirmed and messages that it vouched for. So the node asks the others before it takes part, and looks
+// into the metadata again once it has caught up; in both cases it starts again without its metadata, and vouches for no queue.
+
+// ErrOutdated means that the node has to start again, because its data directory is older than itself.
+var ErrOutdated = errors.New("the data directory is older than what the cluster knows of this node")
+
+// RescueCommand saves the messages of data directories. Whatever advises a step that loses messages names it first.
+const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...' (docs/operating/backup.md)"
+
+// newestTimeout bounds how long a start waits for the other members' answers.
+const newestTimeout = time.Second
+
+// HoldsBack says whether this node has to ask the others before it votes: it was up before on this disk, or founded a cluster.
+// The incarnations of any other disk come from its machine's clock, and say nothing about its age.
+func (m *Members) HoldsBack() bool {
+	id := m.cfg.Data.Identity()
+	return m.cfg.Data.Found() > 0 && id.Up > 0 && !id.Joining
+}
+
+// MayVote says whether the node has asked about its disk, or needs not.
+func (m *Members) MayVote() bool { return m.asked.Load() }
+
+// AskAboutDisk asks the members whether they know a newer incarnation of this node than its disk does, or have given it
+// up. Errors: ErrOutdated, *UnwelcomeError.
+func (m *Members) AskAboutDisk() error {
+	if !m.HoldsBack() {
+		m.asked.Store(true)
+		return nil
+	}
+	members, err := m.cfg.Data.Members()
+	if err != nil {
+		m.cfg.Log.Warn("cannot ask the other members about this node's disk", "error", err)
+	}
+	var peers []link.Peer
+	for _, member := range members {
+		if member.Node != m.cfg.Self {
+			peers = append(peers, link.Peer{Node: member.Node, Addr: member.Address})
+		}
+	}
+	answered, err := m.askAboutDisk(context.Background(), peers)
+	m.asked.Store(err == nil && (answered || m.votesAlone()))
+	return err
+}
+
+func (m *Members) votesAlone() bool {
+	members, _ := m.metadata.Members() // who cannot tell does not wait
+	return !slices.ContainsFunc(members, func(o raftstore.Member) bool { return o.Voter && o.Name != m.cfg.Self })
+}
+
+// contactPoll is how often AskWhenCalled looks for another member.
+const contactPoll = 50 * time.Millisecond
+
+// AskWhenCalled is AskAboutDisk for a node that has started before the others. Until one of them runs, its vote elects
+// nobody anyway.
+func (m *Members) AskWhenCalled(ctx context.Context) error {
+	for !m.contacted.Load() && len(m.cfg.Links.Connected()) == 0 {
+		if !retry.Sleep(ctx, contactPoll) {
+			return ctx.Err()
+		}
+	}
+	_, err := m.askAboutDisk(ctx, m.Peers())
+	err = cmp.Or(err, ctx.Err())
+	m.asked.Store(err == nil)
+	return err
+}
+
+func (m *Members) askAboutDisk(ctx context.Context, peers []link.Peer) (answered bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, newestTimeout)
+	defer cancel()
+	q := question{Kind: askNewest, Node: m.cfg.Self, Incarnation: m.cfg.Data.Identity().Incarnation}
+	answers := make([]*answer, len(peers))
+	var wg sync.WaitGroup
+	for i, p := range peers {
+		wg.Go(func() {
+			// A member that does not answer says nothing about the disk.
+			if a, err := ask(ctx, m.cfg.Links, p.Addr, q); err == nil {
+				answers[i] = &a
+			}
+		})
+	}
+	wg.Wait()
+	newest, runs, own := uint64(0), false, m.cfg.Data.Identity().Cluster
+	for i, a := range answers {
+		switch {
+		case a == nil:
+		case a.Shunned:
+			return true, m.shunnedBy(peers[i].Node)
+		case a.Cluster == "" || own == "" || a.Cluster == own: // another cluster's node of this name says nothing either
+			answered, newest, runs = true, max(newest, a.Newest), runs || a.Runs
+		}
+	}
+	return answered, m.checkDisk(newest, runs)
+}
+
+// checkDisk compares the newest incarnation of this node that somebody knows with what its disk knows. If that one still
+// runs, this process gives way, or the two would take the name from each other for ever.
+func (m *Members) checkDisk(known uint64, runs bool) error {
+	up := m.cfg.Data.Identity().Up
+	if !m.HoldsBack() || known <= up {
+		return nil
+	}
+	if runs {
+		return &UnwelcomeError{fmt.Sprintf("the data directory %s is older than what the cluster knows of %s (the cluster has seen "+
+			"incarnation %d, the disk only %d), and that node still runs on another disk. To go on with this disk, stop the other node first",
+			m.cfg.DataDir, m.cfg.Self, known, up)}
+	}
+	m.cfg.Log.Warn(ErrOutdated.Error()+"; the other members send the metadata again, and its messages go only to the queues "+
+		"that have no other copy", "path", m.cfg.DataDir, "incarnation", known)
+	return cmp.Or(m.cfg.Data.SetOutdated(known), ErrOutdated)
+}
+
+// CheckDisk looks into the metadata, once all of them are here, whether the disk is as new as the node, and incarnation is new.
+func (m *Members) CheckDisk(incarnation uint64) error {
+	var known, forgotten uint64
+	runs := false
+	m.metadata.View(func(s *state.State) {
+		if r, ok := s.Node(m.cfg.Self); ok {
+			known, runs = r.Incarnation, r.Status.Up()
+		} else {
+			forgotten = s.ForgottenIncarnation()
+		}
+	})
+	if err := m.checkDisk(known, runs); err != nil {
+		return err
+	}
+	known = max(known, forgotten)
+	if known >= incarnation { // the clock of a node that lost its disk is behind
+		return errors.Join(fmt.Errorf("incarnation %d of this node is known already", known), m.cfg.Data.Skip(known))
+	}
+	return nil
+}
+
+// newestOf is the newest incarnation of another node that this one knows to have been proposed, also before its own start.
+func (m *Members) newestOf(node string) (newest uint64) {
+	m.metadata.View(func(s *state.State) {
+		if r, ok := s.Node(node); ok {
+			newest = r.Incarnation
+		}
+	})
+	stored, err := m.cfg.Data.Members()
+	if err != nil {
+		m.cfg.Log.Warn("cannot read the members in the data directory", "error", err)
+	}
+	for _, member := range stored {
+		if member.Node == node {
+			newest = max(newest, member.Incarnation)
+		}
+	}
+	return newest
+}
+
+// CheckWitness refuses to make a witness of a node that has a place in a queue: what it holds, perhaps alone, could not be had any more.
+func (m *Members) CheckWitness() (err error) {
+	m.metadata.View(func(s *state.State) { err = RefuseWitness(s, m.cfg.Self, m.cfg.DataDir) })
+	return err
+}
+
+// RefuseWitness is CheckWitness for any metadata.
+func RefuseWitness(s *state.State, self, dataDir string) error {
+	places := 0
+	for _, q := range s.Queues() {
+		if _, ok := q.Member(self); ok {
+			places++
+		}
+	}
+	if places == 0 {
+		return nil
+	}
+	return &UnwelcomeError{fmt.Sprintf("warren.witness: %s has copies of %d queues, so it cannot become a witness. Start it without the key, "+
+		"see that the queues have synchronised mirrors elsewhere, stop it, run forget_cluster_node %s on another node, move its data "+
+		"directory %s away, and start it as a witness", self, places, self, dataDir)}
+}

@@ -1,0 +1,62 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"warren/dataplane/broker/host/datadir"
+	"warren/dataplane/link"
+	"warren/metadata/raftstore"
+)
+
+// New makes the Members of a node, and answers other nodes' questions from Open on; the links must not have been started yet.
+func New(cfg Config) *Members {
+	m := &Members{
+		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
+		listenUntil: time.Now().Add(cfg.Listen), callers: map[string]datadir.Caller{}, rivals: map[string]time.Time{},
+		called: make(chan struct{}, 1), outdated: make(chan struct{}, 1),
+		beganEmpty: cfg.Data.Identity().Cluster == "" && len(cfg.Peers) > 1,
+	}
+	for _, c := range cfg.Data.Identity().Callers {
+		m.callers[c.Node] = c
+	}
+	cfg.Links.HandleFrame(FrameAddress, m.addressTold)
+	cfg.Links.HandleCall(callLeaving, m.leavingTold)
+	cfg.Links.Handle(link.ProtoMembers, func(conn net.Conn) { serve(conn, cfg.Log, m.answer) })
+	return m
+}
+
+// Open gives Members the metadata, which need some of its methods to be opened themselves. It comes before the links are started.
+func (m *Members) Open(metadata Metadata) {
+	m.metadata = metadata
+	m.setClaimed(m.currentCallers())
+}
+
+// answer answers another node's question.
+func (m *Members) answer(ctx context.Context, q question) (a answer, err error) {
+	own := m.metadata.Answer()
+	a = answer{Cluster: own.Cluster, Shunned: m.shuns(q.Node)}
+	switch q.Kind {
+	case askStanding:
+		a.Standing, a.Members = uint8(own.Standing), own.Members
+	case askEnter:
+		if err = m.metadata.Admit(ctx, raftstore.Peer{Name: q.Node, Addr: q.Addr}); err == nil {
+			m.addresses.note(q.Node, q.Addr)
+			m.Connect()
+		}
+	case askKnows:
+		a.Known, err = m.metadata.KnowsMember(ctx, q.Node)
+	case askLeave:
+		err = m.cfg.Forget(ctx, q.Node)
+	case askNewest:
+		a.Behind = q.Current && m.metadata.CatchUp(ctx) != nil
+		a.Newest = m.newestOf(q.Node)
+		peer, linked := m.cfg.Links.Peer(q.Node)
+		a.Runs = linked && peer.ID.Incarnation == a.Newest && a.Newest != q.Incarnation
+	default:
+		err = fmt.Errorf("unknown membership request %q", q.Kind)
+	}
+	return a, err
+}

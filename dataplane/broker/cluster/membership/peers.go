@@ -1,0 +1,154 @@
+package membership
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"warren/dataplane/broker/host/datadir"
+	"warren/dataplane/link"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// FrameAddress is the kind of the frame by which a node tells its inter-node address.
+const FrameAddress link.FrameKind = 37
+
+// refresh is how often the links' peers are brought up to date: membership changes are rare, and a moment's delay costs nothing.
+const refresh = time.Second
+
+// Run keeps the links' peers, and what the data directory remembers of them, up to date until ctx ends.
+func (m *Members) Run(ctx context.Context) {
+	tick := time.NewTicker(refresh)
+	defer tick.Stop()
+	defer m.remember()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.outdated:
+			m.Connect()
+		case <-tick.C:
+			m.Connect()
+			m.remember()
+		}
+	}
+}
+
+// Refresh has Run call Connect now: the node has entered a cluster, or taken a new incarnation.
+func (m *Members) Refresh() { wake(m.outdated) }
+
+// Connect declares the peers to the links, each that is not linked at its next address. An empty node makes no links before it is in a
+// cluster and has an incarnation that is new there.
+func (m *Members) Connect() {
+	if m.NumberTaken() || m.metadata.Answer().Standing == raftstore.Empty && m.cfg.Data.Identity().Cluster == "" {
+		m.cfg.Links.SetPeers(nil)
+		return
+	}
+	m.addresses.next()
+	m.cfg.Links.SetPeers(m.Peers())
+}
+
+// Peers are all other nodes that this one should be connected to: those of the Raft group and, until there is a cluster, of
+// the configuration. An address that the node itself told wins. Where the others disagree (a node has moved), those of a node
+// that is not connected are tried in turn.
+func (m *Members) Peers() []link.Peer {
+	known := map[string][]string{}
+	note := func(node, addr string) {
+		if node != m.cfg.Self && addr != "" && !slices.Contains(known[node], addr) {
+			known[node] = append(known[node], addr)
+		}
+	}
+	members, err := m.metadata.Members()
+	if err == nil {
+		for _, member := range members {
+			note(member.Name, member.Addr)
+		}
+	}
+	m.metadata.View(func(s *state.State) {
+		for _, node := range s.Nodes() {
+			if _, member := known[node.Name]; member {
+				note(node.Name, node.Addresses.Internode)
+			}
+		}
+	})
+	for _, p := range m.cfg.Peers {
+		if _, member := known[p.Node]; member || len(members) == 0 {
+			note(p.Node, p.Address)
+		}
+	}
+	if len(members) == 0 {
+		for _, c := range m.currentCallers() {
+			note(c.Node, c.Address)
+		}
+	}
+	return m.addresses.choose(known, func(node string) bool {
+		_, linked := m.cfg.Links.Peer(node)
+		return linked
+	})
+}
+
+// Address is where a node's inter-node listener is, "" if nobody said.
+func (m *Members) Address(node string) string {
+	for _, p := range m.Peers() {
+		if p.Node == node {
+			return p.Addr
+		}
+	}
+	return ""
+}
+
+// Told is the address that a node itself told, "" if it did not.
+func (m *Members) Told(node string) string { return m.addresses.of(node) }
+
+// LinkUp tells a peer where this node is, so that one that moved is found again.
+func (m *Members) LinkUp(p link.PeerID) {
+	_ = m.cfg.Links.SendTo(p, FrameAddress, []byte(m.cfg.Address)) // the next link tells again
+}
+
+func (m *Members) addressTold(from link.PeerID, body []byte) {
+	addr := string(body)
+	if _, _, err := net.SplitHostPort(addr); err != nil {
+		m.cfg.Log.Warn("cannot read the address of a peer", "peer", from.Node, "error", err)
+		return
+	}
+	m.addresses.note(from.Node, addr)
+}
+
+// remember keeps the members in the data directory up to date.
+func (m *Members) remember() {
+	members, err := m.metadata.Members()
+	if err != nil || len(members) == 0 {
+		return
+	}
+	behind := !m.caughtUp.Load()
+	stored := make([]datadir.Member, len(members))
+	m.metadata.View(func(s *state.State) {
+		for i, member := range members {
+			stored[i] = datadir.Member{Node: member.Name, Address: member.Addr, Voter: member.Voter}
+			if r, ok := s.Node(member.Name); ok {
+				stored[i].Incarnation = r.Incarnation
+			}
+		}
+	})
+	if behind { // until a leader is found, the metadata may know less than this node did before its start
+		for i := range stored {
+			stored[i].Incarnation = m.newestOf(stored[i].Node)
+		}
+	}
+	if slices.Equal(stored, m.remembered) {
+		return
+	}
+	if err := m.cfg.Data.SetMembers(stored); err != nil {
+		m.cfg.Log.Warn("could not store the list of cluster members", "error", err)
+		return
+	}
+	if len(stored) > 1 {
+		if err := m.cfg.Data.Settle(); err != nil {
+			m.cfg.Log.Warn("could not store that this node has found its cluster", "error", err)
+			return
+		}
+	}
+	m.remembered = stored
+}

@@ -1,0 +1,267 @@
+package offline
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"warren/dataplane/broker/cluster/membership"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/host/datadir"
+	"warren/dataplane/link"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// RefusedError: a majority may still exist, or the operator did not name all that are lost. Nothing was changed.
+type RefusedError struct{ Text string }
+
+// Error implements error.
+func (e *RefusedError) Error() string { return e.Text }
+
+func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf(format, args...)} }
+
+// Recovered is what a node gave up to be a cluster of its own.
+type Recovered struct {
+	Gone   []string       // members
+	Queues []*state.Queue // whose only copies they had, or transient: they are deleted when the node starts
+	// Incomplete are the queues whose copy here may lack confirmed messages.
+	Incomplete []*state.Queue
+	// Down are those of them that wait for an operator to promote that copy.
+	Down     []*state.Queue
+	Complete int // queues whose copy here was synchronised, as far as this node has heard
+}
+
+// Recover makes a node that does not run a cluster of its own, after the nodes named lost have gone for good with their disks. The
+// queues that waited for them are decided as by maintenance.Forget when the node starts. A node without data, whose peers cannot all be
+// had, begins a new cluster this way. It is refused, with a *RefusedError, while another member answers that has data, and
+// unless those that are named leave no majority: then starting the others is the way.
+func Recover(ctx context.Context, cfg Config, lost []string) (Recovered, error) {
+	return recoverIn(ctx, cfg, cfg.DataDir, lost)
+}
+
+func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (r Recovered, err error) {
+	data, err := datadir.Open(cfg.Files, time.Now, dataDir, cfg.Node)
+	if err != nil {
+		return r, err
+	}
+	defer data.Close()
+	dir := filepath.Join(dataDir, "raft")
+	members, err := raftstore.StoredMembers(dir, cfg.Node, cfg.Address)
+	if err != nil {
+		return r, err
+	}
+	empty := len(members) == 0
+	if empty {
+		members = configured(cfg.Peers)
+	}
+	for _, c := range data.Identity().Callers { // the cluster that a fresh node waits for
+		if !slices.ContainsFunc(members, func(m raftstore.Member) bool { return m.Name == c.Node }) {
+			members = append(members, raftstore.Member{Peer: raftstore.Peer{Name: c.Node, Addr: c.Address}, Voter: true})
+		}
+	}
+	ask := func(m raftstore.Member) (answers, hasData bool, err error) { return dataOf(ctx, cfg, m) }
+	gone, err := givenUp(cfg.Node, members, lost, empty, ask)
+	if err != nil {
+		return r, err
+	}
+	if was := data.Identity(); empty && was.Cluster != "" && was.Up > 0 && !was.Joining {
+		return r, refuse("%s has lost the metadata of its cluster, so it would come back without its users and queues. Recover another node. "+
+			"To begin a new cluster with the default user here, and salvage the messages, remove %s first", cfg.Node, filepath.Join(cfg.DataDir, "node"))
+	}
+	var id [16]byte
+	if _, err := rand.Read(id[:]); err != nil {
+		return r, fmt.Errorf("generate a cluster ID: %w", err)
+	}
+	cluster := hex.EncodeToString(id[:])
+	r.Gone = gone
+	if err = data.SetRecovered(cluster, gone); err == nil && empty {
+		err = raftstore.Found(dir, cfg.Node, cfg.Address)
+	} else if err == nil {
+		var metadata *state.State
+		if metadata, err = raftstore.Recover(dir, cfg.Node, cfg.Address, cluster); err == nil {
+			r.sortQueues(metadata, cfg.Node, data.Identity().Up > 0)
+		}
+	}
+	if err == nil {
+		err = data.SetMembers(nil)
+	}
+	if err != nil {
+		return r, fmt.Errorf("recover without %s: %w", strings.Join(gone, ", "), err)
+	}
+	return r, nil
+}
+
+// sortQueues finds what becomes of each queue when only the node self is left. Exclusive ones end with their clients anyway.
+// wasUp says whether the node has been up on this disk; if not, the metadata speak of the copies on its last one.
+func (r *Recovered) sortQueues(s *state.State, self string, wasUp bool) {
+	rehearsal := state.NewRehearsal(s.Nodes(), s.Features(), s.Queues())
+	rehearsal.Recover(self, wasUp)
+	for _, q := range s.Queues() {
+		after := rehearsal.Queue(q.ID)
+		switch m, member := q.Member(self); {
+		case q.Exclusive:
+		case after == nil || !member || m.JoinIndex == 0 && q.Master != self: // a mirror that never joined has nothing
+			r.Queues = append(r.Queues, q)
+		case !q.Durable: // its copy ended with the node's process
+			r.Queues = append(r.Queues, q)
+		case after.Status != state.QueueRunning:
+			r.Incomplete = append(r.Incomplete, q)
+			r.Down = append(r.Down, q)
+		case wasUp && !PromotedWithLoss(q) && !PromotedWithLoss(after):
+			r.Complete++
+		default:
+			r.Incomplete = append(r.Incomplete, q)
+		}
+	}
+}
+
+// HoldsConfirmed reports whether metadata from a disk vouch that a node's copy has all that the queue has confirmed.
+func HoldsConfirmed(q *state.Queue, node string) bool {
+	if PromotedWithLoss(q) {
+		return false
+	}
+	m, _ := q.Member(node)
+	return q.Status == state.QueueRunning && m.Synchronised || q.Status == state.QueueDown && q.Vouches(node)
+}
+
+// PromotedWithLoss reports whether the queue's last promotion counted a loss. A master counts as synchronised whatever
+// it holds, and a log on a disk does not say whether its promotion was committed.
+func PromotedWithLoss(q *state.Queue) bool { return q.LastLossEpoch > 0 && q.LastLossEpoch == q.Epoch }
+
+// Preview says what Recover would do, and changes nothing: it recovers a copy of the node's metadata.
+func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err error) {
+	if id, err := datadir.ReadIdentity(cfg.DataDir); err != nil {
+		return r, fmt.Errorf("%s is not the data directory of a node; name it with --data: %w", cfg.DataDir, err)
+	} else if err := id.BelongsTo(cfg.Node, cfg.DataDir); err != nil {
+		return r, err
+	}
+	data, err := datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node) // for its lock
+	if err != nil {
+		return r, err
+	}
+	defer data.Close()
+	err = onCopy(cfg.DataDir, func(scratch string) (err error) {
+		r, err = recoverIn(ctx, cfg, scratch, lost)
+		return err
+	})
+	return r, err
+}
+
+// givenUp checks that nothing is given up that may still exist, and returns the members that are. empty: this node has no data, and the
+// members are those of its configuration. ask says whether another member answers, and whether it has data; the error is that of one that
+// answers, but does not say.
+func givenUp(
+	self string, members []raftstore.Member, lost []string, empty bool, ask func(raftstore.Member) (answers, hasData bool, err error),
+) (gone []string, err error) {
+	if err := checkLost(self, members, lost); err != nil {
+		return nil, err
+	}
+	voters, left := 0, 0
+	for _, m := range members {
+		if m.Voter {
+			voters++
+			if !slices.Contains(lost, m.Name) {
+				left++
+			}
+		}
+	}
+	for _, m := range members {
+		named := slices.Contains(lost, m.Name)
+		if m.Name == self {
+			continue
+		}
+		answers, hasData, err := ask(m)
+		switch {
+		case err != nil:
+			return nil, refuse("%s answers at %s, but does not say whether it has data: %v", m.Name, m.Addr, err)
+		case !empty && !named && left <= voters/2:
+			return nil, refuse("%s is a member, too, and the nodes that are not named have only %d of %d votes. A recovery keeps one node: "+
+				"stop %[1]s, save its messages with %[4]s, name it with --lost as well, and start it empty afterwards",
+				m.Name, left, voters, membership.RescueCommand)
+		case hasData:
+			return nil, refuse("%s answers at %s: start this node, and the cluster decides by its majority", m.Name, m.Addr)
+		case empty && answers:
+			continue // it will join
+		case !named:
+			return nil, refuse("%s is a member, too. If it still has its disk, start it and this node; if it is lost for good, name it with --lost", m.Name)
+		}
+		gone = append(gone, m.Name)
+	}
+	if len(gone) == 0 || !empty && left > voters/2 {
+		return nil, refuse("%d of %d votes are not lost: start those nodes instead", left, voters)
+	}
+	return gone, nil
+}
+
+// checkLost refuses names that cannot be those of lost members: the operator may be on the wrong node or data directory.
+func checkLost(self string, members []raftstore.Member, lost []string) error {
+	var names []string
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	for _, name := range lost {
+		switch {
+		case name == self:
+			return refuse("--lost names %s, which is the node to be recovered; run the command on a node that has survived", name)
+		case len(names) == 0:
+			return refuse("--lost names %s, but this node knows no other members; check --data and --config", name)
+		case !slices.Contains(names, name):
+			return refuse("--lost names %s, which is not a member; the members are %s", name, strings.Join(names, ", "))
+		}
+	}
+	return nil
+}
+
+// configured are the nodes of the configuration that a new cluster begins with.
+func configured(peers []config.Peer) (members []raftstore.Member) {
+	for _, p := range peers {
+		members = append(members, raftstore.Member{Peer: raftstore.Peer{Name: p.Node, Addr: p.Address}, Voter: true})
+	}
+	return members
+}
+
+// dataOf asks a member whether it has data of a cluster. The error is that of one that answers, but does not say.
+func dataOf(ctx context.Context, cfg Config, m raftstore.Member) (answers, hasData bool, err error) {
+	if r, _ := link.Probe(ctx, m.Addr); r != link.Alive {
+		return false, false, nil
+	}
+	a, err := membership.Standing(ctx, toolDialer{cfg.Links.Cookie, cfg.Links.ClientTLS}, m.Addr, cfg.Node)
+	switch hungUp := errors.Is(err, errHungUp); {
+	case hungUp && cfg.BehindProxy:
+		return false, false, nil
+	case hungUp:
+		return true, false, fmt.Errorf("%w. A proxy does that when its node is gone, but so does a running node with other "+
+			"TLS settings; if you are sure that only a proxy is left, add --behind-proxy", err)
+	case err != nil:
+		return true, false, fmt.Errorf("%w; if the cluster's cookie is not %s, name it with --cookie-file", err, filepath.Join(cfg.DataDir, ".cookie"))
+	}
+	return true, a.Standing != raftstore.Empty && a.Standing != raftstore.Orphaned, nil
+}
+
+var errHungUp = errors.New("it closed the connection during the handshake")
+
+// toolDialer connects as a tool does: the node's own listener is not open.
+type toolDialer struct {
+	cookie []byte
+	tls    *tls.Config
+}
+
+// Dial implements membership.Dialer.
+func (d toolDialer) Dial(ctx context.Context, addr string, proto link.Proto) (net.Conn, error) {
+	conn, err := link.DialAuthenticated(ctx, addr, proto, d.cookie, d.tls)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+		return nil, errHungUp
+	}
+	return conn, err
+}

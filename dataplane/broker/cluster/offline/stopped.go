@@ -1,0 +1,197 @@
+// Package offline carries out operators' commands on a node that takes no part in its cluster: it leaves the cluster, joins another one, is
+// reset, or recovers from a lost majority as a cluster of its own.
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker/cluster/membership"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/host/datadir"
+	"warren/dataplane/link"
+	"warren/metadata/base/retry"
+	"warren/metadata/raftstore"
+)
+
+// answerPause is how long a tool has to read the answer before its connection ends.
+const answerPause = 50 * time.Millisecond
+
+// Config is what is known of the node.
+type Config struct {
+	Node    string
+	Address string // of its inter-node listener, as others reach it
+	Files   vfs.FS
+	DataDir string
+	Links   link.Config // of the inter-node listener, but for Hello
+	Peers   []config.Peer
+	Log     *slog.Logger
+	// BehindProxy: Recover takes a connection that ends during the handshake for that of a proxy whose node is gone.
+	BehindProxy bool
+}
+
+// Stopped is a node whose application is stopped (rabbitmqctl stop_app): its process, its data directory and its inter-node listener are
+// there for operators' tools, and nothing else. Its methods may be called from any goroutine.
+type Stopped struct {
+	cfg   Config
+	data  *datadir.Dir
+	links *link.Transport
+
+	changing vfs.DiskLock // one change at a time
+	once     sync.Once
+	asked    chan struct{} // closed by Stop and StartApp
+	start    bool          // StartApp was the one; written before asked is closed
+}
+
+// Errors of a Stopped.
+var (
+	ErrItself        = errors.New("cannot cluster node with itself")
+	ErrAlreadyMember = errors.New("the node is already a member of this cluster")
+)
+
+// UnreachableError: a node that is needed cannot be asked.
+type UnreachableError struct {
+	Node string
+	Err  error
+}
+
+// Error implements error.
+func (e *UnreachableError) Error() string {
+	return fmt.Sprintf("node %s cannot be reached: %v", e.Node, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// Start opens the data directory and the inter-node listener. admin serves operators' connections.
+func Start(cfg Config, admin func(*Stopped, net.Conn)) (s *Stopped, err error) {
+	s = &Stopped{cfg: cfg, asked: make(chan struct{})}
+	if s.data, err = datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node); err != nil {
+		return nil, err
+	}
+	id := s.data.Identity()
+	cfg.Links.Hello = func() link.Hello { return link.Hello{Node: cfg.Node, Incarnation: id.Incarnation} }
+	if s.links, err = link.New(cfg.Links); err != nil {
+		s.data.Close()
+		return nil, err
+	}
+	s.links.Handle(link.ProtoAdmin, func(c net.Conn) { admin(s, c) })
+	s.links.Start()
+	return s, nil
+}
+
+// Run serves until ctx ends, or Stop or StartApp is called. start: the node shall take part in its cluster again.
+func (s *Stopped) Run(ctx context.Context) (start bool, err error) {
+	s.cfg.Log.Info("application stopped; the node takes no part in its cluster", "node", s.cfg.Node)
+	select {
+	case <-ctx.Done():
+	case <-s.asked:
+		start = s.start
+		// What was asked for by an operator's tool is answered before its connection ends.
+		retry.Sleep(ctx, answerPause)
+	}
+	err = s.links.Close()
+	s.data.Close()
+	return start, err
+}
+
+func (s *Stopped) end(start bool) {
+	s.once.Do(func() {
+		s.start = start
+		close(s.asked)
+	})
+}
+
+// Stop ends the process's work.
+func (s *Stopped) Stop() { s.end(false) }
+
+// StartApp has the node take part in its cluster again.
+func (s *Stopped) StartApp() { s.end(true) }
+
+// Members are those that the node knew when it stopped, itself among them; none if it belongs to no cluster.
+func (s *Stopped) Members() ([]datadir.Member, error) { return s.data.Members() }
+
+func (s *Stopped) others() ([]datadir.Member, error) {
+	members, err := s.data.Members()
+	return slices.DeleteFunc(members, func(m datadir.Member) bool { return m.Node == s.cfg.Node }), err
+}
+
+// Reset takes the node out of its cluster and empties it. With force nobody is asked. Without, one of the other members has to agree;
+// *UnreachableError if none does.
+func (s *Stopped) Reset(ctx context.Context, force bool) error {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	if !force {
+		if err := s.leave(ctx); err != nil {
+			return err
+		}
+	}
+	return s.wipe()
+}
+
+func (s *Stopped) wipe() error {
+	if path, kept := s.data.Quarantine(); kept {
+		s.cfg.Log.Warn("quarantined messages stay on this node, and are deleted seven days after their quarantine began unless their queue exists; "+
+			"'rabbitmqctl salvage' lists them", "path", path)
+	}
+	return s.data.Wipe()
+}
+
+// leave has another member take this node out of the group.
+func (s *Stopped) leave(ctx context.Context) error {
+	others, err := s.others()
+	if err != nil || len(others) == 0 {
+		return err
+	}
+	for _, m := range others {
+		if err = membership.Leave(ctx, s.links, m.Address, s.cfg.Node); err == nil {
+			return nil
+		}
+		err = &UnreachableError{m.Node, err}
+	}
+	return err
+}
+
+// Join lets the node join the cluster of another: it leaves its own, is emptied, and is let in without a vote, which it gets once it is up.
+// Errors: ErrItself, ErrAlreadyMember, *UnreachableError.
+func (s *Stopped) Join(ctx context.Context, to raftstore.Peer) error {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	if to.Name == s.cfg.Node {
+		return fmt.Errorf("%w: %s", ErrItself, to.Name)
+	}
+	known, err := membership.Knows(ctx, s.links, to.Addr, s.cfg.Node)
+	if err != nil {
+		return &UnreachableError{to.Name, err}
+	}
+	others, err := s.others()
+	if err != nil {
+		return err
+	}
+	ours := slices.ContainsFunc(others, func(m datadir.Member) bool { return m.Node == to.Name })
+	if known && ours {
+		return ErrAlreadyMember
+	}
+	if !ours {
+		if err := s.leave(ctx); err != nil {
+			return err
+		}
+	}
+	if err := s.wipe(); err != nil {
+		return err
+	}
+	cluster, err := membership.Enter(ctx, s.links, to.Addr, s.cfg.Node, s.cfg.Address)
+	if err != nil {
+		return &UnreachableError{to.Name, err}
+	}
+	return errors.Join(s.data.SetJoining(cluster), s.data.SetMembers([]datadir.Member{
+		{Node: to.Name, Address: to.Addr}, {Node: s.cfg.Node, Address: s.cfg.Address},
+	}))
+}

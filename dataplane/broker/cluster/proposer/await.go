@@ -1,0 +1,176 @@
+package proposer
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// Level says which other nodes a change is waited for on (docs/design/metadata.md, Reads and writes).
+type Level uint8
+
+// Each level includes those before it.
+const (
+	// Reachable: the nodes that are heard have applied it. One that is heard and does not apply it is given up soon.
+	Reachable Level = iota
+	// Serving: all nodes have applied it, or have paused. A node that is cut off serves for a moment, also after it was
+	// declared down. It would confirm and drop the messages for a binding that it does not know.
+	Serving
+	// Enforced: the nodes that are up have also ended what their clients may no longer do.
+	Enforced
+)
+
+const (
+	// applyTimeout bounds the wait of level Reachable for a node nearby.
+	applyTimeout = 2 * time.Second
+	// awaitTimeout bounds the others. It is several times what the leader takes to declare a silent node down.
+	awaitTimeout = 20 * time.Second
+)
+
+// progress is how far another node is known to be. It stays true over that node's restart: a node serves only when it
+// has applied its own return, which is a later entry.
+type progress struct {
+	question retry.Question
+	enforced atomic.Uint64 // by its own answer
+	hearsay  retry.Question
+	applied  atomic.Uint64 // as other nodes know
+}
+
+// Await is the one wait for other nodes. It returns when they have reached a level with an entry, which this node has
+// applied. Level Reachable never fails. The others do with a *LaggingError, and Enforced also as Config.Settle does.
+func (p *Proposer) Await(ctx context.Context, level Level, index uint64) error {
+	var lagging []string
+	if awaited := p.behind(level, index); len(awaited) > 0 {
+		lagging = p.awaitAll(ctx, awaited, level, index)
+	}
+	switch {
+	case level != Reachable && len(lagging) > 0:
+		return &LaggingError{Nodes: lagging, Routes: level == Serving}
+	case level != Enforced:
+		return nil
+	}
+	return p.cfg.Settle(ctx)
+}
+
+// AwaitEverywhere returns when every node that can be reached has applied what this one has.
+func (p *Proposer) AwaitEverywhere(ctx context.Context) {
+	_ = p.Await(ctx, Reachable, p.cfg.Metadata.Applied())
+}
+
+// AwaitRoutes returns when every node that serves knows all that this one knows.
+func (p *Proposer) AwaitRoutes(ctx context.Context) error {
+	return p.Await(ctx, Serving, p.cfg.Metadata.Applied())
+}
+
+// AwaitRoute returns when every node that serves knows a queue, exchange or binding. Whoever is told that it exists may
+// publish through any node next, although its declaration is still under way.
+func (p *Proposer) AwaitRoute(ctx context.Context, route state.Route) error {
+	return p.Await(ctx, Serving, p.cfg.Metadata.MadeAt(route))
+}
+
+// AwaitPauses returns when the nodes that were declared down have paused, and so have closed their clients. It fails if
+// that takes too long.
+func (p *Proposer) AwaitPauses(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
+	defer cancel()
+	serves := func(n *state.Node) bool { return !n.Status.Up() && p.cfg.Nodes.MayServe(n) }
+	if !retry.Until(ctx, func() bool { return !slices.ContainsFunc(p.others(), serves) }) {
+		return errors.New("a node that was declared down may still have clients")
+	}
+	return nil
+}
+
+func (p *Proposer) others() (nodes []*state.Node) {
+	p.View(func(s *state.State) { nodes = slices.Clone(s.Nodes()) })
+	return slices.DeleteFunc(nodes, func(n *state.Node) bool { return n.Name == p.cfg.Self })
+}
+
+// behind are the nodes that have yet to reach a level.
+func (p *Proposer) behind(level Level, index uint64) (names []string) {
+	for _, n := range p.others() {
+		if p.lags(n, level, index, true) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// lags is the rule of the levels. early: a node that is only Reachable still has time.
+func (p *Proposer) lags(n *state.Node, level Level, index uint64, early bool) bool {
+	of := p.progressOf(n.Name)
+	switch {
+	case of.enforced.Load() >= index:
+		return false
+	case level == Enforced && n.Status.Up():
+		return true
+	case max(of.applied.Load(), p.cfg.Nodes.PeerApplied(n.Name)) >= index:
+		return false
+	}
+	return early && n.Status.Up() && p.cfg.Nodes.Reachable(n.Name) || level >= Serving && p.cfg.Nodes.MayServe(n)
+}
+
+// awaitAll returns those of the nodes that are up and still lag when the time is over.
+func (p *Proposer) awaitAll(ctx context.Context, nodes []string, level Level, index uint64) []string {
+	soon, timeout := time.Now().Add(p.cfg.Links.Timeout(applyTimeout)), awaitTimeout
+	if level == Reachable {
+		timeout = time.Until(soon)
+	}
+	ctx, cancel := p.cfg.Stalls.WithTimeout(ctx, timeout)
+	defer cancel()
+	lagging := make([]string, len(nodes))
+	wait := func(i int) {
+		var up atomic.Bool
+		err := p.awaitNode(ctx, nodes[i], level, index, func() bool {
+			var n *state.Node
+			p.View(func(s *state.State) { n, _ = s.Node(nodes[i]) })
+			up.Store(n != nil && n.Status.Up())
+			return n != nil && p.lags(n, level, index, time.Now().Before(soon))
+		})
+		if err != nil && up.Load() {
+			lagging[i] = nodes[i]
+			p.cfg.Log.Warn("node has not applied a metadata change yet", "peer", nodes[i], "index", index, "error", err)
+		}
+	}
+	var others sync.WaitGroup
+	for i := 1; i < len(nodes); i++ {
+		others.Go(func() { wait(i) })
+	}
+	wait(0)
+	others.Wait()
+	return slices.DeleteFunc(lagging, func(node string) bool { return node == "" })
+}
+
+// awaitNode asks a node for as long as it lags. It asks for all that this node has applied, so that the answer also
+// serves those who wait behind the caller.
+func (p *Proposer) awaitNode(ctx context.Context, node string, level Level, index uint64, lags func() bool) error {
+	of := p.progressOf(node)
+	if level == Serving {
+		defer p.askOthersIfSilent(ctx, node, index)()
+	}
+	return retry.While(ctx, lags, func(ctx context.Context) error {
+		return of.question.Ask(ctx, func() bool { return of.enforced.Load() >= index }, func() error {
+			wanted := max(index, p.cfg.Metadata.Applied())
+			_, err := p.cfg.Links.Call(ctx, node, callApplied, binary.AppendUvarint(nil, wanted))
+			if err == nil {
+				of.enforced.Store(wanted)
+			}
+			return err
+		})
+	})
+}
+
+func (p *Proposer) progressOf(node string) *progress {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.progress[node] == nil {
+		p.progress[node] = &progress{}
+	}
+	return p.progress[node]
+}

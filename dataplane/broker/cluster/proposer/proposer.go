@@ -1,0 +1,214 @@
+// Package proposer changes the metadata for clients and operators: a change is visible on every node that can be reached before its
+// author hears of it, so that one who continues through another node finds what it made (docs/design/metadata.md, Reads and writes).
+package proposer
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/link"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+const (
+	callApplied    = "metadata.applied"
+	proposeTimeout = 30 * time.Second
+	// timePerObject is added for an import.
+	timePerObject = time.Millisecond
+)
+
+// ErrNotUp: the node takes no part in its cluster at present.
+var ErrNotUp = door.ErrNotUp
+
+// Metadata is this node's part in the metadata; see raftstore.Store.
+type Metadata interface {
+	View(func(*state.State))
+	Propose(context.Context, state.Command) (state.Result, error)
+	CatchUp(context.Context) error
+	Refresh(context.Context) error
+	Promised() bool
+	Applied() uint64
+	MadeAt(state.Route) uint64
+	RightsChanged() uint64
+	WaitApplied(ctx context.Context, index uint64) error
+}
+
+// Nodes is what the heartbeats of other nodes say; see detector.Detector.
+type Nodes interface {
+	PeerApplied(node string) uint64
+	Reachable(node string) bool
+	// MayServe: the node is not known to have paused, and need not have by now.
+	MayServe(*state.Node) bool
+}
+
+// Links are the links to the other nodes; see link.Transport.
+type Links interface {
+	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
+	HandleCall(method string, h link.CallHandler)
+	Silent(node string) bool
+	Timeout(work time.Duration) time.Duration
+}
+
+// Config of a Proposer.
+type Config struct {
+	Self     string
+	Log      *slog.Logger
+	Metadata Metadata
+	Nodes    Nodes
+	Links    Links
+	// Up returns the context of the present incarnation, nil while the node takes no part in its cluster.
+	Up func() context.Context
+	// Settle returns when this node's clients have lost the rights that its metadata have taken away so far.
+	Settle func(context.Context) error
+	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	Stalls *retry.Stalls
+}
+
+// Proposer changes the metadata. Its methods may be called from any goroutine.
+type Proposer struct {
+	cfg Config
+
+	mu       sync.Mutex
+	progress map[string]*progress // by node
+}
+
+// New makes a proposer, and answers those of other nodes.
+func New(cfg Config) *Proposer {
+	cfg.Links.HandleCall(callApplied, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, awaitTimeout) // the caller may have no deadline, and asks again
+		defer cancel()
+		index, _ := binary.Uvarint(body)
+		if err := cfg.Metadata.WaitApplied(ctx, index); err != nil {
+			return nil, err
+		}
+		return nil, cfg.Settle(ctx)
+	})
+	p := &Proposer{cfg: cfg, progress: map[string]*progress{}}
+	cfg.Links.HandleCall(callProgress, p.answerProgress)
+	return p
+}
+
+// View reads the metadata as this node has applied them.
+func (p *Proposer) View(f func(*state.State)) { p.cfg.Metadata.View(f) }
+
+// Up says whether the node takes part in its cluster.
+func (p *Proposer) Up() bool { return p.cfg.Up() != nil }
+
+// during bounds ctx by the present incarnation.
+func (p *Proposer) during(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc, error) {
+	up := p.cfg.Up()
+	if up == nil {
+		return nil, nil, ErrNotUp
+	}
+	ctx, cancel := p.cfg.Stalls.WithTimeout(ctx, timeout)
+	stop := context.AfterFunc(up, cancel)
+	return ctx, func() { stop(); cancel() }, nil
+}
+
+// CatchUp returns when this node has applied every change that was answered before, through whichever node. A request for a change needs
+// it before it is answered from what this node knows. Errors: ErrNotUp, or that no leader answers.
+func (p *Proposer) CatchUp(ctx context.Context) error {
+	ctx, cancel, err := p.during(ctx, proposeTimeout)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	return p.cfg.Metadata.CatchUp(ctx)
+}
+
+// Refresh returns when this node has applied every removal that anybody can know of. It usually asks nobody. Errors: those
+// of CatchUp.
+func (p *Proposer) Refresh(ctx context.Context) error {
+	if p.Up() && p.cfg.Metadata.Promised() {
+		return nil
+	}
+	ctx, cancel, err := p.during(ctx, proposeTimeout)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	return p.cfg.Metadata.Refresh(ctx)
+}
+
+// Propose has a command executed and returns when every node that can be reached has applied it. Errors: a *state.Error if it was refused;
+// ErrNotUp; a *LaggingError.
+func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	if r, answered, err := p.answerRedundant(ctx, cmd); answered || err != nil {
+		return r, err
+	}
+	var revokes, repeats bool
+	p.View(func(s *state.State) { revokes, repeats = s.MayRevoke(cmd), s.MayRepeatRevocation(cmd) })
+	repeats = repeats && p.revocationUnderWay()
+	r, err := p.propose(ctx, cmd)
+	switch {
+	case revokes && errors.Is(err, state.ErrNotFound): // scripts take that for the success of an earlier attempt
+		err = cmp.Or(p.AwaitRevocations(ctx), err)
+	case err != nil:
+	case revokes, repeats:
+		err = p.Await(ctx, Enforced, r.Index)
+	default:
+		err = p.awaitChange(ctx, cmd, r.Index)
+	}
+	return r, err
+}
+
+// awaitChange waits for the nodes on which the author of a command, which takes no right away, may rely afterwards.
+func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uint64) error {
+	switch cmd.(type) {
+	case *state.SetHadConsumers: // it is for the next master, which a later entry names
+	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy:
+		if !door.HasBindingFollowing(ctx) {
+			return p.Await(ctx, Serving, index)
+		}
+	default:
+		return p.Await(ctx, Reachable, index)
+	}
+	return nil
+}
+
+// answerRedundant answers a command that changes nothing by a read, so that no node writes or syncs for it.
+func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r state.Result, answered bool, err error) {
+	look := func(s *state.State) { r, answered = s.Redundant(cmd) }
+	p.View(look)
+	if !answered || state.CheckSizes(cmd) != nil {
+		return state.Result{}, false, nil
+	}
+	if err := p.Refresh(ctx); err != nil { // what it repeats may have been deleted through another node
+		return state.Result{}, false, err
+	}
+	p.View(look)
+	if answered {
+		r.Index = p.cfg.Metadata.Applied()
+		if route, declares := state.DeclaredRoute(cmd); declares {
+			err = p.AwaitRoute(ctx, route)
+		}
+	}
+	return r, answered, err
+}
+
+func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	if err := state.CheckSizes(cmd); err != nil {
+		return state.Result{}, err
+	}
+	ctx, cancel, err := p.during(ctx, proposeTimeout+time.Duration(state.ImportedObjects(cmd))*timePerObject)
+	if err != nil {
+		return state.Result{}, err
+	}
+	defer cancel()
+	r, err := p.cfg.Metadata.Propose(ctx, cmd)
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		return r, fmt.Errorf("the change of the metadata is not confirmed, but may still take effect: %w", err)
+	}
+	if err != nil {
+		return r, fmt.Errorf("the metadata could not be changed: %w", err)
+	}
+	return r, r.Refusal()
+}

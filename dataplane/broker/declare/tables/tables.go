@@ -1,0 +1,108 @@
+// Package tables encodes the entries of MQTT's two replicated tables, for retained messages and for sessions (docs/design/mqtt.md, Tables).
+// It is pure.
+//
+// A message in the table of retained messages is stored as it was published. One in the table of sessions has one more header,
+// whose bytes are the format's version, the queue.Change, flags, and the key.
+package tables
+
+import (
+	"fmt"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/message/property"
+	"warren/dataplane/queue"
+	"warren/metadata/base/clock"
+)
+
+const (
+	header       = "x-warren-row"
+	version      = 1
+	flagRetained = 1
+	headLength   = 3
+)
+
+// Retained implements queue.Keys: a message replaces the last one of its topic, and an empty one deletes it.
+type Retained struct{}
+
+// Of implements queue.Keys.
+func (Retained) Of(m *message.Message) (string, queue.Change) {
+	if len(m.Body) == 0 {
+		return m.RoutingKey, queue.Delete
+	}
+	return m.RoutingKey, queue.Put
+}
+
+// Sessions implements queue.Keys for the messages of Wrap.
+type Sessions struct{}
+
+// Of implements queue.Keys. A message that is not of Wrap changes nothing.
+func (Sessions) Of(m *message.Message) (string, queue.Change) {
+	mark, _ := property.Header(m.Properties, header).([]byte)
+	if len(mark) < headLength || mark[0] != version {
+		return "", 0
+	}
+	return string(mark[headLength:]), queue.Change(mark[1])
+}
+
+// AsSend implements queue.HoldingKeys.
+func (s Sessions) AsSend(hold message.Message) (message.Message, error) {
+	key, _ := s.Of(&hold)
+	mark, _ := property.Header(hold.Properties, header).([]byte)
+	return Wrap(Change{Key: key, Kind: queue.Send, Retained: isRetained(mark), Message: hold})
+}
+
+func isRetained(mark []byte) bool { return len(mark) >= headLength && mark[2]&flagRetained != 0 }
+
+// Change is a change of a row in the table of sessions.
+type Change struct {
+	Key  string
+	Kind queue.Change
+	// Retained: when the message is released, it also becomes the retained message of its topic.
+	Retained bool
+	Message  message.Message
+}
+
+// Wrap makes the message of a change.
+func Wrap(c Change) (message.Message, error) {
+	m := c.Message
+	var p property.List
+	var err error
+	if len(m.Properties) > 0 {
+		if p, err = property.Decode(m.Properties); err != nil {
+			return m, fmt.Errorf("store a message in the table of sessions: %w", err)
+		}
+	}
+	mark := []byte{version, byte(c.Kind), 0}
+	if c.Retained {
+		mark[2] = flagRetained
+	}
+	if p.Headers == nil {
+		p.Headers = door.Table{}
+	}
+	p.Headers[header] = append(mark, c.Key...)
+	p.Present |= property.Headers
+	m.Persistent = true
+	m.Properties, err = property.Append(nil, p)
+	return m, err
+}
+
+// Unwrap returns a message that is released at a time. The life of a will begins then.
+func Unwrap(stored *message.Message, now clock.Even) (m message.Message, retained bool, err error) {
+	m = *stored
+	p, err := property.Decode(m.Properties)
+	if err != nil {
+		return m, false, fmt.Errorf("release a message from the table of sessions: %w", err)
+	}
+	mark, _ := p.Headers[header].([]byte)
+	delete(p.Headers, header)
+	if len(p.Headers) == 0 {
+		p.Present &^= property.Headers
+	}
+	if ttl, err := property.ParseExpiration([]byte(p.Expiration)); err == nil && m.Expiry == 0 {
+		m.Expiry = now.Add(ttl)
+	}
+	m.Persistent = p.DeliveryMode == 2
+	m.Properties, err = property.Append(nil, p)
+	return m, isRetained(mark), err
+}

@@ -1,0 +1,213 @@
+package alarms
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"warren/dataplane/base/memory"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/storage/store"
+)
+
+const (
+	// bodiesShare is the part of the watermark that the bodies in queues may take before they are paged out.
+	bodiesShare = 0.3
+	// leastPlanned is the least watermark from which pools are cut. A lower one is there to block publishers, and
+	// consumers have to go on.
+	leastPlanned = 128 << 20
+	// admittedShare is the part of all its memory up to which a node takes new connections, channels and consumers.
+	admittedShare = 0.75
+	// admittedStep is how many bytes newcomers may be promised before the memory is measured again.
+	admittedStep = 2 << 20
+	// collectShare is the part of the memory limit from which on the garbage collector works harder.
+	collectShare = 0.8
+	// collectLeast is the least memory limit, in bytes, that the garbage collector strives for.
+	collectLeast = 32 << 20
+)
+
+// planned is one row of the plan.
+type planned struct {
+	name    string
+	percent int64 // of the watermark
+	most    int64 // bytes, where more would do no good; 0: no such bound
+	pool    func(*memory.Pools) **memory.Pool
+}
+
+// QueuesPool is the name under which the store's bodies stand beside the pools. The store pages them out, so nobody
+// waits there.
+const QueuesPool = "queues"
+
+// plan cuts the pools from the watermark. With bodiesShare they add up to it. docs/reference/limits.md shows the same table.
+var plan = []planned{
+	{"incoming", 10, 0, func(p *memory.Pools) **memory.Pool { return &p.Incoming }},
+	{"fan_out", 5, 64 << 20, func(p *memory.Pools) **memory.Pool { return &p.FanOut }},
+	{"small_deliveries", 5, 0, func(p *memory.Pools) **memory.Pool { return &p.Small }},
+	{"large_deliveries", 10, 0, func(p *memory.Pools) **memory.Pool { return &p.Large }},
+	{"forwarded_deliveries", 4, 0, func(p *memory.Pools) **memory.Pool { return &p.Forwarded }},
+	{"stream_batches", 2, 0, func(p *memory.Pools) **memory.Pool { return &p.Streams }},
+	{"disk_reads", 3, 32 << 20, func(p *memory.Pools) **memory.Pool { return &p.DiskReads }},
+	{"read_ahead", 3, 0, func(p *memory.Pools) **memory.Pool { return &p.ReadAhead }},
+	{"maintenance", 3, 16 << 20, func(p *memory.Pools) **memory.Pool { return &p.Maintenance }},
+	{"transfers", 9, 0, func(p *memory.Pools) **memory.Pool { return &p.Transfers }},
+	{"histories", 2, 0, func(p *memory.Pools) **memory.Pool { return &p.Histories }},
+	{"firehose", 3, 32 << 20, func(p *memory.Pools) **memory.Pool { return &p.Firehose }},
+	{"synchronisation", 1, 0, func(p *memory.Pools) **memory.Pool { return &p.Sync }},
+	{"backups", 6, 64 << 20, func(p *memory.Pools) **memory.Pool { return &p.Backups }},
+	{"http_answers", 4, 0, func(p *memory.Pools) **memory.Pool { return &p.HTTP }},
+}
+
+func (p planned) bytes(watermark uint64) int64 {
+	bytes := int64(min(max(watermark, leastPlanned), math.MaxInt64)/100) * p.percent
+	if p.most > 0 {
+		return min(bytes, p.most)
+	}
+	return bytes
+}
+
+// NewPools makes the pools of a node with a watermark in bytes.
+func NewPools(watermark uint64) (pools memory.Pools) {
+	for _, p := range plan {
+		*p.pool(&pools) = memory.NewPool(p.bytes(watermark))
+	}
+	pools.Brake = memory.NewBrake()
+	return pools
+}
+
+// followWatermark returns the watermark, and has all that is cut from it follow. An operator moves it, and so does a
+// new limit of the control group.
+func (a *Alarms) followWatermark() uint64 {
+	a.total.Store(a.allowed())
+	watermark := a.MemoryLimit()
+	if watermark == a.planned {
+		return watermark
+	}
+	a.planned = watermark
+	a.limitCollector(watermark)
+	for _, p := range plan {
+		(*p.pool(&a.Pools)).SetLimit(p.bytes(watermark))
+	}
+	a.cfg.Store.SetBudget(BodiesBytes(watermark))
+	return watermark
+}
+
+// PoolUsage is how one pool stands.
+type PoolUsage struct {
+	Name string
+	memory.Usage
+}
+
+// poolUsage lists the pools in the order of the plan.
+func (a *Alarms) poolUsage() []PoolUsage {
+	all := []PoolUsage{{QueuesPool, memory.Usage{Used: a.cfg.Store.Bodies(), Limit: BodiesBytes(a.MemoryLimit())}}}
+	for _, p := range plan {
+		all = append(all, PoolUsage{p.name, (*p.pool(&a.Pools)).Usage()})
+	}
+	return all
+}
+
+// admissionLimit is the memory beyond which a node turns newcomers away. It always lies well above the watermark, at
+// which consumers must still be able to come.
+func admissionLimit(watermark, total uint64) uint64 {
+	if watermark >= total { // the operator knows better how much there is
+		return math.MaxInt64
+	}
+	return max(uint64(admittedShare*float64(total)), watermark+(total-watermark)/2)
+}
+
+// runBrake keeps the brake on while the node's memory is more than halfway from the watermark to the admission limit.
+// Deliveries are quick, so it looks often, but only during a memory alarm.
+func (a *Alarms) runBrake(ctx context.Context) {
+	for {
+		var again <-chan time.Time
+		on := false
+		if a.Own()&Memory != 0 {
+			watermark := a.MemoryLimit()
+			used, err := a.cfg.Machine.MemoryUsed()
+			on = err == nil && used > watermark/2+admissionLimit(watermark, a.total.Load())/2
+			again = time.After(hurried)
+		}
+		if changed := a.Pools.Brake.Set(on); changed && on {
+			a.cfg.Log.Warn("memory is short: consumers with many unacknowledged messages get no more; give them a prefetch",
+				"limit", memory.Hoard)
+		} else if changed {
+			a.cfg.Log.Info("consumers with many unacknowledged messages go on")
+		}
+		select {
+		case <-again:
+		case <-a.alarmed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Afford says why the node cannot spare so many bytes for a new connection, channel or consumer; nil if it can. A crowd
+// comes faster than the alarms measure, so its members count until the next measurement. With 0 bytes it only
+// looks.
+func (a *Alarms) Afford(bytes int64) error {
+	if a.headroom.Add(-bytes) > 0 {
+		return nil
+	}
+	used, err := a.cfg.Machine.MemoryUsed()
+	if err != nil {
+		return nil // measure has logged it, and no client is turned away on a guess
+	}
+	limit := admissionLimit(a.MemoryLimit(), a.total.Load())
+	if used+uint64(bytes) > limit {
+		a.headroom.Store(0)
+		if bytes > 0 {
+			a.refused.Add(1)
+		}
+		return fmt.Errorf("node %s is near its limit of memory: it uses %d of %d MiB", a.cfg.Self, used>>20, a.total.Load()>>20)
+	}
+	a.headroom.Store(min(int64(limit-used)-bytes, admittedStep))
+	return nil
+}
+
+// MeasureMemory raises the memory alarm now if it is due.
+func (a *Alarms) MeasureMemory() {
+	if used, err := a.memoryHeld(a.MemoryLimit()); err == nil && used > a.MemoryLimit() && a.Own()&Memory == 0 {
+		a.measure()
+	}
+}
+
+// Bytes is what a limit comes to on this machine.
+func Bytes(l config.Limit) uint64 {
+	if l.Absolute > 0 {
+		return l.Absolute
+	}
+	if l.Total > 0 {
+		return uint64(float64(l.Total) * l.Relative)
+	}
+	return uint64(float64(store.MemoryTotal()) * l.Relative)
+}
+
+// BodiesBytes is how much memory the store may use for bodies, of a node with this memory limit in bytes.
+func BodiesBytes(memoryLimit uint64) int64 { return int64(bodiesShare * float64(memoryLimit)) }
+
+// limitCollector lets garbage take a quarter of the watermark, but never the room in which a node has to brake.
+func (a *Alarms) limitCollector(watermark uint64) {
+	above := max(admissionLimit(watermark, a.total.Load()), watermark) - watermark
+	a.cfg.Machine.CollectFrom(collectorLimit(watermark), min(watermark/4, above/2))
+}
+
+// memoryHeld is the memory in use. Beyond the watermark, it leaves out what the collector may let gather: to look at that
+// would take a collection. An alarm ends only when the process is below the watermark.
+func (a *Alarms) memoryHeld(watermark uint64) (uint64, error) {
+	used, err := a.cfg.Machine.MemoryUsed()
+	if used > watermark && a.Own()&Memory == 0 {
+		used -= min(used-watermark, a.cfg.Machine.Uncollected())
+	}
+	return used, err
+}
+
+// collectorLimit is the memory from which on the collector works harder. A limit below what a node needs without messages, 0 above
+// all, is there to block publishers: the collector could not reach it however hard it worked.
+func collectorLimit(memoryLimit uint64) int64 {
+	if memoryLimit < collectLeast || memoryLimit > math.MaxInt64 {
+		return math.MaxInt64
+	}
+	return int64(collectShare * float64(memoryLimit))
+}

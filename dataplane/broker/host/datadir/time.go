@@ -1,0 +1,52 @@
+package datadir
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"warren/metadata/base/clock"
+	"warren/metadata/base/retry"
+)
+
+const (
+	// timeStep is a change of the clock that is remembered. It is less than nodes may differ by, so that a restart adds little to that.
+	timeStep = 100 * time.Millisecond
+	// timePoll is how often FollowTime looks at the time.
+	timePoll = time.Second
+	// timeStride is how far Identity.TimeReached may lag after a crash. Each stride costs an idle node two syncs.
+	timeStride = 5 * time.Minute
+)
+
+// SetTime remembers the cluster's time, unless that is 0, and how far it is from this machine's clock. Small changes, as they happen
+// all the time, are not written.
+func (d *Dir) SetTime(cluster clock.Even) error { return d.setTime(cluster, timeStride) }
+
+func (d *Dir) setTime(cluster clock.Even, stride time.Duration) error {
+	within := func(millis int64, limit time.Duration) bool { return max(millis, -millis) < limit.Milliseconds() }
+	known := d.Identity()
+	ahead := -clock.Reading{Even: cluster, Real: clock.RealOf(d.now())}.Offset()
+	if within(ahead-known.TimeAhead, timeStep) {
+		ahead = known.TimeAhead
+	}
+	if cluster == 0 || ahead == known.TimeAhead && within(cluster.Sub(known.TimeReached), stride) {
+		return nil
+	}
+	_, err := d.update(func(id *Identity) { id.TimeAhead, id.TimeReached = ahead, cluster })
+	return err
+}
+
+// FollowTime remembers the cluster's time as SetTime does, and once more when ctx ends.
+func (d *Dir) FollowTime(ctx context.Context, cluster func() clock.Even, log *slog.Logger) {
+	failing := false
+	for stride := timeStride; stride == timeStride; {
+		if !retry.Sleep(ctx, timePoll) {
+			stride = timeStep
+		}
+		err := d.setTime(cluster(), stride)
+		if err != nil && !failing {
+			log.Warn("could not store the cluster's time; after a restart, messages may expire early or late", "error", err)
+		}
+		failing = err != nil
+	}
+}

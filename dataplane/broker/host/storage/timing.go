@@ -1,0 +1,67 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/info/vitals"
+	"warren/metadata/base/retry"
+)
+
+// A node whose mirrors were left out for its slow disk commits nothing, so nobody would know whether that disk is still
+// slow. A test write cannot tell, since making a file takes several commits. But a slow one is a reason to time some.
+
+// timingFile ends as ProofFile does, for the same reason.
+const timingFile = "time-test.dropped"
+
+func (s *Storage) noteProofTime(took time.Duration) {
+	if took < vitals.SlowDisk || s.Unwritable() != nil {
+		return
+	}
+	select {
+	case s.sluggish <- struct{}{}:
+	default:
+	}
+}
+
+// RunTimings times small commits while the disk is slow, until ctx ends.
+func (s *Storage) RunTimings(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.sluggish:
+		}
+		if err := s.timeCommits(ctx); err != nil { // the test writes report a disk that fails
+			s.cfg.Log.Debug("could not time the disk", "error", err)
+		}
+		retry.Sleep(ctx, vitals.Period)
+	}
+}
+
+// timeCommits overwrites a block as the journal does, once in each period, until that is quick.
+func (s *Storage) timeCommits(ctx context.Context) (err error) {
+	name, block := s.cfg.Dir+"/journal/"+timingFile, vfs.Buffer(0)[:vfs.Block]
+	defer func() { err = errors.Join(err, vfs.Forget(s.cfg.Files, name)) }()
+	f, err := s.cfg.Files.Create(name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := vfs.WriteSync(f, 0, false, block); err != nil { // the first write also allocates
+		return err
+	}
+	for {
+		began := time.Now()
+		if err := vfs.WriteSync(f, 0, false, block); err != nil {
+			return err
+		}
+		took := time.Since(began)
+		s.cfg.Synced(took, len(block))
+		if took < vitals.SlowDisk || !retry.Sleep(ctx, vitals.Period) {
+			return nil
+		}
+	}
+}

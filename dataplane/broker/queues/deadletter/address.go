@@ -1,0 +1,157 @@
+package deadletter
+
+import (
+	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/door"
+	"warren/dataplane/exchange"
+	"warren/dataplane/message"
+	"warren/dataplane/message/property"
+	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
+	"warren/metadata/state"
+)
+
+// addressed is a letter's message as it is published, with the queues that it goes to, and the reasons why it misses
+// others.
+type addressed struct {
+	message message.Message
+	targets []backingqueue.ID
+	misses  []miss
+	// histories are those targets of a kept letter that only remember it for a while, which is no arrival.
+	histories []backingqueue.ID
+}
+
+// undeliverable is the result for a letter that goes to no queue.
+func undeliverable(why miss) addressed { return addressed{misses: []miss{why}} }
+
+// reasons are those of the header x-death.
+var reasons = map[queue.Reason]string{
+	queue.ReasonRejected: "rejected", queue.ReasonExpired: "expired", queue.ReasonDropped: "maxlen",
+	queue.ReasonDeliveryLimit: "delivery_limit",
+}
+
+// address makes the message of a letter that died at a time, and finds the queues that it goes to at present.
+func (o *Outbox) address(l *queue.Letter, died clock.Reading) addressed {
+	a := o.route(l, died)
+	// A restore counts the letter as passed on, and would not notice that a crash of the target has lost it.
+	a.message.Persistent = a.message.Persistent || l.Restored
+	return a
+}
+
+// route makes the message of a letter, with its x-death header, and routes it through the dead letter exchange. It
+// leaves out the queues with which the letter would close a cycle, and those that would only pass a repeat
+// round (repeats.go). Delayed and released messages have routes of their own.
+func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
+	q, to := o.q, o.to
+	if !to.On {
+		return undeliverable(o.losses.abandoned.miss("dead letter dropped: the queue has no dead letter exchange any more"))
+	}
+	if o.scratch == nil {
+		o.scratch = new(exchange.Scratch)
+	}
+	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // the next master sends it the same way
+	if to.Released {
+		return o.addressReleased(l, died)
+	}
+	if to.Due {
+		return o.addressDue(l)
+	}
+	reason := reasons[l.Reason]
+	m, err := property.DeadLetter(&l.Message, property.Death{
+		Queue: q.Name, Reason: reason, Time: door.Timestamp(died.Real.Seconds()), Exchange: to.Exchange, HasKey: to.HasKey, Key: to.Key,
+	})
+	if err != nil {
+		return undeliverable(o.losses.malformed.miss("message cannot be dead-lettered and is dropped", "reason", reason, "error", err))
+	}
+	headers, _ := property.HeadersOf(m.Properties)
+	m.Hops = hopsAfter(l)
+	a := addressed{message: m}
+	passed := 0
+	var all []*state.Queue
+	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
+		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // no user is there whose rights could be asked
+			return
+		}
+		if property.Cycles(headers, m.Hops, t.Name) {
+			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: "+cycleCause, "reason", reason, "target", t.Name))
+			passed++
+			return
+		}
+		all = append(all, t)
+	})
+	search := repeatSearch{Outbox: o, letter: l, died: died, message: &m, headers: headers, hops: m.Hops}
+	all, repeats := search.withoutRepeats(all, passed)
+	a.misses = append(a.misses, repeats...)
+	for _, t := range all {
+		a.targets = append(a.targets, backingqueue.ID(t.ID))
+		if to.Keep && state.IsHistoryQueue(t.Name) {
+			a.histories = append(a.histories, backingqueue.ID(t.ID))
+		}
+	}
+	if len(a.targets) == len(a.histories) {
+		a.targets = nil
+	}
+	if len(a.targets)+len(a.misses) == 0 {
+		return undeliverable(o.losses.unrouted("dead letter", to.Exchange, m.RoutingKey, err))
+	}
+	return a
+}
+
+// hopsAfter returns message.Message.Hops for a letter: how often the message has died since a consumer last rejected
+// it. Reaching a delivery limit counts as a rejection.
+func hopsAfter(l *queue.Letter) uint8 {
+	if l.Reason == queue.ReasonRejected || l.Reason == queue.ReasonDeliveryLimit {
+		return 0
+	}
+	return min(l.Message.Hops+1, message.MaxHops)
+}
+
+// addressDue makes the message for a delayed message that is due, and routes it through the exchange that has held it
+// back.
+func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
+	name := o.to.Exchange
+	headers, err := property.HeadersOf(l.Message.Properties)
+	if err == nil {
+		a.message, err = property.Due(&l.Message, exchange.Delay(headers))
+	}
+	if err != nil {
+		return undeliverable(o.losses.malformed.miss("delayed message cannot be read and is dropped", "exchange", name, "error", err))
+	}
+	through := a.message // it may have come from another exchange, whose name it keeps
+	through.Exchange = name
+	err = o.targets.Route(o.q.Vhost, &through, o.scratch, func(t *state.Queue) {
+		a.targets = append(a.targets, backingqueue.ID(t.ID))
+	})
+	if len(a.targets) == 0 {
+		return undeliverable(o.losses.unrouted("delayed message", name, through.RoutingKey, err))
+	}
+	return a
+}
+
+// addressReleased unwraps a will, or a message with QoS 2, as it was published, and routes it. A retained one also goes
+// to the table of retained messages. It is no loss if nobody has subscribed to it.
+func (o *Outbox) addressReleased(l *queue.Letter, released clock.Reading) (a addressed) {
+	if err := o.targets.MayRelease(o.q.Vhost, &l.Message); err != nil {
+		o.log.Warn("will dropped", "error", err)
+		return a
+	}
+	m, retained, err := tables.Unwrap(&l.Message, released.Even)
+	if err == nil {
+		err = o.targets.Route(o.q.Vhost, &m, o.scratch, func(t *state.Queue) {
+			a.targets = append(a.targets, backingqueue.ID(t.ID))
+		})
+	}
+	if err != nil {
+		return undeliverable(o.losses.unrouted("MQTT message", m.Exchange, m.RoutingKey, err))
+	}
+	if table, exists := o.targets.Queue(o.q.Vhost, state.RetainedTable); exists && retained {
+		a.targets = append(a.targets, backingqueue.ID(table.ID))
+	}
+	a.message = m
+	return a
+}
+
+// cycleCause is what the log says of a cycle.
+const cycleCause = "the x-death header shows a cycle without a rejection; give one of its queues another dead letter exchange or routing key"

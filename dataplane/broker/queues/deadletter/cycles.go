@@ -1,0 +1,125 @@
+package deadletter
+
+import (
+	"maps"
+	"slices"
+
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/exchange/loss"
+	"warren/metadata/state"
+)
+
+// The search for cycles is bounded, since the ways through a cycle grow with the factorial of its queues.
+const (
+	// mostTrials is how many dead letters are followed in one virtual host.
+	mostTrials = 1000
+	// mostInCycle is into how many queues one dead letter is followed.
+	mostInCycle = 12
+)
+
+// MultiplyingCycles finds the groups of queues in a virtual host that pass dead letters round by themselves, through a time to live or a
+// length limit, so that one message is routed to a queue several times. Each group is sorted. view is held only for single lookups.
+func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]string) {
+	c := cycleSearch{view: view, vhost: vhost, passing: map[string]*loss.Queue{}, reached: map[loss.Address]map[string]bool{}}
+	var queues []*state.Queue
+	view(func(s *state.State) { queues = s.VhostQueues(vhost) })
+	for _, q := range queues {
+		if set := settingsOf(q); forwardsByItself(set) {
+			// A full queue passes on one message for each that arrives, as if that one had expired.
+			c.passing[q.Name] = &loss.Queue{Expires: true, DeadLetters: Facts(vhost, set).DeadLetters}
+		}
+	}
+	named, trials := map[string]bool{}, 0
+	for _, name := range slices.Sorted(maps.Keys(c.passing)) {
+		if named[name] || !c.mayLeadOn(name) {
+			continue
+		}
+		for _, key := range c.keysOf(name) {
+			trials++
+			if trials > mostTrials {
+				return cycles
+			}
+			if cycle := c.try(name, key); cycle != nil {
+				cycles = append(cycles, cycle)
+				for _, member := range cycle {
+					named[member] = true
+				}
+				break
+			}
+		}
+	}
+	return cycles
+}
+
+// cycleSearch is the state of MultiplyingCycles. reached caches the results of reach.
+type cycleSearch struct {
+	view    func(func(*state.State))
+	vhost   string
+	passing map[string]*loss.Queue // the queues in which messages die without a consumer
+	reached map[loss.Address]map[string]bool
+}
+
+// reach returns the queues that pass messages on and that a letter to this address may reach. The value is true if the
+// letter is certain to reach the queue.
+func (c *cycleSearch) reach(to loss.Address) map[string]bool {
+	if _, known := c.reached[to]; !known {
+		c.view(func(s *state.State) { c.reached[to] = routing.Reach(s, to) })
+		maps.DeleteFunc(c.reached[to], func(name string, _ bool) bool { return c.passing[name] == nil })
+	}
+	return c.reached[to]
+}
+
+// mayLeadOn says whether the dead letters of a queue can reach two queues that pass messages on. A cycle that multiplies has such a queue.
+func (c *cycleSearch) mayLeadOn(name string) bool {
+	to := *c.passing[name].DeadLetters
+	return len(c.reach(loss.Address{VHost: to.VHost, Exchange: to.Exchange})) >= 2
+}
+
+// keysOf returns routing keys that the dead letters of a queue can have: its dead letter routing key, or else its name
+// and the keys of its bindings. The pattern of a binding stands for the keys that it matches.
+func (c *cycleSearch) keysOf(name string) (keys []string) {
+	if to := c.passing[name].DeadLetters; to.HasKey {
+		return []string{to.Key}
+	}
+	c.view(func(s *state.State) {
+		for _, b := range s.BindingsTo(c.vhost, state.KindQueue, name) {
+			keys = append(keys, b.RoutingKey)
+		}
+	})
+	slices.Sort(keys)
+	return slices.Compact(append(keys, name))
+}
+
+// try predicts the way of one dead letter with a routing key. It returns the queues on that way if the letter multiplies and leads
+// back to its queue, and nil otherwise.
+func (c *cycleSearch) try(origin, key string) []string {
+	members := map[string]bool{origin: true}
+	surely := func(to loss.Address) map[string]bool {
+		if !to.HasKey {
+			to.Key, to.HasKey = key, true
+		}
+		targets := maps.Clone(c.reach(to))
+		maps.DeleteFunc(targets, func(_ string, certain bool) bool { return !certain })
+		return targets
+	}
+	t := loss.Topology{Reach: surely, Queue: func(name loss.Name) *loss.Queue {
+		if !members[name.Name] && len(members) == mostInCycle {
+			return nil
+		}
+		members[name.Name] = true
+		return c.passing[name.Name]
+	}}
+	letter := loss.Arrival{Queue: loss.Name{VHost: c.vhost, Name: origin}, Amount: loss.Amount{Messages: 1}, Dying: true}
+	var multiplies, returns bool
+	for _, visit := range t.Predict(letter).Visits {
+		multiplies = multiplies || visit.Messages > 1
+		returns = returns || surely(*c.passing[visit.Queue.Name].DeadLetters)[origin]
+	}
+	if !multiplies || !returns {
+		return nil
+	}
+	for member := range maps.Clone(members) { // those beyond mostInCycle
+		maps.Copy(members, surely(*c.passing[member].DeadLetters))
+	}
+	return slices.Sorted(maps.Keys(members))
+}

@@ -1,0 +1,69 @@
+package deadletter
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/exchange"
+	"warren/metadata/base/clock"
+)
+
+// warnInterval is how long the log keeps quiet about further losses of one kind from one queue.
+const warnInterval = time.Minute
+
+// lossCount counts the dead letters of a queue that are dropped for one reason.
+type lossCount struct {
+	count  uint64
+	warned clock.Even
+}
+
+// losses has a count for each reason why dead letters are dropped.
+type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed lossCount }
+
+// miss is why a letter does not reach a queue: the count to raise, and the text and fields for the log.
+type miss struct {
+	loss   *lossCount
+	text   string
+	fields []any
+}
+
+// miss makes a miss that this count counts.
+func (l *lossCount) miss(text string, fields ...any) miss { return miss{l, text, fields} }
+
+// lose counts the misses of a letter, and logs each kind at most once in warnInterval. A queue that keeps its letters
+// counts none.
+func (o *Outbox) lose(now clock.Even, misses ...miss) {
+	if o.to.Keep { // it waits for a route
+		return
+	}
+	for _, m := range misses {
+		l := m.loss
+		l.count++
+		if l.warned == 0 || now.Sub(l.warned) >= warnInterval.Milliseconds() {
+			l.warned = now
+			o.log.Warn(m.text, slices.Concat(m.fields, []any{"count", l.count})...)
+		}
+	}
+}
+
+// unrouted returns the miss of a letter for which the exchange name has found no queue. what is the log's word for the
+// letter, and err is the error of the routing, if any.
+func (l *losses) unrouted(what, name, key string, err error) miss {
+	if unknown := (*exchange.UnknownExchangeError)(nil); errors.As(err, &unknown) {
+		return l.noExchange.miss(what+" dropped: the "+what+" exchange does not exist", "exchange", name)
+	}
+	fields := []any{"exchange", name, "routing_key", key}
+	if err != nil {
+		fields = append(fields, "error", err)
+	}
+	return l.unroutable.miss(what+" dropped: the exchange routes it to no queue", fields...)
+}
+
+// AddLosses sets the counts of dropped dead letters in d.
+func (o *Outbox) AddLosses(d *info.Discards) {
+	l := &o.losses
+	d.Cycle, d.NoExchange, d.Unroutable = l.cycle.count, l.noExchange.count, l.unroutable.count
+	d.Declined, d.Abandoned, d.Malformed = l.refused.count, l.abandoned.count, l.malformed.count
+}

@@ -1,0 +1,297 @@
+package deadletter
+
+import (
+	"log/slog"
+	"slices"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/exchange"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
+	"warren/metadata/state"
+)
+
+// Targets are the queues that letters go to, as this node reaches them. No method waits. The answer to Publish is told to the owner
+// of the Outbox, perhaps later and on another goroutine, who hands it to Outbox.Answered.
+type Targets interface {
+	// Route calls each for every queue that m goes to, published in a virtual host.
+	Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error
+	// Queue finds a queue by its name.
+	Queue(vhost, name string) (*state.Queue, bool)
+	// QueueByID finds a queue by its ID.
+	QueueByID(backingqueue.ID) (*state.Queue, bool)
+	// BindingTimes says when a queue was bound.
+	BindingTimes(vhost, queue string) routing.BindingTimes
+	// MayRelease returns why a message in a table of sessions must not be published any more.
+	MayRelease(vhost string, stored *message.Message) error
+	// Publish sends a letter to a queue, and again to each new master of it, until Confirm or Forget. again: it may have been sent before.
+	// kept: it is sent anew if the queue refuses it.
+	Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool)
+	// Confirm says that the letter will never be sent again: the target need not remember it.
+	Confirm(target backingqueue.ID, letter backingqueue.OriginID)
+	// Forget says that another node may send the letter again from now on.
+	Forget(target backingqueue.ID, letter backingqueue.OriginID)
+}
+
+// Source is the queue whose letters an Outbox sends; see queue.Process.
+type Source interface {
+	LetterAt(protocol.Position) (queue.Letter, bool)
+	LetterLost(protocol.Position)
+}
+
+// Outbox follows the letters of one queue that are on their way from its master here. It is used by one goroutine at a time.
+type Outbox struct {
+	queue    backingqueue.ID
+	targets  Targets
+	source   Source
+	log      *slog.Logger
+	scratch  *exchange.Scratch // made for the first letter
+	q        *state.Queue      // as of the last Send or Retry, like to
+	to       declare.DeadLetters
+	underway map[backingqueue.OriginID]*letter
+	losses   losses
+	dropping dropping
+	// forwardings caches forwardingOf by the queue's ID.
+	forwardings map[uint64]forwarding
+	// flights holds the interval in which each flight began.
+	flights map[flight]uint64
+	lines   map[backingqueue.ID]*line
+
+	// intervals counts the calls of Retry, and order the places that were given out for lines.
+	intervals, order uint64
+	done, parked     []protocol.Position // for Take
+}
+
+// letter is the state of one dead letter, from Send until its removal from the source is stable.
+type letter struct {
+	at     protocol.Position
+	died   clock.Reading
+	came   clock.Even // queue.Letter.Arrived
+	size   int64      // body
+	weight int64      // the whole message
+	order  uint64     // its place in a line, unless the target has refused it
+	// targets are the queues that the letter is addressed to, and missing those for which it still waits.
+	targets []backingqueue.ID
+	missing map[backingqueue.ID]bool
+	arrived bool // at some target
+	parked  bool
+	failed  bool // some target has refused the letter or was down
+	// refusals counts, by target, how often the letter was refused while much smaller letters waited.
+	refusals map[backingqueue.ID]int
+	// histories are as in addressed.
+	histories []backingqueue.ID
+}
+
+// NewOutbox makes the outbox of a queue.
+func NewOutbox(q backingqueue.ID, t Targets, source Source, log *slog.Logger) Outbox {
+	return Outbox{queue: q, targets: t, source: source, log: log}
+}
+
+// Send publishes a letter of queue q to where its dead letters go at present. It returns false if no queue takes it and it need not be
+// kept: there is nothing to wait for.
+func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, now clock.Reading) bool {
+	o.q, o.to = q, to
+	a := o.address(l, now)
+	o.lose(now.Even, a.misses...)
+	if len(a.targets) == 0 && !to.Keep {
+		o.source.LetterLost(l.Position)
+		o.drop(now, l)
+		return false
+	}
+	if o.underway == nil {
+		o.underway, o.flights, o.lines = map[backingqueue.OriginID]*letter{}, map[flight]uint64{}, map[backingqueue.ID]*line{}
+	}
+	sent := &letter{at: l.Position, died: now, came: l.Arrived, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
+	sent.weight = int64(message.Size(&l.Message))
+	o.underway[l.ID(o.queue)] = sent
+	o.dispatch(sent, a, l.Again)
+	return true
+}
+
+// nextOrder returns a place behind all letters so far.
+func (o *Outbox) nextOrder() uint64 {
+	o.order++
+	return o.order
+}
+
+// dispatch publishes a letter to those of its targets that it was not addressed to before. If a target has a line, the
+// letter waits there instead.
+func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
+	for _, t := range a.targets {
+		if slices.Contains(l.targets, t) {
+			continue
+		}
+		l.targets, l.missing[t] = append(l.targets, t), true
+		if slices.Contains(a.histories, t) && !slices.Contains(l.histories, t) {
+			l.histories = append(l.histories, t)
+		}
+		if o.lines[t] != nil {
+			o.wait(l, t, l.order)
+		} else {
+			o.publish(l, t, a.message.For(len(a.targets)), again)
+		}
+	}
+	o.keepIfLost(l, a.misses...)
+}
+
+// keepIfLost has a letter wait for a route if the queue keeps its letters, and the letter has arrived nowhere and has
+// no target left. The first letter of that line is logged.
+func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
+	if !o.to.Keep || l.arrived || len(l.missing) > 0 {
+		return
+	}
+	cycle := slices.IndexFunc(misses, func(m miss) bool { return m.loss == &o.losses.cycle })
+	switch {
+	case o.lines[unrouted] != nil:
+	case cycle >= 0:
+		o.log.Warn("dead letters wait in their queue: "+cycleCause, misses[cycle].fields...)
+	default:
+		o.log.Warn("dead letters wait in their queue: the dead letter exchange is missing, or routes them to no queue", "exchange", o.to.Exchange)
+	}
+	l.targets, l.missing[unrouted] = nil, true
+	o.wait(l, unrouted, l.order)
+}
+
+// publish sends a letter to one target, and records the flight, also in the target's line if it has one.
+func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, again bool) {
+	o.flights[flight{l, target}] = o.intervals
+	if ln := o.lines[target]; ln != nil {
+		ln.flying++
+		ln.bytes += l.weight
+	}
+	o.targets.Publish(target, o.id(l.at), m, again, o.keepsRefused())
+}
+
+// keepsRefused reports whether a letter that a target refuses is tried again instead of being dropped.
+func (o *Outbox) keepsRefused() bool { return o.to.Keep || o.to.Due }
+
+// land ends a flight, which frees its room in the target's line. ok is false if there was no such flight.
+func (o *Outbox) land(f flight) (ok bool) {
+	if _, ok = o.flights[f]; !ok {
+		return false
+	}
+	delete(o.flights, f)
+	if ln := o.lines[f.target]; ln != nil {
+		ln.flying--
+		ln.bytes -= f.letter.weight
+	}
+	return true
+}
+
+// Take returns and clears two lists of positions: the letters that have ended without an answer of a target, and the
+// letters that were parked.
+func (o *Outbox) Take() (done, parked []protocol.Position) {
+	done, parked, o.done, o.parked = o.done, o.parked, nil, nil
+	return done, parked
+}
+
+// id returns the origin under which the letter at a position is published.
+func (o *Outbox) id(at protocol.Position) backingqueue.OriginID {
+	l := queue.Letter{Position: at}
+	return l.ID(o.queue)
+}
+
+// Answer is what became of a letter.
+type Answer uint8
+
+const (
+	// Pending: other targets have not answered yet, or the answer is no news.
+	Pending Answer = iota
+	// Delivered: every target has the letter or will never take it.
+	Delivered
+	// Retry: the letter waits for another attempt.
+	Retry
+)
+
+// Answered takes a target's answer to Publish; code is 0 if the target has the letter. The letter waits for another
+// attempt if the target is down, or has refused a letter that must be kept. Any other answer ends the wait for that
+// target, and lets more letters of its line go. at is the letter's position if the result is Delivered.
+func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) (a Answer, at protocol.Position) {
+	l := o.underway[id]
+	if l == nil || !o.land(flight{l, target}) {
+		return Pending, at
+	}
+	unretained := code == protocol.ErrRefused && o.retains(target)
+	refused := code == protocol.ErrRefused && o.keepsRefused() && !unretained
+	// A queue without a majority does not answer until it is deleted, and another may have been bound in its place by then.
+	replaced := code == protocol.ErrDeleted && o.to.Due && l.parked
+	if refused || replaced || code == protocol.ErrDown {
+		if refused { // the target would refuse a repeat for as long as it remembers the letter
+			o.targets.Confirm(target, id)
+		}
+		o.again(l, target, refused)
+		return Retry, at
+	}
+	delete(l.missing, target)
+	l.arrived = l.arrived || (code == 0 && !slices.Contains(l.histories, target))
+	switch {
+	case unretained:
+		o.lose(l.died.Even, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))
+	case code == protocol.ErrRefused:
+		o.lose(l.died.Even, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
+	case !l.arrived && len(l.missing) == 0 && !o.to.Released: // else the subscriber has left
+		o.lose(l.died.Even, o.losses.unroutable.miss("dead letter dropped: its target was deleted", "exchange", o.to.Exchange))
+	}
+	o.keepIfLost(l)
+	if ln := o.lines[target]; ln != nil {
+		ln.movedAt = o.intervals
+		if ln.window > 0 {
+			ln.window, ln.pause = min(ln.window+1, lineCount), 1
+		}
+		o.advance(target, ln)
+	}
+	if len(l.missing) > 0 {
+		return Pending, at
+	}
+	if !l.arrived {
+		o.source.LetterLost(l.at)
+		if code == protocol.ErrRefused {
+			o.drop(l.died, nil)
+		}
+	}
+	return Delivered, l.at
+}
+
+// retains reports whether a target is the table of retained messages. A will does not wait for room there: it would later take the place
+// of what its device has said since.
+func (o *Outbox) retains(target backingqueue.ID) bool {
+	if !o.to.Released {
+		return false
+	}
+	table, exists := o.targets.Queue(o.q.Vhost, state.RetainedTable)
+	return exists && backingqueue.ID(table.ID) == target
+}
+
+// Confirm says that the letters at these positions will never be sent again: their messages are gone from every copy of the queue.
+func (o *Outbox) Confirm(positions []protocol.Position) {
+	for _, at := range positions {
+		id := o.id(at)
+		if l := o.underway[id]; l != nil {
+			for _, t := range l.targets {
+				o.targets.Confirm(t, id)
+			}
+			delete(o.underway, id)
+		}
+	}
+}
+
+// Forget ends the master's term. The next master sends again what is not confirmed.
+func (o *Outbox) Forget() {
+	for id, l := range o.underway {
+		o.forget(id, l)
+	}
+	o.underway, o.flights, o.lines, o.done, o.parked = nil, nil, nil, nil, nil
+}
+
+// forget drops a letter and its flights. Its targets go on remembering its origin.
+func (o *Outbox) forget(id backingqueue.OriginID, l *letter) {
+	for _, t := range l.targets {
+		o.land(flight{l, t})
+		o.targets.Forget(t, id)
+	}
+	delete(o.underway, id)
+}

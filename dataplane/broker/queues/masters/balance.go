@@ -1,0 +1,147 @@
+package masters
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/metadata/base/retry"
+	"warren/metadata/placement"
+	"warren/metadata/state"
+)
+
+const (
+	// A round of the automatic rebalancing lasts minRound, and roundPerQueue for each queue if that is longer: it asks all of them.
+	minRound      = time.Minute
+	roundPerQueue = 5 * time.Millisecond
+	// stepPause is the time between two moves.
+	stepPause = time.Second
+	// stepTimeout bounds the wait for a copy that is filled. The filling goes on without it.
+	stepTimeout = 10 * time.Minute
+)
+
+// KeepBalanced is the automatic rebalancing, and runs until ctx ends. In each round it measures the queues' rates, plans steps and
+// takes them one at a time. It acts only while this node is in charge, and after all nodes have run unchanged for a whole round.
+func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
+	var meter rateMeter
+	for before, round := "", minRound; retry.Sleep(ctx, round); {
+		var nodes []placement.Node
+		var queues []*state.Queue
+		calm := ""
+		if inCharge() && len(m.absent()) == 0 {
+			m.metadata.View(func(s *state.State) { calm, nodes, queues = calmness(s.Nodes()), s.Placement(), s.Queues() })
+		}
+		round = max(minRound, time.Duration(len(queues))*roundPerQueue)
+		// The rates take two rounds, and so the cluster has been calm for a whole one: the pauses of a rolling restart are shorter.
+		if calm == "" || calm != before {
+			meter = rateMeter{}
+		}
+		before = calm
+		if calm == "" {
+			continue
+		}
+		if rates, known := m.measure(ctx, &meter, queues); known {
+			stays := func(q *state.Queue) bool { return meter.counts[q.ID].endsWithMove }
+			steps := plan(nodes, queues, rates, stays, int(round/stepPause))
+			m.carryOut(ctx, steps, func() (same bool) {
+				m.metadata.View(func(s *state.State) { same = calmness(s.Nodes()) == calm })
+				return same && inCharge()
+			})
+			round = max(round-time.Duration(len(steps))*stepPause, minRound/4)
+		}
+	}
+}
+
+// calmness returns "" during maintenance, an outage or an upgrade. Otherwise it returns a fingerprint of the nodes, which changes
+// when one of them restarts, joins, leaves or changes its zone.
+func calmness(nodes []*state.Node) (text string) {
+	for _, n := range nodes {
+		if n.Status != state.NodeRunning || n.Versions.Software != nodes[0].Versions.Software {
+			return ""
+		}
+		text += fmt.Sprintln(n.Name, n.Since, n.Zone)
+	}
+	return text
+}
+
+// rateMeter remembers how many messages each master had handled.
+type rateMeter struct {
+	at     time.Time
+	counts map[uint64]handled
+}
+
+// handled is what the last measurement found of one queue: its master's epoch and count of messages, the rate, and whether a move
+// would delete the queue.
+type handled struct {
+	epoch, messages uint64
+	rate            float64
+	endsWithMove    bool
+}
+
+// measure returns the queues' messages per second since the last call. known is false at the first, and if a master does not answer.
+func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state.Queue) (rates map[uint64]float64, known bool) {
+	now, counts := time.Now(), make(map[uint64]handled, len(queues))
+	rates = map[uint64]float64{}
+	complete, _ := m.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
+		was, seen := meter.counts[q.ID]
+		is := handled{q.Epoch, messagesOf(f), was.rate, f.EndsWithMove} // a new master counts anew: the rate under the last one holds for a round
+		if seen && f.Known && was.epoch == is.epoch && is.messages >= was.messages {
+			is.rate = float64(is.messages-was.messages) / now.Sub(meter.at).Seconds()
+		}
+		counts[q.ID] = is
+		if is.rate > 0 {
+			rates[q.ID] = is.rate
+		}
+		return nil
+	})
+	known = complete && meter.counts != nil
+	*meter = rateMeter{now, counts}
+	return rates, known
+}
+
+// carryOut takes the steps with a pause before each. It stops when the cluster is no longer calm, an operator is rebalancing, or a
+// step fails.
+func (m *Masters) carryOut(ctx context.Context, steps []step, calm func() bool) {
+	for _, s := range steps {
+		if !retry.Sleep(ctx, stepPause) || !calm() || !m.rebalancing.TryLock() {
+			return
+		}
+		err := m.take(ctx, s)
+		m.rebalancing.Unlock()
+		if err != nil && ctx.Err() == nil {
+			m.log.Warn("automatic rebalancing could not move a queue; it pauses", "queue", s.q.Name, "vhost", s.q.Vhost, "error", err)
+			return
+		}
+	}
+}
+
+// take carries out one step, unless the queue's record has changed since the plan was made.
+func (m *Masters) take(ctx context.Context, s step) error {
+	if now, _ := m.record(s.q.ID); now != s.q {
+		return nil // its record has changed since the plan was made
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	log := m.log.With("queue", s.q.Name, "vhost", s.q.Vhost)
+	switch {
+	case s.to == "":
+		log.Info("automatic rebalancing spreads a queue over the zones")
+		return m.repairZones(ctx, s.q)
+	case s.from == "":
+		log.Info("automatic rebalancing moves a master", "from", s.q.Master, "to", s.to)
+		return m.transferIntact(ctx, s.q, s.to)
+	}
+	log.Info("automatic rebalancing moves a mirror", "from", s.from, "to", s.to)
+	return m.moveMirror(ctx, s.q, s.from, s.to)
+}
+
+// messagesOf is how many messages a queue's master has taken and handed out.
+func messagesOf(f info.Figures) (n uint64) {
+	for _, d := range []info.Deed{info.Published, info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck} {
+		if int(d) < len(f.MessageStats.Counts) {
+			n += f.MessageStats.Counts[d]
+		}
+	}
+	return n
+}

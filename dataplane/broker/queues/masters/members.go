@@ -1,0 +1,129 @@
+package masters
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/metadata/base/retry"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+// AddMember gives a node a copy of a quorum queue or stream. The error says in one sentence what stands in the way.
+func (m *Masters) AddMember(ctx context.Context, q *state.Queue, node string) error {
+	_, err := m.metadata.Propose(ctx, &state.AddMember{Queue: q.ID, Node: node})
+	return err
+}
+
+// UnsafeError refuses to remove copies that are needed.
+type UnsafeError struct{ Text string }
+
+// Error implements error.
+func (e *UnsafeError) Error() string { return e.Text }
+
+// answerTime is kept of a request's time to say what was waited for.
+const answerTime = time.Second
+
+// DeleteMember takes a node's copy of a quorum queue or stream away. A master there is moved to a synchronised member
+// first. Unless forced, it waits until the members that are catching up are complete, and refuses with an *UnsafeError
+// if the queue would lose its majority.
+func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string, force bool, doubtful ...string) error {
+	for {
+		now, known := m.record(q.ID)
+		if !known {
+			now = q // Apply refuses
+		}
+		command := &state.DeleteMember{Queue: q.ID, Node: node}
+		if !force {
+			var err error
+			if now, err = m.awaitSpare(ctx, now, node, doubtful); err != nil {
+				return err
+			}
+			command.View = now.ViewVersion // another operator may be removing another member
+		}
+		if err := m.moveMasterOff(ctx, now, node); err != nil {
+			return err
+		}
+		if _, err := m.metadata.Propose(ctx, command); !errors.Is(err, state.ErrStale) {
+			return err
+		}
+		if !retry.Sleep(ctx, syncPoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// moveMasterOff moves the master of q to a synchronised member if it is on node. It fails if no other member is synchronised.
+func (m *Masters) moveMasterOff(ctx context.Context, q *state.Queue, node string) error {
+	if q.Status != state.QueueRunning || q.Master != node || len(q.Members) == 1 {
+		return nil
+	}
+	_, synchronised := q.Mirrors()
+	if len(synchronised) == 0 {
+		return fmt.Errorf("node %s has the only complete copy of %s; wait until another member is synchronised", node, nameOf(q))
+	}
+	return m.Transfer(ctx, q, synchronised[0])
+}
+
+// awaitSpare waits until the other members of a queue have caught up, and returns the record if the queue can then do without its
+// member on node. Otherwise, or shortly before ctx's deadline, it returns an *UnsafeError. The doubtful nodes count as failed.
+func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string, doubtful []string) (*state.Queue, error) {
+	if deadline, limited := ctx.Deadline(); limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-answerTime))
+		defer cancel()
+	}
+	var awaited []string
+	for {
+		leaving, _ := q.Member(node)
+		behind := m.catchingUp(q, node)
+		if !leaving.Synchronised {
+			break
+		}
+		for _, name := range awaited {
+			if member, has := q.Member(name); has && !member.Synchronised && !slices.Contains(behind, name) {
+				return nil, &UnsafeError{fmt.Sprintf("%s keeps its member on %s, because node %s has gone before its copy "+
+					"was complete; bring that node back, or use --force", nameOf(q), node, name)}
+			}
+		}
+		awaited = behind
+		if len(behind) == 0 {
+			break
+		}
+		if !retry.Sleep(ctx, syncPoll) {
+			return nil, &UnsafeError{fmt.Sprintf("%s keeps its member on %s, because the copy on %s is not complete yet; "+
+				"try again later, or use --force", nameOf(q), node, strings.Join(behind, " and "))}
+		}
+		now, known := m.record(q.ID)
+		if !known {
+			return q, nil
+		}
+		q = now
+	}
+	outlook := m.OutlookOf(q)
+	outlook.Silent = append(outlook.Silent, doubtful...)
+	outcome := forecast.Of(outlook, forecast.DeleteMember(q.ID, node))
+	if costs := outcome.Only(forecast.Fate.Harmed).Costs(); len(costs) > 0 {
+		return nil, &UnsafeError{fmt.Sprintf("without its member on %s, %s; bring back or delete the members that are down first, "+
+			"or use --force", node, strings.Join(costs, ", and "))}
+	}
+	return q, nil
+}
+
+// catchingUp names the members of a queue whose nodes answer and whose copies are not complete, but for those excepted.
+func (m *Masters) catchingUp(q *state.Queue, except ...string) (nodes []string) {
+	if q.Status != state.QueueRunning {
+		return nil
+	}
+	except = slices.Concat(except, m.absent())
+	for _, member := range q.Members {
+		if !member.Synchronised && member.State != state.MemberAway && !slices.Contains(except, member.Node) {
+			nodes = append(nodes, member.Node)
+		}
+	}
+	return nodes
+}

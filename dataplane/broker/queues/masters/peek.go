@@ -1,0 +1,132 @@
+package masters
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/queue/selection"
+	"warren/dataplane/stream"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// mostPeekedBytes limits the bodies and properties of one answer.
+const mostPeekedBytes = 32 << 20
+
+// mostHistoryBytes leaves as much room for the properties of a full history as its bodies have.
+const mostHistoryBytes = 256 << 20
+
+// historyTerm is for how long a history that is being read keeps others waiting. Its master may be silent.
+const historyTerm = 10 * time.Second
+
+// successorTimeout is how long a peek waits for the successor of a master that has met damage.
+const successorTimeout = 20 * time.Second
+
+// ErrPeekTooLarge means that the messages asked for are too large for one answer.
+var ErrPeekTooLarge = errors.New("the messages have more than 32 MiB, which is the limit; lower count or truncate")
+
+// Peek returns messages of a queue, oldest first, which stay as they are: count of them after the first skip, with truncate bytes of each
+// body at most. Error: ErrQueueDown, or that the master's node did not answer.
+func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncate int) ([]queuehost.Peeked, error) {
+	return m.peekWithin(ctx, q, skip, count, truncate, mostPeekedBytes)
+}
+
+// ReadHistory is Peek for the first whole messages, which the caller needs until ctx ends. It waits for room in memory:
+// first for as much as Peek would give, and for more only if the history turns out to be larger.
+func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.Peeked, error) {
+	all, err := m.readHistory(ctx, q, count, mostPeekedBytes)
+	if errors.Is(err, ErrPeekTooLarge) {
+		all, err = m.readHistory(ctx, q, count, mostHistoryBytes)
+	}
+	if errors.Is(err, ErrPeekTooLarge) {
+		err = fmt.Errorf("its messages have more than %d MiB with their properties; purge %s first", mostHistoryBytes>>20, nameOf(q))
+	}
+	return all, err
+}
+
+// readHistory reads up to mostBytes of an exchange's history, under a lease of that much memory. The bytes that it returns stay
+// counted in the pool until ctx ends.
+func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBytes int) ([]queuehost.Peeked, error) {
+	// A reader finds out only after one more step that it has passed its limit.
+	release, err := m.histories.Lease(ctx, int64(mostBytes+selection.StepBytes), nameOf(q), historyTerm)
+	if err != nil {
+		return nil, fmt.Errorf("wait for the replays of other histories: %w", err)
+	}
+	defer release()
+	all, err := m.peekWithin(ctx, m.latest(q), 0, count, math.MaxInt, mostBytes)
+	held := int64(sizeOf(all))
+	m.histories.Add(held)
+	context.AfterFunc(ctx, func() { m.histories.Give(held) })
+	return all, err
+}
+
+// latest returns the newest record of q, or q itself if the queue was deleted. After a wait, the queue may have another master.
+func (m *Masters) latest(q *state.Queue) *state.Queue {
+	if now, exists := m.record(q.ID); exists {
+		return now
+	}
+	return q
+}
+
+func sizeOf(all []queuehost.Peeked) (bytes int) {
+	for _, p := range all {
+		bytes += len(p.Body) + len(p.Properties)
+	}
+	return bytes
+}
+
+// peekWithin is Peek with a limit in bytes, beyond which it returns ErrPeekTooLarge. It asks the master in steps, and follows a
+// successor if the master meets damage.
+func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, truncate, mostBytes int) ([]queuehost.Peeked, error) {
+	if q.Status == state.QueueDown {
+		return nil, fmt.Errorf("peek into %s: %w", nameOf(q), ErrQueueDown)
+	}
+	var out []queuehost.Peeked
+	size := 0
+	next := uint64(0)
+	if q.Type == state.Stream { // its messages are found by their offsets
+		next, skip = stream.Position(int64(skip)), 0
+	}
+	for len(out) < count { // a long queue is walked through in steps, and serves its clients between them
+		step := queuehost.PeekRequest{Queue: q.ID, From: next, Skip: skip, Count: count - len(out), Truncate: truncate}
+		a, err := m.copies.Peek(ctx, q.Master, step)
+		if err == nil && a.Damaged {
+			q, a, err = m.peekAtSuccessor(ctx, q, step)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("peek into %s on %s: %w", nameOf(q), q.Master, err)
+		}
+		size += sizeOf(a.Messages)
+		if size > mostBytes {
+			return nil, ErrPeekTooLarge
+		}
+		out = append(out, a.Messages...)
+		next, skip = a.Next, a.Skip
+		if next == 0 {
+			break
+		}
+	}
+	return out, nil
+}
+
+// peekAtSuccessor repeats a step at which the master met damage, until a whole copy has taken over. It also returns
+// the queue's new record.
+func (m *Masters) peekAtSuccessor(
+	ctx context.Context, q *state.Queue, step queuehost.PeekRequest,
+) (*state.Queue, queuehost.PeekAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
+	defer cancel()
+	for {
+		if !retry.Sleep(ctx, syncPoll) {
+			return q, queuehost.PeekAnswer{}, fmt.Errorf("a message is damaged, and no other copy took over: %w", ctx.Err())
+		}
+		q = m.latest(q)
+		if a, err := m.copies.Peek(ctx, q.Master, step); err == nil && !a.Damaged {
+			return q, a, nil
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package masters
+
+import (
+	"cmp"
+	"slices"
+
+	"warren/dataplane/broker/queues/mastership"
+	"warren/metadata/placement"
+	"warren/metadata/state"
+)
+
+const (
+	// Masters move for their load when a node's is a quarter above another's, and by at least minRateGap messages per second.
+	rateTolerance = 1.25
+	minRateGap    = 50
+	// A queue with a lower rate than idleRate counts as idle: it moves to even out the numbers of masters.
+	idleRate = 1
+)
+
+// step is one change of the automatic rebalancing. With to alone the master moves there; with from, too, a mirror does; with neither, the
+// queue's zones are repaired.
+type step struct {
+	q        *state.Queue
+	from, to string
+}
+
+// planner chooses steps, and counts each as done. It is pure.
+type planner struct {
+	nodes  []placement.Node
+	queues []*state.Queue     // those that may move and have not
+	rates  map[uint64]float64 // messages per second
+
+	load    map[string]float64 // of each node's masters
+	masters mastership.Spread
+	copies  map[string]int
+	steps   []step
+	most    int
+}
+
+// plan returns at most that many steps towards an even spread, and at most one for each queue. It repairs zones first, and then
+// evens out the masters' load, the number of masters, and the number of copies. Only complete mirrored queues get a step, the
+// busiest first, and none for which stays is true.
+func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float64, stays func(*state.Queue) bool, most int) []step {
+	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: mastership.Spread{}, copies: map[string]int{}, most: most}
+	for _, n := range nodes {
+		p.masters[n.Name], p.copies[n.Name] = n.Masters, n.Replicas
+	}
+	for _, q := range queues {
+		p.load[q.Master] += rates[q.ID]
+		if q.Mirrored() && complete(q) && !stays(q) {
+			p.queues = append(p.queues, q)
+		}
+	}
+	slices.SortStableFunc(p.queues, func(a, b *state.Queue) int { return cmp.Compare(rates[b.ID], rates[a.ID]) })
+	for _, choose := range []func(*state.Queue) (step, bool){p.forZones, p.forLoad, p.forMasters, p.forCopies} {
+		p.queues = slices.DeleteFunc(p.queues, func(q *state.Queue) bool {
+			if len(p.steps) == p.most {
+				return false
+			}
+			s, ok := choose(q)
+			if ok {
+				p.steps = append(p.steps, s)
+			}
+			return ok
+		})
+	}
+	return p.steps
+}
+
+// forZones chooses a repair for a queue whose copies are badly spread over the zones, or whose ring should change its order and
+// can spare a mirror for that.
+func (p *planner) forZones(q *state.Queue) (step, bool) {
+	_, _, misplaced := q.Misplaced(p.nodes)
+	mirrors := q.Reseat(p.nodes)
+	return step{q: q}, misplaced || len(mirrors) > 0 && q.CanSpare(mirrors[0])
+}
+
+// forLoad moves a master if that brings two nodes clearly closer to each other, so that it never moves back for the same rates.
+func (p *planner) forLoad(q *state.Queue) (step, bool) {
+	nodes := candidates(q)
+	if len(nodes) == 0 {
+		return step{}, false
+	}
+	to := slices.MinFunc(nodes, func(a, b string) int { return cmp.Compare(p.load[a], p.load[b]) })
+	rate, gap := p.rates[q.ID], p.load[q.Master]-p.load[to]
+	if rate < idleRate || gap < minRateGap || p.load[q.Master] < rateTolerance*p.load[to] || rate > gap*3/4 {
+		return step{}, false
+	}
+	return p.moveMaster(q, to), true
+}
+
+// forMasters moves a master to a node that has at least two masters fewer. A queue that is not idle moves only if its new node
+// then has no more load than its old one.
+func (p *planner) forMasters(q *state.Queue) (step, bool) {
+	to := p.masters.Place(q.Master, candidates(q)...)
+	rate := p.rates[q.ID]
+	overloads := rate >= idleRate && p.load[to]+rate > p.load[q.Master]-rate
+	if to == "" || overloads {
+		return step{}, false
+	}
+	return p.moveMaster(q, to), true
+}
+
+// moveMaster returns the step that moves the master of q, and counts its load and its master at the new node.
+func (p *planner) moveMaster(q *state.Queue, to string) step {
+	p.load[q.Master] -= p.rates[q.ID]
+	p.load[to] += p.rates[q.ID]
+	p.masters.Move(q.Master, to)
+	return step{q: q, to: to}
+}
+
+// forCopies moves a mirror to a node with fewer copies, where the policy leaves the choice of nodes to the cluster. Operators choose
+// the members of quorum queues themselves.
+func (p *planner) forCopies(q *state.Queue) (step, bool) {
+	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly || q.Type.ByMajority() {
+		return step{}, false
+	}
+	best, gap := step{q: q}, 1
+	for _, n := range p.nodes {
+		if _, has := q.Member(n.Name); has || n.Witness {
+			continue
+		}
+		for _, m := range q.Members {
+			if d := p.copies[m.Node] - p.copies[n.Name]; m.Node != q.Master && d > gap && q.KeepsZones(m.Node, n.Name, p.nodes) {
+				best.from, best.to, gap = m.Node, n.Name, d
+			}
+		}
+	}
+	if best.to == "" {
+		return step{}, false
+	}
+	p.copies[best.from]--
+	p.copies[best.to]++
+	return best, true
+}
+
+// candidates returns the nodes of the synchronised mirrors of q that the policy allows as master.
+func candidates(q *state.Queue) []string {
+	return mastership.Candidates(q, func(node string) bool { return allowsMaster(q, node) })
+}
+
+// allowsMaster says whether the policy of q lets its master be on a node. One that asks for client-local wants it to stay with its client.
+func allowsMaster(q *state.Queue, node string) bool {
+	ha := q.Effective.HA()
+	return ha.Locator != placement.ClientLocal && (ha.Mode != placement.ModeNodes || slices.Contains(ha.Nodes, node))
+}

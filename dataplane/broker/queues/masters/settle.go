@@ -1,0 +1,105 @@
+package masters
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// A node that has started serves before its links to distant nodes are up, and before its copies are back in their
+// rings. What an operator asks at that moment waits for them. The round trips come on top of the timeouts.
+const (
+	catchUpTimeout = 500 * time.Millisecond
+	// linkTimeout is for a node that has just started, and so has not measured its round trips. A link with TLS and its
+	// first heartbeats take eight of them. A node that is really silent is declared down sooner, which ends the wait.
+	linkTimeout = 12 * time.Second
+	// returnTimeout is for the next step of any mirror that returns, and returnLimit for all of them.
+	returnTimeout = 3 * time.Second
+	returnLimit   = 30 * time.Second
+)
+
+// Refresh brings what this node knows of the others up to date, as far as a short wait does. It catches up with the
+// leader, and gives the nodes that are up the time to link to it.
+func (m *Masters) Refresh(ctx context.Context) {
+	asking, cancel := context.WithTimeout(ctx, m.peers.Timeout(catchUpTimeout))
+	defer cancel()
+	if m.metadata.CatchUp(asking) != nil {
+		return // without a leader, the metadata do not say who is up
+	}
+	began := time.Now()
+	retry.Until(ctx, func() bool {
+		overdue := time.Since(began) >= 2*m.peers.Timeout(0) && m.peers.Uptime() >= linkTimeout
+		return overdue || len(m.peers.Silent()) == 0
+	})
+}
+
+// awaitMirrors lets a rebalancing wait for returning mirrors that could take masters once they are synchronised. It counts the
+// steps that those mirrors have left: entering the view, and being synchronised. It returns when none is left, when the count has
+// not changed for returnTimeout, or after returnLimit.
+func (m *Masters) awaitMirrors(ctx context.Context, match func(*state.Queue) bool) {
+	began := time.Now()
+	for before, changed := 0, began; time.Since(began) < m.peers.Timeout(returnLimit); {
+		s, steps := m.spread(match), 0
+		for _, q := range s.queues {
+			if mirror, found := s.unready(q); found {
+				steps++
+				if mirror.State != state.MemberUp {
+					steps++
+				}
+			}
+		}
+		if steps != before {
+			before, changed = steps, time.Now()
+		}
+		if steps == 0 || time.Since(changed) >= m.peers.Timeout(returnTimeout) || !retry.Sleep(ctx, 2*syncPoll) {
+			return
+		}
+	}
+}
+
+// unready finds an unsynchronised mirror of q to which the master of q should otherwise move. A temporary
+// stand-in does not count, since nothing synchronises it.
+func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
+	for _, m := range q.Members {
+		if m.Synchronised || m.StandsInTemporarily() {
+			continue
+		}
+		if s.place(q, m.Node) != "" {
+			return m, true
+		}
+	}
+	return mirror, false
+}
+
+// stayed returns, by node, a sentence on why a node keeps more masters than its share, given the moves that have failed. A node
+// has no sentence if only the policies keep its masters there. The absent nodes are named in the sentence of the first node.
+func (s spread) stayed(failed map[uint64]error, absent []string) map[string]string {
+	reasons := map[string]string{}
+	for _, q := range s.queues {
+		if s.place(q, s.nodes...) == "" || reasons[q.Master] != "" {
+			continue
+		}
+		var reason string
+		if err := failed[q.ID]; err != nil {
+			reason = err.Error()
+		} else if mirror, found := s.unready(q); found {
+			reason = fmt.Sprintf("the mirror of %s on %s is not synchronised", nameOf(q), mirror.Node)
+		} else if to := s.lighter(q); to != "" {
+			reason = fmt.Sprintf("%s has changed meanwhile, and could now move to %s", nameOf(q), to)
+		} else {
+			continue
+		}
+		kept := s.masters[q.Master]
+		reasons[q.Master] = fmt.Sprintf("%s keeps %d masters, and its share is %d: %s", q.Master, kept, min(s.share(), kept-1), reason)
+	}
+	if len(absent) > 0 && len(s.nodes) > 0 {
+		first := s.nodes[0]
+		passed := "; nodes that are stopping or do not answer got no masters: " + strings.Join(absent, ", ")
+		reasons[first] = strings.TrimPrefix(reasons[first]+passed, "; ")
+	}
+	return reasons
+}

@@ -1,0 +1,194 @@
+package masters
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sort"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/mastership"
+	"warren/metadata/placement"
+	"warren/metadata/state"
+)
+
+// NodeMasters is how many masters of the queues in question a node has.
+type NodeMasters struct {
+	Node    string
+	Masters int
+}
+
+// recount is how often a rebalancing looks at what others have changed.
+const recount = time.Second
+
+// ErrRebalancing: this node is rebalancing already.
+var ErrRebalancing = errors.New("a rebalancing is in progress on this node")
+
+// Rebalance spreads the masters of mirrored queues that match chooses over the nodes that may have masters: from each that has more than
+// the average, smallest queues first, to the synchronised mirror that mastership.Spread chooses. What is left over then goes to nodes without a
+// copy, which get one first (ha-mode exactly): so nodes that were added get their share. Queues that are deleted or change meanwhile are passed
+// over. Before all that, copies are spread over the zones. It returns what the nodes have in the end, by name; nil if no queue is in question.
+// stayed has a sentence for each node that keeps masters which should have moved.
+func (m *Masters) Rebalance(
+	ctx context.Context, match func(*state.Queue) bool,
+) (counts []NodeMasters, stayed map[string]string, _ error) {
+	if !m.rebalancing.TryLock() {
+		return nil, nil, ErrRebalancing
+	}
+	defer m.rebalancing.Unlock()
+	m.Refresh(ctx)
+	m.awaitMirrors(ctx, match)
+	queues, failed := m.spread(match).queues, map[uint64]error{}
+	if len(queues) == 0 {
+		return nil, nil, nil
+	}
+	var size sync.Map
+	if _, err := m.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
+		size.Store(q.ID, f.Messages)
+		return nil
+	}); err != nil {
+		return nil, nil, err
+	}
+	messages := func(q *state.Queue) uint64 { m, _ := size.Load(q.ID); k, _ := m.(uint64); return k }
+	sort.SliceStable(queues, func(i, j int) bool { return messages(queues[i]) < messages(queues[j]) })
+	repair := func(ctx context.Context, _ spread, q *state.Queue) error { return m.repairZones(ctx, q) }
+	for _, step := range []func(context.Context, spread, *state.Queue) error{repair, m.toMirror, m.toNewNode} {
+		s, counted := m.spread(match), time.Now()
+		for _, q := range queues {
+			if ctx.Err() != nil {
+				return nil, nil, ctx.Err()
+			}
+			now, known := m.record(q.ID)
+			if !known || now.Epoch != q.Epoch {
+				continue
+			}
+			if time.Since(counted) > recount { // a walk over all queues for each of them would take hours in a large cluster
+				s, counted = m.spread(match), time.Now()
+			}
+			err := step(ctx, s, now)
+			if after, known := m.record(q.ID); known {
+				s.masters.Move(now.Master, after.Master)
+			}
+			if err != nil {
+				failed[q.ID] = err
+				m.log.Warn("could not move a master while rebalancing", "queue", q.Name, "vhost", q.Vhost, "error", err)
+			}
+		}
+	}
+	s := m.spread(match)
+	return s.counts(), s.stayed(failed, m.absent()), nil
+}
+
+// toMirror moves the master of q to a synchronised mirror, if that makes the numbers of masters more even.
+func (m *Masters) toMirror(ctx context.Context, s spread, q *state.Queue) error {
+	if to := s.lighter(q); to != "" {
+		return m.transferIntact(ctx, q, to)
+	}
+	return nil
+}
+
+// toNewNode moves the master of q to a node below its share that has no copy of q. A mirror first gives its place to that node,
+// and stays until the new copy is complete.
+func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error {
+	from, to := s.newHome(q)
+	if to == "" {
+		return nil
+	}
+	if err := m.checkSurvives(ctx, q); err != nil {
+		return err
+	}
+	err := m.moveMirror(ctx, q, from, to)
+	q, known := m.record(q.ID)
+	if err != nil || !known {
+		return err
+	}
+	return m.transferIntact(ctx, q, to)
+}
+
+// spread counts the masters of the matching queues on the nodes that are not absent.
+func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {
+	absent := m.absent()
+	m.metadata.View(func(st *state.State) {
+		nodes := slices.DeleteFunc(st.Nodes(), func(n *state.Node) bool { return slices.Contains(absent, n.Name) })
+		s = spreadOf(nodes, st.Queues(), match)
+		s.zones = st.Placement()
+	})
+	return s
+}
+
+// spread is how the masters of some mirrored queues are spread over the nodes that may have any.
+type spread struct {
+	queues  []*state.Queue
+	nodes   []string
+	masters mastership.Spread
+	zones   []placement.Node
+}
+
+// spreadOf counts the masters of the running mirrored queues that match, on the nodes that may have masters.
+func spreadOf(nodes []*state.Node, queues []*state.Queue, match func(*state.Queue) bool) (s spread) {
+	for _, n := range nodes {
+		if n.Status == state.NodeRunning && !n.Witness {
+			s.nodes = append(s.nodes, n.Name)
+		}
+	}
+	for _, q := range queues {
+		if q.Status == state.QueueRunning && q.Mirrored() && match(q) {
+			s.queues = append(s.queues, q)
+		}
+	}
+	s.masters = mastership.SpreadOf(s.nodes, s.queues)
+	return s
+}
+
+// counts lists the nodes with their numbers of masters.
+func (s spread) counts() (counts []NodeMasters) {
+	for _, node := range s.nodes {
+		counts = append(counts, NodeMasters{node, s.masters[node]})
+	}
+	return counts
+}
+
+// share is the average number of masters, rounded up.
+func (s spread) share() int { return (len(s.queues) + len(s.nodes) - 1) / max(1, len(s.nodes)) }
+
+// place returns the candidate to which the master of q should move, or "". A master moves only from a node above the average to a
+// node below the average, since any other move would need a further one to reach an even spread.
+func (s spread) place(q *state.Queue, candidates ...string) string {
+	to := s.masters.Place(q.Master, candidates...)
+	aboveAverage := s.masters[q.Master]*len(s.nodes) > len(s.queues)
+	if q.Status != state.QueueRunning || !aboveAverage || s.masters[to] >= s.share() {
+		return ""
+	}
+	return to
+}
+
+// newHome is the node without a copy of q where its master should go, and the mirror that gives its place to it; "" if it should stay.
+// A temporary member has no place to give.
+func (s spread) newHome(q *state.Queue) (from, to string) {
+	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
+		return "", ""
+	}
+	givesPlace := func(node string) (mirror string) {
+		for _, m := range q.Members {
+			if m.State == state.MemberUp && m.Node != q.Master && !m.Temporary && q.KeepsZones(m.Node, node, s.zones) {
+				mirror = m.Node
+			}
+		}
+		return mirror
+	}
+	candidates := slices.DeleteFunc(slices.Clone(s.nodes), func(node string) bool {
+		_, member := q.Member(node)
+		return member || givesPlace(node) == ""
+	})
+	if to = s.place(q, candidates...); to == "" {
+		return "", ""
+	}
+	return givesPlace(to), to
+}
+
+// lighter returns the node of the synchronised mirror to which the master of q should move, or "".
+func (s spread) lighter(q *state.Queue) string {
+	return s.place(q, mastership.Candidates(q, func(string) bool { return true })...)
+}

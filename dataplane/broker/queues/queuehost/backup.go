@@ -1,0 +1,169 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/storage/backingqueue"
+)
+
+var (
+	errIncomplete = errors.New("this node's copy of the queue is not synchronised")
+	errBehind     = errors.New("this node's copy of the queue has not reached these positions")
+)
+
+// Backups serves backups and restores from the copies of a host (docs/design/backup.md).
+type Backups struct {
+	Host     *Host
+	Sessions *snapshot.Sessions
+	// Blocked reports whether a resource alarm blocks publishers.
+	Blocked func() bool
+}
+
+// tapped wraps the store of a copy, so that backups can watch it.
+func (c *queueCopy) tapped(q backingqueue.Queue) backingqueue.Queue {
+	return snapshot.NewTap(q, func() bool { return c.replica != nil && c.replica.Complete() })
+}
+
+// askComplete runs f in the actor of the copy that t names. It fails unless that copy holds the whole queue, and is still the same
+// member of the view as when the backup chose it.
+func askComplete[T any](ctx context.Context, h *Host, t snapshot.Target, f func(*queueCopy, *snapshot.Tap) (T, error)) (none T, _ error) {
+	c := h.copy(backingqueue.ID(t.Queue))
+	if c == nil {
+		return none, errNoCopy
+	}
+	return ask(ctx, c, func() (T, error) {
+		tap, ok := c.store.(*snapshot.Tap)
+		if !ok || c.replica == nil || c.replica.Self().JoinIndex != t.JoinIndex || !c.replica.Complete() {
+			return none, errIncomplete
+		}
+		return f(c, tap)
+	})
+}
+
+// Survey reports what each of the requested copies holds. With r.Watch it also makes the backup's session watch them. The error of
+// one copy goes into that copy's Fault.
+func (b Backups) Survey(ctx context.Context, r snapshot.SurveyRequest) (all []snapshot.Survey, _ error) {
+	if len(r.Targets) > snapshot.MaxTargets {
+		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
+	}
+	for _, t := range r.Targets {
+		s, err := askComplete(ctx, b.Host, t, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Survey, error) {
+			if r.Watch {
+				if err := b.Sessions.Watch(r.Session, tap, t); err != nil {
+					return snapshot.Survey{}, err
+				}
+			}
+			return snapshot.Look(c.replica)
+		})
+		s.Queue = t.Queue
+		if err != nil {
+			s.Fault = err.Error()
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// Mark reports the position at which each watched copy ends now. It asks each copy's actor, because a mirror passes a message on
+// before it stores it.
+func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapshot.Mark, _ error) {
+	if len(r.Targets) > snapshot.MaxTargets {
+		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
+	}
+	for _, t := range r.Targets {
+		m, err := askComplete(ctx, b.Host, t, func(_ *queueCopy, tap *snapshot.Tap) (snapshot.Mark, error) {
+			next, err := b.Sessions.Mark(r.Session, t.Queue, tap)
+			return snapshot.Mark{Next: next, Holds: new(uint64(tap.Stats().Messages))}, err
+		})
+		m.Queue = t.Queue
+		if err != nil {
+			m.Fault, m.DeletedIdle = err.Error(), b.Sessions.DeletedIdle(r.Session, t.Queue)
+		}
+		all = append(all, m)
+	}
+	return all, nil
+}
+
+// Read returns the next block of the requested messages. A block that is larger than one piece is kept in the session, and later
+// requests with an Offset fetch its other pieces.
+func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapshot.Block, err error) {
+	if len(r.Positions) == 0 {
+		return block, errors.New("request for messages names no position")
+	}
+	transfer := snapshot.Transfer{Session: r.Session, Queue: r.Target.Queue, First: r.Positions.First()}
+	if r.Offset != 0 {
+		block.Data, err = b.Sessions.Piece(transfer, r.Offset, r.Piece())
+		return block, err
+	}
+	block, err = b.collect(ctx, r)
+	if err != nil {
+		return block, err
+	}
+	b.Sessions.Served(r.Session, r.Target.Queue, block)
+	block.Encode()
+	if block.Size > r.Piece() {
+		err = b.Sessions.Offer(transfer, block.Data)
+		block.Data = slices.Clone(block.Data[:r.Piece()]) // whoever sends it recycles it
+	}
+	return block, err
+}
+
+// collect reads one block of messages from a complete copy, and notes the losses among the positions. It fails if the copy has not
+// reached the last position.
+func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.Block, error) {
+	return askComplete(ctx, b.Host, r.Target, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Block, error) {
+		if r.Positions.Last() >= tap.Stats().NextSeq {
+			return snapshot.Block{}, errBehind
+		}
+		cursor := tap.Cursor() // consumers keep what they have read ahead
+		defer cursor.Release()
+		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, cursor), snapshot.EpochsOf(c.replica), r.Positions)
+		found.NoteLosses(r.Positions, snapshot.LossesOf(c.replica))
+		return found, err
+	})
+}
+
+// ReadMany returns the first block of each request, as far as the blocks fit into one piece. It stops before a request that fails,
+// whose error the caller can get with Read.
+func (b Backups) ReadMany(ctx context.Context, many snapshot.ReadRequests) (blocks []snapshot.Block, _ error) {
+	size := 0
+	for _, r := range many.Reads[:min(len(many.Reads), snapshot.MaxTargets)] {
+		r.Address = many.Address
+		if len(r.Positions) == 0 {
+			break
+		}
+		block, err := b.collect(ctx, r)
+		size += block.Size
+		if err != nil || size > r.Piece() {
+			break
+		}
+		b.Sessions.Served(r.Session, r.Target.Queue, block)
+		block.Encode()
+		blocks = append(blocks, block)
+	}
+	return blocks, nil
+}
+
+// Digests returns a digest of the messages that each request names. Those that the copy lacks are not in it.
+func (b Backups) Digests(ctx context.Context, many snapshot.ReadRequests) (sums [][]byte, _ error) {
+	if len(many.Reads) > snapshot.MaxTargets {
+		return nil, fmt.Errorf("request for %d digests exceeds the limit of %d", len(many.Reads), snapshot.MaxTargets)
+	}
+	for _, r := range many.Reads {
+		digest := snapshot.NewDigest()
+		for r.Address = many.Address; len(r.Positions) > 0; {
+			block, err := b.collect(ctx, r)
+			if err != nil {
+				return nil, err
+			}
+			digest.AddCollected(block)
+			r.Positions = r.Positions.Without(snapshot.Between(0, block.Next))
+		}
+		sums = append(sums, digest.Sum())
+	}
+	return sums, nil
+}

@@ -1,0 +1,415 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/info/traffic"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/door"
+	"warren/dataplane/gm"
+	"warren/dataplane/gm/driver"
+	"warren/dataplane/mirror"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
+	"warren/metadata/state"
+)
+
+// Timeouts of what a copy asks of others.
+const (
+	callTimeout    = 2 * time.Second
+	proposeTimeout = 30 * time.Second
+	// retryPause is how long a proposal that failed waits before it is made again.
+	retryPause = 100 * time.Millisecond
+	// recordConsumerPause is the time between two attempts of recordConsumer.
+	recordConsumerPause = 5 * time.Second
+	// starvedPause is after how long a master looks for room on its disk again.
+	starvedPause = 200 * time.Millisecond
+)
+
+// Events of a copy's actor. Those that are frequent, or that a blocking synchronisation holds up, have types of their own; all others
+// are steps.
+type (
+	evAssign  struct{ q *state.Queue }
+	evDeleted struct{}
+	evMessage struct {
+		from protocol.NodeID
+		m    protocol.Message
+	}
+	evNodes struct {
+		up   []protocol.NodeID
+		gone protocol.NodeID // the incarnation that is not up any more, if any
+	}
+	evLinkUp   struct{ node protocol.NodeID }
+	evLinkDown struct{ node protocol.NodeID }
+	evDurable  struct{} // the store's watermark has moved
+	evWake     struct{} // a time has come that the queue process asked for
+	evSettings struct{} // the holds or the feature flags have changed
+	evRevived  struct{} // a node has left maintenance, and takes masters again
+	evFlush    struct{} // there is more to do
+
+	// step is any other event. An error means that the copy has failed.
+	step func() error
+)
+
+// queueCopy is this node's copy of one queue: the replica, and the queue process, which works while this copy is master. Fields
+// below actor are owned by the actor's goroutine, but for the atomic ones.
+type queueCopy struct {
+	host   *Host
+	id     backingqueue.ID
+	newest *state.Queue // the last record that was posted, nil once the queue is deleted; guarded by Host.mu
+	actor  *driver.Actor
+
+	master   atomic.Bool // the replica is acting master
+	durable  atomic.Bool // an evDurable is in the mailbox
+	idle     atomic.Pointer[idleFigures]
+	targeted atomic.Bool                 // it may remember dead letters: the sweeper asks it
+	record   atomic.Pointer[state.Queue] // q
+
+	log     *slog.Logger
+	q       *state.Queue
+	args    door.Table // q's; other copies may share it
+	replica *mirror.Replica
+	store   backingqueue.Queue // the replica's
+	// found says that the store had something of this queue when it was opened.
+	found bool
+	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
+	unwritten  bool
+	salvage    bool           // the queue may lack some of its messages; see leave
+	ring       *driver.Member // of the replica, once it has joined
+	process    *queue.Process
+	scan       *scan      // see mentions
+	unleased   bool       // it is master, and lacked a lease in the last batch
+	timed      bool       // the process has been told the time in this batch
+	now        clock.Even // that time
+	unseen     mastership.Unseen
+	sawEnd     uint64     // the last epoch that this copy followed until the queue went down
+	wakeAt     clock.Even // when it is to be woken
+	counted    int64      // bytes, in Host.usage
+	flushAgain bool       // something was done after the last Flush
+	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
+	failed     bool
+	dismissing bool // see dismissReserve
+	// asked says that somebody has asked for the figures, so they are cached if the queue is idle.
+	asked       bool
+	failures    traffic.Failures
+	restored    []queue.Barrier // behind the steps of a restore that are under way
+	purges      uint64          // how many RecordPurge has numbered
+	second      *secondCopy     // nil until a confirm has waited for a mirror
+	predecessor mirror.Predecessor
+	restoreTurn uint64 // see snapshot.Progress.Turn
+
+	damage    damage
+	defects   defects
+	failure   failure
+	leases    leases
+	entry     entry
+	moves     moves
+	stall     stall
+	syncing   syncing
+	transfers transfers
+	letters   letters
+	permits   permits
+	oldest    oldest
+}
+
+// newCopy makes a copy with its actor. It is called while the metadata wait, so it leaves the rest of the work to prepare.
+func newCopy(h *Host, q *state.Queue) *queueCopy {
+	c := &queueCopy{host: h, id: backingqueue.ID(q.ID), q: q}
+	c.permits.c, c.transfers.c = c, c
+	c.record.Store(q)
+	c.actor = h.cfg.Rings.NewActor(c)
+	return c
+}
+
+// prepare makes the queue process and sets up the copy's parts. The actor calls it before the copy's first event.
+func (c *queueCopy) prepare() {
+	h, q := c.host, c.q
+	c.log = h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)
+	c.readArguments(q)
+	c.unseen = mastership.Unseen{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed}
+	options := declare.OptionsOf(q, c.args)
+	options.Limits, options.Deaths = h.cfg.QueueLimits, h.cfg.Deaths
+	options.Copies, options.Purges, options.Permits = c, c, &c.permits
+	c.process = queue.New(options)
+	c.leases.init(c)
+	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c, c.letters.c = c, c, c, c, c, c
+	c.configure()
+}
+
+// post hands an event to the actor. What is posted is bounded by credit and by the metadata's pace; after the actor was
+// closed it is dropped.
+func (c *queueCopy) post(ev any) { _ = c.actor.PostAlways(ev) }
+
+// do posts f to the actor, and does not wait. An error of f makes the copy fail.
+func (c *queueCopy) do(f func() error) { c.post(step(f)) }
+
+// ask runs f in the copy's actor, and returns its result. It fails if the copy is closed or has failed. If ctx ends first, f may
+// still run later.
+func ask[T any](ctx context.Context, c *queueCopy, f func() (T, error)) (T, error) {
+	var answer struct {
+		v   T
+		err error
+	}
+	err := c.actor.Do(ctx, func() {
+		if c.failed {
+			answer.err = errFailed
+			return
+		}
+		c.tellTime()
+		answer.v, answer.err = f()
+	})
+	if err != nil {
+		var none T
+		return none, fmt.Errorf("ask this node's copy of a queue: %w", err)
+	}
+	return answer.v, answer.err
+}
+
+// HandleEvent implements driver.Handler. It passes an event to the process or the replica. During a blocking synchronisation, the
+// events of the clients' side are kept for later.
+func (c *queueCopy) HandleEvent(ev any) {
+	if c.failed {
+		return
+	}
+	if c.process == nil {
+		c.prepare()
+	}
+	c.syncing.release()
+	c.tellTime()
+	var err error
+	if down, ok := ev.(evLinkDown); ok {
+		c.permits.forgetLink(down.node)
+		err = c.syncing.linkDown(down.node)
+	}
+	if err != nil || c.syncing.hold(ev) {
+		c.check(err)
+		return
+	}
+	switch ev := ev.(type) {
+	case evMessage:
+		if !c.targeted.Load() {
+			c.targeted.Store(true)
+		}
+		c.stall.called = true
+		err = c.process.Handle(ev.from, ev.m)
+	case evDurable:
+		c.durable.Store(false)
+		c.stall.wrote = true
+		if c.replica != nil {
+			c.replica.DurableMoved()
+		}
+	case evWake:
+		c.wakeAt = 0
+		if c.replica != nil {
+			c.replica.Retry()
+		}
+	case evFlush:
+	case evAssign:
+		err = c.assign(ev.q)
+	case evSettings:
+		c.configure()
+	case evRevived:
+		c.reconsiderSecondCopy()
+		c.moves.review()
+	case evDeleted:
+		err = c.deleted()
+	case evNodes:
+		err = c.nodesChanged(ev)
+	case evLinkUp:
+		c.permits.forgetLink(ev.node)
+		c.process.LinkUp(ev.node)
+	case evLinkDown:
+		c.process.LinkDown(ev.node)
+	case step:
+		err = ev()
+	}
+	if c.check(err) {
+		c.syncing.release()
+	}
+}
+
+// HandleOutput implements driver.Handler.
+func (c *queueCopy) HandleOutput(o gm.Output) {
+	if c.replica != nil && !c.failed {
+		c.tellTime()
+		c.check(c.replica.Output(o))
+	}
+}
+
+// tellTime tells the process the time once per batch: the clock costs a system call.
+func (c *queueCopy) tellTime() {
+	if !c.timed {
+		c.timed = true
+		if c.idle.Load() != nil {
+			c.idle.Store(nil)
+		}
+		c.now = c.host.cfg.Clock.Time()
+		c.process.SetTime(c.now)
+	}
+}
+
+// EndBatch implements driver.Handler. It does the work that follows a batch of events: it handles damage, advances a
+// synchronisation and a move, and flushes the replica. If the master holds its leases, it then sends the process's deliveries and
+// confirms. Last, it arranges when the copy is woken again.
+func (c *queueCopy) EndBatch() {
+	c.timed = false
+	defer c.permits.endBatch()
+	defer c.countUsage()
+	c.reportNewDefects()
+	defer c.transfers.reconcile() // whatever has ended a synchronisation in this batch
+	if c.replica == nil || c.failed {
+		return
+	}
+	if !c.check(c.heedDamage()) || !c.check(c.syncing.step()) {
+		return
+	}
+	// Not before the synchronisation, which reads from the disk and may be held up there for longer than a lease lasts.
+	if c.replica.Role() == mirror.Master {
+		c.leases.beginBatch()
+		defer c.leases.endBatch()
+	}
+	_ = c.moves.advance() // a move that is given up is logged, and shown in the figures
+	c.seekSecondCopy()
+	if !c.check(c.replica.Flush()) {
+		return
+	}
+	c.syncing.release()
+	if c.replica == nil || c.failed || c.syncing.blocks() {
+		return
+	}
+	held := c.replica.Role() == mirror.Master && c.leases.held()
+	c.noteService(held)
+	c.noteOutage(held)
+	outs, more, err := c.process.Flush(held, func() bool {
+		held = c.leases.check() // it has read from the disk, too
+		if !held {
+			c.log.Warn("lease expired while messages were read: nothing delivered, all nodes attach to the queue again", "epoch", c.q.Epoch)
+			c.letters.forget()
+		}
+		return held
+	})
+	if !c.check(err) {
+		return
+	}
+	for i := range outs {
+		c.carryOut(&outs[i])
+	}
+	if !c.check(c.letters.report()) || !c.check(c.replica.Flush()) {
+		return
+	}
+	if c.process.PurgeStored() {
+		c.dismissReserve()
+	}
+	c.stall.endBatch()
+	if c.replica.Role() == mirror.Master && !held {
+		c.host.expired.add(c)
+	} else {
+		c.setWake()
+	}
+	if more || c.flushAgain || (held && c.process.Due()) {
+		c.flushAgain = false
+		c.post(evFlush{})
+	} else if c.asked {
+		c.rememberFigures()
+	}
+}
+
+// setWake schedules the copy's next evWake: when the queue process wants it, or after starvedPause while publishes wait for room
+// on the disk.
+func (c *queueCopy) setWake() {
+	at := c.process.Wake()
+	if at != 0 { // what could not be done by now is not tried again at the same moment
+		at = max(at, c.host.cfg.Clock.Time()+1)
+	}
+	if c.replica.Starved() { // publishes wait for room on the disk
+		c.moves.leaveFullDisk()
+		soon := c.host.cfg.Clock.Time().Add(starvedPause.Milliseconds())
+		if c.wakeAt > 0 && c.wakeAt <= soon {
+			return
+		}
+		at = soon
+	}
+	if at != c.wakeAt {
+		c.wakeAt = at
+		c.host.wakes.Set(c, at)
+	}
+}
+
+// carryOut performs one output of the queue process: a message to a node's clients, a dead letter, or a proposal to the metadata.
+func (c *queueCopy) carryOut(o *queue.Output) {
+	switch o.Kind {
+	case queue.ToNode:
+		room := c.host.cfg.Clients.Send(c.id, o.Node, o.Message)
+		c.permits.noteLink(o.Node, room)
+		if c.process.Room(o.Node, room) {
+			c.flushAgain = true
+		}
+	case queue.FirstConsumer:
+		c.recordConsumer()
+	case queue.DeadLetter:
+		c.letters.send(&o.Letter)
+	case queue.LettersConfirmed:
+		c.letters.out.Confirm(o.Positions)
+	case queue.LastConsumerGone:
+		end := &state.DeleteQueue{Vhost: c.q.Vhost, Name: c.q.Name, ID: c.q.ID, Expired: true}
+		c.background("delete an auto-delete queue", func(ctx context.Context) error {
+			if err := c.host.propose(ctx, end); !errors.Is(err, state.ErrNotFound) {
+				return err
+			}
+			return nil
+		})
+	case queue.Unused:
+		q := c.q
+		c.background("delete an unused queue", func(ctx context.Context) error {
+			err := c.host.cfg.Clients.DeleteUnused(ctx, q)
+			if errors.Is(err, ErrKept) {
+				return nil
+			}
+			return err
+		})
+	}
+}
+
+// recordConsumer has the metadata note that this auto-delete queue has had a consumer, so that the next master deletes the queue if
+// the consumer dies together with this one. The queue process asks only once in a term, so a proposal that fails is repeated here.
+func (c *queueCopy) recordConsumer() {
+	q := c.q
+	again := func() error {
+		if c.acting() && !c.q.HadConsumers && c.process.Counters().Consumers > 0 {
+			c.recordConsumer()
+		}
+		return nil
+	}
+	c.background("record that the queue had a consumer", func(ctx context.Context) error {
+		err := c.host.cfg.Clients.NoteConsumer(ctx, q)
+		if err != nil {
+			time.AfterFunc(recordConsumerPause, func() { c.do(again) })
+		}
+		return err
+	})
+}
+
+// background runs f, which changes the metadata, outside the actor and with a timeout. A failure is only logged, as "could not "
+// followed by what.
+func (c *queueCopy) background(what string, f func(context.Context) error) {
+	c.host.chores.Go(func() {
+		ctx, cancel := c.host.cfg.Stalls.WithTimeout(c.host.ctx, proposeTimeout)
+		defer cancel()
+		if err := f(ctx); err != nil && c.host.ctx.Err() == nil {
+			c.log.Warn("could not "+what, "error", err)
+		}
+	})
+}
+
+// wrap says which queue an error is about.
+func (c *queueCopy) wrap(err error) error {
+	return fmt.Errorf("queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
+}

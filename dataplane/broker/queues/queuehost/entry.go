@@ -1,0 +1,160 @@
+package queuehost
+
+import (
+	"time"
+
+	"warren/dataplane/broker/queues/mastership"
+	"warren/metadata/state"
+)
+
+// entry brings a copy that the record lists as joining into the view: as a mirror of the master or, if the queue is down, as its
+// next master.
+type entry struct {
+	c       *queueCopy
+	offered string      // the master's node, while the copy is offered to it
+	timer   *time.Timer // of the next attempt to recover the queue
+	stands  bool        // as a candidate
+	attempt uint64      // grows with each record
+
+	fallbackEpoch uint64
+	fallbackAt    time.Duration // when the wait for a complete copy ends in that epoch
+}
+
+// start begins the copy's way into the view. If the queue is down, the copy tries to continue it. Otherwise it is offered to the
+// master, unless it is in the reserve and has come back damaged, which it must report first.
+func (e *entry) start() error {
+	c, q := e.c, e.c.q
+	if q.Status == state.QueueDown {
+		return e.recover()
+	}
+	master, ok := q.MasterMember()
+	if !ok || master.Node == c.host.cfg.Self.Name {
+		return nil
+	}
+	// Once it has joined, nothing on its disk would tell that it came back with less than the record vouches for.
+	if m, _ := q.Member(c.host.cfg.Self.Name); q.InReserve(m.Node) && !(c.found && c.replica.Intact()) {
+		e.proposeRecovery(0, damageReport(q, m))
+		return nil
+	}
+	e.offered = master.Node
+	c.host.offers.add(master.Node, c)
+	return nil
+}
+
+// stop ends the offer, the candidacy and the timer that an earlier record has begun. Their late callbacks do nothing, since
+// attempt changes.
+func (e *entry) stop() {
+	e.attempt++
+	if e.offered != "" {
+		e.c.host.offers.remove(e.offered, e.c)
+		e.offered = ""
+	}
+	if e.stands {
+		e.c.host.recoveries.remove(e.c.q.ID)
+		e.stands = false
+	}
+	if e.timer != nil {
+		e.timer.Stop()
+		e.timer = nil
+	}
+}
+
+// recover decides what this copy does for a queue that is down (docs/design/recovery.md). A copy that has what the record vouches
+// for becomes a candidate to continue the queue. A copy that lacks something reports that instead, unless it is the last one and
+// can name its losses. An unwritten copy waits until it is the last one.
+func (e *entry) recover() error {
+	c := e.c
+	if self := c.host.cfg.Self.Name; c.q.Vouches(self) && c.q.OthersUnwritten(self) {
+		if err := c.replica.AcceptDamage(); err != nil {
+			return err
+		}
+	}
+	if c.found && c.q.InReserve(c.host.cfg.Self.Name) {
+		if err := c.replica.AcceptReserve(); err != nil {
+			return err
+		}
+	}
+	if c.q.Fallback() == c.host.cfg.Self.Name {
+		e.fallBack()
+	}
+	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name)
+	if c.unwritten && waits {
+		return nil
+	}
+	m, _ := c.q.Member(c.host.cfg.Self.Name)
+	since, vouches := mastership.VouchesSince(c.q, m.Node)
+	if !vouches {
+		return nil
+	}
+	if (c.found || c.unwritten && last) && c.replica.Synchronised() {
+		e.stand(since)
+		return nil
+	}
+	report := damageReport(c.q, m)
+	report.Unwritten = c.unwritten && !last && !c.q.Written
+	report.Written = c.store.Stats().Messages > 0 && !c.outdated() // like an empty copy, it stands behind all others
+	report.UnlessLast = c.found && c.replica.KnowsItsDamage()
+	e.proposeRecovery(0, report)
+	return nil
+}
+
+// fallBack proposes the promotion of this unsynchronised copy after RecoveryWait, as its policy allows. If a complete copy returns
+// before, the new record cancels the proposal.
+func (e *entry) fallBack() {
+	c, wait := e.c, e.c.host.cfg.RecoveryWait
+	if e.fallbackEpoch != c.q.Epoch { // a further record does not lengthen the wait
+		e.fallbackEpoch, e.fallbackAt = c.q.Epoch, c.host.age()+wait
+		c.log.Warn("queue waits for a complete copy whose node answers; otherwise this unsynchronised mirror is promoted", "after", wait)
+	}
+	self := c.host.cfg.Self
+	cmd := &state.PromoteMirror{Queue: c.q.ID, Epoch: c.q.Epoch, Node: self.Name, Incarnation: self.Incarnation}
+	e.proposeRecovery(e.fallbackAt-c.host.age(), cmd)
+}
+
+// stand makes this copy a candidate to continue its queue, and proposes RecoverQueue if it is chosen. since is the incarnation of
+// this node in which the copy was last known to be complete.
+func (e *entry) stand(since uint64) {
+	c, h, attempt := e.c, e.c.host, e.attempt
+	recovery := mastership.Recovery{
+		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Since: h.age(),
+		Own: mastership.Candidacy{Down: c.q.Epoch, History: c.replica.History(), Proven: h.cfg.PowerLost < since},
+	}
+	if master, _ := c.q.Member(c.q.Master); recovery.AwaitsMaster() && master.State == state.MemberAway {
+		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", recovery.Wait)
+	}
+	e.stands = true
+	h.recoveries.add(&candidate{Recovery: recovery, chosen: func(cmd *state.RecoverQueue) { e.proposeIn(attempt, 0, cmd) }})
+}
+
+// damageReport returns the command that tells the metadata that a member's copy lacks what the record vouches for.
+func damageReport(q *state.Queue, m state.Member) *state.MirrorUnsynchronised {
+	return &state.MirrorUnsynchronised{
+		Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "its copy on disk is missing or damaged",
+	}
+}
+
+// proposeRecovery proposes cmd after a wait, and again until the record changes.
+func (e *entry) proposeRecovery(wait time.Duration, cmd state.Command) {
+	c, attempt := e.c, e.attempt
+	if wait > 0 {
+		e.timer = time.AfterFunc(wait, func() { e.proposeIn(attempt, 0, cmd) })
+		return
+	}
+	c.submit(cmd, func(err error) {
+		if unlessStale(err) != nil { // otherwise the record has changed, or is about to: assign sees it
+			c.log.Warn("could not propose the recovery of the queue", "error", err)
+			e.proposeIn(attempt, time.Second, cmd)
+		}
+	})
+}
+
+// proposeIn posts proposeRecovery to the actor, and may be called from any goroutine. Nothing is proposed if the record has
+// changed since the given attempt.
+func (e *entry) proposeIn(attempt uint64, wait time.Duration, cmd state.Command) {
+	e.c.do(func() error {
+		if e.attempt == attempt {
+			e.proposeRecovery(wait, cmd)
+		}
+		return nil
+	})
+}

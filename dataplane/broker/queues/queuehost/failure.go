@@ -1,0 +1,153 @@
+package queuehost
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// A copy that has failed is opened again after a pause. The pause grows from repairMin to repairMax with each failure, and starts
+// again at repairMin once the copy has worked for repairMax.
+const (
+	repairMin = 100 * time.Millisecond
+	repairMax = 5 * time.Minute
+	// repairFull is the longest pause of a copy that found no room on the disk: publishers on all nodes may wait for what it has to remove.
+	repairFull = time.Second
+)
+
+// failure is what becomes of a copy that cannot be read or written, or has seen something impossible. It closes its store and leaves the
+// queue's view, so that a whole copy is master; then it comes back as any mirror does, and is sent what it lacks. Other queues do not
+// notice. A copy that is alone is opened again where it is.
+type failure struct {
+	c     *queueCopy
+	on    bool      // the copy is closed because it has failed
+	again time.Time // when the last pause ended, or will
+	pause time.Duration
+	timer *time.Timer
+
+	// deleted says that the queue is deleted, so the repair only has to delete the copy's store.
+	deleted bool
+}
+
+// check reports whether err is nil. Otherwise it closes the copy for repair, after which c.replica is nil. If the node's whole
+// store has failed, it ends the incarnation instead.
+func (c *queueCopy) check(err error) bool {
+	if err == nil {
+		return true
+	}
+	err = fmt.Errorf("copy of queue '%s' in vhost '%s' failed: %w", c.q.Name, c.q.Vhost, err)
+	if errors.Is(err, backingqueue.ErrFatal) { // the node's store has failed as a whole
+		c.failed = true
+		c.host.cfg.Fail(err)
+		return false
+	}
+	c.failure.begin(err)
+	return false
+}
+
+// begin closes a copy that has failed, asks the metadata to take it out of the view, and schedules its repair.
+func (f *failure) begin(err error) {
+	c, now := f.c, time.Now()
+	f.pause = (retry.Backoff{Max: repairMax}).After(f.pause)
+	if f.pause == 0 || now.Sub(f.again) > repairMax {
+		f.pause = repairMin
+	}
+	if errors.Is(err, backingqueue.ErrFull) {
+		f.pause = min(f.pause, repairFull)
+	}
+	f.on, f.again = true, now.Add(f.pause)
+	c.log.Error("this node's copy of the queue has failed; it leaves the queue and is repaired", "error", err, "again_in", f.pause)
+	c.entry.stop()
+	c.host.wakes.Set(c, 0)
+	c.wakeAt = 0
+	c.master.Store(false)
+	if err := c.closeStore(); err != nil {
+		c.log.Warn("could not close a copy that has failed", "error", err)
+	}
+	f.leave()
+	f.retry(f.pause)
+}
+
+// retry schedules the next call of repair.
+func (f *failure) retry(after time.Duration) {
+	f.stop()
+	f.timer = time.AfterFunc(after, func() { f.c.do(f.repair) })
+}
+
+// stop ends the wait for the next attempt.
+func (f *failure) stop() {
+	if f.timer != nil {
+		f.timer.Stop()
+	}
+}
+
+// repair opens the copy again by its newest record. While the record still has the copy in a view with others, it repeats the
+// request to leave instead: the ring must not take the reopened copy for the member that has failed.
+func (f *failure) repair() error {
+	c := f.c
+	if !f.on {
+		return nil
+	}
+	if !f.out() {
+		f.leave()
+		f.retry(time.Second)
+		return nil
+	}
+	f.on = false
+	if f.deleted {
+		return c.deleted()
+	}
+	return c.assign(c.q)
+}
+
+// out reports whether the copy may be opened again: its queue is deleted, or the record has it out of the view or alone in the
+// view.
+func (f *failure) out() bool {
+	if f.deleted {
+		return true
+	}
+	self := f.c.host.cfg.Self
+	m, ok := f.c.q.Member(self.Name)
+	if !ok || m.State != state.MemberUp || m.Incarnation != self.Incarnation {
+		return true
+	}
+	return len(f.c.q.View()) == 1
+}
+
+// leave proposes the change of the view that the repair waits for. A failed mirror is dropped. A failed master with a synchronised
+// mirror reports itself as unsynchronised, so that the mirror takes over. A master without such a mirror keeps the queue, and has
+// the other members dropped one by one.
+func (f *failure) leave() {
+	c, self := f.c, f.c.host.cfg.Self.Name
+	m, ok := c.q.Member(self)
+	if !ok || f.out() {
+		return
+	}
+	drop := func(m state.Member) state.Command {
+		return &state.DropMirror{Queue: c.q.ID, Node: m.Node, JoinIndex: m.JoinIndex, View: c.q.ViewVersion}
+	}
+	cmd := drop(m)
+	if c.q.Master == self {
+		cmd = nil
+		for _, o := range c.q.Members {
+			if o.Node == self || o.State != state.MemberUp {
+				continue
+			}
+			if cmd == nil {
+				cmd = drop(o)
+			}
+			if o.Synchronised {
+				cmd = &state.MirrorUnsynchronised{
+					Queue: c.q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "the copy has failed",
+					UnlessLast: true,
+				}
+				break
+			}
+		}
+	}
+	c.submitOrWarn("could not remove a failed copy from the view", cmd)
+}

@@ -1,0 +1,159 @@
+package queuehost
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/mastership"
+)
+
+// receiptTimeout is for how long a move is postponed while deliveries with automatic acknowledgement are under way. Then the move is
+// given up. For other deliveries it waits only as long as for its commit, and then goes on, since the next master repeats them.
+const receiptTimeout = 30 * time.Second
+
+// handover is the first part of a planned move, in which the master waits for the nodes' receipts (see queue.Process.BeginHandover).
+type handover struct {
+	to    string // the node that is to get the master, or ""
+	final bool   // the node stops, so the queue does not serve again whether its master moves or not
+	epoch uint64 // the term that the move ends
+	began time.Time
+	asked time.Time // when the publishes were stopped; zero while the move is postponed
+	timer *time.Timer
+	// atRisk is set while a final handover waits for deliveries with automatic acknowledgement. Any goroutine may read it.
+	atRisk atomic.Bool
+	// abandoned says why the last move was given up, abandonedTo where it was to go, and abandonedIn in which epoch.
+	abandoned, abandonedTo string
+	abandonedIn            uint64
+}
+
+func (h *handover) underWay() bool { return h.to != "" || h.final }
+
+// begin starts a planned move to a node, by stopping the queue and asking for receipts. The error is that of a move that has
+// failed at once.
+func (m *moves) begin(to string) error {
+	c, h := m.c, &m.handover
+	if c.endsWithMove() {
+		c.log.Warn("the move cancels all consumers of this auto-delete queue, so the queue will be deleted with its messages",
+			"peer", to, "messages", c.store.Stats().Messages)
+	}
+	h.to, h.epoch, h.began, h.abandoned = to, c.q.Epoch, time.Now(), ""
+	return m.askForReceipts()
+}
+
+// askForReceipts stops the queue, and asks each node to confirm that it has received the deliveries so far.
+func (m *moves) askForReceipts() error {
+	m.handover.asked = time.Now()
+	m.c.process.BeginHandover()
+	return m.advance()
+}
+
+// advance is called after each batch of events, and completes the move once the receipts are there or overdue. While deliveries
+// with automatic acknowledgement are unconfirmed, it postpones the move and lets the queue serve; after receiptTimeout it gives
+// the move up. The error is the cause for which the move was given up.
+func (m *moves) advance() error {
+	c, h := m.c, &m.handover
+	if !h.underWay() {
+		return nil
+	}
+	if !c.acting() || c.q.Epoch != h.epoch { // the term has ended
+		h.end()
+	}
+	postponed, paused := h.asked.IsZero(), time.Since(h.asked)
+	if h.final || (h.to != "" && !postponed) {
+		c.process.BeginHandover() // again, since the process may have restarted its term
+	}
+	missing, atRisk := c.process.MissingReceipts()
+	if h.final {
+		h.atRisk.Store(len(atRisk) > 0 && m.expectsReceipts())
+	}
+	if h.to == "" {
+		return nil
+	}
+	switch usual := c.host.moveTimeout(); {
+	case postponed && !c.process.AwaitsPausedNode():
+		return m.askForReceipts()
+	case !postponed && len(missing) > 0 && paused < usual:
+		m.wakeAfter(usual - paused)
+		return nil
+	case !postponed && len(atRisk) == 0:
+		return m.complete()
+	case time.Since(h.began) < receiptTimeout:
+		if !postponed && !h.final {
+			h.asked = time.Time{}
+			c.process.PostponeHandover()
+			m.wakeAfter(receiptTimeout - time.Since(h.began))
+		}
+		return nil
+	}
+	return m.abandon(fmt.Errorf("deliveries with automatic acknowledgement have not reached %s within %v, and a move would lose them; "+
+		"try again when the links are less busy, or stop those consumers first",
+		strings.Join(atRisk, ", "), receiptTimeout))
+}
+
+// expectsReceipts reports whether the master has asked for receipts, or can do so. Without its leases it sends nothing to the nodes.
+func (m *moves) expectsReceipts() bool {
+	c := m.c
+	return c.acting() && (c.leases.held() || c.process.AwaitsPausedNode())
+}
+
+// wakeAfter has the actor run another batch after the wait, so that advance sees its timeouts.
+func (m *moves) wakeAfter(wait time.Duration) {
+	if h := &m.handover; h.timer != nil {
+		h.timer.Reset(wait)
+	} else {
+		h.timer = time.AfterFunc(wait, func() { m.c.post(evFlush{}) })
+	}
+}
+
+// complete ends the master's term and starts the timer of the transfer. If the target can no longer take the queue, the move is
+// given up.
+func (m *moves) complete() error {
+	c := m.c
+	target, err := mastership.MoveTarget(c.q, m.handover.to)
+	if err == nil {
+		err = c.process.CompleteHandover()
+	}
+	if err == nil {
+		err = c.replica.HandOver(mastership.RingMember(target))
+	}
+	if err != nil {
+		return m.abandon(err)
+	}
+	m.handover.end()
+	m.timeout = time.AfterFunc(c.host.moveTimeout(), func() { c.do(m.timedOut) })
+	return nil
+}
+
+// abandon gives the move up, lets the master go on in its term, and keeps the cause for operators. It returns the cause.
+func (m *moves) abandon(cause error) error {
+	c, h := m.c, &m.handover
+	c.log.Warn("gave up the move of the master", "peer", h.to, "epoch", c.q.Epoch, "error", cause)
+	if !h.final {
+		c.process.CancelHandover()
+	}
+	h.abandoned, h.abandonedTo, h.abandonedIn = cause.Error(), h.to, c.q.Epoch
+	h.end()
+	m.reviewLater(time.Second)
+	return cause
+}
+
+func (h *handover) end() {
+	h.to = ""
+	if h.timer != nil {
+		h.timer.Stop()
+	}
+}
+
+// whyAbandoned says why a move was given up in the present term, unless another has begun since.
+func (m *moves) whyAbandoned() string {
+	if h := &m.handover; h.abandonedIn == m.c.q.Epoch {
+		return h.abandoned
+	}
+	return ""
+}
+
+// endsWithMove reports whether a move of the master would delete the queue.
+func (c *queueCopy) endsWithMove() bool { return c.process.EndsWithMove(declare.CancelsOnFailover) }

@@ -1,0 +1,337 @@
+package queuehost
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/logs/logcategory"
+	"warren/dataplane/base/tasks"
+	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/cluster/events"
+	"warren/dataplane/broker/queues/deadletter"
+	"warren/dataplane/broker/queues/queuehost/internal/replacement"
+	"warren/dataplane/broker/queues/queuehost/internal/scheduler"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
+)
+
+// Host runs this node's copies of queues during one incarnation of the node. The changes of the metadata (NodeChanged, QueueChanged and
+// their like) come from one goroutine, in the order of the log; the other methods may be called from any.
+type Host struct {
+	cfg        Config
+	ctx        context.Context
+	tasks      tasks.Group
+	grants     *grants
+	wakes      *tasks.Schedule[*queueCopy]
+	scheduler  *scheduler.Scheduler
+	syncParts  syncParts
+	expired    expiredLeases
+	watch      watch
+	probes     probes
+	offers     offers
+	recoveries recoveries
+	suspects   suspects
+	lanes      lanes
+	clears     clearances
+	usage      usage
+	arguments  arguments
+	chores     tasks.Line // proposals that go through the clients' side
+	made       time.Time
+	release8   atomic.Bool // see FollowFlags
+
+	mu     sync.RWMutex
+	ended  bool // no copy is made any more
+	copies map[backingqueue.ID]*queueCopy
+	nodes  map[string]*state.Node
+	up     []protocol.NodeID // of nodes; replaced, never changed
+	holds  holds.Set
+}
+
+// New makes a host without copies. It works until ctx ends.
+func New(ctx context.Context, cfg Config) *Host {
+	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}}
+	h.cfg.Log, h.made = events.Summarised(cfg.Log), time.Now()
+	h.cfg.MirrorLimits = cfg.MirrorLimits.WithDefaults()
+	h.scheduler = scheduler.New(&h.cfg.MirrorLimits)
+	h.watch.init()
+	h.probes.init(h)
+	h.lanes.init(ctx, cfg.Metadata, &h.tasks)
+	h.offers.host, h.offers.to = h, map[string]*offerList{}
+	h.clears.host, h.clears.asked = h, map[string]*clearance{}
+	h.chores.Group, h.chores.Limit = &h.tasks, choresAtOnce
+	h.grants = newGrants(&h.cfg)
+	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
+	h.tasks.Go(func() { h.wakes.Run(ctx) })
+	h.expired.host, h.recoveries.host, h.suspects.host = h, h, h
+	return h
+}
+
+// Start begins the host's background work: watching rings, leaving lossy links, dropping stale copies, replacing mirrors and
+// sweeping dead letters. It is called once the node is up in the cluster.
+func (h *Host) Start() {
+	h.usage.started.Store(true)
+	h.tasks.Go(h.watchRings)
+	if h.cfg.Limping != nil {
+		h.tasks.Go(h.leaveLossyLinks)
+	}
+	h.tasks.Go(h.dropStaleCopies)
+	h.tasks.Go(func() {
+		replacement.Run(h.ctx, h.cfg.Metadata, h.cfg.ReplaceAfter, logcategory.Mirroring.Of(h.cfg.Log))
+	})
+	h.tasks.Go(func() { deadletter.NewSweeper(letterQueues{h}, h.cfg.Log).Run(h.ctx) })
+}
+
+// closedAtOnce is how many copies are closed at a time, so that they share the syncs of the journal.
+const closedAtOnce = 256
+
+// Close closes all copies; what they hold stays on disk. No copy is made any more.
+func (h *Host) Close(ctx context.Context) error {
+	h.mu.Lock()
+	h.ended = true
+	h.mu.Unlock()
+	copies := h.all()
+	errs := make([]error, len(copies))
+	var group tasks.Group
+	line := tasks.Line{Group: &group, Limit: closedAtOnce}
+	for i, c := range copies {
+		line.Go(func() { errs[i] = c.shut(ctx) })
+	}
+	group.Wait()
+	return errors.Join(errs...)
+}
+
+// Wait returns when everything has ended that the host began. The context of New must have ended.
+func (h *Host) Wait() { h.tasks.Wait() }
+
+// NodeChanged takes a node's new record. It tells all copies if the node has come up, has gone down, has a new incarnation, or has
+// left maintenance.
+func (h *Host) NodeChanged(n *state.Node) {
+	h.mu.Lock()
+	old := h.nodes[n.Name]
+	h.nodes[n.Name] = n
+	up, copies := h.nodesUp(), len(h.copies)
+	h.up = up
+	h.mu.Unlock()
+	if copies == 0 {
+		return
+	}
+	if old != nil && old.Status.Up() == n.Status.Up() && old.Incarnation == n.Incarnation {
+		if old.Status == state.NodeDraining && n.Status == state.NodeRunning {
+			h.cfg.Rings.Announce(evRevived{})
+		}
+		return
+	}
+	ev := evNodes{up: up}
+	if old != nil && old.Status.Up() && (!n.Status.Up() || n.Incarnation != old.Incarnation) {
+		ev.gone = protocol.NodeID{Name: old.Name, Incarnation: old.Incarnation}
+	}
+	h.cfg.Rings.Announce(ev)
+}
+
+// NodeForgotten says that a node is no member of the cluster any more.
+func (h *Host) NodeForgotten(name string) {
+	h.probes.forget(name)
+	h.suspects.forget(name)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.nodes, name)
+	h.up = h.nodesUp()
+}
+
+// nodesUp returns the nodes that are up, sorted by name. The caller holds mu.
+func (h *Host) nodesUp() []protocol.NodeID {
+	var up []protocol.NodeID
+	for _, n := range h.nodes {
+		if n.Status.Up() {
+			up = append(up, protocol.NodeID{Name: n.Name, Incarnation: n.Incarnation})
+		}
+	}
+	slices.SortFunc(up, func(a, b protocol.NodeID) int { return cmp.Compare(a.Name, b.Name) }) // so that all processes share it
+	return up
+}
+
+// incarnationUp says whether the metadata count that incarnation as up.
+func (h *Host) incarnationUp(node string, incarnation uint64) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	n := h.nodes[node]
+	return n != nil && n.Status.Up() && n.Incarnation == incarnation
+}
+
+// takesMasters says whether masters may be handed to a node.
+func (h *Host) takesMasters(node string) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	n := h.nodes[node]
+	return n != nil && n.Status == state.NodeRunning && !h.cfg.Leaving(node, n.Incarnation)
+}
+
+// Holds returns the holds that the copies obey at present.
+func (h *Host) Holds() holds.Set {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.holds
+}
+
+// SetHolds tells the copies of the holds, if they have changed.
+func (h *Host) SetHolds(set holds.Set) {
+	if set.Equal(h.Holds()) {
+		return
+	}
+	h.mu.Lock()
+	h.holds = set
+	h.mu.Unlock()
+	h.cfg.Rings.Announce(evSettings{})
+}
+
+// FollowFlags tells the copies when a flag is enabled that changes what their arguments mean.
+func (h *Host) FollowFlags(s *state.State) {
+	if s.FeatureEnabled(state.FeatureRelease8) && !h.release8.Swap(true) {
+		h.cfg.Rings.Announce(evSettings{})
+		if h.cfg.GiveBack != nil {
+			h.cfg.GiveBack() // sets from before the flag have waited for it
+		}
+	}
+}
+
+// QueueChanged brings this node's copy of a queue in line with its record, and makes one if the record has a place for it.
+func (h *Host) QueueChanged(q *state.Queue) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.assign(q)
+}
+
+// assign is QueueChanged with mu held.
+func (h *Host) assign(q *state.Queue) {
+	if c := h.copyFor(q); c != nil {
+		c.newest = q
+		c.post(evAssign{q})
+	}
+}
+
+// copyFor finds this node's copy of a queue, or makes it; nil if there is to be none. mu is held.
+func (h *Host) copyFor(q *state.Queue) *queueCopy {
+	id := backingqueue.ID(q.ID)
+	if c := h.copies[id]; c != nil {
+		return c
+	}
+	m, ok := q.Member(h.cfg.Self.Name)
+	if !ok || m.Incarnation != h.cfg.Self.Incarnation || m.State == state.MemberAway || h.ended {
+		return nil
+	}
+	c := newCopy(h, q)
+	h.copies[id] = c
+	c.post(evNodes{up: h.up})
+	return c
+}
+
+// QueueDeleted deletes this node's copy of a queue.
+func (h *Host) QueueDeleted(id backingqueue.ID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if c := h.copies[id]; c != nil {
+		c.newest = nil
+		c.post(evDeleted{})
+	}
+}
+
+// forget removes a copy that has deleted itself. A record that the copy had not handled yet may give this node a place again, and
+// a new copy is then made for it.
+func (h *Host) forget(c *queueCopy) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.copies[c.id] == c {
+		delete(h.copies, c.id)
+		if c.newest != nil {
+			h.assign(c.newest)
+		}
+	}
+}
+
+// Deliver hands a message of the clients' side of a node to the queue's process here. It is dropped if there is no copy: the sender
+// learns who is master from the metadata, and sends it again.
+func (h *Host) Deliver(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
+	if c := h.copy(id); c != nil {
+		if showsUse(m) {
+			c.actor.Busy()
+		}
+		c.post(evMessage{from, m})
+	}
+}
+
+// showsUse says whether a message comes from publishers or consumers. Every node greets every new master, whether it has any or not.
+func showsUse(m protocol.Message) bool {
+	switch m := m.(type) {
+	case *protocol.Publish, *protocol.Ack:
+		return true
+	case *protocol.Attach:
+		return len(m.Origins)+len(m.Consumers) > 0
+	}
+	return false
+}
+
+// LetterAnswered says what became of a dead letter that the clients' side published to target (deadletter.Targets).
+func (h *Host) LetterAnswered(target backingqueue.ID, letter backingqueue.OriginID, code protocol.Code) {
+	if c := h.copy(backingqueue.ID(letter.Incarnation)); c != nil {
+		c.do(func() error { return c.letters.answered(target, letter, code) })
+	}
+}
+
+// LinkUp tells all copies that a link to another node has begun. The calls of LinkUp and LinkDown must keep their order.
+func (h *Host) LinkUp(node protocol.NodeID) { h.cfg.Rings.Announce(evLinkUp{node}) }
+
+// LinkDown says that what was under way to and from the node is lost.
+func (h *Host) LinkDown(node protocol.NodeID) {
+	h.syncParts.forget(node)
+	h.cfg.Rings.Announce(evLinkDown{node})
+}
+
+// LinkRoom says that the link which carries a queue's messages to the clients on a node was full, and takes room bytes again.
+func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {
+	if c := h.copy(queue); c != nil {
+		c.do(func() error {
+			c.permits.noteLink(node, room)
+			c.process.Room(node, room)
+			return nil
+		})
+	}
+}
+
+// SyncRoom says that the link to a node has room again for a queue's synchronisation.
+func (h *Host) SyncRoom(node protocol.NodeID, queue backingqueue.ID) {
+	if c := h.copy(queue); c != nil {
+		c.do(func() error {
+			delete(c.transfers.full, node)
+			return nil
+		})
+	}
+}
+
+// copy is this node's copy of a queue, nil if there is none.
+func (h *Host) copy(id backingqueue.ID) *queueCopy {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.copies[id]
+}
+
+func (h *Host) all() []*queueCopy {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return slices.Collect(maps.Values(h.copies))
+}
+
+// propose has a command about a queue executed. A refusal is an error, too.
+func (h *Host) propose(ctx context.Context, cmd state.Command) error {
+	r, err := h.cfg.Metadata.Propose(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	return r.Refusal()
+}

@@ -1,0 +1,179 @@
+package queuehost
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/mirror"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// leases says whether this node's copy may act as master now: whether it may begin (awaitGrants), and go on (held).
+type leases struct {
+	c    *queueCopy
+	need *mastership.Leases
+
+	batch, good bool // within the end of a batch the answer is that of the last check
+
+	granted uint64     // the newest view whose grants were asked for
+	asking  *clearance // nil: it was answered
+}
+
+func (l *leases) init(c *queueCopy) {
+	l.c, l.need = c, mastership.NewLeases(c.host.cfg.Self.Name, c.q)
+}
+
+// held says whether this node holds every lease that the master needs.
+func (l *leases) held() bool {
+	if l.batch {
+		return l.good
+	}
+	return l.check()
+}
+
+// check reads the clock, and reports whether the master holds all its leases and its node's metadata are up to date. The second
+// condition stops a master without mirrors, which needs no lease. With outdated metadata it would drop messages by policies that
+// were cleared, and dead letters for want of bindings that exist.
+func (l *leases) check() bool {
+	known := l.c.host.cfg.Leases
+	until := l.need.Until(known.HeldUntil)
+	behind := l.c.host.cfg.Behind
+	l.good = known.Now() < until && (behind == nil || !behind())
+	return l.good
+}
+
+// beginBatch checks the leases once, and has held give that answer until endBatch.
+func (l *leases) beginBatch() {
+	l.check()
+	l.batch = true
+}
+
+func (l *leases) endBatch() { l.batch = false }
+
+// awaitGrants asks every member of the view whether a grant of its own is left to a node that was declared down unfenced, and tells
+// the replica when none is. It does nothing if it was asked for this view.
+func (l *leases) awaitGrants() {
+	c, q := l.c, l.c.q
+	if l.granted >= q.ViewVersion {
+		return
+	}
+	l.granted = q.ViewVersion
+	l.asking = c.host.clears.await(c, l.asking)
+}
+
+// cleared takes the answer to awaitGrants.
+func (l *leases) cleared(a *clearance) error {
+	c := l.c
+	if l.asking == a {
+		l.asking = nil
+	}
+	if c.replica == nil {
+		return nil
+	}
+	return c.replica.GrantsClear(a.view)
+}
+
+// admit handles a mirror's offer to enter the view, and proposes MirrorReady if the mirror may enter. From then on this master
+// needs the mirror's lease, because the mirror may be in the view before this node hears of it. The error says why the mirror may
+// not enter yet.
+func (l *leases) admit(from protocol.NodeID) error {
+	c := l.c
+	if !c.acting() {
+		return c.wrap(errNotMaster)
+	}
+	known := c.host.cfg.Leases
+	c.stall.ring.Recall(time.Now(), c.q)
+	propose, err := l.need.Admit(c.q, mastership.Candidate{
+		Node: from, KeptOut: c.stall.ring.KeptOut(time.Now(), from) || c.host.suspects.keepOut(c.q, from.Name),
+		Leased: known.Now() < known.HeldUntil(from.Name, from.Incarnation),
+	})
+	if err != nil {
+		return c.wrap(err)
+	}
+	if !propose {
+		return nil
+	}
+	cmd := &state.MirrorReady{Queue: uint64(c.id), Node: from.Name, Incarnation: from.Incarnation}
+	c.submit(cmd, func(err error) {
+		if err == nil {
+			return
+		}
+		var refused *state.Error
+		note := l.need.Unanswered
+		if errors.As(err, &refused) {
+			note = l.need.Dismiss
+		}
+		c.do(func() error {
+			note(from)
+			return nil
+		})
+		if unlessStale(err) != nil {
+			c.log.Warn("could not add a mirror to the view", "error", err)
+		}
+	})
+	return nil
+}
+
+// wakesPerPause is how many masters that miss a lease are woken every leasePause. More are woken less often.
+const wakesPerPause = 200
+
+// expiredLeases wakes the masters that could not deliver or confirm for want of a lease, so that they check again.
+type expiredLeases struct {
+	host *Host
+
+	mu       sync.Mutex
+	copies   map[*queueCopy]bool
+	watching bool // watch runs
+}
+
+// add has a master woken after the next pause, and starts watch unless it runs.
+func (e *expiredLeases) add(c *queueCopy) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.copies == nil {
+		e.copies = map[*queueCopy]bool{}
+	}
+	e.copies[c] = true
+	if !e.watching {
+		e.watching = true
+		e.host.tasks.Go(e.watch)
+	}
+}
+
+// watch wakes the masters that were added, after each pause. A master that still lacks a lease adds itself again. watch returns
+// when no master is left.
+func (e *expiredLeases) watch() {
+	for pause := leasePause; ; {
+		if !retry.Sleep(e.host.ctx, pause) {
+			return
+		}
+		e.mu.Lock()
+		copies := e.copies
+		e.copies = nil
+		e.watching = len(copies) > 0
+		e.mu.Unlock()
+		if len(copies) == 0 {
+			return
+		}
+		for c := range copies {
+			c.post(evFlush{})
+		}
+		pause = leasePause * time.Duration(1+len(copies)/wakesPerPause)
+	}
+}
+
+// noteOutage is called in each batch, with whether the master holds its leases. It restarts the queue's x-expires time after a
+// lack of leases or a pause of the node, in which no client could use the queue.
+func (c *queueCopy) noteOutage(leased bool) {
+	switch {
+	case leased && c.unleased:
+		c.process.NoteOutage(c.host.cfg.Clock.Time())
+	case leased && c.host.cfg.PauseEnded != nil:
+		c.process.NoteOutage(c.host.cfg.PauseEnded())
+	}
+	c.unleased = !leased && c.replica.Role() == mirror.Master
+}

@@ -1,0 +1,121 @@
+package queuehost
+
+import (
+	"bytes"
+	"context"
+	"strings"
+
+	"warren/dataplane/exchange"
+	"warren/dataplane/message"
+	"warren/dataplane/queue"
+	"warren/metadata/base/clock"
+	"warren/metadata/state"
+)
+
+const callLookup = "table.lookup"
+
+// maxSessionRows bounds the table of sessions of one virtual host.
+const maxSessionRows = 2_000_000
+
+// LookupRequest asks for the rows of a table whose keys begin with Prefix, from the key From on.
+type LookupRequest struct {
+	Queue  uint64 `msgpack:"q"`
+	Prefix string `msgpack:"p"`
+	From   string `msgpack:"f"`
+	// Pattern is a binding key that the keys match, and Part a text that they contain. Both are left out if they are empty.
+	Pattern string `msgpack:"m"`
+	Part    string `msgpack:"c"`
+	// Held asks for the messages of held rows, too.
+	Held bool `msgpack:"h"`
+	// NoBodies leaves the bodies out.
+	NoBodies bool `msgpack:"n"`
+	// Most is queue.Query.Most.
+	Most int64 `msgpack:"z,omitempty"`
+}
+
+// LookupAnswer is a queue.Page on the wire.
+type LookupAnswer struct {
+	Rows    []Row  `msgpack:"r"`
+	Next    string `msgpack:"n"`
+	More    bool   `msgpack:"m"`
+	Leaving bool   `msgpack:"l"`
+	Needs   int64  `msgpack:"z,omitempty"`
+	// Leased: the master held its leases, so the page has every change that was confirmed.
+	Leased bool `msgpack:"s"`
+}
+
+// Row is a queue.Row on the wire. Size is that of the whole body.
+type Row struct {
+	Key        string     `msgpack:"k"`
+	Releasing  bool       `msgpack:"g"`
+	Exchange   string     `msgpack:"x"`
+	RoutingKey string     `msgpack:"r"`
+	Properties []byte     `msgpack:"h"`
+	Body       []byte     `msgpack:"b"`
+	Size       int        `msgpack:"z"`
+	Persistent bool       `msgpack:"p"`
+	Expiry     clock.Even `msgpack:"e"`
+}
+
+// Message is the row's message.
+func (r *Row) Message() message.Message {
+	return message.Message{
+		Exchange: r.Exchange, RoutingKey: r.RoutingKey, Properties: r.Properties, Body: r.Body, Persistent: r.Persistent, Expiry: r.Expiry,
+	}
+}
+
+// Lookup reads rows of a table whose master is on a node.
+func (r Remote) Lookup(ctx context.Context, node string, q LookupRequest) (a LookupAnswer, err error) {
+	err = r.ask(ctx, node, callLookup, &q, &a)
+	return a, err
+}
+
+func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, error) {
+	c, err := s.copy(r.Queue)
+	if err != nil {
+		return LookupAnswer{}, err
+	}
+	return ask(ctx, c, func() (LookupAnswer, error) {
+		a, err := lookup(c.process, r)
+		a.Leased = c.acting() && c.leases.held()
+		return a, err
+	})
+}
+
+// lookup reads one page of a table's rows. It is called by the actor, and copies all bytes, since the answer outlives the event.
+func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
+	page, err := p.Lookup(queue.Query{Prefix: r.Prefix, From: r.From, Most: r.Most, Match: func(key string, held bool) (bool, bool) {
+		return strings.Contains(key, r.Part) && (r.Pattern == "" || exchange.Matches(r.Pattern, key)), r.Held || !held
+	}})
+	a := LookupAnswer{Next: page.Next, More: page.More, Leaving: page.Leaving, Needs: page.Needs}
+	for _, found := range page.Rows {
+		m := &found.Message
+		row := Row{
+			Key: found.Key, Releasing: found.Releasing, Exchange: m.Exchange, RoutingKey: m.RoutingKey,
+			Properties: bytes.Clone(m.Properties), Size: len(m.Body), Persistent: m.Persistent, Expiry: m.Expiry,
+		}
+		if !r.NoBodies {
+			row.Body = bytes.Clone(m.Body)
+		}
+		a.Rows = append(a.Rows, row)
+	}
+	return a, err
+}
+
+// limitTable gives a table the limits of this node's configuration.
+func (h *Host) limitTable(name string, s *queue.Settings) {
+	if name != state.RetainedTable {
+		s.MaxLength = queue.Limit{Set: true, Value: maxSessionRows}
+		s.Respite = h.cfg.WillGrace.Milliseconds()
+		return
+	}
+	s.MaxLength = queue.Limit{Set: true, Value: h.cfg.RetainedLimit}
+	s.MaxBytes = queue.Limit{Set: true, Value: h.cfg.RetainedBytes}
+}
+
+// noteService tells a table whether clients can use it.
+func (c *queueCopy) noteService(leased bool) {
+	if c.q.IsTable() {
+		c.process.NoteService(leased)
+	}
+}

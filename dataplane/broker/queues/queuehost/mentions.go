@@ -1,0 +1,81 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"strings"
+	"time"
+
+	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/link"
+	"warren/dataplane/queue"
+	"warren/metadata/state"
+)
+
+// While the master of the table of sessions is silent, a synchronised mirror can still tell that a client has no rows:
+// it has every confirmed change. It has no index, so it reads them all.
+
+const callMentions = "table.mentions"
+
+const (
+	// maxScanned is the size of the largest table that a mirror reads for this.
+	maxScanned = 20_000
+	// scanKept is for how long a scan is only extended. So long, it names clients whose rows have gone.
+	scanKept = 5 * time.Second
+)
+
+type mentionRequest struct {
+	Queue    uint64 `msgpack:"q"`
+	ClientID string `msgpack:"c"`
+}
+
+// scan is what a mirror has read of the table, in one view.
+type scan struct {
+	view    uint64
+	began   time.Time
+	next    uint64 // position
+	seed    maphash.Seed
+	clients map[uint64]struct{} // by hash
+}
+
+var errNoScan = errors.New("this copy of the table is not a synchronised mirror, or is too large to be read")
+
+// Mentions asks a mirror of the table of sessions whether any of its changes may be about a client.
+func (r Remote) Mentions(ctx context.Context, node string, table uint64, clientID string) (bool, error) {
+	return link.Ask[bool](ctx, r.Caller, node, callMentions, mentionRequest{table, clientID})
+}
+
+func (s Server) mentions(ctx context.Context, r mentionRequest) (bool, error) {
+	c, err := s.copy(r.Queue)
+	if err != nil {
+		return false, err
+	}
+	return ask(ctx, c, func() (bool, error) { return c.mentions(r.ClientID) })
+}
+
+// mentions reports whether this synchronised copy of the table of sessions may have a row of the client. It reads the messages
+// that it has not scanned yet, and keeps the hashes of their clients. So true may be wrong, but false is certain.
+func (c *queueCopy) mentions(clientID string) (bool, error) {
+	own, _ := c.q.Member(c.host.cfg.Self.Name)
+	if c.replica == nil || own.State != state.MemberUp || !own.Synchronised || !c.replica.Synchronised() ||
+		c.store.Stats().Messages > maxScanned {
+		return false, errNoScan
+	}
+	if c.scan == nil || c.scan.view != c.q.ViewVersion || time.Since(c.scan.began) > scanKept {
+		c.scan = &scan{view: c.q.ViewVersion, began: time.Now(), seed: maphash.MakeSeed(), clients: map[uint64]struct{}{}}
+	}
+	s := c.scan
+	for seq, more := c.store.Next(s.next); more; seq, more = c.store.Next(s.next) {
+		e, _, err := c.store.Get(seq)
+		if err != nil {
+			return false, fmt.Errorf("read the table of sessions: %w", err)
+		}
+		key, _ := tables.Sessions{}.Of(&e.Message)
+		client, _, _ := strings.Cut(key, queue.KeySeparator)
+		s.clients[maphash.String(s.seed, client)], s.next = struct{}{}, seq+1
+	}
+	_, found := s.clients[maphash.String(s.seed, clientID)]
+	return found, nil
+}

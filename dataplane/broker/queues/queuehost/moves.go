@@ -1,0 +1,295 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/mirror"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+var errMoving = errors.New("a move of its master is under way")
+
+// moves are the planned moves of a copy's master (docs/design/mirroring.md, Planned moves).
+type moves struct {
+	c          *queueCopy
+	pace       mastership.Moves
+	handover   handover
+	timeout    *time.Timer // of the move under way
+	later      *time.Timer // to look at the policy again
+	leftDiskAt time.Time   // when it last tried to leave a full disk
+
+	overdueIn uint64 // the epoch of the last move whose timeout was logged
+}
+
+// review starts a move if the policy wants the master on another node that has a synchronised mirror. It looks again later if an
+// earlier attempt has begun a pause. A queue that the move would delete stays.
+func (m *moves) review() {
+	c := m.c
+	if !c.acting() || m.handover.to != "" {
+		return
+	}
+	to, wait := m.pace.Due(time.Now(), c.q, c.host.takesMasters)
+	switch {
+	case to == "":
+	case wait > 0:
+		m.reviewLater(wait)
+	case c.endsWithMove():
+		c.log.Warn("the master is not moved to the node that the policy names: "+info.EndsWithMoveText, "peer", to, "epoch", c.q.Epoch)
+		m.reviewLater(0) // the attempt has begun a pause
+	default:
+		c.log.Info("moving the master to the node that the policy names", "peer", to, "epoch", c.q.Epoch)
+		if err := m.to(to); err != nil {
+			c.log.Warn("could not move the master", "peer", to, "epoch", c.q.Epoch, "error", err)
+		}
+	}
+}
+
+// reviewLater has review called in the actor after the wait, in place of an earlier such call.
+func (m *moves) reviewLater(wait time.Duration) {
+	again := func() {
+		m.c.do(func() error {
+			m.review()
+			return nil
+		})
+	}
+	if m.later != nil {
+		m.later.Stop()
+	}
+	if wait == 0 {
+		again()
+		return
+	}
+	m.later = time.AfterFunc(wait, again)
+}
+
+// to starts a planned move of the master to a node. It returns nil once the move is under way, and otherwise says why it cannot
+// begin.
+func (m *moves) to(node string) error {
+	c := m.c
+	switch {
+	case m.handover.to != "", c.replica != nil && c.replica.Role() == mirror.Ending:
+		return errMoving
+	case !c.acting():
+		return errNotMaster
+	}
+	if _, err := mastership.MoveTarget(c.q, node); err != nil {
+		return err
+	}
+	return m.begin(node)
+}
+
+// moveTimeout is how long a move may take to be committed. It allows for the way round the ring, and to the leader of the metadata
+// and back.
+func (h *Host) moveTimeout() time.Duration { return h.cfg.Peers.Timeout(mastership.MoveTimeout) }
+
+// handOver moves the master to the oldest synchronised mirror whose node takes masters; without one nothing happens.
+func (m *moves) handOver() error { return m.handOverTo("", m.c.host.takesMasters) }
+
+// handOverTo starts a move to the first synchronised mirror on a fit node that works. It tries the preferred node first, unless
+// the last move to that node was given up. Failures are logged, and the result is always nil.
+func (m *moves) handOverTo(preferred string, fit func(node string) bool) error {
+	c := m.c
+	if !c.acting() || m.handover.to != "" {
+		return nil
+	}
+	targets := mastership.MoveTargets(c.q, fit)
+	if i := slices.IndexFunc(targets, func(m state.Member) bool { return m.Node == preferred }); i > 0 {
+		targets[0], targets[i] = targets[i], targets[0]
+	}
+	if len(targets) > 1 && m.whyAbandoned() != "" && targets[0].Node == m.handover.abandonedTo {
+		targets = append(targets[1:], targets[0])
+	}
+	for _, target := range targets {
+		err := m.to(target.Node)
+		if err == nil {
+			break
+		}
+		c.log.Warn("could not hand the master over", "peer", target.Node, "epoch", c.q.Epoch, "error", err)
+	}
+	return nil
+}
+
+// fullDiskPause is how long a master that could not leave a full disk waits before it tries again.
+const fullDiskPause = 2 * time.Second
+
+// leaveFullDisk moves the master of MQTT's table of sessions away from a full disk. Other masters stay: they only hold up
+// publishers, whom the disk alarm blocks anyway. That table holds up consumers with QoS 2 and devices with a will, on all nodes.
+func (m *moves) leaveFullDisk() {
+	c := m.c
+	if c.q.Name != state.SessionTable || time.Since(m.leftDiskAt) < fullDiskPause || len(mastership.MoveTargets(c.q, c.host.takesMasters)) == 0 {
+		return
+	}
+	m.leftDiskAt = time.Now()
+	c.log.Warn("disk of the master's node is full; handing the master over", "epoch", c.q.Epoch)
+	c.do(m.handOver)
+}
+
+// timedOut takes a move back that was not committed in time, and tries again until the metadata have decided.
+func (m *moves) timedOut() error {
+	c := m.c
+	if c.replica == nil || c.replica.Role() != mirror.Ending || m.timeout == nil {
+		return nil
+	}
+	if m.overdueIn != c.q.Epoch {
+		m.overdueIn = c.q.Epoch
+		c.log.Warn("master transfer timed out; cancelling it", "epoch", c.q.Epoch)
+	}
+	c.replica.HandOverTimeout()
+	m.timeout.Reset(c.host.moveTimeout())
+	return nil
+}
+
+// end stops the timer of a move that has come to an end.
+func (m *moves) end() {
+	if m.c.replica.Role() != mirror.Ending && m.timeout != nil {
+		m.timeout.Stop()
+		m.timeout = nil
+	}
+}
+
+// movesAtOnce is how many masters a node hands over at a time. A move stops its queue, and is taken back if it takes too long.
+const movesAtOnce = 512
+
+// handOverPoll is how often a node looks whether its masters have moved.
+const handOverPoll = 10 * time.Millisecond
+
+// HandOverMasters is for a node that stops. It moves every master that has a synchronised mirror elsewhere, those in use first. It returns
+// when all have moved, or with how many have not when ctx ends. Unless ctx was cancelled, it then stops the deliveries of all masters
+// that stay, and waits for those with automatic acknowledgement.
+func (h *Host) HandOverMasters(ctx context.Context) (left int) {
+	left = h.handOver(ctx, departure{fit: h.takesMasters})
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return left
+	}
+	for _, c := range h.stopDeliveries() {
+		q := c.record.Load()
+		h.cfg.Log.Error("the node stops although deliveries with automatic acknowledgement are still under way; their messages may be lost",
+			"queue", q.Name, "vhost", q.Vhost)
+	}
+	if left > 0 { // postponed moves have gone on, and need a moment for their commits
+		ctx, cancel := context.WithTimeout(h.ctx, h.moveTimeout())
+		defer cancel()
+		left = h.handOver(ctx, departure{fit: h.takesMasters})
+	}
+	return left
+}
+
+// SpreadMasters is HandOverMasters for a drain: the masters go to the nodes that have the fewest. A queue that its move would delete stays.
+func (h *Host) SpreadMasters(ctx context.Context) (left int) {
+	return h.spreadMasters(ctx, h.takesMasters)
+}
+
+// spreadMasters hands the masters to those of the fit nodes that have the fewest. A queue that its move would delete stays.
+func (h *Host) spreadMasters(ctx context.Context, fit func(node string) bool) (left int) {
+	var queues []*state.Queue
+	h.cfg.Metadata.View(func(s *state.State) { queues = s.Queues() })
+	return h.handOver(ctx, departure{fit: fit, heirs: mastership.Heirs(queues, h.cfg.Self.Name, fit), keepIntact: true})
+}
+
+// departure says how the masters leave this node.
+type departure struct {
+	fit        func(node string) bool // whether a node may get masters
+	heirs      map[uint64]string      // the nodes that each attempt tries first, by the queue's ID
+	keepIntact bool                   // the queues that a move would delete stay
+}
+
+// handOver moves this node's masters away, at most movesAtOnce at a time, and tries again those whose moves fall through. It
+// returns when no movable master is left, or when ctx ends. left is then how many have stayed.
+func (h *Host) handOver(ctx context.Context, d departure) (left int) {
+	var passedOver sync.Map // of *queueCopy
+	stays := func(c *queueCopy) bool {
+		_, passed := passedOver.Load(c)
+		return passed
+	}
+	tick := time.NewTicker(handOverPoll)
+	defer tick.Stop()
+	var todo []*queueCopy
+	for moving := map[*queueCopy]time.Time{}; ; {
+		overdue := 2 * h.moveTimeout()
+		maps.DeleteFunc(moving, func(c *queueCopy, since time.Time) bool {
+			return !h.movable(c, d.fit) || stays(c) || time.Since(since) >= overdue // one whose move fell through comes again
+		})
+		if len(todo)+len(moving) == 0 {
+			todo = slices.DeleteFunc(h.movableCopies(d.fit), stays)
+			if len(todo) == 0 {
+				return 0
+			}
+		}
+		for ; len(todo) > 0 && len(moving) < movesAtOnce; todo = todo[1:] {
+			c, heir := todo[0], d.heirs[uint64(todo[0].id)]
+			moving[c] = time.Now()
+			c.do(func() error {
+				if !d.keepIntact || !c.endsWithMove() {
+					return c.moves.handOverTo(heir, d.fit)
+				}
+				c.log.Warn("the master stays on this node: "+info.EndsWithMoveText, "epoch", c.q.Epoch)
+				passedOver.Store(c, true)
+				return nil
+			})
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return len(h.movableCopies(d.fit))
+		}
+	}
+}
+
+// stopDeliveries stops the deliveries of all masters on this node for good. It waits until those with automatic acknowledgement have
+// arrived, since the end of the node would lose them, and returns the masters for which it has waited in vain.
+func (h *Host) stopDeliveries() (atRisk []*queueCopy) {
+	masters := slices.DeleteFunc(h.all(), func(c *queueCopy) bool { return !c.master.Load() })
+	for _, c := range masters {
+		c.moves.handover.atRisk.Store(true) // until the actor knows better
+		c.do(func() error {
+			c.moves.handover.final = true
+			return nil
+		})
+	}
+	ctx, cancel := context.WithTimeout(h.ctx, receiptTimeout)
+	defer cancel()
+	for {
+		masters = slices.DeleteFunc(masters, func(c *queueCopy) bool { return !c.master.Load() || !c.moves.handover.atRisk.Load() })
+		if len(masters) == 0 || !retry.Sleep(ctx, handOverPoll) {
+			return masters
+		}
+	}
+}
+
+// movableCopies are the masters here that a synchronised mirror on a fit node could take, those in use first.
+func (h *Host) movableCopies(fit func(node string) bool) []*queueCopy {
+	var busy, idle []*queueCopy
+	for _, c := range h.all() {
+		switch {
+		case !h.movable(c, fit):
+		case c.actor.IsBusy():
+			busy = append(busy, c)
+		default:
+			idle = append(idle, c)
+		}
+	}
+	return append(busy, idle...)
+}
+
+// movable reports whether c is a master whose newest record has a synchronised mirror on a fit node.
+func (h *Host) movable(c *queueCopy, fit func(node string) bool) bool {
+	if !c.master.Load() {
+		return false
+	}
+	q, ok := h.queue(uint64(c.id))
+	return ok && q.Master == h.cfg.Self.Name && len(mastership.MoveTargets(q, fit)) > 0
+}
+
+// queue finds a queue's newest record.
+func (h *Host) queue(id uint64) (q *state.Queue, ok bool) {
+	h.cfg.Metadata.View(func(s *state.State) { q, ok = s.QueueByID(id) })
+	return q, ok
+}

@@ -1,0 +1,188 @@
+package queuehost
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/link"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/base/retry"
+)
+
+// callOffers offers copies to their masters' node. The answer names queues that clients use at the master's node.
+const callOffers = "mirror.offers"
+
+const (
+	// offersAtOnce is how many copies one call offers. The next call follows when the master's node has dealt with them, which makes
+	// mirrors join at the pace at which their masters take them.
+	offersAtOnce = 256
+	// Copies that are not in their views yet are offered again after a pause that grows from offerMin to offerMax.
+	offerMin = 50 * time.Millisecond
+	offerMax = 2 * time.Second
+)
+
+// offers tells the nodes of masters which copies here are open and wait to enter their views.
+type offers struct {
+	host *Host
+
+	mu sync.Mutex
+	to map[string]*offerList // by the masters' node; each has a goroutine
+}
+
+// offerList holds the copies that are offered to the masters on one node. open are all that wait to enter their views, and added
+// wakes the list's goroutine.
+type offerList struct {
+	open       map[*queueCopy]bool
+	busy, idle []*queueCopy // are offered next; some may not be open any more
+	added      chan struct{}
+}
+
+// add has a copy offered to its master's node, again and again, until remove is called.
+func (o *offers) add(master string, c *queueCopy) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	l := o.to[master]
+	if l == nil {
+		l = &offerList{open: map[*queueCopy]bool{}, added: make(chan struct{}, 1)}
+		o.to[master] = l
+		o.host.tasks.Go(func() { o.run(master, l) })
+	}
+	l.open[c] = true
+	l.push(c)
+	select {
+	case l.added <- struct{}{}:
+	default:
+	}
+}
+
+// push queues a copy for the next offers. Copies that clients use go first.
+func (l *offerList) push(c *queueCopy) {
+	if c.actor.IsBusy() {
+		l.busy = append(l.busy, c)
+	} else {
+		l.idle = append(l.idle, c)
+	}
+}
+
+func (o *offers) remove(master string, c *queueCopy) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if l := o.to[master]; l != nil {
+		delete(l.open, c)
+	}
+}
+
+// run offers the list's copies to one node until all have entered their views. When all were offered, it repeats the offers after
+// a pause that grows.
+func (o *offers) run(master string, l *offerList) {
+	ctx := o.host.ctx
+	for pause, again := offerMin, time.Now().Add(offerMin); ctx.Err() == nil; {
+		ids, ended := o.take(master, l)
+		switch {
+		case ended:
+			return
+		case len(ids) > 0:
+			o.hurry(l, o.call(master, ids))
+			continue
+		}
+		select {
+		case <-l.added:
+			pause = offerMin
+			if time.Until(again) > pause {
+				again = time.Now().Add(pause)
+			}
+		case <-time.After(time.Until(again)):
+			// Each offer wakes the queue at its master: many are repeated less often.
+			pause = max(retry.Backoff{Max: offerMax}.After(pause), time.Duration(o.repeat(l)/offersAtOnce)*offerMin)
+			again = time.Now().Add(pause)
+		case <-ctx.Done():
+		}
+	}
+}
+
+// take returns the queues to offer next. ended: no copy is left, and the list is dropped.
+func (o *offers) take(master string, l *offerList) (ids []uint64, ended bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(l.open) == 0 {
+		delete(o.to, master)
+		return nil, true
+	}
+	for _, next := range []*[]*queueCopy{&l.busy, &l.idle} {
+		for ; len(*next) > 0 && len(ids) < offersAtOnce; *next = (*next)[1:] {
+			if c := (*next)[0]; l.open[c] {
+				ids = append(ids, uint64(c.id))
+			}
+		}
+	}
+	return ids, false
+}
+
+// repeat has all open copies offered again, and returns how many those are.
+func (o *offers) repeat(l *offerList) int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for c := range maps.Keys(l.open) {
+		l.push(c)
+	}
+	return len(l.open)
+}
+
+// hurry puts the copies of the queues that clients use at the master's node ahead of the idle ones.
+func (o *offers) hurry(l *offerList, used []uint64) {
+	hurried := o.host.hurry(used)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	l.busy = append(l.busy, slices.DeleteFunc(hurried, func(c *queueCopy) bool { return !l.open[c] })...)
+}
+
+// call offers copies to their masters on one node, and returns the queues that clients use there. A failure is only logged, since
+// run repeats the offers.
+func (o *offers) call(master string, ids []uint64) (used []uint64) {
+	h := o.host
+	ctx, cancel := context.WithTimeout(h.ctx, callTimeout)
+	defer cancel()
+	err := Remote{Caller: h.cfg.Peers}.ask(ctx, master, callOffers, ids, &used)
+	if err != nil && h.ctx.Err() == nil {
+		h.cfg.Log.Debug("could not offer copies to their masters", "peer", master, "copies", len(ids), "error", err)
+	}
+	return used
+}
+
+// offers answers callOffers. It has each master here consider the caller's copy, and waits until all have done so. The answer
+// names queues that clients use here.
+func (s Server) offers(ctx context.Context, from link.PeerID, body []byte) ([]byte, error) {
+	ids, err := questionedQueues(body)
+	if err != nil {
+		return nil, err
+	}
+	h := s.Host()
+	if h == nil {
+		return nil, errNoCopy
+	}
+	node, done, posted := protocol.NodeID{Name: from.Node, Incarnation: from.Incarnation}, make(chan struct{}, len(ids)), 0
+	for _, id := range ids {
+		c, err := s.copy(id)
+		if err == nil && c.actor.PostAlways(step(func() error {
+			if err := c.leases.admit(node); err != nil {
+				c.log.Debug("mirror cannot enter the view yet", "peer", node.Name, "error", err)
+			}
+			done <- struct{}{}
+			return nil
+		})) == nil {
+			posted++
+		}
+	}
+	for range posted {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("take the offers of %s: %w", from.Node, ctx.Err())
+		}
+	}
+	return link.Marshal(h.watch.usedQueues(offersAtOnce))
+}

@@ -1,0 +1,61 @@
+package queuehost
+
+import (
+	"warren/dataplane/base/info"
+	"warren/dataplane/message/property"
+	"warren/dataplane/queue/ages"
+	"warren/metadata/base/clock"
+)
+
+// Now implements mirror.Calendar.
+func (e env) Now() clock.Even { return e.c.now }
+
+// oldest remembers what figures need of a queue's oldest message, which may have to be read from the disk.
+type oldest struct {
+	epoch, seq uint64
+	timestamp  int64
+	expires    bool
+	death      string // see info.Work
+}
+
+// describeOldest adds the age, the timestamp and other facts of the oldest message to the figures. seq is that message's position,
+// or 0 if the queue is empty. The message is read only when another one has become the oldest.
+func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
+	if seq == 0 {
+		return
+	}
+	arrival := c.replica.Arrivals().Of(seq, c.now)
+	f.OldestArrival, f.OldestAgeAtLeast = arrival.Since(), arrival.Vague()
+	*f = aged(*f, c.now)
+	if c.oldest.seq != seq || c.oldest.epoch != c.q.Epoch {
+		cursor := c.replica.Store().Cursor() // the consumers keep what they have read ahead
+		defer cursor.Release()
+		e, held, err := cursor.Get(seq)
+		if err != nil || !held { // the store reports damage by itself
+			return
+		}
+		p, _ := property.Decode(e.Message.Properties) // they were checked when the message was published
+		c.oldest = oldest{c.q.Epoch, seq, int64(p.Timestamp), e.Message.Expiry != 0, property.DeathElsewhere(p.Headers, c.q.Name)}
+	}
+	f.HeadTimestamp = c.oldest.timestamp
+	if f.Work != nil {
+		f.Work.Expiring, f.Work.Death = f.Work.Expiring && c.oldest.expires, c.oldest.death
+	}
+}
+
+// aged brings figures up to date in which nothing but the time has changed.
+func aged(f info.Figures, now clock.Even) info.Figures {
+	if f.OldestArrival != 0 {
+		f.OldestAge = ages.Seconds(f.OldestArrival, now)
+	}
+	if f.Work != nil && f.Work.Now != now {
+		f.Work = new(*f.Work)
+		f.Work.Now = now
+	}
+	return f
+}
+
+// calendar dates the queue's messages.
+func (c *queueCopy) calendar() clock.Calendar {
+	return c.host.cfg.Clock.Calendar().OfQueue(uint64(c.id))
+}

@@ -1,0 +1,205 @@
+package queuehost
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"warren/dataplane/base/memory"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+)
+
+// smallStep is how much room a queue takes at a time for small messages, in bytes.
+const smallStep = 64 << 10
+
+// The pools from which a master takes room.
+const (
+	forSmall = iota
+	forLarge
+	forForwarded
+	forHoards
+	forSync
+	purposes
+)
+
+// permits implements queue.Permits: it takes room from the node's memory pools before the master reads and delivers a message. The
+// room is kept only until the end of the actor's batch, by when this node's connections count what they were given. Room for a
+// large message to another node is kept until the link has taken the message. The actor owns permits, apart from the atomic
+// fields.
+type permits struct {
+	c      *queueCopy
+	room   [purposes]reservation
+	links  map[protocol.NodeID]forwarded
+	closed atomic.Bool
+}
+
+// reservation is what a copy has of one pool, in bytes.
+type reservation struct {
+	taken, spent int64
+	ticket       *memory.Ticket // not nil while it waits
+	granted      atomic.Int64   // for the ticket
+}
+
+// forwarded is the large deliveries that a link has not taken yet.
+type forwarded struct {
+	bytes int64
+	full  bool // Host.LinkRoom follows, or the link's end
+}
+
+func (p *permits) pool(purpose int) *memory.Pool {
+	pools := &p.c.host.cfg.Pools
+	return [...]*memory.Pool{
+		forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded, forHoards: pools.Brake.Pool, forSync: pools.Sync,
+	}[purpose]
+}
+
+// purposeOf returns the pool that a delivery to a node counts against. counted is false for a small message to another node, which
+// the link's own limit bounds.
+func (p *permits) purposeOf(to protocol.NodeID, body int64) (purpose int, counted bool) {
+	switch local, large := to.Name == p.c.host.cfg.Self.Name, memory.IsLarge(body); {
+	case !local:
+		return forForwarded, large
+	case large:
+		return forLarge, true
+	}
+	return forSmall, true
+}
+
+// Room implements queue.Permits. It reports whether there is memory for a delivery of that size to a node. If not, the copy is
+// woken when there may be.
+func (p *permits) Room(to protocol.NodeID, body int64) bool {
+	purpose, counted := p.purposeOf(to, body)
+	shortage := memory.NoSmall
+	if memory.IsLarge(body) {
+		shortage = memory.NoLarge
+	}
+	if purpose == forForwarded && p.held(to, shortage) {
+		return false
+	}
+	return !counted || p.reserve(purpose, max(body, smallStep))
+}
+
+// MayHoard implements queue.Permits. It reports whether a consumer on a node may be given even more unacknowledged messages. Both
+// that node and the master's keep something about each delivery, so neither may be short of that memory.
+func (p *permits) MayHoard(to protocol.NodeID) bool {
+	return !p.held(to, memory.NoHoards) && (!p.pool(forHoards).Full() || p.reserve(forHoards, 1))
+}
+
+// held reports whether a node has asked for deliveries to be held back because of that shortage.
+func (p *permits) held(by protocol.NodeID, s memory.Shortage) bool {
+	held := p.c.host.cfg.Held
+	return held != nil && held(by.Name, p.c.id, s)
+}
+
+// reserve reports whether the copy has unspent room of a pool, and takes that many bytes if it has none. If the pool is full, the
+// copy queues for the bytes, is woken when they are granted, and reserve reports false.
+func (p *permits) reserve(purpose int, bytes int64) bool {
+	r := &p.room[purpose]
+	if r.taken > r.spent || r.ticket != nil && r.collect() {
+		return true
+	}
+	if r.ticket != nil {
+		return false
+	}
+	pool := p.pool(purpose)
+	if pool.TryTake(bytes) {
+		r.taken += bytes
+		return true
+	}
+	r.ticket = pool.Enqueue(bytes, queueName(p.c.q.Vhost, p.c.q.Name), func() {
+		r.granted.Store(bytes)
+		if p.closed.Load() {
+			pool.Give(r.granted.Swap(0))
+			return
+		}
+		p.c.do(func() error {
+			r.collect()
+			return nil
+		})
+	})
+	return false
+}
+
+func queueName(vhost, name string) string {
+	return fmt.Sprintf("queue '%s' in vhost '%s'", name, vhost)
+}
+
+// collect takes the room that was granted, if any.
+func (r *reservation) collect() bool {
+	bytes := r.granted.Swap(0)
+	if bytes > 0 {
+		r.taken, r.ticket = r.taken+bytes, nil
+	}
+	return bytes > 0
+}
+
+// Spend implements queue.Permits. It counts a delivery of size bytes, and overdraws the pool if the reserved room is too small.
+// The room of a large message to another node passes to that node's link.
+func (p *permits) Spend(to protocol.NodeID, body, size int64) {
+	purpose, counted := p.purposeOf(to, body)
+	if !counted {
+		return
+	}
+	r := &p.room[purpose]
+	r.spent += size
+	if r.spent > r.taken {
+		p.pool(purpose).Add(r.spent - r.taken)
+		r.taken = r.spent
+	}
+	if purpose == forForwarded {
+		if p.links == nil {
+			p.links = map[protocol.NodeID]forwarded{}
+		}
+		r.taken, r.spent = r.taken-size, r.spent-size
+		p.links[to] = forwarded{p.links[to].bytes + size, p.links[to].full}
+	}
+}
+
+// noteLink takes how much room the link to a node has left for the queue.
+func (p *permits) noteLink(to protocol.NodeID, room int64) {
+	if f, ok := p.links[to]; ok {
+		p.links[to] = forwarded{f.bytes, room <= 0}
+	}
+}
+
+// forgetLink says that a link has ended or begun, so that nothing waits in it.
+func (p *permits) forgetLink(to protocol.NodeID) { p.noteLink(to, 1) }
+
+// endBatch gives back all room but that of messages that wait for a link.
+func (p *permits) endBatch() {
+	for purpose := range p.room {
+		if r := &p.room[purpose]; r.taken != 0 {
+			taken := r.taken
+			r.taken, r.spent = 0, 0
+			p.pool(purpose).Give(taken)
+		}
+	}
+	if len(p.links) == 0 {
+		return
+	}
+	for to, f := range p.links {
+		if !f.full || p.closed.Load() {
+			delete(p.links, to)
+			p.pool(forForwarded).Give(f.bytes)
+		}
+	}
+}
+
+// close gives back everything when the copy ends.
+func (p *permits) close() {
+	p.closed.Store(true)
+	for purpose := range p.room {
+		if r := &p.room[purpose]; r.ticket != nil && !r.ticket.Cancel() {
+			r.collect()
+		}
+		p.room[purpose].ticket = nil
+	}
+	p.endBatch()
+}
+
+// Resume says that Config.Held may have another answer for a queue now.
+func (h *Host) Resume(queue backingqueue.ID) {
+	if c := h.copy(queue); c != nil {
+		c.post(evFlush{})
+	}
+}

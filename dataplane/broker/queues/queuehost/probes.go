@@ -1,0 +1,265 @@
+package queuehost
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/link"
+	"warren/metadata/state"
+)
+
+// Frames with which masters find silent and slow mirrors. They are answered by the link's reader, so that they wait for no queue.
+const (
+	FrameProbe link.FrameKind = 48 // probe
+	FrameEcho  link.FrameKind = 49 // mastership.Echo
+)
+
+const (
+	// suspectAfter is how long an operation may be under way before the nodes of its ring are probed.
+	suspectAfter = 25 * time.Millisecond
+	// electAfter is for how much longer than a mirror the metadata's leader may be silent before another is elected.
+	electAfter = 250 * time.Millisecond
+	// maxNamed limits the queues and the nodes that a probe names.
+	maxNamed = 64
+)
+
+type probe struct {
+	Sent time.Duration `msgpack:"s"`
+	// About are nodes that do not answer the sender: the receiver probes them, too.
+	About []string `msgpack:"a"`
+	// Waiting are queues whose clients wait for the receiver's copy.
+	Waiting []uint64 `msgpack:"w"`
+	// Padding measures the link's rate. The probe follows one with Lead, which is not answered.
+	Padding []byte `msgpack:"p"`
+	Lead    bool   `msgpack:"l"`
+}
+
+// probes sends and answers the probes by which mastership.Pace finds silent and slow mirrors. It sends nothing while no client
+// waits for a ring.
+type probes struct {
+	host *Host
+
+	mu       sync.Mutex
+	pace     mastership.Pace
+	sampling map[string]time.Duration // nodes whose speed is wanted, and until when
+	leads    map[string]time.Duration // when the last probe with Lead came from each node
+	elected  time.Duration            // when an election was last asked for
+	sent     uint64                   // bytes that this node had sent at sentAt
+	sentAt   time.Duration
+	sendRate float64
+}
+
+func (p *probes) init(h *Host) {
+	p.host, p.sampling, p.leads = h, map[string]time.Duration{}, map[string]time.Duration{}
+}
+
+func (p *probes) forget(node string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pace.Forget(node)
+	delete(p.leads, node)
+}
+
+func (p *probes) send(node string, kind link.FrameKind, v any) {
+	if body, err := link.Marshal(v); err == nil {
+		_ = p.host.cfg.Peers.Send(node, kind, body) // without a link the node is silent
+	}
+}
+
+// tick is called every ProbeInterval with the masters that clients use. It probes the mirrors of each master that has waited for
+// suspectAfter, and has silent mirrors left out. late is by how much this tick is late, which shows this node's own load.
+func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
+	var stalled []*queueCopy
+	waiting := map[string][]uint64{}
+	for _, c := range used {
+		if since := time.Duration(c.stall.since.Load()); since == 0 || now-since < suspectAfter {
+			continue
+		}
+		stalled = append(stalled, c)
+		for _, m := range c.record.Load().Members {
+			if m.State == state.MemberUp && m.Node != p.host.cfg.Self.Name && len(waiting[m.Node]) < maxNamed {
+				waiting[m.Node] = append(waiting[m.Node], uint64(c.id))
+			}
+		}
+	}
+	leavesOut := len(stalled) > 0 && p.host.leavesOut()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pace.Delayed(now, late)
+	var quiet []string
+	for node := range waiting {
+		p.pace.Arrived(node, p.host.cfg.Peers.Received(node))
+		if p.pace.Silence(now, node) > 0 {
+			quiet = append(quiet, node)
+		}
+	}
+	for node, queues := range waiting {
+		if p.pace.Probe(now, node, mastership.ProbeInterval) {
+			p.send(node, FrameProbe, &probe{Sent: now, About: quiet, Waiting: queues})
+		}
+	}
+	p.sample(now)
+	if len(quiet) > 0 && leavesOut {
+		for _, c := range stalled {
+			p.judgeSilence(now, c, quiet)
+		}
+	}
+}
+
+// judgeSilence has a mirror of c left out if its node is among the quiet ones, has been silent for too long by the word of the
+// witnesses, and can be spared. If the silence goes on, it also asks for an election, in case that node leads the metadata. The
+// caller holds mu.
+func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
+	q := c.record.Load()
+	for _, node := range quiet {
+		// The answer of a distant node is late, and no reason to leave it out.
+		overdue := p.pace.Silence(now, node) - p.host.cfg.Peers.RoundTrip(node) - p.pace.SilenceLimit(now)
+		m, ok := q.Member(node)
+		if overdue < 0 || !ok || m.State != state.MemberUp || !q.CanSpare(node) || !p.pace.Silent(now, node, mastership.Witnesses(q, node)) {
+			continue
+		}
+		if !c.stall.leaving.Load() {
+			c.do(func() error { return c.stall.leaveOut(m, mastership.CauseSilent) })
+		}
+		if overdue >= electAfter && now-p.elected >= time.Second {
+			p.elected = now
+			p.host.tasks.Go(func() { p.host.cfg.ReplaceLeader(node) })
+		}
+	}
+}
+
+// sample probes the nodes whose speed is wanted, and measures this node's own disk and rate of sending. The caller holds mu.
+func (p *probes) sample(now time.Duration) {
+	maps.DeleteFunc(p.sampling, func(_ string, until time.Duration) bool { return now > until })
+	if len(p.sampling) == 0 {
+		return
+	}
+	p.pace.Wrote(now, p.host.cfg.Self.Name, p.host.diskWork())
+	for node := range p.sampling {
+		if p.pace.Probe(now, node, mastership.SampleInterval) {
+			p.send(node, FrameProbe, &probe{Sent: now})
+		}
+	}
+	if now-p.sentAt >= time.Second {
+		sent, _ := p.host.cfg.Peers.Traffic()
+		p.sent, p.sentAt, p.sendRate = sent, now, float64(sent-p.sent)/(now-p.sentAt).Seconds()
+	}
+}
+
+// slowMirror is called for a queue whose ring sets its pace, and has the speed of its mirrors sampled. If the slowness is lasting
+// and a mirror is to blame, it returns that mirror and the cause. Otherwise the cause is empty.
+func (p *probes) slowMirror(q *state.Queue, load mastership.Load, lasting bool) (state.Member, mastership.Cause) {
+	for _, m := range q.Members {
+		c, ok := mastership.Compare(q, m.Node, p.host.zoneOf)
+		if !ok || m.State != state.MemberUp {
+			continue
+		}
+		c.Load = load
+		if cause := p.judgeSpeed(c); cause != "" && lasting {
+			return m, cause
+		}
+	}
+	return state.Member{}, ""
+}
+
+// judgeSpeed keeps the nodes of a comparison being sampled, and returns why its mirror is slow, or "". If the rates of the links
+// are needed, it sends each node a pair of probes. The second is padded, and the time between their arrivals gives the rate.
+func (p *probes) judgeSpeed(c mastership.Comparison) mastership.Cause {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := p.host.age()
+	for _, node := range append([]string{c.Node}, c.DiskPeers...) {
+		if node != p.host.cfg.Self.Name {
+			p.sampling[node] = now + 2*watchInterval
+		}
+	}
+	c.SendRate = p.sendRate
+	cause, measure := p.pace.Slow(now, c)
+	if !measure {
+		return cause
+	}
+	for _, node := range append([]string{c.Node}, c.LinkPeers...) {
+		if size := p.pace.Padding(now, node); size > 0 {
+			padded, err := link.Marshal(&probe{Sent: now, Padding: make([]byte, size)})
+			p.send(node, FrameProbe, &probe{Lead: true})
+			if err == nil {
+				_ = p.host.cfg.Peers.Send(node, FrameProbe, padded)
+			}
+		}
+	}
+	return cause
+}
+
+// answer sends the echo of another node's probe. It gives priority to the queues for which that node waits, and probes the nodes
+// that it asks about, as a witness of their silence.
+func (p *probes) answer(from string, r probe) {
+	h := p.host
+	h.hurry(r.Waiting[:min(len(r.Waiting), maxNamed)])
+	about := slices.DeleteFunc(r.About[:min(len(r.About), maxNamed)], func(node string) bool {
+		return node == h.cfg.Self.Name || !h.knows(node)
+	})
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := h.age()
+	if r.Lead {
+		p.leads[from] = now
+		return
+	}
+	e := mastership.Echo{Sent: r.Sent, Disk: h.diskWork(), Silences: map[string]time.Duration{}}
+	_, e.Received = h.cfg.Peers.Traffic()
+	if len(r.Padding) > 0 {
+		e.Padding, e.Transfer = len(r.Padding), now-p.leads[from]
+	}
+	for _, node := range about {
+		p.pace.Arrived(node, h.cfg.Peers.Received(node))
+		if p.pace.Probe(now, node, mastership.ProbeInterval) {
+			p.send(node, FrameProbe, &probe{Sent: now})
+		}
+		e.Silences[node] = p.pace.Testify(now, node)
+	}
+	p.send(from, FrameEcho, &e)
+}
+
+func (p *probes) hear(from string, e mastership.Echo) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pace.Hear(p.host.age(), from, e)
+}
+
+// probeFrame makes the handler of a frame of probes.
+func probeFrame[T any](s Server, take func(*probes, string, T)) func(link.PeerID, []byte) {
+	return func(from link.PeerID, body []byte) {
+		var v T
+		if err := link.Unmarshal(body, &v); err != nil {
+			s.Log.Warn("cannot read a probe", "peer", from.Node, "error", err)
+		} else if h := s.Host(); h != nil {
+			take(&h.probes, from.Node, v)
+		}
+	}
+}
+
+// leavesOut says whether masters here may leave silent and slow mirrors out.
+func (h *Host) leavesOut() bool { return h.cfg.ReplaceLeader != nil }
+
+func (h *Host) diskWork() (w mastership.DiskWork) {
+	w.Commits, w.Bytes, w.Time = h.cfg.Store.Commits()
+	return w
+}
+
+func (h *Host) knows(node string) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.nodes[node] != nil
+}
+
+func (h *Host) zoneOf(node string) string {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if n := h.nodes[node]; n != nil {
+		return n.Zone
+	}
+	return ""
+}

@@ -1,0 +1,295 @@
+package queuehost
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/gm/driver"
+	"warren/dataplane/mirror"
+	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
+)
+
+func (c *queueCopy) readArguments(q *state.Queue) {
+	args, err := c.host.arguments.read(q.Arguments)
+	if err != nil {
+		c.log.Error("cannot read the queue's arguments; they have no effect", "error", err)
+	}
+	c.args = args
+}
+
+// configure gives the queue process the settings that follow from the queue's arguments, its policies, the holds and the feature
+// flags.
+func (c *queueCopy) configure() {
+	settings := declare.SettingsOf(c.q, c.args)
+	if c.q.IsTable() {
+		c.host.limitTable(c.q.Name, &settings.Settings)
+	}
+	bounded := (settings.MaxLength.Set || settings.MaxBytes.Set) && !state.IsHoldingQueue(c.q.Name)
+	if bounded || settings.Expires.Set || c.q.AutoDelete || c.q.DeclaredType() == state.Quorum { // a seal costs a quorum queue no attempt
+		settings.Held = c.host.Holds().Of(c.q)
+	}
+	c.letters.to = settings.DeadLetters
+	settings.CountDeliveries = settings.Retry.Attempts != nil || c.q.DeclaredType().ByMajority()
+	settings.Receipts = c.host.release8.Load()
+	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
+	settings.Dismissible = c.reserveIsDismissible()
+	if (settings.Paused || settings.Retry.Max > 0) && c.host.Holds().Empties(c.q) {
+		settings.Paused, settings.Retry = false, queue.Retry{Attempts: settings.Retry.Attempts}
+	}
+	c.process.Configure(settings.Settings)
+}
+
+// assign brings the copy in line with the queue's new record. A copy without a place is deleted. A copy that has left the view is
+// closed and opened again, and then tries to enter anew. For a member of the view, the replica gets the record, and a named master
+// starts to wait for the grants.
+func (c *queueCopy) assign(q *state.Queue) error {
+	c.unseen.Note(c.q, q)
+	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
+		c.sawEnd = c.q.Epoch
+	}
+	if !bytes.Equal(c.q.Arguments, q.Arguments) {
+		c.readArguments(q)
+	}
+	if q.Epoch == c.q.Epoch+1 {
+		c.predecessor = mirror.Predecessor{Node: c.q.Master, LastLossEpoch: c.q.LastLossEpoch}
+	} else if q.Epoch != c.q.Epoch {
+		c.predecessor = mirror.Predecessor{}
+	}
+	c.q = q
+	c.record.Store(q)
+	c.configure()
+	c.leases.need.Assign(q)
+	c.entry.stop()
+	self := c.host.cfg.Self
+	m, ok := q.Member(self.Name)
+	if !ok {
+		return c.leave()
+	}
+	c.salvage = false // a copy with a place is compared with the master's
+	if m.Incarnation != self.Incarnation || m.State == state.MemberAway {
+		return nil // the record is of an earlier or a later incarnation
+	}
+	if c.failure.on {
+		return nil // repair follows
+	}
+	if c.replica != nil && c.replica.Role() != mirror.Idle &&
+		(m.State == state.MemberJoining || c.replica.Self().JoinIndex != m.JoinIndex) {
+		if err := c.closeStore(); err != nil {
+			return err
+		}
+	}
+	if err := c.open(); err != nil {
+		return err
+	}
+	if m.State == state.MemberJoining {
+		return c.entry.start()
+	}
+	c.process.SetInSync(mastership.InSync(q))
+	if q.HadConsumers {
+		c.process.HadConsumers()
+	}
+	a := mastership.Assignment(q)
+	a.Sync, a.Absent = c.syncing.policy(q), c.sawEnd+1 != q.Epoch
+	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.release8.Load()
+	a.Predecessor = c.predecessor
+	a.Late, _ = q.LateCopy(self.Name)
+	c.reconsiderSecondCopy()
+	if err := c.replica.Assign(a); err != nil {
+		return err
+	}
+	if c.replica.Role() == mirror.Promoting {
+		c.leases.awaitGrants()
+	}
+	c.moves.end()
+	c.moves.review()
+	return nil
+}
+
+// nodesChanged tells the process which nodes are up, and forgets the leases, pauses and origins of an incarnation that is gone.
+func (c *queueCopy) nodesChanged(ev evNodes) error {
+	if err := c.process.SetNodes(ev.up); err != nil {
+		return err
+	}
+	c.reconsiderSecondCopy()
+	c.leases.need.Dismiss(ev.gone)
+	c.stall.ring.Forget(ev.gone)
+	if c.replica != nil && ev.gone.Name != "" {
+		return c.replica.NodeDown(ev.gone.Name, ev.gone.Incarnation)
+	}
+	return nil
+}
+
+// leave deletes this node's copy, because the record has no place for it. If the queue may lack some of its messages, the copy asks
+// for a place as a holder instead. Where the queue keeps no holders, those messages are set aside first.
+func (c *queueCopy) leave() error {
+	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
+	mayHoldLost := c.salvage || isLate || (c.replica != nil && c.replica.MayHoldLostMessages())
+	if mayHoldLost && c.q.KeepsHolders() && c.host.release8.Load() {
+		if asked, err := c.askForReadmission(); asked || err != nil {
+			return err
+		}
+	}
+	if late.Next > 0 {
+		if err := c.open(); err != nil {
+			return err
+		}
+		if err := c.replica.KeepEnd(late); err != nil {
+			return err
+		}
+	}
+	if c.salvage || isLate && late.Next == 0 {
+		if err := c.keepForSalvage(); err != nil {
+			return err // it is tried again
+		}
+		c.salvage = false
+	}
+	if err := c.open(); err != nil {
+		return err
+	}
+	return c.end(c.replica.Delete())
+}
+
+// deleted deletes this node's copy, because the queue was deleted.
+func (c *queueCopy) deleted() error {
+	c.failure.deleted = true
+	c.letters.abandon()
+	c.entry.stop()
+	if err := c.open(); err != nil {
+		return err
+	}
+	if err := c.end(c.replica.Assign(mirror.Assignment{Status: mirror.Deleted})); err != nil {
+		return err
+	}
+	c.host.cfg.Rings.Forget(c.q.ID)
+	return nil
+}
+
+// end gives back everything that a deleted copy has held, and closes its actor. err is the result of the deletion. If that has
+// failed, end only returns the error, and the repair tries again.
+func (c *queueCopy) end(err error) error {
+	if err != nil {
+		return err // it is tried again
+	}
+	c.failure.stop()
+	c.stall.watchAs(notWatched)
+	c.resign()
+	c.host.wakes.Set(c, 0)
+	c.master.Store(false)
+	c.replica = nil
+	c.countUsage()
+	c.transfers.reconcile()
+	c.permits.close()
+	c.host.forget(c)
+	c.actor.Close()
+	return nil
+}
+
+// resign ends the queue process's term.
+func (c *queueCopy) resign() {
+	c.process.Resign()
+	c.letters.forget()
+}
+
+// open opens the copy's store and makes its replica, unless the copy is open. If the replica's stored state cannot be read, the
+// messages are set aside, and the copy begins empty and damaged.
+func (c *queueCopy) open() error {
+	if c.replica != nil {
+		return nil
+	}
+	recovery, err := c.openStore()
+	if err != nil {
+		return err
+	}
+	if recovery.Damaged {
+		c.log.Error("copy lost messages on disk; if another copy has them, they are sent from there", "messages_lost", recovery.Lost,
+			"perhaps_more", recovery.More, "detail", recovery.Detail)
+	}
+	if c.replica, err = c.newReplica(recovery); err == nil {
+		return nil
+	}
+	// The messages may be whole, but not what tells where they belong, nor the account of earlier losses.
+	recovery = backingqueue.Recovery{Found: true, Damaged: true, More: true, Lost: uint64(c.store.Stats().Messages)}
+	c.log.Error("this node's copy of the queue cannot be read; it is set aside, and begins empty", "messages", recovery.Lost, "error", err)
+	if c.store, err = (env{c}).SetAside(mirror.Quarantine{Why: "its state cannot be read: " + err.Error()}); err != nil {
+		return err
+	}
+	c.replica, err = c.newReplica(recovery)
+	return err
+}
+
+func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error) {
+	self := c.host.cfg.Self
+	return mirror.New(mirror.Config{
+		Calendar: env{c},
+		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
+		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
+		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c}, Gate: &c.transfers, MayFill: c.transfers.mayFill,
+		Release8: c.host.release8.Load, Limits: &c.host.cfg.MirrorLimits,
+	})
+}
+
+// outdated says whether the node has run on another store since this copy was last in its queue's view.
+func (c *queueCopy) outdated() bool {
+	m, _ := c.q.Member(c.host.cfg.Self.Name)
+	return c.host.cfg.OutdatedBefore != nil && m.JoinIndex < c.host.cfg.OutdatedBefore()
+}
+
+// openStore opens the copy's store, and sets found and unwritten. An unwritten copy is reported to the replica as found, since it
+// lacks nothing.
+func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
+	opened, recovery, err := c.host.cfg.Store.Open(c.id, backingqueue.Options{
+		Durable: c.q.Durable, OnDurable: env{c}.onDurable, OnDamage: c.onDamage,
+	})
+	if err != nil {
+		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
+	}
+	// No persistent message is confirmed before it is on this disk. So a copy that was never written is whole, if the disk lost nothing.
+	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
+	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && blank(opened) && c.host.cfg.Store.CompleteSince(since) &&
+		!c.host.cfg.Store.WasSetAside(c.id) && !c.outdated()
+	recovery.Found = recovery.Found && !c.unwritten
+	c.store, c.found = c.tapped(opened), recovery.Found
+	recovery.Found = recovery.Found || c.unwritten
+	return recovery, nil
+}
+
+// blank says whether a copy has stored nothing, not even its first epoch.
+func blank(q backingqueue.Queue) bool { return len(q.Meta()) == 0 && q.Stats().NextSeq <= 1 }
+
+// closeStore ends the replica; its content stays on disk.
+func (c *queueCopy) closeStore() error {
+	c.resign()
+	r := c.replica
+	c.replica = nil
+	c.leases.granted = 0 // the answer is gone with the replica, and the next one may be master of the same view
+	c.transfers.reconcile()
+	if r == nil {
+		return nil
+	}
+	return r.Close()
+}
+
+// shut ends the copy with the incarnation; its content stays on disk.
+func (c *queueCopy) shut(ctx context.Context) error {
+	var closing error
+	err := c.actor.Do(ctx, func() {
+		c.entry.stop()
+		c.failure.stop()
+		c.stall.watchAs(notWatched)
+		c.failed = true
+		c.host.wakes.Set(c, 0)
+		c.permits.close()
+		closing = c.closeStore()
+	})
+	c.actor.Close()
+	if errors.Is(err, driver.ErrClosed) {
+		err = nil // it ended by itself
+	}
+	return errors.Join(err, closing)
+}

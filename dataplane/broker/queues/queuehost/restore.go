@@ -1,0 +1,263 @@
+package queuehost
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/dataplane/message"
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/queue"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/retry"
+)
+
+const (
+	// restorePoll is how often a restore first looks again whether its queue has room, or has reached the disks.
+	restorePoll = time.Millisecond
+	// restoreWait is how long one request waits for that before it tells its tool why.
+	restoreWait = 2 * time.Second
+	// restoreSteps of about restoreStep bytes may be on their way to the disks.
+	restoreSteps = 2
+	restoreStep  = 512 << 10
+
+	waitingForAlarm  = "a memory or disk alarm blocks publishers"
+	waitingForCopies = "a copy of the queue is slow or has no room"
+)
+
+// restoring is one request of a restore at a queue's master.
+type restoring struct {
+	Backups
+	c      *queueCopy
+	origin backingqueue.OriginID
+}
+
+// restore returns the queue process's side of this restore. It may be called only in the copy's actor.
+func (re restoring) restore() queue.Restore { return re.c.process.Restore(re.origin) }
+
+// Restore carries out one step of a restore on a queue whose master is here.
+func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
+	c := b.Host.copy(backingqueue.ID(r.Queue))
+	if c == nil {
+		return snapshot.Progress{}, errNoCopy
+	}
+	re := restoring{b, c, queue.RestoreOrigin(r.Session, r.Source)}
+	switch r.Step {
+	case snapshot.StepLook:
+		return re.look(ctx)
+	case snapshot.StepBegin, snapshot.StepAppend, snapshot.StepReplace:
+		return re.settle(ctx, func(s queue.RestoreState) error {
+			if s.Begun || r.Step == snapshot.StepBegin && s.Messages > 0 {
+				return nil
+			}
+			if r.Alone && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // 0: a new master, which has seen no restore
+				return nil
+			}
+			c.restoreTurn++
+			return re.restore().Begin(r.Step == snapshot.StepReplace, r.Hold)
+		})
+	case snapshot.StepWrite:
+		return re.write(ctx, r)
+	case snapshot.StepSettle:
+		return re.settle(ctx, func(queue.RestoreState) error { return nil })
+	case snapshot.StepRewind:
+		return re.settle(ctx, func(queue.RestoreState) error { return re.restore().Rewind(r.Hold) })
+	case snapshot.StepForward:
+		return re.settle(ctx, func(queue.RestoreState) error { return re.restore().ReleaseLetters(r.Unfinished) })
+	case snapshot.StepCount, snapshot.StepEnd:
+		return re.count(ctx, r.Step == snapshot.StepEnd)
+	}
+	return snapshot.Progress{}, fmt.Errorf("unknown step %q of a restore", r.Step)
+}
+
+// look returns the progress with what a tool needs for its plan. It only reads, so a synchronisation does not stop it.
+func (re restoring) look(ctx context.Context) (snapshot.Progress, error) {
+	return ask(ctx, re.c, func() (snapshot.Progress, error) {
+		if !re.c.acting() {
+			return snapshot.Progress{}, errNotMaster
+		}
+		s, err := re.restore().State()
+		if err != nil {
+			return snapshot.Progress{}, err
+		}
+		stats := re.c.replica.Store().Stats()
+		others, _ := re.restore().Locate()
+		return snapshot.Progress{
+			Begun: s.Begun, Number: s.Number, Messages: s.Messages, Others: others, Bytes: stats.Bytes,
+			Next: stats.NextSeq, Turn: re.c.restoreTurn, Account: snapshot.Account(re.restore().Count()),
+		}, nil
+	})
+}
+
+// count returns the progress of the restore with its account of messages. With end, the queue forgets the restore afterwards.
+func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, error) {
+	var begun bool
+	var account queue.RestoreCounts
+	var newest uint64
+	p, err := re.change(ctx, func(s queue.RestoreState) error {
+		begun, account = s.Begun, re.restore().Count()
+		_, newest = re.restore().Locate()
+		if end {
+			re.c.restoreTurn++
+			return re.restore().End()
+		}
+		return nil
+	})
+	if err == nil && p.Waiting == "" {
+		p.Begun, p.Account, p.Newest = begun, snapshot.Account(account), newest
+	}
+	return p, err
+}
+
+// tooFewCopies reports whether the restore has to wait as a confirm would. It does not wait for copies that the queue
+// cannot get: the tool names such a queue, and the backup still has its messages.
+func (re restoring) tooFewCopies(s queue.RestoreState) bool { return s.Short && !re.c.q.LacksMembers() }
+
+// change runs f in the master's actor, and returns the progress after it. During a blocking synchronisation it does not run f, and
+// says so in Waiting. A failure of the store reaches the copy with the next Flush of its process.
+func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
+	return ask(ctx, re.c, func() (snapshot.Progress, error) {
+		if !re.c.acting() {
+			return snapshot.Progress{}, errNotMaster
+		}
+		s, err := re.restore().State()
+		if err == nil && re.c.replica.Blocked() {
+			return snapshot.Progress{Begun: s.Begun, Number: s.Number, Messages: s.Messages, Waiting: "the queue is being synchronised"}, nil
+		}
+		if err == nil {
+			err = f(s)
+		}
+		if err == nil {
+			s, err = re.restore().State()
+		}
+		return snapshot.Progress{Begun: s.Begun, Number: s.Number, Messages: s.Messages}, err
+	})
+}
+
+// settle is change, after which it waits up to restoreWait until all copies have the result on disk. With too few synchronised
+// copies it changes nothing. Waiting then says what the tool must wait for before it repeats the step.
+func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
+	var barrier queue.Barrier
+	short := false
+	p, err := re.change(ctx, func(s queue.RestoreState) error {
+		short = re.tooFewCopies(s)
+		if short {
+			return nil
+		}
+		err := f(s)
+		barrier = re.c.process.Barrier()
+		return err
+	})
+	if err == nil && short {
+		p.Waiting = snapshot.WaitingForSync
+	}
+	if err != nil || p.Waiting != "" {
+		return p, err
+	}
+	passed, err := poll(ctx, func() (bool, error) {
+		return ask(ctx, re.c, func() (bool, error) { return re.c.process.Passed(barrier) })
+	})
+	if !passed {
+		p.Waiting = waitingForCopies
+	}
+	return p, err
+}
+
+// write takes a piece of a block of messages. Once the block is whole, it appends those messages that the queue does not have yet,
+// for at most restoreWait. The progress says how far the queue has come, and Waiting says why it has not taken all.
+func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p snapshot.Progress, err error) {
+	data, err := re.Sessions.Assemble(snapshot.Transfer{Session: r.Session, Queue: r.Queue, First: r.First}, r.Offset, r.Size, r.Data)
+	if err != nil || data == nil {
+		return p, err
+	}
+	messages := make([]queue.Restoring, 0, min(r.Positions.Count(), uint64(len(data))/16))
+	err = snapshot.Decode(data, r.Positions, func(at uint64, m message.Message) {
+		messages = append(messages, queue.Restoring{
+			Position: at, Delivered: r.Redelivered.Has(at), Returns: int(r.Counts.Of(at)), Due: r.Dues.Of(at), Message: m,
+			KeepExpiry: r.KeepExpiry,
+		})
+	})
+	if err != nil {
+		return p, err
+	}
+	if r.First <= r.After {
+		return p, fmt.Errorf("a block begins with message %d, which is not after %d", r.First, r.After)
+	}
+	end, blocked, short := r.First+uint64(len(messages)), false, false
+	full := false
+	done, err := poll(ctx, func() (_ bool, err error) {
+		held := re.Blocked()
+		blocked = held
+		p, err = re.change(ctx, func(s queue.RestoreState) error {
+			next := max(s.Number+1, r.First)
+			short = re.tooFewCopies(s)
+			if held || short || !s.Begun || s.Number < r.After || next >= end {
+				return nil
+			}
+			rest := messages[next-r.First:]
+			if r.Spare {
+				rest = rest[:re.restore().RoomFor(rest)]
+			}
+			full = len(rest) == 0
+			if r.Exempt && !full {
+				re.restore().Exempt()
+			}
+			return re.take(next, rest)
+		})
+		if err != nil {
+			return false, err
+		}
+		return short || !p.Begun || p.Number < r.After || p.Number+1 >= end, nil
+	})
+	switch {
+	case err != nil:
+	case short:
+		p.Waiting = snapshot.WaitingForSync
+	case done || p.Waiting != "":
+	case full:
+		p.Waiting = snapshot.WaitingForRoom
+	case blocked:
+		p.Waiting = waitingForAlarm
+	default:
+		p.Waiting = waitingForCopies
+	}
+	return p, err
+}
+
+// take appends messages in steps of about restoreStep bytes, while fewer than restoreSteps are on their way to the disks. The
+// caller offers the rest again. A full ring would make each commit of the journals so long that other queues' confirms suffer.
+func (re restoring) take(first uint64, messages []queue.Restoring) error {
+	c := re.c
+	c.restored = slices.DeleteFunc(c.restored, func(b queue.Barrier) bool {
+		passed, err := c.process.Passed(b)
+		return passed || err != nil // of an earlier term
+	})
+	for len(messages) > 0 && len(c.restored) < restoreSteps {
+		n := 0
+		for bytes := 0; n < len(messages) && bytes < restoreStep; n++ {
+			bytes += len(messages[n].Message.Body) + len(messages[n].Message.Properties)
+		}
+		taken, err := re.restore().Append(first, messages[:n])
+		if err != nil || taken == 0 {
+			return err
+		}
+		c.restored = append(c.restored, c.process.Barrier())
+		first, messages = first+uint64(taken), messages[taken:]
+	}
+	return nil
+}
+
+// poll calls try until it succeeds or fails, for at most restoreWait.
+func poll(ctx context.Context, try func() (bool, error)) (bool, error) {
+	for began := time.Now(); ; {
+		done, err := try()
+		waited := time.Since(began)
+		if done || err != nil || waited > restoreWait {
+			return done, err
+		}
+		if !retry.Sleep(ctx, restorePoll+waited/8) {
+			return false, ctx.Err()
+		}
+	}
+}

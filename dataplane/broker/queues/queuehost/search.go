@@ -1,0 +1,173 @@
+package queuehost
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
+)
+
+const (
+	callSearch = "queue.search"
+	callSettle = "queue.settle"
+)
+
+var (
+	errUnsettled = errors.New("the queue is changing its master, or does not serve at present")
+	errUnleased  = errors.New("its master is out of touch with other nodes, and may have been replaced")
+)
+
+// Search does one step of a search at a queue's master.
+func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (found selection.Found, err error) {
+	err = r.ask(ctx, node, callSearch, step, &found)
+	return found, err
+}
+
+// reading is a master's store as another goroutine reads it, so that the queue goes on serving its clients.
+type reading struct {
+	selection.Copy
+	c       *queueCopy
+	store   backingqueue.Queue
+	horizon selection.Horizon
+	release func()
+	// leased: the master held its leases when the horizon was fixed, so no successor had confirmed a message.
+	leased bool
+	// regainable is as of that moment, too: a message may return at a position that the reading has passed.
+	regainable int
+	// barrier is behind the publishes of all that a request moves. One for each batch would also wait for the removals of those
+	// before it. The actor owns it.
+	barrier queue.Barrier
+}
+
+// read begins a reading of the queue whose master is on this node. It waits for room in memory for one step, and fixes the
+// horizon: the messages that the queue has now. The caller must call end.
+func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
+	c, err := s.copy(id)
+	if err != nil {
+		return nil, err
+	}
+	release, err := c.host.cfg.Pools.Forwarded.Lease(ctx, selection.StepBytes, "peeks", outgoing.ReadTerm)
+	if err != nil {
+		return nil, err
+	}
+	r, err := ask(ctx, c, func() (*reading, error) {
+		if c.replica == nil || !c.process.Acts() {
+			return nil, queue.ErrIdle
+		}
+		store := c.replica.Store()
+		stats, epochs := store.Stats(), snapshot.EpochsOf(c.replica)
+		return &reading{
+			Copy: selection.Copy{
+				Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream,
+				Calendar: c.calendar(),
+			},
+			c: c, store: store, release: release, leased: c.leases.held(), regainable: c.regainable(),
+			horizon: selection.Horizon{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
+		}, nil
+	})
+	if err != nil {
+		release()
+	}
+	return r, err
+}
+
+func (r *reading) end() {
+	r.Cursor.Release()
+	r.release()
+}
+
+// valid is called by the actor. It reports whether what was read is the queue: a store that was closed meanwhile has
+// looked empty, and a damaged one has had gaps.
+func (r *reading) valid() bool {
+	c := r.c
+	return c.replica != nil && c.replica.Store() == r.store && c.process.Acts() && c.q.Epoch == r.horizon.Epoch && !c.damage.reported.Load()
+}
+
+// serves reports whether the reading is valid and the process knows which messages consumers hold. It is called by the actor.
+func (r *reading) serves() bool { return r.valid() && r.c.process.Lends() && !r.c.replica.Blocked() }
+
+// search answers callSearch with one step of a search. If the master cannot do that now, the answer's Later says why, and the
+// caller tries again.
+func (s Server) search(ctx context.Context, step selection.Step) (selection.Found, error) {
+	r, err := s.read(ctx, step.Queue)
+	if err != nil {
+		return selection.Found{Later: err.Error()}, nil
+	}
+	defer r.end()
+	if !r.leased {
+		return selection.Found{Later: errUnleased.Error()}, nil
+	}
+	found, err := r.scan(ctx, &step)
+	if err != nil {
+		return selection.Found{Later: err.Error()}, nil
+	}
+	return found, nil
+}
+
+// scan does one step of a search outside the actor, by position or in the order of delivery. The actor then adds the state of each
+// hit.
+func (r *reading) scan(ctx context.Context, step *selection.Step) (found selection.Found, err error) {
+	var turn []uint64
+	first := step.Horizon.End == 0
+	step.Horizon = cmp.Or(step.Horizon, r.horizon)
+	if step.InTurn {
+		if turn, err = ask(ctx, r.c, func() ([]uint64, error) { return r.turn(step, first) }); err != nil {
+			return found, err
+		}
+	}
+	if step.InTurn {
+		found, err = r.ScanInTurn(step, turn)
+	} else {
+		found, err = r.Scan(step)
+	}
+	if err != nil {
+		return found, err
+	}
+	return ask(ctx, r.c, r.withStates(found, step.Select.After+1))
+}
+
+// turn returns the positions of the step's next messages in the order of delivery. If the first step finds that this is the order
+// of positions, it clears step.InTurn instead. It is called by the actor.
+func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
+	p := r.c.process
+	if !r.serves() {
+		return nil, errUnsettled
+	}
+	step.InTurn = !first || p.Reorders()
+	if !step.InTurn {
+		return nil, nil
+	}
+	turn, known := p.InTurn(step.Horizon.End, step.Skip, min(step.Select.Limit, selection.StepMessages))
+	if !known {
+		return nil, errUnsettled
+	}
+	return turn, nil
+}
+
+// withStates returns the function with which the actor completes a step that began at the position from. The function checks that
+// the reading is still valid, and adds each hit's state and count of returns.
+func (r *reading) withStates(found selection.Found, from uint64) func() (selection.Found, error) {
+	return func() (selection.Found, error) {
+		// The reader of a history waits while other copies are searched for a lost message: a binding gets its replay only once.
+		if c := r.c; !r.valid() || (state.IsHistoryQueue(c.q.Name) && !c.mayPass(from, math.MaxUint64, false)) {
+			return found, errUnsettled
+		}
+		found.Regainable = max(r.regainable, r.c.regainable())
+		for i := range found.Hits {
+			hit, returns := &found.Hits[i], 0
+			hit.State, returns = r.c.process.StateOf(hit.Seq)
+			if hit.Content != nil {
+				hit.Content.Returns = returns
+			}
+		}
+		return found, nil
+	}
+}

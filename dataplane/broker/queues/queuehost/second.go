@@ -1,0 +1,105 @@
+package queuehost
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// secondCopy finds a mirror for a master that is alone in its view, so that its confirms mean two disks.
+type secondCopy struct {
+	mastership.SecondCopy
+	timer *time.Timer // wakes the copy when the present wait ends
+	until time.Duration
+	// confirmedAlone is set from a confirm on one disk until a mirror is synchronised again.
+	confirmedAlone bool
+}
+
+// seekSecondCopy is called in each batch. If a confirm waits for a mirror, it asks for a stand-in, or lets the master confirm
+// alone when no mirror is to be had. Idle queues do nothing, so the restart of a node moves none of their copies.
+func (c *queueCopy) seekSecondCopy() {
+	if !c.replica.AwaitsMirror() {
+		return
+	}
+	if c.second == nil {
+		c.second = &secondCopy{}
+	}
+	remedy, until := c.second.Decide(c.q, mastership.Situation{
+		Now:        c.host.age(),
+		KeptOut:    func(n protocol.NodeID) bool { return c.stall.ring.KeptOut(time.Now(), n) },
+		NodeIsFree: c.nodeIsFree,
+	})
+	switch remedy {
+	case mastership.ConfirmAlone:
+		c.replica.ConfirmAlone(true)
+		c.second.confirmedAlone = true
+		return
+	case mastership.AskForStandIn:
+		c.askForStandIn()
+	}
+	if s := c.second; s.until != until {
+		if s.timer != nil {
+			s.timer.Stop()
+		}
+		s.until, s.timer = until, time.AfterFunc(until-c.host.age(), func() { c.post(evFlush{}) })
+	}
+}
+
+// askForStandIn proposes AddStandIn. After a refusal, the master decides anew a moment later, when its record is up to date.
+func (c *queueCopy) askForStandIn() {
+	c.submit(&state.AddStandIn{Queue: c.q.ID, View: c.q.ViewVersion}, func(err error) {
+		answered := func() error {
+			c.second.Answered(err == nil)
+			c.reconsiderSecondCopy()
+			return nil
+		}
+		switch {
+		case err == nil:
+			c.log.Info("the queue has no mirror in its view; another node gets a copy of new messages")
+			c.do(answered)
+		case errors.Is(err, state.ErrStale), errors.Is(err, state.ErrNoNode), errors.Is(err, state.ErrNotFound):
+			time.AfterFunc(retryPause, func() { c.do(answered) })
+		default: // the wait ends by its timeout, so that metadata which take no writes stop no publisher
+			c.log.Warn("could not get a stand-in for the queue's mirror", "error", err)
+			time.AfterFunc(proposeTimeout, func() { c.do(answered) })
+		}
+	})
+}
+
+// reconsiderSecondCopy is called when the queue's record or the cluster's nodes have changed. A master that confirms alone then
+// looks for a mirror again.
+func (c *queueCopy) reconsiderSecondCopy() {
+	if c.replica != nil {
+		c.replica.ConfirmAlone(false)
+	}
+	if s := c.second; s != nil && s.confirmedAlone {
+		s.confirmedAlone = c.q.SynchronisedCopies() < 2
+		c.replaceMirrorEarly()
+	}
+}
+
+// replaceMirrorEarly asks for a permanent stand-in without the usual delay, as soon as a node can take one. A temporary stand-in
+// would not get the messages that were confirmed on one disk.
+func (c *queueCopy) replaceMirrorEarly() {
+	away := slices.IndexFunc(c.q.Members, c.q.NeedsReplacement)
+	if away < 0 || !c.second.confirmedAlone || !c.acting() || c.q.HasAllCopiesUp() {
+		return
+	}
+	if !c.nodeIsFree() && !slices.ContainsFunc(c.q.Members, state.Member.StandsInTemporarily) {
+		return
+	}
+	c.submit(&state.ReplaceMirror{Queue: c.q.ID, Node: c.q.Members[away].Node}, func(err error) {
+		if err == nil { // otherwise the usual delay applies
+			c.log.Info("messages were confirmed on one disk; another node gets a copy of the queue")
+		}
+	})
+}
+
+func (c *queueCopy) nodeIsFree() (free bool) {
+	c.host.cfg.Metadata.View(func(s *state.State) { _, free = s.FreeNode(c.q) })
+	return free
+}

@@ -1,0 +1,329 @@
+package queuehost
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/gm"
+	"warren/dataplane/mirror"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// stall watches the ring of a copy that is master, and has the member dropped that holds it up.
+type stall struct {
+	c     *queueCopy
+	ring  mastership.RingWatch
+	lag   mastership.Lag
+	named time.Time // since when the copy has been seen named master without acting, or when that was last reported
+
+	watched   watched
+	rounds    mastership.Rounds
+	rested    int           // looks since something was last under way
+	wrote     bool          // this copy's disk has worked for it since the last look
+	called    bool          // clients have sent or awaited something since the master last held its leases
+	lapsed    time.Duration // since when clients have waited for a lease; 0: they do not
+	since     atomic.Int64  // rounds.Since or lapsed, for the host's probes
+	leaving   atomic.Bool   // a mirror is being left out
+	promoting atomic.Bool   // vacant, for Awaited
+}
+
+// restingLooks is after how many looks at an idle ring its master is not watched any more. A ring in use is idle between any two messages.
+const restingLooks = 4
+
+// vacantFor is after how long, beyond a lease, a queue whose master does not act is reported, and again.
+const vacantFor = 30 * time.Second
+
+// watchVacancy reports a copy that the record names master and that does not act. It forces nothing: what the copy waits for keeps a queue
+// from having two masters, and a successor would wait for the same.
+func (s *stall) watchVacancy() {
+	c := s.c
+	switch {
+	case s.named.IsZero():
+		s.named = time.Now()
+	case time.Since(s.named) >= vacantFor+c.host.cfg.Lease:
+		s.named = time.Now()
+		c.log.Error("queue stalled: this node's copy was named master and cannot act; check the links between the queue's nodes",
+			"epoch", c.q.Epoch, "waits_for", c.replica.WaitsFor())
+	}
+}
+
+// vacant reports whether the record names this copy master, and the copy does not act yet.
+func (s *stall) vacant() bool { return s.c.replica != nil && s.c.replica.Role() == mirror.Promoting }
+
+// endBatch decides after each batch whether the host watches this copy: while its ring has something under way, while it is named
+// master and does not act, or while its clients wait for a lease. A silent mirror holds up a queue through its lease even if the
+// ring is idle. endBatch also publishes since when the master has waited, for the probes.
+func (s *stall) endBatch() {
+	p, ok := s.progress()
+	busy, vacant := ok && !p.Idle(), s.vacant()
+	if vacant != s.promoting.Load() {
+		s.promoting.Store(vacant)
+	}
+	if !vacant {
+		s.named = time.Time{}
+	}
+	if !ok {
+		p = mastership.Progress{}
+	}
+	if s.rounds.Moved(p) {
+		s.rounds.Note(s.c.host.age(), p)
+	}
+	// Clients that have waited for the ring go on waiting if a lease has run out meanwhile.
+	waited := s.watched == watchedUsed && s.since.Load() != 0
+	// A new master is greeted by all nodes, whether they have clients or not.
+	s.called = (s.called || waited) && ok && s.c.unleased && s.c.process.Serving()
+	if !s.called {
+		s.lapsed = 0
+	} else if s.lapsed == 0 {
+		s.lapsed = s.c.host.age()
+	}
+	if since := int64(cmp.Or(s.rounds.Since(), s.lapsed)); since != s.since.Load() {
+		s.since.Store(since)
+	}
+	switch {
+	case s.lapsed != 0, busy && (s.watched == watchedUsed || s.c.actor.IsBusy()):
+		s.rested = 0
+		s.watchAs(watchedUsed)
+	case busy || vacant:
+		s.watchAs(max(s.watched, watchedUnused))
+	case s.watched == watchedUnused:
+		s.watchAs(notWatched)
+	}
+	if !busy {
+		s.ring.Rest()
+		s.lag.Rest()
+	}
+}
+
+// watchAs moves the copy into one of the host's sets of watched masters, or out of them.
+func (s *stall) watchAs(as watched) {
+	if s.watched != as {
+		s.watched = as
+		s.c.host.watch.set(s.c, as)
+	}
+}
+
+// progress is how far the master's ring is; ok is false if this copy is not master.
+func (s *stall) progress() (p mastership.Progress, ok bool) {
+	c := s.c
+	if !c.acting() {
+		return p, false
+	}
+	p.Last, p.Received, p.Persisted, ok = c.replica.Progress()
+	return p, ok
+}
+
+// look is called every watchInterval for a watched copy. It leaves out a slow mirror, and asks the members how far they are if the
+// ring has made no progress for ha-mirror-timeout. Without judge it only reports a master that does not act. With keep the fault
+// may lie elsewhere, so the time does not count towards that timeout.
+func (s *stall) look(judge, keep bool) error {
+	if s.vacant() {
+		s.watchVacancy()
+		return nil
+	}
+	c, q := s.c, s.c.q
+	p, ok := s.progress()
+	s.rested++
+	resting := p.Idle() && s.rested >= restingLooks
+	if !ok || resting {
+		s.watchAs(notWatched)
+		return nil
+	}
+	if !judge {
+		s.ring.Rest()
+		return nil
+	}
+	if err := s.lookAtPace(); err != nil {
+		return err
+	}
+	now := time.Now()
+	s.lag.Look(now, p)
+	if keep {
+		s.ring.Rest()
+		return nil
+	}
+	timeout := time.Duration(q.Effective.HA().MirrorTimeout) * time.Millisecond
+	if p.Idle() {
+		s.lookAtLeases(timeout)
+	}
+	if !s.ring.Look(now, p, q.ViewVersion, timeout) {
+		return nil
+	}
+	members := mastership.Downstream(q)
+	c.host.tasks.Go(func() {
+		reports := c.host.askWatermarks(q.ID, members, min(max(timeout/2, 200*time.Millisecond), callTimeout))
+		c.do(func() error { return s.judge(members, reports) })
+	})
+	return nil
+}
+
+// lookAtLeases drops a mirror whose lease has run out, once clients have waited for it for the timeout. Their work does not enter
+// the ring, so the ring shows no stall.
+func (s *stall) lookAtLeases(timeout time.Duration) {
+	c, known := s.c, s.c.host.cfg.Leases
+	if s.lapsed == 0 || c.host.age()-s.lapsed < timeout {
+		return
+	}
+	for _, m := range mastership.Downstream(c.q) {
+		if known.HeldUntil(m.Node, m.Incarnation) <= known.Now() {
+			s.lapsed = c.host.age()
+			s.drop(m)
+			return
+		}
+	}
+}
+
+// lookAtPace leaves out a mirror that the queue can spare if its links lose packets, or if it has lastingly slowed a queue that
+// clients use.
+func (s *stall) lookAtPace() error {
+	c := s.c
+	for _, m := range c.q.Members {
+		if m.State == state.MemberUp && c.host.suspects.limps(c.q, m.Node) {
+			return s.leaveOut(m, mastership.CauseLossy)
+		}
+	}
+	load, held, lasting := s.rounds.Look(c.host.age(), s.wrote)
+	s.wrote = false
+	if !held || s.watched != watchedUsed || !c.host.leavesOut() {
+		return nil
+	}
+	if m, cause := c.host.probes.slowMirror(c.q, load, lasting); cause != "" {
+		return s.leaveOut(m, cause)
+	}
+	return nil
+}
+
+// leaveOut asks the metadata to take a mirror out of the view that the queue can spare. The master waits for that mirror until the new view
+// comes: nothing is confirmed without it while the record counts it as synchronised.
+func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
+	c := s.c
+	now, _ := c.q.Member(m.Node)
+	if !c.acting() || now.State != state.MemberUp || now.JoinIndex != m.JoinIndex || !c.q.CanSpare(m.Node) || s.leaving.Swap(true) {
+		return nil
+	}
+	c.host.suspects.add(m.Node)
+	pause := s.ring.LeaveOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, m.JoinIndex, cause)
+	c.log.Warn("mirror holds up the queue; leaving it out", "peer", m.Node, "reason", string(cause), "epoch", c.q.Epoch,
+		"view", c.q.ViewVersion, "back_in", pause)
+	c.submit(&state.LeaveOutMirror{Queue: uint64(c.id), Epoch: c.q.Epoch, Node: m.Node, JoinIndex: m.JoinIndex}, func(err error) {
+		if unlessStale(err) != nil {
+			c.log.Warn("could not leave a mirror out", "peer", m.Node, "error", err)
+		}
+		c.do(func() error { // behind the new record
+			s.leaving.Store(false)
+			return nil
+		})
+	})
+	return nil
+}
+
+// leftOut returns, by node, why mirrors that wait to enter the view were taken out of it. It fills info.Figures.LeftOut.
+func (s *stall) leftOut() (causes map[string]string) {
+	for _, m := range s.c.q.Members {
+		if m.State != state.MemberJoining {
+			continue
+		}
+		cause := s.ring.Cause(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
+		if s.c.host.suspects.limps(s.c.q, m.Node) {
+			cause = mastership.CauseLossy
+		}
+		if cause == "" {
+			continue
+		}
+		if causes == nil {
+			causes = map[string]string{}
+		}
+		causes[m.Node] = string(cause)
+	}
+	return causes
+}
+
+// askWatermarks asks the members directly how much of the master's stream they have, all at once. The report of a member that does
+// not answer within the limit is not Answered.
+func (h *Host) askWatermarks(queue uint64, members []state.Member, limit time.Duration) []mastership.Report {
+	ctx, cancel := context.WithTimeout(h.ctx, limit)
+	defer cancel()
+	reports := make([]mastership.Report, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		wg.Go(func() {
+			if w, err := (Remote{Caller: h.cfg.Peers}).Watermark(ctx, m.Node, queue); err == nil {
+				reports[i] = w.report()
+			}
+		})
+	}
+	wg.Wait()
+	return reports
+}
+
+// judge acts on the members' reports about a ring that stands still. It drops the mirror that holds the ring up, or moves the
+// master if its own disk does.
+func (s *stall) judge(members []state.Member, reports []mastership.Report) error {
+	c := s.c
+	p, ok := s.progress()
+	own := c.watermark()
+	verdict, i := s.ring.Judge(p, c.q.ViewVersion, own.report(), reports)
+	if !ok || c.host.keepsMirrors() {
+		return nil // it is not master any more, or the fault has turned out to lie elsewhere
+	}
+	switch verdict {
+	case mastership.Drop:
+		s.drop(members[i])
+	case mastership.MoveMaster:
+		c.log.Warn("disk of the master's node holds up the queue; handing the master over", "epoch", c.q.Epoch)
+		return c.moves.handOver()
+	}
+	return nil
+}
+
+// drop takes a mirror out of the view and keeps it out for a while.
+func (s *stall) drop(m state.Member) {
+	c := s.c
+	c.host.suspects.add(m.Node)
+	pause := s.ring.KeepOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, m.JoinIndex)
+	c.log.Warn("mirror holds up the queue; taking it out of the view", "peer", m.Node, "epoch", c.q.Epoch,
+		"view", c.q.ViewVersion, "synchronised", m.Synchronised, "back_in", pause)
+	cmd := &state.DropMirror{Queue: uint64(c.id), Node: m.Node, JoinIndex: m.JoinIndex, View: c.q.ViewVersion}
+	c.submitOrWarn("could not remove a mirror from the view", cmd) // if the view has changed, the ring may make progress now
+}
+
+// report converts a watermark to what mastership.RingWatch needs.
+func (w *Watermark) report() mastership.Report {
+	return mastership.Report{Answered: true, Received: w.Received, Persisted: w.Persisted, Sending: w.Sending, Unsaved: w.Window}
+}
+
+// watermark is how much of the master's stream this copy has.
+func (c *queueCopy) watermark() (w Watermark) {
+	m, ok := c.q.MasterMember()
+	if c.ring == nil || c.replica == nil || !ok {
+		return w
+	}
+	w.Missing, w.More = c.replica.Lacks()
+	w.Received, w.Persisted = streamOf(c.ring.Group(), mastership.RingMember(m))
+	// Sender: bytes not yet received by all members. Forwarder: bytes held but not yet both forwarded and persisted.
+	st := c.ring.Group().Stats()
+	w.Window, w.Limit = st.Held, st.Window
+	if m.Node == c.host.cfg.Self.Name {
+		w.Window = st.Unstable
+	}
+	w.Sending = c.ring.Sending()
+	return w
+}
+
+// streamOf is how much of a sender's stream a member has.
+func streamOf(g *gm.Group, sender gm.Member) (received, persisted uint64) {
+	for _, s := range g.Senders() {
+		if s.Sender == sender {
+			return s.Received, s.Persisted
+		}
+	}
+	return 0, 0
+}
+
+// acting says whether this copy is the queue's acting master.
+func (c *queueCopy) acting() bool { return c.replica != nil && c.replica.Role() == mirror.Master }

@@ -1,0 +1,181 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/stream"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+const (
+	// A reader without a copy on its node asks the master again after pollFirst, and ever more slowly up to pollLast.
+	pollFirst = 2 * time.Millisecond
+	pollLast  = 100 * time.Millisecond
+	// startWait is how long a new consumer waits for what was published before it came to become safe. Then it gets that, too.
+	startWait = time.Second
+	// startTimeout is how long it waits for an answer of the master.
+	startTimeout = 30 * time.Second
+	// readTimeout bounds one call for a batch, which may be one very large message.
+	readTimeout = time.Minute
+)
+
+var errStreamGone = errors.New("the stream has been deleted")
+
+// StreamReader reads a stream for one consumer: from this node's copy while that is complete, else from the master. It has one caller
+// at a time.
+type StreamReader struct {
+	host        *Host
+	queue       uint64
+	filter      *stream.Filter
+	awaitCopies bool // see stream.AwaitCopies
+	position    uint64
+	start       *startRequest // not nil until position is known
+	view        logView
+	room        streamRoom
+}
+
+// ReadStream returns a reader that stands where the consumer starts.
+func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start, filter *stream.Filter) (*StreamReader, error) {
+	r := &StreamReader{host: h, queue: queue, filter: filter, awaitCopies: start.AwaitCopies}
+	r.room.pools, r.room.who = &h.cfg.Pools, "consumers of streams"
+	if start.Kind == stream.AtOffset {
+		r.position = stream.Position(start.Value)
+		return r, nil
+	}
+	ctx, cancel := h.cfg.Stalls.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	r.start = &startRequest{Queue: queue, Start: start}
+	began := time.Now()
+	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ; {
+		overdue := time.Since(began) > startWait
+		err := r.findStart(ctx, overdue)
+		if err == nil && (r.start == nil || overdue) { // a new master without a majority knows nothing yet; Read asks again
+			return r, nil
+		}
+		if errors.Is(err, errStreamGone) || !backoff.Wait(ctx) {
+			return nil, fmt.Errorf("find where a consumer of a stream starts: %w", errors.Join(err, ctx.Err()))
+		}
+	}
+}
+
+// findStart asks the master once where the consumer starts, and sets the position if the answer is final. An answer is final when
+// all that was published before the consumer came is safe or, if the start is overdue, when the master knows any safe position.
+func (r *StreamReader) findStart(ctx context.Context, overdue bool) error {
+	var a startAnswer
+	if err := r.askMaster(ctx, callTimeout, callStreamStart, r.start, &a); err != nil {
+		return err
+	}
+	r.start.End = a.End
+	goodEnough := a.Safe > 0 && overdue
+	if a.Safe >= a.End || goodEnough {
+		r.position, r.start = a.Position, nil
+	}
+	return nil
+}
+
+// Read waits for the next messages, through failovers. It returns more than the consumer wants only if the node has
+// memory to spare. It fails only when ctx ends or the stream has been deleted.
+func (r *StreamReader) Read(ctx context.Context, wanted int) ([]stream.Record, error) {
+	return r.read(ctx, wanted, true)
+}
+
+// Poll is Read, but returns no messages at the end of the stream.
+func (r *StreamReader) Poll(ctx context.Context, wanted int) ([]stream.Record, error) {
+	return r.read(ctx, wanted, false)
+}
+
+// read takes room in memory and fetches batches until one has messages. When there is nothing to read, it returns at once unless
+// wait is set. Errors other than the stream's deletion are retried.
+func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]stream.Record, error) {
+	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ctx.Err() == nil; {
+		limit, err := r.room.take(ctx, wanted)
+		if err != nil {
+			return nil, err
+		}
+		b, changed, err := r.fetch(ctx, limit)
+		r.room.keep(&b)
+		switch {
+		case errors.Is(err, errStreamGone):
+			return nil, err
+		case err == nil && b.Next > r.position:
+			backoff.Reset()
+			r.position = b.Next
+			if len(b.Records) > 0 {
+				return b.Records, nil
+			}
+		case err == nil && b.Needs > 0:
+		case !wait:
+			return nil, nil
+		case changed != nil:
+			retry.SleepOr(ctx, time.Minute, changed)
+		default:
+			backoff.Wait(ctx)
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// Delivered says that the caller holds none of the messages any more.
+func (r *StreamReader) Delivered() { r.room.give() }
+
+// Close gives back the reader's memory.
+func (r *StreamReader) Close() {
+	r.room.give()
+	r.see(logView{})
+}
+
+// see replaces the reader's view of the local copy, and releases the cursor of the old view.
+func (r *StreamReader) see(v logView) {
+	if r.view.cursor != nil {
+		r.view.cursor.Release()
+	}
+	r.view = v
+}
+
+// fetch reads a batch, which may be empty: from the present view of the local copy, from a new view, or else from the master. If
+// changed is not nil, there is nothing to read before that channel is closed.
+func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.Batch, changed <-chan struct{}, err error) {
+	if r.start != nil {
+		return b, nil, r.findStart(ctx, true)
+	}
+	if r.position < r.view.safe {
+		b, err = stream.Read(r.view.cursor, r.position, r.view.safe, r.filter, limit)
+		if err == nil && (b.Next > r.position || b.Needs > 0) {
+			return b, nil, nil
+		}
+	}
+	r.see(logView{})
+	if c := r.host.copy(backingqueue.ID(r.queue)); c != nil {
+		if v, err := c.viewLog(ctx, r.position, r.awaitCopies); err == nil {
+			if v.from >= v.safe {
+				return stream.Batch{}, v.changed, nil
+			}
+			if b, err = stream.Read(v.cursor, v.from, v.safe, r.filter, limit); err == nil {
+				r.see(v)
+				return b, nil, nil
+			}
+		}
+	}
+	b = stream.Batch{}
+	request := readRequest{r.queue, r.position, r.filter, r.awaitCopies, new(limit)}
+	err = r.askMaster(ctx, readTimeout, callStreamRead, &request, &b)
+	return b, nil, err
+}
+
+// askMaster calls a method at the node of the stream's present master. It returns errStreamGone if the stream has been deleted.
+func (r *StreamReader) askMaster(ctx context.Context, timeout time.Duration, method string, question, answer any) error {
+	var q *state.Queue
+	var exists bool
+	r.host.cfg.Metadata.View(func(s *state.State) { q, exists = s.QueueByID(r.queue) })
+	if !exists {
+		return errStreamGone
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return Remote{Caller: r.host.cfg.Peers}.ask(ctx, q.Master, method, question, answer)
+}

@@ -1,0 +1,58 @@
+package queuehost
+
+import (
+	"context"
+
+	"warren/dataplane/base/memory"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/stream"
+)
+
+// streamRoom is the memory for one reader's batches. A reader that finds the pools full does not wait: it reads no more
+// than its consumer takes at once, within the memory.Allowance. It waits only for a message that is larger than that.
+type streamRoom struct {
+	pools *memory.Pools
+	who   string
+
+	needs   int64  // the length of the next body, if the last batch has told it
+	ahead   int64  // bytes of pools.Streams
+	release func() // of the room for one message; may be nil
+}
+
+// take gives back the room of the last batch, finds room for the next, and returns that batch's limits. It reads a whole batch
+// ahead if the pools have room, and otherwise only the wanted messages. It waits only if the last batch has named a message that
+// is too large for that.
+func (s *streamRoom) take(ctx context.Context, wanted int) (stream.Limit, error) {
+	s.give()
+	if !memory.IsLarge(s.needs) && !s.pools.Small.Full() && s.pools.Streams.TryTake(stream.BatchBytes) {
+		s.ahead = stream.BatchBytes
+		return stream.Limit{Messages: stream.BatchMessages, Bytes: stream.BatchBytes, Body: memory.LargestSmall}, nil
+	}
+	if s.needs == 0 {
+		return stream.Limit{Messages: wanted, Bytes: memory.Allowance, Body: memory.Allowance}, nil
+	}
+	var err error
+	s.release, err = s.pools.Deliveries(s.needs).Lease(ctx, s.needs, s.who, outgoing.ReadTerm)
+	return stream.Limit{Messages: 1, Bytes: s.needs, Body: s.needs}, err
+}
+
+// keep gives back the room that the batch b does not use, and notes the size of a message that did not fit.
+func (s *streamRoom) keep(b *stream.Batch) {
+	s.needs = b.Needs
+	if len(b.Records) == 0 {
+		s.give()
+	} else if s.ahead > 0 {
+		bytes := b.Bytes()
+		s.pools.Streams.Give(s.ahead - bytes)
+		s.ahead = bytes
+	}
+}
+
+// give returns all of the reader's room to the pools.
+func (s *streamRoom) give() {
+	s.pools.Streams.Give(s.ahead)
+	if s.release != nil {
+		s.release()
+	}
+	s.ahead, s.release = 0, nil
+}

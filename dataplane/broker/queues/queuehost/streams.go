@@ -1,0 +1,164 @@
+package queuehost
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"warren/dataplane/link"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/stream"
+	"warren/metadata/state"
+)
+
+// What nodes ask each other about copies of streams.
+const (
+	callStreamStart = "stream.start"
+	callStreamRead  = "stream.read"
+)
+
+type startRequest struct {
+	Queue uint64       `msgpack:"q"`
+	Start stream.Start `msgpack:"s"`
+	// End is where the stream ended when the consumer came; 0 in its first request.
+	End uint64 `msgpack:"e"`
+}
+
+// startAnswer has the start among the messages that are before both End and Safe.
+type startAnswer struct {
+	Position uint64 `msgpack:"p"`
+	End      uint64 `msgpack:"e"`
+	Safe     uint64 `msgpack:"s"` // 0: the master does not know yet
+}
+
+type readRequest struct {
+	Queue  uint64         `msgpack:"q"`
+	From   uint64         `msgpack:"f"`
+	Filter *stream.Filter `msgpack:"x"`
+	// AwaitCopies is stream.AwaitCopies.
+	AwaitCopies bool `msgpack:"p,omitempty"`
+	// Limit is nil where the reader takes a whole batch, and a message of any size.
+	Limit *stream.Limit `msgpack:"l,omitempty"`
+}
+
+// StreamCopy is how one copy of a stream stands. It holds the positions from First to before End, and may be read before Safe.
+type StreamCopy struct {
+	First uint64 `msgpack:"f"`
+	End   uint64 `msgpack:"e"`
+	Safe  uint64 `msgpack:"s"`
+	// Files is how many files of its own it has on disk. The newest messages are in the node's journal.
+	Files int `msgpack:"n"`
+}
+
+// logView lets another goroutine than the actor's read a complete copy, from position from to before safe. The disk then holds up no
+// publisher and no other reader.
+type logView struct {
+	cursor     backingqueue.Cursor
+	from, safe uint64
+	changed    <-chan struct{}
+}
+
+// viewLog returns a view in which a reader can go on from a position, skipping what retention has removed. Only the actor can tell
+// such a gap from messages that the disk has lost. It fails if the copy is incomplete, or if the reader must wait at a lost
+// message.
+func (c *queueCopy) viewLog(ctx context.Context, from uint64, awaitCopies bool) (logView, error) {
+	return ask(ctx, c, func() (v logView, _ error) {
+		if c.replica == nil {
+			return v, errIncomplete
+		}
+		v.cursor, v.from = c.replica.Store().Cursor(), from
+		v.safe, v.changed = c.replica.Safe()
+		if next, held := v.cursor.Next(from); held && next < v.safe {
+			v.from = next
+		} else {
+			v.safe = min(v.safe, from)
+		}
+		// This is asked last: another reader may meet damage at any time, and leave a gap.
+		if !c.replica.Complete() || !c.mayPass(from, v.from, awaitCopies) {
+			return logView{}, errIncomplete
+		}
+		return v, nil
+	})
+}
+
+func (s Server) registerStreams() {
+	handle(s, callStreamStart, s.streamStart)
+	handle(s, callStreamRead, s.streamRead)
+}
+
+// handle registers a call whose request and answer are msgpack.
+func handle[Request, Answer any](s Server, method string, f func(context.Context, Request) (Answer, error)) {
+	s.Links.HandleCall(method, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+		var r Request
+		if err := link.Unmarshal(body, &r); err != nil {
+			return nil, fmt.Errorf("read a request of %s: %w", method, err)
+		}
+		a, err := f(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		return msgpack.Marshal(&a)
+	})
+}
+
+// streamStart answers callStreamStart at the master: it finds the position at which a new consumer starts, among the safe messages
+// that were there when the consumer came.
+func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer, err error) {
+	c, err := s.copy(r.Queue)
+	if err != nil {
+		return a, err
+	}
+	type master struct {
+		startAnswer
+		cursor backingqueue.Cursor
+	}
+	m, err := ask(ctx, c, func() (master, error) {
+		if !c.acting() {
+			return master{}, errNotMaster
+		}
+		store := c.replica.Store()
+		return master{startAnswer{End: max(store.Stats().NextSeq, 1), Safe: c.process.SafeEnd()}, store.Cursor()}, nil
+	})
+	a = m.startAnswer
+	if r.End != 0 {
+		a.End = min(a.End, r.End)
+	}
+	if err != nil || a.Safe == 0 {
+		return a, err
+	}
+	defer m.cursor.Release()
+	a.Position, err = r.Start.Find(m.cursor, min(a.End, a.Safe), c.host.cfg.Clock.Time(), c.calendar())
+	return a, err
+}
+
+// streamRead answers callStreamRead with one batch. It does not wait for messages, since waiting readers would use up the link's
+// handlers.
+func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, error) {
+	c, err := s.copy(r.Queue)
+	if err != nil {
+		return stream.Batch{}, err
+	}
+	v, err := c.viewLog(ctx, r.From, r.AwaitCopies)
+	if err != nil {
+		return stream.Batch{}, err
+	}
+	defer v.cursor.Release()
+	limit := stream.Limit{Messages: stream.BatchMessages, Bytes: stream.BatchBytes, Body: math.MaxInt64}
+	if r.Limit != nil {
+		limit = *r.Limit
+	}
+	return stream.Read(v.cursor, v.from, v.safe, r.Filter, limit)
+}
+
+// streamCopy is nil unless this is an open copy of a stream. It is called by the actor.
+func (c *queueCopy) streamCopy() *StreamCopy {
+	if c.replica == nil || c.q.Type != state.Stream {
+		return nil
+	}
+	store := c.replica.Store()
+	stats := store.Stats()
+	safe, _ := c.replica.Safe()
+	return &StreamCopy{First: max(stats.FirstSeq, 1), End: max(stats.NextSeq, 1), Safe: max(safe, 1), Files: store.Files()}
+}

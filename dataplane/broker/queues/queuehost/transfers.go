@@ -1,0 +1,219 @@
+package queuehost
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/dataplane/broker/queues/queuehost/internal/scheduler"
+	"warren/dataplane/gm"
+	"warren/dataplane/mirror"
+	"warren/dataplane/queue/protocol"
+)
+
+// transfers implements mirror.Gate: it gets a master's transfers their places in the node's scheduler, and holds them to the limits
+// on throughput and memory. The actor owns it.
+type transfers struct {
+	c   *queueCopy
+	all []*transfer
+	// full are the nodes whose link takes no more of this queue's batches now (Host.SyncRoom).
+	full map[protocol.NodeID]bool
+	// paces enforce mirroring_sync_max_throughput, by the mirror's node. They outlast a run, so that a restart is no way around them.
+	paces map[string]*scheduler.Pace
+	large int64 // bytes of large messages on their way, counted in the pool for synchronisations
+}
+
+// transfer is the host's state of a mirror.Transfer that has asked for a place.
+type transfer struct {
+	job    scheduler.Job
+	mirror gm.Member
+	run    uint64
+	sent   uint64 // bytes that the paces have counted
+	// booked is the estimated size of the next batch, which the node's pace has given the turn.
+	booked int64
+	turn   scheduler.Turn
+	timer  *time.Timer
+	// waitsFor names what holds the next batch back, for operators; "": nothing does.
+	waitsFor string
+	queued   bool // the transfer has no place, and before others come first
+	before   int
+}
+
+func (t *transfer) is(of mirror.Transfer) bool { return t.mirror == of.Mirror && t.run == of.Run }
+
+// Buffer implements mirror.Gate.
+func (ts *transfers) Buffer() []byte { return ts.c.host.scheduler.Buffer() }
+
+// Recycle implements mirror.Gate.
+func (ts *transfers) Recycle(b []byte) { ts.c.host.scheduler.Recycle(b) }
+
+// Admit implements mirror.Gate. Every obstacle wakes the copy when it may be gone.
+func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
+	c, t := ts.c, ts.find(of)
+	t.waitsFor, t.queued = "", false
+	if ts.exceedsQueueLimit(t) {
+		if !of.Unanswered { // other queues use the place meanwhile, or the limit of one queue would become that of all
+			c.host.scheduler.Leave(&t.job)
+		}
+		t.waitsFor = "the limit mirroring_sync_max_throughput"
+		return mirror.Pause
+	}
+	running, before := c.host.scheduler.Ask(&t.job, ts.urgency(t), of.Bytes)
+	switch {
+	case !running:
+		t.queued, t.before = true, before
+		return mirror.AwaitTurn
+	case of.Run == 0: // the mirror sends
+		return mirror.Proceed
+	case ts.full[protocol.NodeID{Name: t.mirror.Node, Incarnation: t.mirror.Incarnation}]:
+		t.waitsFor = "room on the link to " + t.mirror.Node
+	case ts.exceedsNodeLimit(t, batchBytes):
+		t.waitsFor = "the limit of set_sync_throughput"
+	case batchBytes > c.host.cfg.MirrorLimits.BatchBytes && !c.permits.reserve(forSync, int64(batchBytes)):
+		t.waitsFor = "memory that other large messages occupy"
+	default:
+		return mirror.Proceed
+	}
+	return mirror.Pause
+}
+
+func (ts *transfers) find(of mirror.Transfer) *transfer {
+	for _, t := range ts.all {
+		if t.is(of) {
+			return t
+		}
+	}
+	t := &transfer{job: scheduler.Job{Node: of.Mirror.Node, Wake: ts.wake}, mirror: of.Mirror, run: of.Run}
+	ts.all = append(ts.all, t)
+	return t
+}
+
+func (ts *transfers) wake() { ts.c.post(evFlush{}) }
+
+// urgency ranks a transfer by what its queue lacks. The messages that a retrieval fetches may be on no other disk.
+func (ts *transfers) urgency(t *transfer) scheduler.Urgency {
+	switch q := ts.c.q; {
+	case !q.HasMinCopies():
+		return scheduler.CannotConfirm
+	case q.SynchronisedCopies() < 2 || t.run == 0:
+		return scheduler.OneCopy
+	}
+	return scheduler.Replicated
+}
+
+// mayFill is mirror.Config.MayFill. A synchronisation stops short of the disk alarm, which would block the publishers of all queues.
+// A queue that cannot confirm is exempt, because its publishers wait for the synchronisation.
+func (ts *transfers) mayFill(bytes int) bool {
+	return !ts.c.q.HasMinCopies() || ts.c.host.cfg.Store.CanSpare(int64(bytes))
+}
+
+// exceedsQueueLimit reports whether mirroring_sync_max_throughput forbids sending now.
+func (ts *transfers) exceedsQueueLimit(t *transfer) bool {
+	pace := ts.paces[t.mirror.Node]
+	if pace == nil || t.run == 0 {
+		return false
+	}
+	now, limit := time.Now(), ts.c.host.cfg.SyncMaxThroughput
+	return ts.sleep(t, pace.Wait(now, limit, pace.Book(now, limit, 0)))
+}
+
+// exceedsNodeLimit books the next batch with the node's pace, and reports whether its turn is still to come.
+func (ts *transfers) exceedsNodeLimit(t *transfer, batchBytes int) bool {
+	node, limit := ts.c.host.scheduler, ts.nodeLimit()
+	if t.booked == 0 {
+		t.booked = int64(batchBytes)
+		t.turn = node.Book(limit, t.booked)
+	}
+	return ts.sleep(t, node.Wait(limit, t.turn))
+}
+
+func (ts *transfers) nodeLimit() uint64 {
+	if limit := ts.c.host.cfg.SyncThroughput; limit != nil {
+		return limit()
+	}
+	return 0
+}
+
+// sleep has the copy woken after a time, and reports whether there is any to wait.
+func (ts *transfers) sleep(t *transfer, wait time.Duration) bool {
+	switch {
+	case wait == 0:
+		return false
+	case t.timer == nil:
+		t.timer = time.AfterFunc(wait, ts.wake)
+	default:
+		t.timer.Reset(wait)
+	}
+	return true
+}
+
+// charge counts what a transfer has sent since the last call, in place of its booking.
+func (ts *transfers) charge(t *transfer, sent uint64) {
+	bytes := int64(sent - t.sent)
+	ts.c.host.scheduler.Book(ts.nodeLimit(), bytes-t.booked)
+	t.sent, t.booked = sent, 0
+	limit := ts.c.host.cfg.SyncMaxThroughput
+	if limit == 0 {
+		return
+	}
+	if ts.paces == nil {
+		ts.paces = map[string]*scheduler.Pace{}
+	}
+	if ts.paces[t.mirror.Node] == nil {
+		ts.paces[t.mirror.Node] = &scheduler.Pace{}
+	}
+	ts.paces[t.mirror.Node].Book(time.Now(), limit, bytes)
+}
+
+// reconcile compares the list with the replica's transfers. It is called after every batch of events and when the replica is
+// closed, so a place and its memory are returned however a transfer ends.
+func (ts *transfers) reconcile() {
+	if len(ts.all) == 0 {
+		return
+	}
+	c := ts.c
+	var current []mirror.Transfer
+	if c.replica != nil && !c.failed {
+		current = slices.Collect(c.replica.Transfers())
+	}
+	before := ts.large
+	ts.large = 0
+	ts.all = slices.DeleteFunc(ts.all, func(t *transfer) bool {
+		i := slices.IndexFunc(current, t.is)
+		if i < 0 {
+			ts.charge(t, t.sent)
+			c.host.scheduler.Leave(&t.job)
+			return true
+		}
+		if current[i].Sent > t.sent {
+			ts.charge(t, current[i].Sent)
+		}
+		ts.large += int64(current[i].Large)
+		return false
+	})
+	c.host.cfg.Pools.Sync.Add(max(0, ts.large-before))
+	c.host.cfg.Pools.Sync.Give(max(0, before-ts.large))
+}
+
+// filled notes that the link to a node takes no more.
+func (ts *transfers) filled(node protocol.NodeID) {
+	if ts.full == nil {
+		ts.full = map[protocol.NodeID]bool{}
+	}
+	ts.full[node] = true
+}
+
+// waitsFor names what this node's transfers of the queue wait for. It returns "" if one of them is not held back.
+func (ts *transfers) waitsFor() (what string) {
+	for _, t := range ts.all {
+		switch {
+		case t.queued:
+			what = fmt.Sprintf("its turn, as number %d in the line for %s", t.before+1, t.mirror.Node)
+		case t.waitsFor != "":
+			what = t.waitsFor
+		default:
+			return ""
+		}
+	}
+	return what
+}

@@ -1,0 +1,96 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"warren/dataplane/gm/driver"
+	"warren/dataplane/link"
+	"warren/dataplane/storage/backingqueue"
+)
+
+const callUsage = "vhost.bytes"
+
+// messageCharge is what a message counts for besides its bytes. Its place in the index takes up to an eighth of that in
+// memory, so a quota bounds memory, too.
+const messageCharge = 256
+
+// footprint is what the messages of a copy count for in a quota.
+func footprint(s backingqueue.Stats) int64 { return s.Stored + messageCharge*int64(s.Messages) }
+
+// usage adds up the footprints of the queues whose masters are here, so that a quota wakes no queue.
+type usage struct {
+	started atomic.Bool // the node has been given the copies with which it begins
+	whole   atomic.Bool // and they have been counted
+
+	mu      sync.Mutex
+	byVHost map[string]int64
+}
+
+// countUsage updates this copy's part of its virtual host's usage. A copy counts if the record names it master, so that it counts
+// before it acts.
+func (c *queueCopy) countUsage() {
+	var held int64
+	if c.replica != nil && c.q.Master == c.host.cfg.Self.Name {
+		held = footprint(c.replica.Store().Stats())
+	}
+	if held == c.counted {
+		return
+	}
+	u := &c.host.usage
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.byVHost == nil {
+		u.byVHost = map[string]int64{}
+	}
+	if sum := u.byVHost[c.q.Vhost] + held - c.counted; sum != 0 {
+		u.byVHost[c.q.Vhost] = sum
+	} else {
+		delete(u.byVHost, c.q.Vhost)
+	}
+	c.counted = held
+}
+
+// countFirst waits for the masters that a starting node has yet to open, so that their queues do not pass for empty.
+func (h *Host) countFirst(ctx context.Context) error {
+	if h.usage.whole.Load() {
+		return nil
+	}
+	for _, c := range h.all() {
+		if c.record.Load().Master != h.cfg.Self.Name {
+			continue
+		}
+		if err := c.actor.Do(ctx, c.countUsage); err != nil && !errors.Is(err, driver.ErrClosed) {
+			return err
+		}
+	}
+	h.usage.whole.Store(true)
+	return nil
+}
+
+// usage answers callUsage with the footprints of the masters on this node, by virtual host.
+func (s Server) usage(ctx context.Context, vhosts []string) (map[string]int64, error) {
+	h := s.Host()
+	if h == nil || !h.usage.started.Load() {
+		return nil, errors.New("the node hosts no queues at present")
+	}
+	if err := h.countFirst(ctx); err != nil {
+		return nil, err
+	}
+	h.usage.mu.Lock()
+	defer h.usage.mu.Unlock()
+	held := map[string]int64{}
+	for _, vhost := range vhosts {
+		if bytes := h.usage.byVHost[vhost]; bytes > 0 {
+			held[vhost] = bytes
+		}
+	}
+	return held, nil
+}
+
+// Usage is the footprint of the masters on a node in each of some virtual hosts.
+func (r Remote) Usage(ctx context.Context, node string, vhosts []string) (map[string]int64, error) {
+	return link.Ask[map[string]int64](ctx, r, node, callUsage, vhosts)
+}

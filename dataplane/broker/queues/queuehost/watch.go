@@ -1,0 +1,201 @@
+package queuehost
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/storage/backingqueue"
+)
+
+const (
+	// watchInterval is how often masters that wait for their rings check them for progress.
+	watchInterval = 250 * time.Millisecond
+	// crowdedRings is how many rings that no client uses may wait at once and still be judged. More wait because the nodes have a backlog
+	// of work, to which dropping mirrors would add. They are looked at every crowdedInterval, for masters that do not act.
+	crowdedRings    = 64
+	crowdedInterval = 10 * time.Second
+)
+
+// watch knows the masters that wait for their rings, so that idle queues cost nothing. Only a copy's actor moves it between the sets.
+type watch struct {
+	mu     sync.Mutex
+	used   map[*queueCopy]struct{} // by clients, within the last second
+	unused map[*queueCopy]struct{}
+	added  chan struct{}
+}
+
+// watched says in which of a watch's sets a copy is.
+type watched uint8
+
+const (
+	notWatched watched = iota
+	watchedUnused
+	watchedUsed
+)
+
+func (w *watch) init() {
+	w.used, w.unused, w.added = map[*queueCopy]struct{}{}, map[*queueCopy]struct{}{}, make(chan struct{}, 1)
+}
+
+// set puts a copy into the set that as names, or into none, and wakes watchRings for a copy that is watched.
+func (w *watch) set(c *queueCopy, as watched) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.used, c)
+	delete(w.unused, c)
+	switch as {
+	case notWatched:
+		return
+	case watchedUsed:
+		w.used[c] = struct{}{}
+	case watchedUnused:
+		w.unused[c] = struct{}{}
+	}
+	select {
+	case w.added <- struct{}{}:
+	default:
+	}
+}
+
+// usedCopies appends the watched masters that clients use to a slice. empty reports that no master is watched at all.
+func (w *watch) usedCopies(to []*queueCopy) (used []*queueCopy, empty bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.AppendSeq(to, maps.Keys(w.used)), len(w.used)+len(w.unused) == 0
+}
+
+// usedQueues are some of the queues that clients use.
+func (w *watch) usedQueues(most int) (ids []uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for c := range w.used {
+		if len(ids) == most {
+			break
+		}
+		ids = append(ids, uint64(c.id))
+	}
+	return ids
+}
+
+// promotingCopies are some of the masters that cannot act yet.
+func (w *watch) promotingCopies() (some []*queueCopy) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for c := range w.unused {
+		if len(some) == crowdedRings {
+			break
+		}
+		if c.stall.promoting.Load() {
+			some = append(some, c)
+		}
+	}
+	return some
+}
+
+// unusedCopies returns the watched masters that no client uses. crowded reports that there are more than crowdedRings, and they
+// are then returned only with evenCrowd.
+func (w *watch) unusedCopies(evenCrowd bool) (all []*queueCopy, crowded bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	crowded = len(w.unused) > crowdedRings
+	if crowded && !evenCrowd {
+		return nil, true
+	}
+	return slices.Collect(maps.Keys(w.unused)), crowded
+}
+
+// watchRings runs watchWhileWaiting whenever a master is watched, until the incarnation ends.
+func (h *Host) watchRings() {
+	for {
+		select {
+		case <-h.watch.added:
+			h.watchWhileWaiting()
+		case <-h.ctx.Done():
+			return
+		}
+	}
+}
+
+// watchWhileWaiting drives the probes every ProbeInterval, and has each watched master look at its ring every watchInterval. It
+// returns when no master is watched.
+func (h *Host) watchWhileWaiting() {
+	tick := time.NewTicker(mastership.ProbeInterval)
+	defer tick.Stop()
+	var used []*queueCopy
+	for last, looked, lookedAtCrowd := h.age(), h.age(), h.age(); ; {
+		select {
+		case <-tick.C:
+		case <-h.ctx.Done():
+			return
+		}
+		now, empty := h.age(), false
+		used, empty = h.watch.usedCopies(used[:0])
+		if empty {
+			return
+		}
+		h.probes.tick(now, now-last-mastership.ProbeInterval, used)
+		last = now
+		if now-looked < watchInterval-mastership.ProbeInterval/2 {
+			continue
+		}
+		looked = now
+		unused, crowded := h.watch.unusedCopies(now-lookedAtCrowd >= crowdedInterval)
+		if len(unused) > 0 {
+			lookedAtCrowd = now
+		}
+		keep := h.keepsMirrors() // as of now, since a copy may be waiting for the disk
+		for _, c := range unused {
+			c.do(func() error { return c.stall.look(!crowded, keep) })
+		}
+		for _, c := range used {
+			c.do(func() error { return c.stall.look(true, keep) })
+		}
+	}
+}
+
+// keepsMirrors reports whether the failure detector advises against dropping mirrors now, because the fault may lie elsewhere.
+func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.KeepsMirrors() }
+
+// Standstill is how long clients must have waited before their ring's nodes count as Awaited. It is longer than TCP takes to
+// repair the loss of one packet.
+const Standstill = 300 * time.Millisecond
+
+// Awaited returns the nodes in the rings of masters that cannot act yet, or whose clients have waited for a Standstill. This node
+// is among them if there is any.
+func (h *Host) Awaited() (nodes []string) {
+	used, _ := h.watch.usedCopies(nil)
+	now := h.age()
+	for _, c := range append(used, h.watch.promotingCopies()...) {
+		since := time.Duration(c.stall.since.Load())
+		if (since == 0 || now-since < Standstill) && !c.stall.promoting.Load() {
+			continue
+		}
+		for _, m := range mastership.Downstream(c.record.Load()) {
+			if !slices.Contains(nodes, m.Node) {
+				nodes = append(nodes, m.Node)
+			}
+		}
+	}
+	if len(nodes) > 0 {
+		nodes = append(nodes, h.cfg.Self.Name)
+	}
+	return nodes
+}
+
+// age returns the time since the host was made, plus a second so that it is never 0. The watches of rings use it as their clock.
+func (h *Host) age() time.Duration { return time.Since(h.made) + time.Second }
+
+// hurry gives priority to the copies of queues that clients use at another node. It returns the copies that did not have priority
+// yet.
+func (h *Host) hurry(queues []uint64) (hurried []*queueCopy) {
+	for _, id := range queues {
+		if c := h.copy(backingqueue.ID(id)); c != nil && !c.actor.IsBusy() {
+			c.actor.Busy()
+			hurried = append(hurried, c)
+		}
+	}
+	return hurried
+}

@@ -1,0 +1,268 @@
+package queueproxy
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/origin"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// Proxy is this node's half of one queue.
+type Proxy struct {
+	table  *Table
+	id     backingqueue.ID
+	quorum atomic.Bool
+	shared atomic.Bool // Table.Proxy has handed it out
+
+	mu       sync.Mutex
+	core     *origin.Attachment
+	channels map[origin.Channel]*Channel
+	deleted  bool
+	held     uint64 // publishes that channels hold because the core has no room
+	replies  map[uint64]chan *origin.Reply
+	settling []settling    // in the order of their counts
+	recovery *time.Timer   // ends the wait for a queue that is down
+	confirms *confirmTimes // nil until a publisher waits for one
+}
+
+// ID returns the ID of the queue.
+func (p *Proxy) ID() backingqueue.ID { return p.id }
+
+// Quorum says whether the queue is a quorum queue.
+func (p *Proxy) Quorum() bool { return p.quorum.Load() }
+
+// newProxy makes a proxy whose core knows no master and no link yet.
+func newProxy(t *Table, id backingqueue.ID) *Proxy {
+	p := &Proxy{table: t, id: id, channels: map[origin.Channel]*Channel{}, replies: map[uint64]chan *origin.Reply{}}
+	p.core = origin.New(origin.Config{
+		Self: t.cfg.Self, Limits: t.cfg.Limits, NextSession: func() uint64 { return t.sessions.Add(1) },
+		Turns: &turns{proxy: p}, Short: t.short,
+	})
+	return p
+}
+
+// Taken says that the client of a consumer has read deliveries: the master may send more.
+func (p *Proxy) Taken(consumer uint64, count, bytes int64) {
+	p.do(func(core *origin.Attachment) { core.Taken(consumer, count, bytes) })
+}
+
+// AwaitPublishes waits until the queue has answered the publishes that this node's channels have made so far, or until ctx ends. It
+// looks less often the longer it waits, since thousands may wait while the queue has no master.
+func (p *Proxy) AwaitPublishes(ctx context.Context) {
+	count := func() (all, answered uint64) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		all, answered = p.core.Publishes()
+		return all + p.held, answered
+	}
+	goal, answered := count()
+	for began := time.Now(); answered < goal && retry.Sleep(ctx, max(time.Since(began)/8, time.Millisecond)); {
+		var all uint64
+		all, answered = count()
+		goal = min(goal, all) // a channel that closes gives its held publishes up
+	}
+}
+
+// do runs f on the core and carries out what follows.
+func (p *Proxy) do(f func(core *origin.Attachment)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f(p.core)
+	p.carryOut()
+}
+
+// admit registers a channel that uses the queue, so that it gets its outputs. It does nothing once the queue is
+// deleted. It is called with mu held.
+func (p *Proxy) admit(c *Channel) {
+	if p.channels[c.key] != c && !p.deleted {
+		p.channels[c.key] = c
+		c.begin(p)
+	}
+}
+
+// settle gives a channel's acknowledgements or rejections to the core. The outputs wait until flush.
+func (p *Proxy) settle(c *Channel, o protocol.Outcome, ids []uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch o {
+	case protocol.Acked:
+		p.core.Ack(c.key, ids)
+	case protocol.Rejected:
+		p.core.Reject(c.key, ids)
+	}
+}
+
+// flush carries out what publishes and settlements have gathered, unless another call has done so.
+func (p *Proxy) flush() { p.do(func(*origin.Attachment) {}) }
+
+// call starts a call of c with start, and waits for its reply. If ctx or the node's incarnation ends first, the call is
+// abandoned. An error of the queue process is a protocol.Code.
+func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.Attachment) (uint64, error)) (*origin.Reply, error) {
+	reply := make(chan *origin.Reply, 1)
+	p.mu.Lock()
+	p.admit(c)
+	id, err := start(p.core)
+	if err == nil {
+		p.replies[id] = reply
+	}
+	p.carryOut()
+	p.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	var cause error
+	select {
+	case r := <-reply:
+		return r, r.Code.Err()
+	case <-ctx.Done():
+		cause = context.Cause(ctx)
+	case <-p.table.ctx.Done():
+	}
+	if ended := p.table.ctx.Err(); ended != nil { // with this error, a client is told to connect again, whatever has ended the incarnation
+		cause = fmt.Errorf("%w: %w", ended, context.Cause(p.table.ctx))
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, waiting := p.replies[id]; waiting {
+		delete(p.replies, id)
+		p.core.Abandon(id)
+		p.carryOut()
+		return nil, fmt.Errorf("call to the queue's master: %w", cause)
+	}
+	r := <-reply
+	return r, r.Code.Err()
+}
+
+// closeChannel forgets c. The deliveries that c has not settled go back to the queue, and those that its client never
+// saw lose no attempt. Publishes that c still holds are given up, so that a late retryHeld cannot register c again.
+func (p *Proxy) closeChannel(c *Channel) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.release(p, len(c.heldFor(p)))
+	c.reclaim(p, "")
+	if c.noPenalty.Load() {
+		p.core.RequeueWithoutPenalty(c.key)
+	}
+	p.core.CloseChannel(c.key)
+	delete(p.channels, c.key)
+	if c.retries != nil {
+		p.core.CloseChannel(c.repeatKey())
+		delete(p.channels, c.repeatKey())
+	}
+	p.carryOut()
+}
+
+// carryOut carries out the outputs of the core until there are no more, and then calls those who wait in WhenSettled.
+// It is called with mu held.
+func (p *Proxy) carryOut() {
+	for outs := p.core.Outputs(); len(outs) > 0; outs = p.core.Outputs() {
+		for i := range outs {
+			p.output(&outs[i])
+		}
+	}
+	if len(p.settling) > 0 {
+		p.reportSettled()
+	}
+}
+
+// output carries out one output of the core. After a send, it tells the core how much room the link has left.
+func (p *Proxy) output(o *origin.Output) {
+	switch o.Kind {
+	case origin.Send:
+		p.core.Room(o.To, p.table.cfg.Node.Send(o.To, p.id, o.Message))
+	case origin.Lettered:
+		p.table.cfg.Node.LetterAnswered(p.id, o.Letter, o.Code)
+	case origin.Replied:
+		if reply, ok := p.replies[o.Reply.Call]; ok {
+			delete(p.replies, o.Reply.Call)
+			reply <- o.Reply
+		}
+	default:
+		if c := p.channels[o.Channel]; c != nil {
+			c.output(p, o)
+		}
+	}
+}
+
+// RecoveryTimeout is how long clients wait for a queue that only waits for its recovery. Then it is down for them.
+const RecoveryTimeout = time.Minute
+
+// assign tells the core what the queue's record in the metadata says: who is master, that the queue waits for its
+// recovery, or that it is down.
+func (p *Proxy) assign(q *state.Queue) {
+	p.quorum.Store(q.Type == state.Quorum)
+	p.do(func(core *origin.Attachment) {
+		if q.AwaitsRecovery() {
+			p.awaitRecovery(q)
+			return
+		}
+		p.endWait()
+		if m, ok := q.MasterMember(); ok {
+			core.SetMaster(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, q.Epoch)
+		} else {
+			p.down(q)
+		}
+	})
+}
+
+// awaitRecovery has clients wait for a queue that is about to recover, and declares it down after RecoveryTimeout. A
+// further record does not lengthen the wait. It is called with mu held.
+func (p *Proxy) awaitRecovery(q *state.Queue) {
+	if p.recovery != nil {
+		return
+	}
+	p.core.Await(q.Epoch)
+	p.recovery = time.AfterFunc(RecoveryTimeout, func() {
+		if p.table.ctx.Err() == nil {
+			p.do(func(*origin.Attachment) { p.down(q) }) // the core ignores it if it has a later master
+		}
+	})
+}
+
+// endWait stops the timer of awaitRecovery. It is called with mu held.
+func (p *Proxy) endWait() {
+	if p.recovery != nil {
+		p.recovery.Stop()
+		p.recovery = nil
+	}
+}
+
+// down tells the core that the queue has no master. Publishes to a queue that confirms by majority wait, and others are
+// nacked. It is called with mu held.
+func (p *Proxy) down(q *state.Queue) {
+	if q.Type.ByMajority() {
+		p.core.Pause(q.Epoch)
+	} else {
+		p.core.Down(q.Epoch)
+	}
+}
+
+// delete is called when the queue is gone. It answers all that waits, and has the channels forget the queue, since a
+// channel may outlive any number of queues.
+func (p *Proxy) delete() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.endWait()
+	p.core.Delete()
+	p.carryOut()
+	p.deleted = true
+	for _, c := range p.channels {
+		c.forget(p)
+	}
+	clear(p.channels)
+}
+
+func (p *Proxy) linkUp(n protocol.NodeID) {
+	p.do(func(core *origin.Attachment) { core.LinkUp(n) })
+}
+
+func (p *Proxy) linkDown(n protocol.NodeID) {
+	p.do(func(core *origin.Attachment) { core.LinkDown(n) })
+}

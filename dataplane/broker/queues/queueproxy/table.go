@@ -1,0 +1,296 @@
+package queueproxy
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/memory"
+	"warren/dataplane/message"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/state"
+)
+
+// Node is what the proxies need of their node. No method waits for other nodes.
+type Node interface {
+	// Queue reads a queue's record.
+	Queue(backingqueue.ID) (*state.Queue, bool)
+	// Had says whether this node knows that a queue was created, though it may be deleted since.
+	Had(backingqueue.ID) bool
+	// Send hands a message to the queue process on a node, this one included. Messages to one node keep their order. One that cannot be
+	// sent because the link has ended is dropped: LinkDown and LinkUp follow, and the proxy begins anew. room is how many bytes more the
+	// way there takes now. If it is not positive, Table.LinkRoom follows, or the link's end.
+	Send(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64)
+	// LetterAnswered says what became of a dead letter given to PublishLetter: code is 0 if the queue has it.
+	LetterAnswered(target backingqueue.ID, letter backingqueue.OriginID, code protocol.Code)
+}
+
+// Config of a Table.
+type Config struct {
+	Self protocol.NodeID
+	Node Node
+	// Go runs a function on a goroutine that the owner waits for.
+	Go func(func())
+	// Limits bound what each proxy keeps for publishers; zero: origin's defaults.
+	Limits origin.Limits
+	Pools  memory.Pools
+	// Calm, if not nil, returns nil unless messages come faster than this node can page them out. It must not wait.
+	Calm func() <-chan struct{}
+	// Timeout, if not nil, adds the round trips between nodes to a timeout.
+	Timeout func(time.Duration) time.Duration
+	// Confirmed, if not nil, is told that n publishes were confirmed after so long. It must not wait.
+	Confirmed func(took time.Duration, n int)
+}
+
+// maxPendingReady bounds the announcements of masters of queues that this node's metadata do not know yet. One import may bring as many as
+// a cluster holds.
+const maxPendingReady = 1 << 20
+
+// Table holds the proxies of one node. QueueChanged and QueueDeleted come in the order of the metadata's log, LinkUp, LinkDown and
+// Receive in the order of each link; the other methods may be called from any goroutine.
+type Table struct {
+	ctx      context.Context
+	cfg      Config
+	began    time.Time
+	sessions atomic.Uint64 // later proxies of a queue get higher numbers
+	internal atomic.Uint64 // channels that no client has
+	short    func() bool   // origin.Config.Short
+
+	mu      sync.RWMutex
+	proxies map[backingqueue.ID]*Proxy
+	linked  map[protocol.NodeID]bool
+	pending map[backingqueue.ID]pendingReady // of queues that this node has not heard of yet
+}
+
+// pendingReady is what a master said when its term began.
+type pendingReady struct {
+	from protocol.NodeID
+	m    protocol.Message
+}
+
+// New makes an empty table. Calls to queues end with ctx.
+func New(ctx context.Context, cfg Config) *Table {
+	t := &Table{
+		ctx: ctx, cfg: cfg, began: time.Now(),
+		proxies: map[backingqueue.ID]*Proxy{}, linked: map[protocol.NodeID]bool{}, pending: map[backingqueue.ID]pendingReady{},
+	}
+	t.short = cfg.Pools.Small.Full
+	if cfg.Pools.FanOut == nil {
+		t.cfg.Pools.FanOut = memory.NewPool(math.MaxInt64) // a flood still makes them wait in its line
+	}
+	return t
+}
+
+// Proxy finds or makes the proxy of a queue. For a queue that does not exist, it returns a proxy that behaves as that
+// of a deleted queue.
+func (t *Table) Proxy(id backingqueue.ID) *Proxy {
+	if p := t.find(id); p != nil && p.shared.Load() {
+		return p
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.proxy(id)
+	p.shared.Store(true)
+	return p
+}
+
+// proxy finds or makes the proxy of a queue, without marking it as handed out. A new proxy is told the links and the
+// master. It is called with mu held.
+func (t *Table) proxy(id backingqueue.ID) *Proxy {
+	if p := t.proxies[id]; p != nil {
+		return p
+	}
+	p := newProxy(t, id)
+	// Read under the lock: a change that comes later finds the proxy in the table.
+	q, ok := t.cfg.Node.Queue(id)
+	if !ok {
+		p.delete()
+		return p
+	}
+	for n := range t.linked {
+		p.linkUp(n)
+	}
+	p.assign(q)
+	t.proxies[id] = p
+	return p
+}
+
+// find returns the proxy of a queue, or nil if there is none.
+func (t *Table) find(id backingqueue.ID) *Proxy {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.proxies[id]
+}
+
+func (t *Table) all() []*Proxy {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Collect(maps.Values(t.proxies))
+}
+
+// Awaited says whether a call waits for the master of a queue.
+func (t *Table) Awaited(id backingqueue.ID) bool {
+	p := t.find(id)
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.replies) > 0
+}
+
+// ConnectionsUsing returns the numbers of the connections whose channels use a queue with its master on a node.
+func (t *Table) ConnectionsUsing(master protocol.NodeID) map[uint64]bool {
+	numbers := map[uint64]bool{}
+	for _, p := range t.all() {
+		p.mu.Lock()
+		if p.core.Master() == master {
+			for key := range p.channels {
+				numbers[key.Connection] = true
+			}
+		}
+		p.mu.Unlock()
+	}
+	return numbers
+}
+
+// QueueChanged passes a queue's new record to its proxy, and takes the announcement of its master if that came before
+// the record.
+func (t *Table) QueueChanged(q *state.Queue) {
+	id := backingqueue.ID(q.ID)
+	t.mu.Lock()
+	p := t.proxies[id]
+	ready, isPending := t.pending[id]
+	delete(t.pending, id)
+	t.mu.Unlock()
+	if p != nil {
+		p.assign(q)
+	}
+	if isPending {
+		t.Receive(ready.from, id, ready.m)
+	}
+}
+
+// QueueDeleted drops the proxy of a queue; everything that waits is answered.
+func (t *Table) QueueDeleted(id backingqueue.ID) {
+	t.mu.Lock()
+	p := t.proxies[id]
+	delete(t.proxies, id)
+	t.mu.Unlock()
+	if p != nil {
+		p.delete()
+	}
+}
+
+// LinkUp says that messages can be exchanged with a node from now on.
+func (t *Table) LinkUp(node protocol.NodeID) {
+	t.mu.Lock()
+	t.linked[node] = true
+	all := slices.Collect(maps.Values(t.proxies))
+	t.mu.Unlock()
+	for _, p := range all {
+		p.linkUp(node)
+	}
+}
+
+// LinkDown says that what was under way to and from a node is lost.
+func (t *Table) LinkDown(node protocol.NodeID) {
+	t.mu.Lock()
+	delete(t.linked, node)
+	all := slices.Collect(maps.Values(t.proxies))
+	t.mu.Unlock()
+	for _, p := range all {
+		p.linkDown(node)
+	}
+}
+
+// LinkRoom says that the way of a queue's messages to a node, which was full, takes so many bytes. It does not wait.
+func (t *Table) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {
+	if p := t.find(queue); p != nil {
+		t.cfg.Go(func() { p.do(func(core *origin.Attachment) { core.Room(node, room) }) })
+	}
+}
+
+// Receive takes a message of the queue process on a node. A master that begins its term announces it to every node; if this node does
+// not know the queue yet, the announcement waits until it does.
+func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
+	p := t.find(id)
+	if p == nil {
+		if receipt := protocol.ReceiptFor(m); receipt != nil { // this node's clients hold nothing of the queue
+			t.cfg.Node.Send(from, id, receipt)
+			return
+		}
+		if _, ready := m.(*protocol.Ready); !ready || t.keepReady(id, pendingReady{from, m}) {
+			return
+		}
+		if _, known := t.cfg.Node.Queue(id); !known {
+			return // it was deleted
+		}
+		t.mu.Lock()
+		p = t.proxy(id)
+		t.mu.Unlock()
+	}
+	attached := false
+	p.do(func(core *origin.Attachment) {
+		core.Handle(from, m)
+		attached = core.Attached()
+	})
+	if attached && !p.shared.Load() {
+		t.dropUnused(p)
+	}
+}
+
+// dropUnused drops a proxy that was made only to tell a new master that this node's clients hold nothing. If the master
+// needs another session, its next Ready makes a new proxy.
+func (t *Table) dropUnused(p *Proxy) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !p.shared.Load() && t.proxies[p.id] == p {
+		delete(t.proxies, p.id)
+	}
+}
+
+// keepReady keeps a master's announcement for QueueChanged if this node has not heard of the queue yet, and reports
+// whether that is so. Beyond maxPendingReady the announcement is dropped.
+func (t *Table) keepReady(id backingqueue.ID, r pendingReady) (early bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.cfg.Node.Had(id) { // read under the lock: a record that comes later finds the announcement
+		return false
+	}
+	if len(t.pending) < maxPendingReady {
+		t.pending[id] = r
+	}
+	return true
+}
+
+// PublishLetter publishes a dead letter to a queue, and again to each new master of it, until CloseLetter or ForgetLetter.
+// Node.LetterAnswered follows once, perhaps before this returns.
+func (t *Table) PublishLetter(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool) {
+	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishLetter(letter, m, again, kept) })
+}
+
+// PublishMoved is PublishLetter for the messages that an operator moves.
+func (t *Table) PublishMoved(target backingqueue.ID, all []origin.Moved) {
+	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishMoved(all) })
+}
+
+// CloseLetter says that a letter will never be sent again: its target need not remember it.
+func (t *Table) CloseLetter(target backingqueue.ID, letter backingqueue.OriginID) {
+	if p := t.find(target); p != nil {
+		p.do(func(core *origin.Attachment) { core.CloseLetter(letter) })
+	}
+}
+
+// ForgetLetter says that another node may send the letter again from now on.
+func (t *Table) ForgetLetter(target backingqueue.ID, letter backingqueue.OriginID) {
+	if p := t.find(target); p != nil {
+		p.do(func(core *origin.Attachment) { core.ForgetLetter(letter) })
+	}
+}

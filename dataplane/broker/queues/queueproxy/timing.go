@@ -1,0 +1,118 @@
+package queueproxy
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"warren/dataplane/base/info/vitals"
+)
+
+const (
+	// sharedStamps is how many publishes that come at once share one reading of the clock.
+	sharedStamps = 32
+	// mostTimed is how many queues SlowestConfirms returns.
+	mostTimed = 1000
+	// persistentFor is how long after a persistent message a queue's confirms count as waiting for disks.
+	persistentFor = 30 * time.Second
+)
+
+// confirmTimes is how long this node's publishers wait for one queue.
+type confirmTimes struct {
+	recent vitals.Recent
+	// persistentUntil and the last confirm are by the clock of arrival.
+	persistentUntil, last time.Duration
+}
+
+// arrival returns when a publish has come, counted from the table's beginning, or 0 if nobody waits for its confirm. Up
+// to sharedStamps publishes between two flushes share one reading of the clock.
+func (c *Channel) arrival(seq uint64) time.Duration {
+	if seq == 0 {
+		return 0
+	}
+	if c.stamped%sharedStamps == 0 {
+		c.stamp = time.Since(c.table.began)
+	}
+	c.stamped++
+	return c.stamp
+}
+
+// awaitConfirm prepares the timing of confirms for a publish that wants one, and notes if it is persistent. It is
+// called with mu held.
+func (p *Proxy) awaitConfirm(h *heldPublish) {
+	if p.confirms == nil {
+		p.confirms = &confirmTimes{}
+	}
+	if h.m.Persistent {
+		p.confirms.persistentUntil = h.came + persistentFor
+	}
+}
+
+// confirmTimer times the publishes that one answer of a queue confirms, those with the same arrival together. It is
+// used under the proxy's lock.
+type confirmTimer struct {
+	proxy *Proxy
+	now   time.Time
+	came  time.Duration
+	// Of the publishes that the queue has taken, the complete ones wait for no other queue.
+	taken, complete int
+}
+
+// add counts a publish that the queue has taken, and that arrived at came. complete says that the publish is confirmed
+// with this answer.
+func (t *confirmTimer) add(came time.Duration, complete bool) {
+	if came != t.came {
+		t.flush()
+	}
+	t.came = came
+	t.taken++
+	if complete {
+		t.complete++
+	}
+}
+
+// flush records the waiting time of the publishes that add has counted: for the queue, and for the node if they are
+// complete.
+func (t *confirmTimer) flush() {
+	if t.taken == 0 {
+		return
+	}
+	if t.now.IsZero() {
+		t.now = time.Now()
+	}
+	table := t.proxy.table
+	t.proxy.confirms.last = t.now.Sub(table.began)
+	took := t.proxy.confirms.last - t.came
+	t.proxy.confirms.recent.Add(t.now, took, t.taken)
+	if t.complete > 0 && table.cfg.Confirmed != nil {
+		table.cfg.Confirmed(took, t.complete)
+	}
+	t.taken, t.complete = 0, 0
+}
+
+// SlowestConfirms says how long this node's publishers have recently waited for the slowest queues, by their IDs.
+func (t *Table) SlowestConfirms() map[uint64]vitals.Confirms {
+	now, all := time.Now(), map[uint64]vitals.Confirms{}
+	for _, p := range t.all() {
+		if c := p.readConfirms(now); c.Periods > 0 {
+			all[uint64(p.id)] = c
+		}
+	}
+	ids := slices.SortedFunc(maps.Keys(all), func(a, b uint64) int { return cmp.Compare(all[b].Took, all[a].Took) })
+	for _, id := range ids[min(len(ids), mostTimed):] {
+		delete(all, id)
+	}
+	return all
+}
+
+// readConfirms returns how long publishers have recently waited for this queue, and whether persistent messages were
+// among theirs.
+func (p *Proxy) readConfirms(now time.Time) vitals.Confirms {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.confirms == nil {
+		return vitals.Confirms{}
+	}
+	return vitals.Confirms{Reading: p.confirms.recent.Read(now), Persistent: now.Sub(p.table.began) < p.confirms.persistentUntil}
+}

@@ -1,0 +1,156 @@
+package queueproxy
+
+import (
+	"time"
+
+	"warren/dataplane/base/deque"
+	"warren/dataplane/message"
+	"warren/dataplane/origin"
+)
+
+// numbering translates the numbers that a queue's proxy gives a channel's publishes into the channel's sequence
+// numbers. seqs[i] is for the publish base+i. Its seq is 0 if nobody waits for the confirm. It is wasAnswered if the
+// answer has come before that of an earlier publish, as a refusal can.
+type numbering struct {
+	base uint64
+	seqs deque.Deque[numbered]
+}
+
+type numbered struct {
+	seq  uint64
+	came time.Duration // see arrival
+}
+
+// numbering returns the numbering of the channel's repeats, or that of its other publishes.
+func (u *use) numbering(repeats bool) *numbering {
+	if repeats {
+		return &u.repeated
+	}
+	return &u.published
+}
+
+// wasAnswered stands in the place of a publish that was answered before an earlier one.
+const wasAnswered = ^uint64(0)
+
+// answer is what one queue says to a publish.
+type answer uint8
+
+const (
+	answerTaken answer = iota
+	answerRefused
+	answerDeleted // the queue was deleted before it answered
+)
+
+// vote gathers the answers for one publish; it is confirmed if every queue took it.
+type vote struct {
+	// missing counts the queues that have not answered yet.
+	missing int
+	refused bool
+	// needsQueue is set while no queue has taken a mandatory message.
+	needsQueue bool
+
+	// With resends: the message, and the queues that have it.
+	message *message.Message
+	took    []*Proxy
+}
+
+// notePublished notes, under the proxy's lock, that the proxy took a publish.
+func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
+	if h.seq != 0 {
+		p.awaitConfirm(h)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.uses[p].numbering(h.repeat).seqs.Push(numbered{h.seq, h.came})
+}
+
+// answered takes one queue's answer to the publishes that o names. It tells the Receiver of each publish for which all
+// queues have answered now, and times the confirms. It is called under the proxy's lock.
+func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
+	c.mu.Lock()
+	repeats := o.Channel != c.key
+	q := c.uses[p].numbering(repeats)
+	var taken, refused []uint64
+	timer := confirmTimer{proxy: p}
+	for n := max(o.First, q.base); n <= o.Last && n < q.base+uint64(q.seqs.Len()); n++ {
+		at := q.seqs.At(int(n - q.base))
+		seq := at.seq
+		at.seq = wasAnswered
+		if seq == 0 || seq == wasAnswered {
+			continue
+		}
+		if a == answerRefused && c.retryLater(p, heldPublish{seq: seq, m: o.Refused[n-o.First], came: at.came, repeat: true}) {
+			continue
+		}
+		complete, all := c.count(p, seq, a)
+		if a == answerTaken {
+			timer.add(at.came, complete && all)
+		}
+		if a == answerTaken && repeats {
+			c.retries.pauses.Reset()
+		}
+		switch {
+		case !complete:
+		case all:
+			taken = append(taken, seq)
+		default:
+			refused = append(refused, seq)
+		}
+	}
+	for q.seqs.Len() > 0 && q.seqs.At(0).seq == wasAnswered {
+		q.seqs.Pop()
+		q.base++
+	}
+	c.mu.Unlock()
+	timer.flush()
+	if len(taken) > 0 {
+		c.to.Confirm(taken, true)
+	}
+	if len(refused) > 0 {
+		c.to.Confirm(refused, false)
+	}
+}
+
+// count adds the answer of one queue to the vote on a publish. complete says that all its queues have answered, and all
+// that the publish is to be confirmed. It is called with mu held.
+func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
+	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted())
+
+	v := c.votes[seq]
+	if c.retries != nil && (v == nil || v.missing == 1) {
+		delete(c.retries.deadlines, seq)
+	}
+	if v == nil {
+		return true, ok // it went to one queue
+	}
+	v.missing--
+	v.refused = v.refused || !ok
+	v.needsQueue = v.needsQueue && a != answerTaken
+
+	if ok && v.message != nil {
+		v.took = append(v.took, p)
+	}
+	if v.missing > 0 {
+		return false, false
+	}
+	if v.refused && v.message != nil {
+		c.resends.note(v)
+	}
+	delete(c.votes, seq)
+	return true, !v.refused && !v.needsQueue
+}
+
+// confirmsDeleted reports whether a publish to a queue that is deleted before it answers is confirmed, as if it had gone to
+// no queue. A shovel or link gets a refusal: it would take the confirm for an arrival, and its repeat is routed anew.
+func (c *Channel) confirmsDeleted() bool { return c.resends == nil }
+
+// skipped counts the answer of a queue that was deleted after the publish seq had been routed, and tells the Receiver
+// if that was the last answer.
+func (c *Channel) skipped(seq uint64) {
+	c.mu.Lock()
+	complete, all := c.count(nil, seq, answerDeleted)
+	c.mu.Unlock()
+	if complete {
+		c.to.Confirm([]uint64{seq}, all)
+	}
+}

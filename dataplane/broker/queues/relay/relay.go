@@ -1,0 +1,217 @@
+// Package relay carries messages between nodes for their clients: those of the queue protocol, between a queue's master and the proxies of
+// the queue on all nodes, and replies to a client of another node (direct reply-to).
+package relay
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"log/slog"
+	"math"
+	"time"
+
+	"warren/dataplane/base/memory"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/link"
+	"warren/dataplane/message"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
+)
+
+// Kinds of frames on the links between nodes. Numbers are never reused.
+const (
+	FrameToMaster link.FrameKind = 34 // queue id (uvarint), protocol message of a proxy
+	FrameToProxy  link.FrameKind = 35 // queue id (uvarint), protocol message of a queue's master
+	FrameReply    link.FrameKind = 39 // message of package message, whose routing key is a reply name of the receiver
+)
+
+// Lanes of a queue on a link, besides driver.Lane (0) and queuehost.LaneSync (3).
+const (
+	laneToMaster = 1
+	laneToProxy  = 2
+)
+
+const (
+	callReplies    = "channel.awaits-replies"
+	repliesTimeout = 2 * time.Second
+)
+
+// Masters are this node's copies of queues; see queuehost.Host.
+type Masters interface {
+	Deliver(from protocol.NodeID, queue backingqueue.ID, m protocol.Message)
+	LinkRoom(to protocol.NodeID, queue backingqueue.ID, room int64)
+	SyncRoom(to protocol.NodeID, queue backingqueue.ID)
+}
+
+// Proxies are how this node's clients use queues; see queueproxy.Table.
+type Proxies interface {
+	Receive(from protocol.NodeID, queue backingqueue.ID, m protocol.Message)
+	LinkRoom(to protocol.NodeID, queue backingqueue.ID, room int64)
+}
+
+// Replies are the clients of this node that await replies; see session.Service.
+type Replies interface {
+	TakeReply(*message.Message) bool
+	AwaitsReplies(name string) bool
+}
+
+// Local is what one incarnation of this node sends and takes. Its methods may be called from any goroutine.
+type Local struct {
+	Self    protocol.NodeID
+	Masters Masters
+	Proxies Proxies
+	Replies Replies
+	Relay   *Relay
+
+	// Pools are the node's.
+	Pools memory.Pools
+	// Resume is queuehost.Host.Resume.
+	Resume func(backingqueue.ID)
+}
+
+// ToMaster sends a message of a proxy here to a queue's master. room is how many bytes may follow before LinkRoom says so.
+func (l *Local) ToMaster(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
+	if to == l.Self {
+		l.Masters.Deliver(l.Self, queue, m)
+		return math.MaxInt64
+	}
+	return l.Relay.send(FrameToMaster, laneToMaster, to, queue, m)
+}
+
+// ToProxy sends a message of a master here to the queue's proxy on a node. room is how many bytes may follow before LinkRoom says so.
+func (l *Local) ToProxy(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
+	if to == l.Self {
+		l.Proxies.Receive(l.Self, queue, m)
+		return math.MaxInt64
+	}
+	return l.Relay.send(FrameToProxy, laneToProxy, to, queue, m)
+}
+
+// Relay uses the links of a node. Its methods may be called from any goroutine.
+type Relay struct {
+	log     *slog.Logger
+	links   *link.Transport
+	present func() *Local
+	replies replies
+	holds   holds
+}
+
+// New makes a relay, and takes what other nodes send; the links must not have been started yet. present returns the present incarnation,
+// nil while the node takes no part in its cluster: what arrives then is dropped, as both ends begin anew with the next one.
+func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay {
+	r := &Relay{log: log, links: links, present: present, replies: replies{links: links}}
+	r.holds = holds{links: links, present: present, told: map[link.PeerID]memory.Shortage{}, by: map[string]*holder{}}
+	links.HandleFrame(FrameHold, func(from link.PeerID, body []byte) {
+		if len(body) > 0 {
+			r.holds.take(from.Node, memory.Shortage(body[0]))
+		}
+	})
+	links.HandleFrame(FrameToMaster, func(from link.PeerID, body []byte) {
+		r.take(from, body, func(l *Local, from protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
+			l.Masters.Deliver(from, queue, m)
+		})
+	})
+	links.HandleFrame(FrameToProxy, func(from link.PeerID, body []byte) {
+		r.take(from, body, func(l *Local, node protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
+			l.Proxies.Receive(node, queue, m)
+			if reply, ok := m.(*protocol.Reply); ok && reply.Get != nil || m.Kind() == protocol.KindDeliver {
+				r.holds.delivered(from, l)
+			}
+		})
+	})
+	links.HandleFrame(FrameReply, r.takeReply)
+	links.HandleCall(callReplies, func(_ context.Context, _ link.PeerID, name []byte) ([]byte, error) {
+		if l := present(); l != nil && l.Replies.AwaitsReplies(string(name)) {
+			return []byte{1}, nil
+		}
+		return []byte{0}, nil
+	})
+	return r
+}
+
+func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
+	head := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64), uint64(queue))
+	info, _ := r.links.Peer(to.Name)
+	left, err := r.links.Queue(info.ID, link.Flow{Queue: uint64(queue), Lane: lane}, kind, protocol.Parts(head, m)...)
+	if err != nil && !errors.Is(err, link.ErrNotConnected) { // of the link's end both halves are told, and they resume
+		r.log.Error("queue frame not sent", "queue", queue, "peer", to.Name, "error", err)
+	}
+	if confirm, ok := m.(*protocol.Confirm); ok && confirm.Lazy() {
+		r.links.FlushSoon(info.ID)
+	} else {
+		r.links.FlushNow(info.ID)
+	}
+	return int64(left)
+}
+
+// take hands a message of the queue protocol to the present incarnation.
+func (r *Relay) take(from link.PeerID, body []byte, to func(*Local, protocol.NodeID, backingqueue.ID, protocol.Message)) {
+	queue, size := binary.Uvarint(body)
+	if size <= 0 {
+		r.log.Error("queue frame without queue ID, closing peer link", "peer", from.Node)
+		r.links.Reset(from.Node)
+		return
+	}
+	m, err := protocol.Decode(body[size:])
+	if err != nil {
+		r.log.Error("unreadable queue frame, closing peer link", "peer", from.Node, "queue", queue, "error", err)
+		r.links.Reset(from.Node)
+		return
+	}
+	if l := r.present(); l != nil {
+		to(l, protocol.NodeID{Name: from.Node, Incarnation: from.Incarnation}, backingqueue.ID(queue), m)
+	}
+}
+
+// LinkRoom tells whoever filled a flow that it has room again; see link.Watcher.
+func (r *Relay) LinkRoom(p link.PeerID, f link.Flow, room int) {
+	if f.Queue >= replyBit {
+		r.replies.room(p, f)
+		return
+	}
+	l := r.present()
+	if l == nil {
+		return
+	}
+	to, queue := protocol.NodeID{Name: p.Node, Incarnation: p.Incarnation}, backingqueue.ID(f.Queue)
+	switch f.Lane {
+	case laneToMaster:
+		l.Proxies.LinkRoom(to, queue, int64(room))
+	case laneToProxy:
+		l.Masters.LinkRoom(to, queue, int64(room))
+	case queuehost.LaneSync:
+		l.Masters.SyncRoom(to, queue)
+	}
+}
+
+// LinkDown lets those continue who wait for a link that has ended; see link.Watcher.
+func (r *Relay) LinkDown(p link.PeerID) {
+	r.replies.down(p)
+	r.holds.linkDown(p)
+}
+
+// SendReply sends a reply to a client of another node. If wait is not nil, its publisher should publish nothing before wait is closed.
+func (r *Relay) SendReply(node string, m *message.Message) (ok bool, wait <-chan struct{}) {
+	return r.replies.send(node, m)
+}
+
+// takeReply takes a reply that was published on another node.
+func (r *Relay) takeReply(from link.PeerID, body []byte) {
+	m, err := message.Parse(body)
+	if err != nil {
+		r.log.Error("reply from another node is unreadable", "peer", from.Node, "error", err)
+		return
+	}
+	if l := r.present(); l != nil {
+		l.Replies.TakeReply(&m)
+	}
+}
+
+// AwaitsReplies says whether a client of another node awaits replies under that name. A node that does not answer
+// counts as one that does.
+func (r *Relay) AwaitsReplies(ctx context.Context, node, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, repliesTimeout)
+	defer cancel()
+	b, err := r.links.Call(ctx, node, callReplies, []byte(name))
+	return err != nil || len(b) != 1 || b[0] == 1
+}

@@ -1,0 +1,325 @@
+package routing
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
+	"warren/dataplane/exchange"
+	"warren/dataplane/message"
+	"warren/dataplane/message/property"
+	"warren/metadata/base/clock"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// Table holds what routing needs of the metadata. All methods may be called from any goroutine; Reload and Apply in the order of the
+// metadata's log.
+type Table struct {
+	// Node is the name of the node that routes. It is set before the first use.
+	Node string
+	// Now reads the cluster's time. It is set before the first use; without it, all BindingTimes are 0.
+	Now func() clock.Even
+	log *slog.Logger
+
+	mu     sync.RWMutex
+	vhosts map[string]*vhost
+
+	listeners atomic.Pointer[listeners]
+	ownGone   chan struct{}
+}
+
+// vhost is the routing state of one virtual host.
+type vhost struct {
+	table     *exchange.Table
+	exchanges map[string]Exchange
+	queues    map[string]*state.Queue
+	taps
+
+	times          map[string]queueTimes // of the queues that were declared or bound since the table was loaded
+	exchangesBound clock.Even
+}
+
+// Exchange has the attributes of an exchange that decide what clients may do with it.
+type Exchange struct {
+	Type     string
+	Internal bool // clients may not publish to it
+	ByTopic  bool // topic permissions apply to it
+}
+
+// New makes an empty table.
+func New(log *slog.Logger) *Table {
+	return &Table{log: log, vhosts: map[string]*vhost{}, ownGone: make(chan struct{}, 1)}
+}
+
+// OwnQueueGone returns a channel that is signalled when a delayed or history exchange may have lost its own queue. It is meant for
+// one reader.
+func (t *Table) OwnQueueGone() <-chan struct{} { return t.ownGone }
+
+// tellOwnQueueGone signals OwnQueueGone without blocking.
+func (t *Table) tellOwnQueueGone() {
+	select {
+	case t.ownGone <- struct{}{}:
+	default:
+	}
+}
+
+// Reload replaces everything by what the metadata hold.
+func (t *Table) Reload(s *state.State) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.vhosts = map[string]*vhost{}
+	for _, v := range s.Vhosts() {
+		t.vhost(v.Name).tracing = v.Tracing
+		for _, x := range s.Exchanges(v.Name) {
+			t.declare(x)
+		}
+		for _, b := range s.Bindings(v.Name) {
+			t.bind(b)
+		}
+		for _, q := range s.VhostQueues(v.Name) {
+			t.vhost(q.Vhost).queues[q.Name] = q
+		}
+	}
+	t.findListeners()
+	t.tellOwnQueueGone()
+}
+
+// Apply updates the table for one change of the metadata.
+func (t *Table) Apply(c state.Change) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.noteTime(c)
+	switch c.Kind {
+	case state.QueueCreated, state.QueueChanged:
+		t.vhost(c.Queue.Vhost).queues[c.Queue.Name] = c.Queue
+	case state.QueueDeleted:
+		// A queue of the same name may have been created after it in the same batch.
+		queues := t.vhost(c.OldQueue.Vhost).queues
+		if now := queues[c.OldQueue.Name]; now != nil && now.ID == c.OldQueue.ID {
+			delete(queues, c.OldQueue.Name)
+			delete(t.vhost(c.OldQueue.Vhost).times, c.OldQueue.Name)
+		}
+		if name, own := c.OldQueue.HoldsFor(); own && t.vhost(c.OldQueue.Vhost).exchanges[name] != (Exchange{}) {
+			t.tellOwnQueueGone()
+		}
+	case state.ExchangeCreated, state.ExchangeChanged:
+		t.declare(c.Exchange)
+	case state.ExchangeDeleted:
+		v := t.vhost(c.Exchange.Vhost)
+		v.table.Delete(c.Exchange.Name)
+		delete(v.exchanges, c.Exchange.Name)
+	case state.BindingAdded:
+		t.bind(c.Binding)
+	case state.BindingRemoved:
+		t.countTap(c.Binding, -1)
+		if b, ok := t.binding(c.Binding); ok {
+			t.vhost(c.Binding.Vhost).table.Unbind(b)
+		}
+	case state.TracingStarted, state.TracingStopped:
+		t.vhost(c.Vhost).tracing = c.Kind == state.TracingStarted
+		t.findListeners()
+	case state.VhostDeleted:
+		delete(t.vhosts, c.Vhost)
+		t.findListeners()
+	}
+}
+
+// vhost returns the state of a virtual host, which it creates if necessary. The caller holds mu for writing.
+func (t *Table) vhost(name string) *vhost {
+	v := t.vhosts[name]
+	if v == nil {
+		v = &vhost{
+			table: exchange.NewTable(), exchanges: map[string]Exchange{}, queues: map[string]*state.Queue{}, times: map[string]queueTimes{},
+		}
+		t.vhosts[name] = v
+	}
+	return v
+}
+
+// declare adds or updates an exchange. An exchange that cannot be used is logged and left out. The caller holds mu.
+func (t *Table) declare(x *state.Exchange) {
+	if x.Name == "" {
+		return // the default exchange is always there
+	}
+	v := t.vhost(x.Vhost)
+	args, err := declare.Arguments(x.Arguments)
+	if err == nil {
+		err = v.table.Declare(exchange.Exchange{Name: x.Name, Type: x.Type, Args: withPolicy(args, x.Effective)})
+	}
+	if err != nil {
+		t.log.Error("exchange cannot be used for routing", "vhost", x.Vhost, "exchange", x.Name, "error", err)
+		return
+	}
+	v.exchanges[x.Name] = Exchange{Type: x.Type, Internal: x.Internal, ByTopic: declare.RoutesByTopic(x)}
+}
+
+// withPolicy returns an exchange's arguments with the alternate exchange of its policy added, unless the arguments name one
+// themselves. args is not changed.
+func withPolicy(args door.Table, p policy.Definition) door.Table {
+	const key = "alternate-exchange"
+	name, ok := p.String(key)
+	if _, own := args[key]; own || !ok {
+		return args
+	}
+	all := door.Table{key: name}
+	maps.Copy(all, args)
+	return all
+}
+
+// bind adds a binding. A binding that cannot be used is logged and left out. The caller holds mu.
+func (t *Table) bind(b *state.Binding) {
+	t.countTap(b, 1)
+	if eb, ok := t.binding(b); ok {
+		if err := t.vhost(b.Vhost).table.Bind(eb); err != nil {
+			t.log.Error("binding cannot be used for routing", "vhost", b.Vhost, "exchange", b.Source, "error", err)
+		}
+	}
+}
+
+// binding converts a binding of the metadata for package exchange. It returns false for a binding that routes nothing: its
+// arguments cannot be read, or it is only a mark of an MQTT session.
+func (t *Table) binding(b *state.Binding) (exchange.Binding, bool) {
+	args, err := declare.Arguments(b.Arguments)
+	if err != nil {
+		t.log.Error("binding cannot be used for routing", "vhost", b.Vhost, "exchange", b.Source, "error", err)
+		return exchange.Binding{}, false
+	}
+	return exchange.Binding{
+		Source: b.Source, Destination: b.Destination, ToExchange: b.Kind == state.KindExchange, Key: b.RoutingKey, Args: args,
+		SkipsReserved: b.Kind == state.KindQueue && state.IsSessionQueue(b.Destination) && exchange.BeginsWithWildcard(b.RoutingKey),
+	}, !b.IsMark(args)
+}
+
+// Queue finds a queue by its name.
+func (t *Table) Queue(vhost, name string) (*state.Queue, bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	v := t.vhosts[vhost]
+	if v == nil {
+		return nil, false
+	}
+	q, ok := v.queues[name]
+	return q, ok
+}
+
+// Exchange finds an exchange; the default exchange "" is in every virtual host.
+func (t *Table) Exchange(vhost, name string) (Exchange, bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	v := t.vhosts[vhost]
+	switch {
+	case v == nil:
+		return Exchange{}, false
+	case name == "":
+		return Exchange{Type: exchange.Direct}, true
+	}
+	x, ok := v.exchanges[name]
+	return x, ok
+}
+
+// Route calls each for every queue that a message published in a virtual host goes to, once per queue. The table does not change
+// meanwhile: each must not wait, nor use the table. Errors: *exchange.UnknownExchangeError, or an *door.Error for a message whose headers cannot be read,
+// or that cannot be delayed.
+func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	v := t.vhosts[vhost]
+	if v == nil {
+		return &exchange.UnknownExchangeError{Name: m.Exchange}
+	}
+	cc, bcc, err := door.ExtraKeys(m.Properties)
+	if err != nil {
+		if _, exists := v.exchanges[m.Exchange]; !exists && m.Exchange != "" {
+			return &exchange.UnknownExchangeError{Name: m.Exchange} // RabbitMQ looks for the exchange first
+		}
+		return err
+	}
+	if m.Exchange == "" && len(cc)+len(bcc) == 0 {
+		if q := v.queues[m.RoutingKey]; q != nil && leadsTo(m.Exchange, q.Name) {
+			each(q)
+		}
+		return nil
+	}
+	more := append(cc, bcc...)
+	if m.Exchange == "" { // a shovel passes these headers on, and would feed its own queue without end
+		more = slices.DeleteFunc(more, IsBridgeQueue)
+	}
+	return v.route(t.Node, m, more, s, each)
+}
+
+// leadsTo reports whether a message that was published to exchange may be routed to queue by a binding or by name. A holding queue
+// takes messages only from its own exchange. MQTT's fan-out queue takes none from the default exchange, because its subscribers go
+// by the routing key, for which the default exchange checks no topic permission.
+func leadsTo(exchange, queue string) bool {
+	return !state.IsHoldingQueue(queue) && (exchange != "" || !strings.HasPrefix(queue, state.FanOutPrefix))
+}
+
+// IsBridgeQueue says whether a name has the form of a shovel's or link's queue. A long one may be cut before its arrow.
+func IsBridgeQueue(name string) bool {
+	const shortestCut = 230
+	return state.IsBuffer(name) && (strings.Contains(name, " -> ") || len(name) > shortestCut)
+}
+
+// route calls each for the queues that m reaches through exchanges and bindings, and for the own queues of the history and delayed
+// exchanges on its way. more are the keys from the headers CC and BCC, and node is the node that routes. If route fails, it has
+// not called each.
+func (v *vhost) route(node string, m *message.Message, more []string, s *exchange.Scratch, each func(*state.Queue)) error {
+	var unreadable error
+	names, err := v.table.Route(s, exchange.Message{Exchange: m.Exchange, Key: m.RoutingKey, More: more, Headers: func() map[string]any {
+		t, err := property.HeadersOf(m.Properties)
+		unreadable = err
+		return t
+	}, Property: func(name string) string { return propertyOf(m, name) }, Local: func(queue string) bool {
+		q := v.queues[queue]
+		return q != nil && q.Master == node && q.Status != state.QueueDown
+	}})
+	if err != nil {
+		return err
+	}
+	if unreadable != nil {
+		return unreadable
+	}
+	for _, exchange := range s.Held() {
+		if v.queues[state.HoldingQueue(exchange)] == nil {
+			return door.Errorf(door.NotFound, "exchange '%s' has lost its queue for delayed messages; publish again when it has a new one", exchange)
+		}
+	}
+	for _, name := range names {
+		if q := v.queues[name]; q != nil && leadsTo(m.Exchange, name) {
+			each(q)
+		}
+	}
+	for _, exchange := range s.Remembered() {
+		if q := v.queues[state.HistoryQueue(exchange)]; q != nil {
+			each(q)
+		}
+	}
+	for _, exchange := range s.Held() {
+		each(v.queues[state.HoldingQueue(exchange)])
+	}
+	return nil
+}
+
+// propertyOf returns, as text, a property by which a consistent-hash exchange may route. It returns "" for any other name, and for
+// unreadable properties.
+func propertyOf(m *message.Message, name string) string {
+	p, err := property.Decode(m.Properties)
+	switch {
+	case err != nil:
+		return ""
+	case name == "message_id":
+		return p.MessageID
+	case name == "correlation_id":
+		return p.CorrelationID
+	case name == "timestamp":
+		return fmt.Sprint(p.Timestamp)
+	}
+	return ""
+}

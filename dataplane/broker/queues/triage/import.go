@@ -1,0 +1,146 @@
+package triage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
+)
+
+const (
+	// mostUploads is how many large messages may be arriving at once, and uploadTimeout how long each waits for its next piece.
+	mostUploads   = 4
+	uploadTimeout = time.Minute
+)
+
+// pieces are the beginning of a body that is too large for one request.
+type pieces struct {
+	body   []byte
+	expiry *time.Timer
+}
+
+// Import publishes messages straight into a queue, in their order, and waits for its answers. It is for tools alone.
+func (s *Service) Import(ctx context.Context, r selection.Import) (out selection.Imported, _ error) {
+	out.MaxMessageSize = s.cfg.MaxMessageSize
+	q, err := s.open(ctx, r.VHost, r.Queue)
+	if err != nil {
+		return out, err
+	}
+	if takesNoPublish(q.Name) {
+		return out, door.Errorf(door.PreconditionFailed, "%s is the broker's own, and takes no publishes", nameOf(q))
+	}
+	if err := s.refuseIfSealed(); err != nil {
+		return out, err
+	}
+	out.Blocked = cmp.Or(s.cfg.Alarm(), s.cfg.Quota(r.VHost))
+	if len(r.Messages) == 0 && !r.AllowOverflow {
+		out.Room, err = s.Room(ctx, q)
+	}
+	if out.Blocked != "" || len(r.Messages) == 0 {
+		return out, err
+	}
+	if r.Upload != "" {
+		if r.Messages[0].Body, err = s.assemble(&r); err != nil || r.More {
+			return out, err
+		}
+	}
+	all, now := make([]message.Message, len(r.Messages)), s.cfg.Clock.Time()
+	for i := range all {
+		if all[i], err = r.Messages[i].Published(now, s.cfg.MaxMessageSize); err != nil {
+			return out, door.Errorf(door.PreconditionFailed, "%v", err)
+		}
+	}
+	up, err := s.present()
+	if err != nil {
+		return out, err
+	}
+	err = s.change(func() (err error) {
+		out.Refused, err = publish(ctx, up, backingqueue.ID(q.ID), all, !r.AllowOverflow)
+		return err
+	})
+	return out, err
+}
+
+// assemble adds a piece, and returns the body so far.
+func (s *Service) assemble(r *selection.Import) ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p, piece, upload := s.pieces[r.Upload], r.Messages[0].Body, r.Upload
+	if p == nil && r.Offset == 0 && len(s.pieces) < mostUploads {
+		p = &pieces{expiry: time.AfterFunc(uploadTimeout, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			delete(s.pieces, upload)
+		})}
+		s.pieces[upload] = p
+	}
+	if p == nil || len(p.body) != r.Offset || int64(r.Offset+len(piece)) > s.cfg.MaxMessageSize {
+		return nil, fmt.Errorf("a large message has come too slowly, or %d others are being imported; %w", mostUploads, ErrUnavailable)
+	}
+	p.body = append(p.body, piece...)
+	if r.More {
+		p.expiry.Reset(uploadTimeout)
+	} else {
+		p.expiry.Stop()
+		delete(s.pieces, upload)
+	}
+	return p.body, nil
+}
+
+// publish returns the indexes of the messages that the queue has refused.
+func publish(ctx context.Context, up Incarnation, queue backingqueue.ID, all []message.Message, spare bool) (refused []int, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, taskWait)
+	defer context.AfterFunc(up.Context, cancel)()
+	answers := make(confirms, len(all))
+	ch := up.Proxies.NewOperatorChannel(answers, spare)
+	defer ch.Close(ctx)
+	defer cancel() // first, so that Close waits for nothing
+	for i, m := range all {
+		if wait := ch.Publish([]*queueproxy.Proxy{up.Proxies.Proxy(queue)}, uint64(i+1), m); wait != nil {
+			ch.Flush()
+			select {
+			case <-wait:
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+	}
+	ch.Flush()
+	for range all {
+		select {
+		case a := <-answers:
+			if !a.taken {
+				refused = append(refused, a.index)
+			}
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return refused, nil
+}
+
+type confirm struct {
+	index int
+	taken bool
+}
+
+// confirms has room for the answer to each publish.
+type confirms chan confirm
+
+// Confirm implements queueproxy.Receiver.
+func (c confirms) Confirm(seqs []uint64, ok bool) {
+	for _, seq := range seqs {
+		c <- confirm{int(seq - 1), ok}
+	}
+}
+
+// Deliver and ConsumerCancelled implement queueproxy.Receiver: nothing is consumed.
+func (confirms) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
+func (confirms) ConsumerCancelled(string, bool)               {}

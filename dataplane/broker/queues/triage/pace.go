@@ -1,0 +1,48 @@
+package triage
+
+import (
+	"maps"
+	"math"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/queue/selection"
+)
+
+// sample is what a queue had counted at some time.
+type sample struct {
+	at                time.Time
+	finished, expired uint64
+}
+
+// pace is what recent looks at a queue have seen. Its own rates are too slow for a tool that fills it within milliseconds.
+type pace struct{ older, newer sample }
+
+// earlier notes a sample, and returns one to compare it with: the first, or one that is at least selection.RoomWait old.
+func (s *Service) earlier(queue uint64, now sample) sample {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.paces, func(_ uint64, p pace) bool { return now.at.Sub(p.newer.at) > 2*selection.RoomWait })
+	p, known := s.paces[queue]
+	switch {
+	case !known, now.finished < p.newer.finished: // a new master counts anew
+		p = pace{now, now}
+	case now.at.Sub(p.newer.at) >= selection.RoomWait:
+		p = pace{p.newer, now}
+	}
+	s.paces[queue] = p
+	return p.older
+}
+
+// timely says how many more messages the consumers of a queue will get within half of a time to live. Until they are seen to be
+// faster, they count as the slowest that a tool waits for.
+func (s *Service) timely(queue uint64, f *info.Figures, ttl time.Duration) int64 {
+	now := sample{time.Now(), f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) + f.Discarded.Rejected, f.Discarded.Expired}
+	then := s.earlier(queue, now)
+	rate := float64(now.finished-then.finished) / max(now.at.Sub(then.at), time.Second).Seconds()
+	backlog := int64(min(max(rate, 1/selection.RoomWait.Seconds())*ttl.Seconds()/2, math.MaxInt32))
+	if idle := f.MessagesUnacknowledged == 0; idle || ttl >= time.Second && now.expired == then.expired {
+		backlog = max(backlog, 1)
+	}
+	return backlog - int64(f.MessagesReady)
+}

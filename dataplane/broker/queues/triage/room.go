@@ -1,0 +1,222 @@
+package triage
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/deadletter"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/exchange/loss"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+const (
+	// A queue without consumers may just be waiting for them. It counts as dropping its messages if they live for briefLife at
+	// most, and as a delay queue if they live for less than longLife or go on to a queue with consumers.
+	briefLife = 5 * time.Second
+	longLife  = time.Hour
+	// longestDelay is how long a tool waits for messages to pass through delay queues.
+	longestDelay = time.Minute
+	// One part in reservedPart of a limit is left to other publishers.
+	reservedPart = 5
+
+	unlimited = math.MaxInt64
+)
+
+// stage is a queue on the way of a tool's messages (docs/design/messages.md, Room).
+type stage struct {
+	// own is the room below its length limits.
+	own selection.Room
+	// exits are the limits that its messages meet if they expire. So many more are timely, and reach its consumers before that.
+	exits  []exit
+	timely int64
+	// passes: its messages are likely to expire.
+	passes bool
+}
+
+// exit leads to a room that other stages may share.
+type exit struct {
+	room   *selection.Room
+	delay  time.Duration
+	beyond string
+}
+
+// survey has the stages of some targets, by queue. One that is nil sets no limit.
+type survey map[uint64]*stage
+
+// Room says how much a queue takes without a loss there, or in the queues that get its expired messages; nil if there is no limit.
+func (s *Service) Room(ctx context.Context, q *state.Queue) (*selection.Room, error) {
+	st, err := s.stageOf(ctx, q, survey{})
+	return st.room(), err
+}
+
+// stageOf measures a queue, unless the survey has it.
+func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*stage, error) {
+	if st, known := all[q.ID]; known {
+		return st, nil
+	}
+	all[q.ID] = nil // a message that returns to it has made room there
+	set := settingsOf(q)
+	if !set.MaxLength.Set && !set.MaxBytes.Set && !set.TTL.Set || q.Type == state.Stream {
+		return nil, nil
+	}
+	f, err := s.figures(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	st := &stage{own: selection.Room{Drained: f.Consumers > 0 && !q.Paused, Refuses: set.Overflow != queue.DropHead}}
+	st.own.Messages, st.own.ReservedMessages = below(set.MaxLength, f.Messages-f.MessagesUnacknowledged)
+	st.own.Bytes, st.own.ReservedBytes = below(set.MaxBytes, f.MessageBytesReady)
+	if set.TTL.Set {
+		st.passes = !st.own.Drained || set.TTL.Value == 0
+		st.timely = s.timely(q.ID, &f, lifeOf(q))
+		st.exits, err = s.exitsOf(ctx, q, st.own.Drained, all)
+	}
+	for _, e := range st.exits {
+		debit(e.room, int64(f.MessagesReady+f.MessagesDLX), int64(f.MessageBytesReady))
+	}
+	all[q.ID] = st
+	return st, err
+}
+
+func lifeOf(q *state.Queue) time.Duration {
+	return time.Duration(min(settingsOf(q).TTL.Value, math.MaxUint32)) * time.Millisecond
+}
+
+func below(limit queue.Limit, used uint64) (room, reserved int64) {
+	if !limit.Set {
+		return unlimited, 0
+	}
+	return limit.Value - int64(used), limit.Value / reservedPart
+}
+
+func limited(r *selection.Room) bool { return r.Messages != unlimited || r.Bytes != unlimited }
+
+func debit(r *selection.Room, messages, bytes int64) {
+	if r.Messages != unlimited {
+		r.Messages -= messages
+	}
+	if r.Bytes != unlimited {
+		r.Bytes -= bytes
+	}
+}
+
+// exitsOf turns the prediction for a message that expires in a queue into exits. Where the message is lost, the exit has no room.
+func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed bool, all survey) (exits []exit, err error) {
+	origin, queues := loss.Name{VHost: source.Vhost, Name: source.Name}, map[loss.Name]*state.Queue{}
+	t := loss.Topology{Reach: func(to loss.Address) (reached map[string]bool) {
+		s.cfg.View(func(st *state.State) { reached = routing.Reach(st, to) })
+		return reached
+	}}
+	direct, _ := t.Targets(deadletter.Facts(source.Vhost, settingsOf(source)))
+	t.Queue = func(name loss.Name) *loss.Queue {
+		q, missing := s.queue(name.VHost, name.Name)
+		if missing != nil || state.IsHistoryQueue(q.Name) {
+			return nil
+		}
+		facts := deadletter.Facts(q.Vhost, settingsOf(q))
+		queues[name], facts.Limits = q, loss.Limits{} // the stages keep count of the room
+		_, isDirect := direct[q.Name]
+		if neededSoon := isDirect && lifeOf(source) <= briefLife; err == nil && (neededSoon || q.Status != state.QueueDown) {
+			var next *stage
+			next, err = s.stageOf(ctx, q, all)
+			facts.Expires = next != nil && next.passes
+		}
+		return facts
+	}
+	outcome := t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}, Dying: true})
+	add := func(e exit) {
+		if consumed || e.delay < longLife || e.room.Drained {
+			exits = append(exits, e)
+		}
+	}
+	delays := map[loss.Name]time.Duration{}
+	for _, v := range outcome.Visits {
+		from, next := queues[v.From], all[queues[v.Queue].ID]
+		delays[v.Queue] = delays[v.From] + lifeOf(from)
+		if next != nil && limited(&next.own) && !(next.own.Refuses && settingsOf(from).KeepLetters) {
+			add(exit{&next.own, delays[v.Queue], fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", from.Name, v.Queue.Name)})
+		}
+	}
+	for _, l := range outcome.Risks() {
+		const dropping = "queue '%s' drops what it gets, since its message-ttl is %d, %s, and no queue gets its dead letters"
+		q, why := queues[l.Queue], "nobody consumes"
+		hasConsumers := (l.Queue == origin && consumed) || (all[q.ID] != nil && all[q.ID].own.Drained)
+		if hasConsumers {
+			why = "its consumers do not keep up"
+		}
+		if hasConsumers || lifeOf(q) <= briefLife {
+			add(exit{&selection.Room{Bytes: unlimited}, delays[l.Queue], fmt.Sprintf(dropping, q.Name, settingsOf(q).TTL.Value, why)})
+		}
+	}
+	return exits, err
+}
+
+// room is the least of a stage's own and that of its exits.
+func (st *stage) room() *selection.Room {
+	if st == nil || len(st.exits) == 0 && !limited(&st.own) {
+		return nil
+	}
+	room := st.own
+	for _, e := range st.exits {
+		next := st.behind(e)
+		if next.Messages < room.Messages || next.Bytes < room.Bytes {
+			room.Beyond, room.Drained, room.Delay, room.Refuses = e.beyond, next.Drained, next.Delay, false
+		}
+		if next.Messages < room.Messages {
+			room.Messages, room.ReservedMessages = next.Messages, next.ReservedMessages
+		}
+		if next.Bytes < room.Bytes {
+			room.Bytes, room.ReservedBytes = next.Bytes, next.ReservedBytes
+		}
+	}
+	return &room
+}
+
+// behind is the room that an exit leaves a stage. Timely messages need none there.
+func (st *stage) behind(e exit) selection.Room {
+	room := *e.room
+	switch {
+	case !st.own.Drained:
+		room.Drained, room.Delay = room.Drained && e.delay <= longestDelay, e.delay
+		return room
+	case st.timely > 0 && (st.timely > room.Messages || room.Bytes != unlimited):
+		room.Messages, room.Bytes = st.timely, unlimited
+	}
+	return selection.Room{Messages: room.Messages, Bytes: room.Bytes, Drained: true}
+}
+
+// take notes that a stage gets a body.
+func (st *stage) take(size int64) {
+	if st == nil {
+		return
+	}
+	st.timely--
+	debit(&st.own, 1, size)
+	for _, e := range st.exits {
+		debit(e.room, 1, size)
+	}
+}
+
+// figures waits for a master that answers. Unlike atMaster, it needs no right to read the queue.
+func (s *Service) figures(ctx context.Context, q *state.Queue) (info.Figures, error) {
+	ctx, cancel := context.WithTimeout(ctx, searchWait)
+	defer cancel()
+	for ok := true; ok; ok = retry.Sleep(ctx, pause) {
+		now, err := s.queue(q.Vhost, q.Name)
+		if err != nil {
+			return info.Figures{}, err
+		}
+		all, err := s.cfg.Masters.Figures(ctx, now.Master, []uint64{now.ID})
+		if err == nil && all[0].Known {
+			return all[0], nil
+		}
+	}
+	return info.Figures{}, fmt.Errorf("%s does not say how much room it has; %w", nameOf(q), ErrUnavailable)
+}

@@ -1,0 +1,227 @@
+package triage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/queues/mastership"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/state"
+)
+
+// trouble is what a task has learnt of a target, so that it does not try a million messages in vain.
+type trouble struct {
+	silent   bool
+	refuses  int64  // the smallest body for which it had no room
+	beyond   string // see selection.Room
+	patience selection.Patience
+}
+
+func (r *run) troubleOf(target *state.Queue) *trouble {
+	if r.troubles[target.ID] == nil {
+		r.troubles[target.ID] = &trouble{refuses: math.MaxInt64}
+	}
+	return r.troubles[target.ID]
+}
+
+// noRoom notes that a target cannot take a body.
+func (r *run) noRoom(q *state.Queue, size int64, beyond string) {
+	t := r.troubleOf(q)
+	t.refuses, t.beyond = min(t.refuses, size), beyond
+	r.status.Spared = r.status.Spared || beyond != "" || !r.order.AllowOverflow && dropsHead(q)
+}
+
+// full says that in words.
+func (r *run) full(q *state.Queue) string {
+	return cmp.Or(r.troubleOf(q).beyond, fmt.Sprintf("queue '%s' is full", q.Name))
+}
+
+// learn takes a target's refusal or silence, and returns it in words.
+func (r *run) learn(c chosen, fate selection.Fate) string {
+	switch t := r.troubleOf(c.to); fate {
+	case selection.Refused:
+		r.noRoom(c.to, c.Size, "")
+		return r.full(c.to)
+	case selection.Unanswered:
+		t.silent = true
+		return fmt.Sprintf("queue '%s' has not confirmed, but may have a copy; another move does not double that", c.to.Name)
+	}
+	return fmt.Sprintf("queue '%s' does not exist", c.to.Name)
+}
+
+// router finds the targets of one batch, by the queues and the rights of its time.
+type router struct {
+	*run
+	principal *rights.Principal
+	routes    map[selection.Death]route
+	// pause is set when the batch has to end, because the next message waits for room.
+	pause time.Duration
+}
+
+type route struct {
+	to       *state.Queue
+	obstacle string
+	// overflows: the operator lets the target drop what it has no room for.
+	overflows bool
+}
+
+func (r *run) newRouter(ctx context.Context) (*router, error) {
+	p, err := reader(ctx, r.q.Vhost, r.q.Name)
+	ro := &router{run: r, principal: p, routes: map[selection.Death]route{}}
+	if r.survey == nil || !r.order.DryRun {
+		r.survey = survey{r.q.ID: nil} // a message that returns to its source has made room there
+		for _, name := range r.feeders {
+			if to, err := r.s.queue(r.q.Vhost, name); err == nil {
+				ro.measure(ctx, to)
+			}
+		}
+	}
+	return ro, err
+}
+
+// route returns a message's target, or why it has to stay.
+func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue, obstacle string) {
+	cached, known := r.routes[hit.Death]
+	if !known {
+		cached.to, cached.obstacle = r.find(hit.Death)
+		cached.overflows = cached.to != nil && r.order.AllowOverflow && settingsOf(cached.to).Overflow == queue.DropHead
+		r.routes[hit.Death] = cached
+	}
+	if cached.obstacle != "" {
+		return nil, cached.obstacle
+	}
+	t := r.troubleOf(cached.to)
+	if hit.Size < t.refuses && !cached.overflows {
+		r.takeRoom(ctx, cached.to, hit.Size)
+	}
+	switch {
+	case t.silent:
+		return nil, fmt.Sprintf("queue '%s' does not answer", cached.to.Name)
+	case hit.Size >= t.refuses:
+		return nil, r.full(cached.to)
+	}
+	return cached.to, ""
+}
+
+func (r *router) find(d selection.Death) (_ *state.Queue, obstacle string) {
+	name := r.order.Destination.Target(d)
+	switch name {
+	case "":
+		return nil, "no dead letter, so there is no queue to go back to"
+	case r.q.Name:
+		return nil, "died in this same queue"
+	}
+	if refusal, refused := errors.AsType[*door.Error](r.mayPublish(name, d)); refused {
+		return nil, refusal.Text
+	}
+	to, err := r.s.queue(r.q.Vhost, name)
+	switch {
+	case err != nil:
+		obstacle = "does not exist"
+	case takesNoPublish(name), state.IsBuffer(name) && r.principal != nil && !r.asPublish():
+		obstacle = "is the broker's own"
+	case to.Status == state.QueueDown:
+		obstacle = "is down"
+	case !mastership.InSync(to):
+		obstacle = "has too few synchronised copies"
+	default:
+		return to, ""
+	}
+	return nil, fmt.Sprintf("queue '%s' %s", name, obstacle)
+}
+
+func takesNoPublish(queue string) bool {
+	return state.IsHoldingQueue(queue) || strings.HasPrefix(queue, state.FanOutPrefix)
+}
+
+// mayPublish asks for the right to reach a queue by its name. A message that is sent back also claims an exchange and a
+// key, from a header that any publisher can write.
+func (r *router) mayPublish(queue string, d selection.Death) error {
+	if r.principal == nil {
+		return nil
+	}
+	err := r.up.MayPublish(r.principal, r.q.Vhost, &message.Message{RoutingKey: queue})
+	if err == nil && r.order.Destination.To == "" && !r.asPublish() {
+		err = r.up.MayPublish(r.principal, r.q.Vhost, &message.Message{Exchange: d.Exchange, RoutingKey: d.RoutingKey})
+	}
+	return err
+}
+
+func settingsOf(q *state.Queue) declare.Settings {
+	args, _ := field.DecodeTable(q.Arguments) // arguments that cannot be read have no effect
+	return declare.SettingsOf(q, args)
+}
+
+func dropsHead(q *state.Queue) bool {
+	s := settingsOf(q)
+	return (s.MaxLength.Set || s.MaxBytes.Set) && s.Overflow == queue.DropHead
+}
+
+// takeRoom takes room for a message, has it wait, or notes that there is none.
+func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
+	st := r.measure(ctx, to)
+	room := st.room()
+	if room == nil {
+		return
+	}
+	if r.order.AllowOverflow {
+		room = new(st.own)
+	}
+	if !r.order.DryRun {
+		r.pause = r.troubleOf(to).patience.Pause(room, size, time.Now())
+	}
+	switch {
+	case r.pause > 0:
+	case room.Take(size), r.order.DryRun && room.Drained:
+		st.take(size)
+	case r.order.DryRun || len(st.exits) > 0:
+		r.noRoom(to, size, room.Beyond)
+	default: // its master decides, since it may have this message from an interrupted move
+		st.take(size)
+	}
+}
+
+// measure returns nil for a target that is silent.
+func (r *router) measure(ctx context.Context, to *state.Queue) *stage {
+	t := r.troubleOf(to)
+	if t.silent {
+		return nil
+	}
+	st, err := r.s.stageOf(ctx, to, r.survey)
+	t.silent = err != nil
+	if st != nil && len(st.exits) > 0 && !slices.Contains(r.feeders, to.Name) {
+		r.feeders = append(r.feeders, to.Name)
+	}
+	return st
+}
+
+func (r *router) batch(all []chosen) *selection.Batch {
+	b := &selection.Batch{Queue: r.q.ID}
+	for _, c := range all {
+		b.Epochs, b.Seqs = append(b.Epochs, c.Epoch), append(b.Seqs, c.Seq)
+		if c.to != nil {
+			b.Targets = append(b.Targets, c.to.ID)
+		}
+	}
+	if r.order.Destination == nil {
+		return b
+	}
+	b.Destination, b.Spare = new(*r.order.Destination), !r.order.AllowOverflow
+	b.CutDeaths = r.asPublish() && settingsOf(all[0].to).DeadLetter
+	if p := r.principal; p != nil && !p.User().MayImpersonate() {
+		b.Destination.User = p.User().Name
+	}
+	return b
+}

@@ -1,0 +1,298 @@
+package triage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// fewestHits is how many messages a step looks for however few are wanted, since the first ones may be unable to move.
+const fewestHits = 256
+
+// run carries out one order: it has the master find some messages, and then move or delete exactly those.
+type run struct {
+	s     *Service
+	up    Incarnation
+	order selection.Order
+	q     *state.Queue
+	by    Operator
+	began time.Time
+	until time.Time // zero: no limit
+	show  func(selection.Task)
+
+	status    selection.Task
+	troubles  map[uint64]*trouble // by target
+	survey    survey              // as of this batch; a dry run has only one
+	feeders   []string            // the targets whose messages will take room that others may count on
+	due       time.Time           // of the next batch, by the rate
+	announced bool
+
+	regainable int // the most that a step has reported; see selection.Found
+}
+
+// chosen is a message with its target, which is nil for a deletion.
+type chosen struct {
+	*selection.Hit
+	to *state.Queue
+}
+
+func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.Destination.AsPublish }
+
+func (r *run) carryOut(ctx context.Context) error {
+	err, t := r.walk(ctx), &r.status
+	if r.regainable > 0 {
+		t.Explain(r.regainable, "not examined: the queue lacks them, and another copy may still bring them back")
+	}
+	note := ""
+	switch refusal, refused := errors.AsType[*door.Error](err); {
+	case err == nil:
+		t.State = selection.Finished
+	case errors.Is(context.Cause(ctx), errCancelled):
+		t.State = selection.Cancelled
+	case r.up.Context.Err() != nil:
+		t.State, note = selection.Aborted, fmt.Sprintf("node %s has stopped serving", t.Node)
+	case refused:
+		t.State, note = selection.Aborted, refusal.Text
+	default:
+		t.State, note = selection.Aborted, err.Error()
+	}
+	if !t.DryRun && (r.announced || t.Done+t.Uncertain > 0) {
+		r.record(fmt.Sprintf("%s: %s", t.State, t.Numbers()))
+	}
+	r.report(note)
+	return err
+}
+
+func (r *run) record(outcome string) {
+	what := fmt.Sprintf("deletion of messages from queue '%s'", r.q.Name)
+	if dest := r.order.Destination; dest != nil && dest.To != "" {
+		what = fmt.Sprintf("move of messages from queue '%s' to '%s'", r.q.Name, dest.To)
+	} else if dest != nil {
+		what = fmt.Sprintf("move of messages from queue '%s' back to their sources", r.q.Name)
+	}
+	r.s.cfg.Log.Info("operator's task on messages", "queue", r.q.Name, "vhost", r.q.Vhost, "by", r.by.Name, "detail", what+" "+outcome)
+	r.by.Record(fmt.Sprintf("%s by %s %s", what, r.by.Name, outcome))
+}
+
+// report lets others see how far the task is.
+func (r *run) report(note string) {
+	t := r.status
+	if !r.announced && !t.DryRun && t.State == selection.Running && time.Since(r.began) >= announceAfter {
+		r.announced = true
+		r.record("began")
+	}
+	t.Note, t.Causes = note, slices.Clone(t.Causes)
+	r.show(t)
+}
+
+// wanted is how many messages the next batch may have. Those that cannot move do not use up the limit.
+func (r *run) wanted() int {
+	t, most := &r.status, selection.StepMessages
+	used := t.Done + t.Uncertain
+	if !r.asPublish() {
+		used += t.Skipped
+	} else if r.order.Destination.To != "" { // those behind them have the same destination
+		used += t.Failed
+	}
+	if r.order.Select.Limit > 0 {
+		most = min(most, r.order.Select.Limit-used)
+	}
+	if r.order.Rate > 0 && !t.DryRun {
+		most = min(most, max(r.order.Rate/4, 1))
+	}
+	if !r.until.IsZero() && time.Now().After(r.until) {
+		return 0
+	}
+	return most
+}
+
+func (r *run) walk(ctx context.Context) error {
+	step := selection.Step{Queue: r.q.ID, Select: r.order.Select, Detail: selection.Positions, InTurn: r.asPublish()}
+	if r.order.Destination != nil && r.order.Destination.To == "" {
+		step.Detail = selection.Deaths
+	}
+	t, matched := &r.status, 0
+	for r.wanted() > 0 {
+		step.Select.Limit, step.Skip = max(r.wanted(), fewestHits), 0
+		if step.InTurn && t.DryRun {
+			step.Skip = t.Failed + t.Done
+		} else if step.InTurn {
+			step.Skip = t.Failed
+		}
+		found, err := r.s.step(ctx, r.q, &step, taskWait, r.report)
+		if err != nil {
+			return err
+		}
+		t.Total, matched = found.Horizon.Messages, matched+len(found.Hits)
+		t.MoreAsText += found.MoreAsText
+		r.regainable = max(r.regainable, found.Regainable)
+		if err := r.handle(ctx, &found); err != nil {
+			return err
+		}
+		if found.Done {
+			if missing := len(step.Select.IDs) - matched; missing > 0 {
+				t.Skipped += missing
+				t.Explain(missing, "not in the queue, or ruled out by another condition")
+			}
+			break
+		}
+	}
+	return nil
+}
+
+// handle deals with the hits of a step, batch by batch. What a master has left undone is chosen again, since it may have
+// had to wait: its target may have turned out to be full or silent, or the user may have lost a right.
+func (r *run) handle(ctx context.Context, found *selection.Found) error {
+	before, open := r.status.Examined, make([]chosen, len(found.Hits))
+	for i := range open {
+		open[i].Hit = &found.Hits[i]
+	}
+	for len(open) > 0 && r.wanted() > 0 {
+		if err := r.await(ctx); err != nil {
+			return err
+		}
+		router, err := r.newRouter(ctx)
+		if err != nil {
+			return err
+		}
+		batch := make([]chosen, 0, min(len(open), r.wanted()))
+		for most := r.wanted(); len(open) > 0 && len(batch) < most; open = open[1:] {
+			c, goes := r.choose(ctx, open[0].Hit, router)
+			if router.pause > 0 {
+				break
+			}
+			if goes {
+				batch = append(batch, c)
+			} else {
+				most = r.wanted()
+			}
+		}
+		var undone []chosen
+		if r.order.DryRun {
+			r.status.Done += len(batch)
+		} else if err := r.s.change(func() (err error) { undone, err = r.settle(ctx, batch, router); return err }); err != nil {
+			return err
+		} else if len(undone) > 0 {
+			open = append(undone, open...)
+		}
+		r.status.Examined = before + found.Examined*(len(found.Hits)-len(open))/len(found.Hits)
+		r.report("")
+		if router.pause > 0 {
+			retry.Sleep(ctx, router.pause)
+		}
+	}
+	r.status.Examined = before + found.Examined
+	r.report("")
+	return ctx.Err()
+}
+
+// await waits for the rate, and for the end of an alarm. A quota holds no move up: that adds no bytes, and is how dead letters that fill
+// the quota get to their consumers.
+func (r *run) await(ctx context.Context) error {
+	if wait := time.Until(r.due); wait > 0 {
+		retry.Sleep(ctx, wait)
+	}
+	for r.order.Destination != nil && !r.order.DryRun && ctx.Err() == nil {
+		why := r.s.cfg.Alarm()
+		if why == "" {
+			break
+		}
+		r.report("publishers are blocked: " + why)
+		retry.Sleep(ctx, pause)
+	}
+	return ctx.Err()
+}
+
+// choose counts a message that does not go.
+func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c chosen, goes bool) {
+	c.Hit = hit
+	switch {
+	case r.asPublish() && hit.State != selection.Ready:
+		return c, false
+	case r.order.DryRun && hit.State > selection.Delayed: // in earnest, the master decides when the message's turn has come
+		r.count(c, map[selection.State]selection.Fate{
+			selection.Held: selection.WasHeld, selection.Leaving: selection.WasLeaving, selection.Moving: selection.WasLeaving,
+			selection.Gone: selection.WasGone,
+		}[hit.State], false)
+		return c, false
+	case r.order.Destination == nil:
+		return c, true
+	}
+	var obstacle string
+	c.to, obstacle = router.route(ctx, hit)
+	if obstacle != "" {
+		r.status.Failed++
+		r.status.Explain(1, obstacle)
+	}
+	return c, obstacle == ""
+}
+
+// settle repeats a batch until a master has answered for each message that may have been under way, and returns those that
+// it has not begun. A cancellation waits for the attempt that is under way, so that the numbers are right.
+func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone []chosen, _ error) {
+	r.due = time.Now()
+	for again := false; len(all) > 0; {
+		b := router.batch(all)
+		var settled selection.Settled
+		err := r.s.atMaster(ctx, r.q, taskWait, r.report, func(master string) (_ string, err error) {
+			ctx, cancel := context.WithTimeout(r.up.Context, stepTimeout)
+			defer cancel()
+			b.Again = again
+			settled, err = r.s.cfg.Masters.Settle(ctx, master, b)
+			again = again || err != nil
+			return settled.Later, err
+		})
+		if err != nil {
+			if again {
+				r.status.Uncertain += len(b.Seqs)
+				r.status.Explain(len(b.Seqs), "under way when the task ended")
+			}
+			return nil, err
+		}
+		for i, fate := range settled.Fates {
+			r.count(all[i], fate, again)
+		}
+		if r.order.Rate > 0 {
+			r.due = r.due.Add(time.Duration(len(settled.Fates)) * time.Second / time.Duration(r.order.Rate))
+		}
+		all = all[len(settled.Fates):]
+		if !again {
+			break
+		}
+	}
+	return all, nil
+}
+
+// count notes a message's fate. again: an attempt before this one has had no answer.
+func (r *run) count(c chosen, fate selection.Fate, again bool) {
+	t := &r.status
+	counter, cause := &t.Failed, ""
+	switch {
+	case fate == selection.Removed:
+		t.Done++
+		return
+	case again && fate == selection.WasGone:
+		counter, cause = &t.Uncertain, fmt.Sprintf("gone after a failover: %sd, unless a consumer was faster", t.Verb)
+	case again && c.to != nil && (fate == selection.WasHeld || fate == selection.WasLeaving):
+		counter, cause = &t.Uncertain, "taken by somebody else after a failover; the target may have a copy"
+	case fate == selection.WasGone:
+		counter, cause = &t.Skipped, "gone meanwhile"
+	case fate == selection.WasHeld:
+		counter, cause = &t.Skipped, selection.HeldByConsumer
+	case fate == selection.WasLeaving:
+		counter, cause = &t.Skipped, "on the way to another queue already"
+	case fate == selection.Malformed:
+		cause = "the properties cannot be read"
+	default:
+		cause = r.learn(c, fate)
+	}
+	*counter++
+	t.Explain(1, cause)
+}

@@ -1,0 +1,200 @@
+package salvage
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"warren/dataplane/broker/cluster/proposer"
+	"warren/dataplane/message"
+	"warren/dataplane/message/property"
+	"warren/dataplane/mirror"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/store"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// A set is owed if its queue may lack its messages. The node gives such a set back without an operator (docs/design/recovery.md,
+// Diverged copies).
+
+const (
+	// longestPause is the longest time between two attempts to give a set back that has to wait.
+	longestPause = 15 * time.Second
+	// expiryInterval is how often old sets are looked for.
+	expiryInterval = time.Hour
+)
+
+// errWaits says that a set cannot go back yet, for a reason that passes by itself.
+var errWaits = errors.New("the set has to wait")
+
+// Wake has Run look at the sets again. It does not wait.
+func (s *Salvager) Wake() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run gives the owed sets back to their queues, and deletes the sets that have expired, until ctx ends.
+func (s *Salvager) Run(ctx context.Context) {
+	first := retry.Backoff{First: 250 * time.Millisecond, Max: longestPause}
+	s.cfg.Store.ExpireAsides(s.expires)
+	for backoff := first; ctx.Err() == nil; {
+		pause := expiryInterval
+		if s.giveAllBack(ctx) {
+			pause = backoff.Next()
+		}
+		select {
+		case <-time.After(pause):
+			if pause >= longestPause {
+				s.cfg.Store.ExpireAsides(s.expires)
+			}
+		case <-s.wake:
+			backoff = first
+		case <-ctx.Done():
+		}
+	}
+}
+
+// expires reports whether a set may be deleted after seven days. A set that may hold confirmed messages which an existing queue
+// lacks never is.
+func (s *Salvager) expires(set *store.AsideSet) bool {
+	s.name(set)
+	_, exists := s.queueThatMayLack(set)
+	return !exists || set.Why == mirror.WhyUnconfirmed || set.Why == mirror.WhyIncomparable
+}
+
+// queueThatMayLack returns the queue of a set. The history of an exchange lacks nothing, since it only repeats the newest messages of
+// other queues.
+func (s *Salvager) queueThatMayLack(set *store.AsideSet) (*state.Queue, bool) {
+	q, exists := s.queueOf(set)
+	return q, exists && !state.IsHistoryQueue(q.Name)
+}
+
+// GoesBack reports whether the node gives a set back without an operator, now or as soon as the feature flag is enabled.
+func (s *Salvager) GoesBack(set *store.AsideSet) bool {
+	q, exists := s.queueThatMayLack(set)
+	if set.Owed == nil || !exists {
+		return false
+	}
+	// An operator may have published the whole set to its queue, and kept it.
+	finished := set.Target == queueTarget(set.Label.Name, set.VHost) && set.Published >= set.Messages
+	return q.Type != state.Stream && !q.IsTable() && !finished
+}
+
+// giveAllBack makes one attempt for each owed set, and reports whether any set is left that needs another.
+func (s *Salvager) giveAllBack(ctx context.Context) (again bool) {
+	sets, err := s.Sets()
+	for i := range sets {
+		if failed := s.giveBack(ctx, &sets[i]); errors.Is(failed, errWaits) {
+			again = true
+		} else {
+			err = errors.Join(err, failed)
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		s.cfg.Log.Warn("could not give quarantined messages back to their queue; trying again", "error", err)
+	}
+	return again || err != nil
+}
+
+// giveBack counts an owed set as in doubt, and publishes it to its queue. Streams and MQTT's tables take no old messages at their
+// ends, so their sets stay with the operator. Error: errWaits.
+func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
+	q, exists := s.queueThatMayLack(set)
+	if set.Owed == nil || !exists {
+		return nil
+	}
+	up, ok := s.cfg.Present()
+	if !ok {
+		return proposer.ErrNotUp
+	}
+	end := state.LateEnd{Epoch: set.Owed.Since, Messages: uint64(set.Owed.Messages)}
+	if !q.HasCounted(end) {
+		if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, End: end}); err != nil {
+			return err
+		}
+	}
+	if !up.GivesBack || !s.GoesBack(set) || s.damaged[set.Name] {
+		return nil
+	}
+	if err := s.awaitQueue(ctx, q); err != nil {
+		return err
+	}
+	return s.publishAsGiver(ctx, set, state.GiveBack{Queue: q.ID, Giver: state.Place{Node: s.cfg.Self, Incarnation: up.Number}})
+}
+
+// awaitQueue returns errWaits if a queue takes no messages now. It spares the node reading a set, and keeps one queue from holding
+// up the sets of the others.
+func (s *Salvager) awaitQueue(ctx context.Context, q *state.Queue) error {
+	if q.Status != state.QueueRunning || !q.HasMinCopies() {
+		return errWaits
+	}
+	if s.cfg.Room == nil || state.IsHoldingQueue(q.Name) {
+		return nil
+	}
+	room, err := s.cfg.Room(ctx, q)
+	if err == nil && !room.Take(1) {
+		return errWaits
+	}
+	return err
+}
+
+// publishAsGiver publishes an owed set while the queue's record names this node as the giver. Other nodes may have the same
+// messages, and wait meanwhile.
+func (s *Salvager) publishAsGiver(ctx context.Context, set *store.AsideSet, claim state.GiveBack) error {
+	if _, err := s.cfg.Propose(ctx, &claim); errors.Is(err, state.ErrInUse) {
+		return errWaits
+	} else if err != nil {
+		return err
+	}
+	out, err := s.Publish(ctx, Request{Set: set.Name, owedTo: set.Queue})
+	if _, full := errors.AsType[*fullError](err); full || errors.Is(err, backingqueue.ErrOpen) {
+		err = errWaits
+	}
+	if err == nil && out.Damage != "" {
+		s.damaged[set.Name] = true
+		s.cfg.Log.Error("some quarantined messages cannot be read, and were not given back; their set is kept", "set", set.Path, "detail", out.Damage)
+	}
+	release := claim
+	release.Done = true
+	for backoff := (retry.Backoff{First: time.Second, Max: longestPause}); ; { // the other nodes wait until this has succeeded
+		_, releasing := s.cfg.Propose(ctx, &release)
+		if _, refused := errors.AsType[*state.Error](releasing); releasing == nil || refused || !retry.Sleep(ctx, backoff.Next()) {
+			return err
+		}
+	}
+}
+
+// givenBack returns a message of an owed set as it goes back, and its queue. There is no queue if the message has been purged, or
+// if another node has given it back.
+func (p *publisher) givenBack(e *backingqueue.Entry) (m message.Message, queues []*state.Queue, err error) {
+	q, exists := p.cfg.Queue(p.to.owedTo)
+	if !exists {
+		return m, nil, errWaits
+	}
+	if q.Settled(p.aside.Set.Owed.EpochOf(e.Seq), e.Seq) {
+		return m, nil, nil
+	}
+	m, err = property.GivenBack(&e.Message, p.source(e))
+	return m, []*state.Queue{q}, err
+}
+
+// noteGivenBack records in the metadata which messages of an owed set the queue has confirmed.
+func (p *publisher) noteGivenBack(ctx context.Context, confirmed []pending) error {
+	if p.to.owedTo == 0 {
+		return nil
+	}
+	note := &state.GiveBack{Queue: uint64(p.to.owedTo), Giver: state.Place{Node: p.cfg.Self, Incarnation: p.up.Number}}
+	for _, one := range confirmed {
+		if epoch := p.aside.Set.Owed.EpochOf(one.position); one.seq != 0 && epoch != 0 {
+			note.Spans = state.JoinSpans(note.Spans, state.Span{Epoch: epoch, First: one.position, Last: one.position})
+		}
+	}
+	if len(note.Spans) == 0 {
+		return nil
+	}
+	_, err := p.cfg.Propose(ctx, note)
+	return err
+}

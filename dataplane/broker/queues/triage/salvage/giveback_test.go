@@ -1,0 +1,167 @@
+package salvage
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/mirror"
+	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/store"
+	"warren/metadata/state"
+)
+
+// owe sets n messages of an epoch aside that are owed to the queue "orders".
+func (r *rig) owe(id, epoch uint64, n int) {
+	label := ofOrders
+	label.Owed = &store.Owed{Since: 9, Messages: n, Epochs: []store.EpochStart{{Epoch: epoch, First: 1}}}
+	r.setAside(id, label, n)
+}
+
+// run starts the node's work on its sets, and gives it some time.
+func (r *rig) run() {
+	r.up.Number = 1
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r.Run(r.up.Context)
+	}()
+	r.t.Cleanup(func() {
+		r.end()
+		<-done
+	})
+	time.Sleep(time.Minute)
+}
+
+func (r *rig) wantLeft(id uint64, sets int, inDoubt uint64) {
+	r.t.Helper()
+	left, err := r.Sets()
+	r.must(err)
+	if q := r.meta.Queue(id); len(left) != sets || q.LateMessages() != inDoubt || q.Giver != nil {
+		r.t.Errorf("%d sets are left, %d messages are in doubt, and the giver is %v", len(left), q.LateMessages(), q.Giver)
+	}
+}
+
+func TestOverlappingSetsComeBackOnce(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		r.up.GivesBack = true
+		id := r.declare("orders")
+		r.owe(id, 1, batchCount+3)
+		r.owe(id, 1, batchCount+5)
+		r.owe(id, 2, 2) // other messages at the same positions
+		r.run()
+		if got := r.queues.Bodies(id); !slices.Equal(got, append(bodies(batchCount+5), "1", "2")) {
+			t.Errorf("the queue has got %d messages, and ends with %v", len(got), got[max(0, len(got)-9):])
+		}
+		r.wantLeft(id, 0, 0)
+	})
+}
+
+func TestPurgedMessagesAreNotGivenBack(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		r.up.GivesBack = true
+		id := r.declare("orders")
+		r.owe(id, 1, 5)
+		r.meta.Must(&state.NotePurge{Queue: id, Purge: state.Purge{Epoch: 1, Next: 4}})
+		r.run()
+		if got := r.queues.Bodies(id); !slices.Equal(got, []string{"4", "5"}) {
+			t.Errorf("the queue has got %v", got)
+		}
+		r.wantLeft(id, 0, 0)
+	})
+}
+
+func TestOwedSetWaitsForRoom(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		r.up.GivesBack = true
+		id := r.declare("orders")
+		var limit atomic.Int64
+		limit.Store(2)
+		r.cfg.Room = func(context.Context, *state.Queue) (*selection.Room, error) {
+			return &selection.Room{Messages: limit.Load() - int64(r.queues.Len(id)), Bytes: 100}, nil
+		}
+		r.owe(id, 1, 5)
+		r.run()
+		time.Sleep(time.Hour)
+		r.wantLeft(id, 1, 5)
+		limit.Store(10)
+		time.Sleep(time.Minute)
+		if got := r.queues.Bodies(id); !slices.Equal(got, bodies(5)) {
+			t.Errorf("the queue has got %v", got)
+		}
+		r.wantLeft(id, 0, 0)
+	})
+}
+
+func TestOwedSetWaitsForTheFeatureFlag(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		id := r.declare("orders")
+		r.owe(id, 1, 5)
+		r.run()
+		r.wantLeft(id, 1, 5)
+	})
+}
+
+func TestOnlySetsThatNoQueueNeedsExpire(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		id := r.declare("orders")
+		r.owe(id, 1, 1)
+		r.setAside(id, ofOrders, 2)
+		r.setAside(id, store.Label{VHost: "/", Name: "orders", Why: mirror.WhyUnconfirmed}, 3)
+		r.setAside(id+100, store.Label{VHost: "/", Name: "deleted", Why: mirror.WhyLate}, 4)
+		r.run()
+		sizes := func() (messages []int) {
+			sets, err := r.Sets()
+			r.must(err)
+			for _, set := range sets {
+				messages = append(messages, set.Messages)
+			}
+			return messages
+		}
+		time.Sleep(6 * 24 * time.Hour)
+		before := sizes()
+		time.Sleep(2 * 24 * time.Hour)
+		if after := sizes(); len(before) != 4 || !slices.Equal(after, []int{1, 2}) {
+			t.Errorf("the sets have %v messages after six days, and %v after eight", before, after)
+		}
+	})
+}
+
+func TestOnlyOwedSetsOfExistingQueuesGoBack(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		id := r.declare("orders")
+		r.owe(id, 1, 2)
+		sets, err := r.Sets()
+		r.must(err)
+		owed, older, orphan := sets[0], sets[0], sets[0]
+		older.Owed, orphan.Queue = nil, owed.Queue+100
+		if got := []bool{r.GoesBack(&owed), r.GoesBack(&older), r.GoesBack(&orphan)}; !slices.Equal(got, []bool{true, false, false}) {
+			t.Errorf("an owed set, one of an older release, and one without a queue go back: %v", got)
+		}
+	})
+}
+
+func TestSetOfAHistoryIsNotOwed(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		r.up.GivesBack = true
+		label := ofOrders
+		label.Name, label.Owed = state.HistoryQueue("news"), &store.Owed{Since: 9, Messages: 2}
+		id := r.declare(label.Name)
+		r.setAside(id, label, 2)
+		r.run()
+		r.wantLeft(id, 1, 0)
+		if got := r.queues.Bodies(id); len(got) > 0 {
+			t.Errorf("the history has got %v", got)
+		}
+	})
+}

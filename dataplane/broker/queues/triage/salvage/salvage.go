@@ -1,0 +1,238 @@
+// Package salvage publishes quarantined messages again, which are those that copies of queues on this node had to set aside.
+package salvage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"warren/dataplane/broker/cluster/proposer"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/broker/queues/routing"
+	"warren/dataplane/door"
+	"warren/dataplane/mirror"
+	"warren/dataplane/queue/selection"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/store"
+	"warren/metadata/state"
+)
+
+// What is published before it is waited for and marked as published: what a crash may have published twice.
+const (
+	batchCount = 512
+	batchBytes = 8 << 20
+	// alarmPause is how often the end of a resource alarm is looked for.
+	alarmPause = 100 * time.Millisecond
+)
+
+// Request says what to publish again, and where.
+type Request struct {
+	Set string // its name on this node
+	// Where to; Queue, or Exchange with RoutingKey. Nothing of it: the queue that the set is of.
+	VHost, Queue, Exchange, RoutingKey string
+	Restart                            bool // from the first message, whatever was published before
+	Keep                               bool // do not remove the set when all is published
+	AllowOverflow                      bool // the messages may push others out of a full queue
+
+	// owedTo is the queue to which the node gives the set back, or 0 if an operator salvages the set. Messages that are given back keep
+	// their exchange, routing key and expiry.
+	owedTo backingqueue.ID
+}
+
+// Result says what came of a Request.
+type Result struct {
+	Published int    // now
+	Before    int    // by earlier calls
+	Kept      bool   // the set is still there
+	Damage    string // what of it cannot be read, and so was not published
+	VHost     string
+	Target    string // a queue or an exchange
+}
+
+// Incarnation is what messages are published through while the node is up.
+type Incarnation struct {
+	Context context.Context
+	Number  uint64
+	Routes  *routing.Table
+	Proxies *queueproxy.Table
+	// GivesBack: the feature flag is enabled with which owed sets return to their queues.
+	GivesBack bool
+}
+
+// Store has the sets; see store.Store.
+type Store interface {
+	Asides() ([]store.AsideSet, error)
+	OpenAside(name string) (*store.Aside, error)
+	ExpireAsides(expires func(*store.AsideSet) bool)
+}
+
+// Config of a Salvager.
+type Config struct {
+	Self  string
+	Log   *slog.Logger
+	Store Store
+	// Queue finds a queue's record.
+	Queue func(backingqueue.ID) (*state.Queue, bool)
+	// Propose has a command executed. A refusal is an error.
+	Propose func(context.Context, state.Command) (state.Result, error)
+	// Room, if set, says how much a queue takes before it is full; nil if it never is.
+	Room func(context.Context, *state.Queue) (*selection.Room, error)
+	// Blocked says whether publishers are blocked at present.
+	Blocked func() bool
+	// Present returns the present incarnation, false while the node takes no part in its cluster.
+	Present func() (Incarnation, bool)
+}
+
+// Salvager publishes sets for operators, and gives owed sets back by itself. Its methods may be called from any goroutine.
+type Salvager struct {
+	cfg  Config
+	wake chan struct{}
+	// damaged has the owed sets of which Run has given back all that can be read. Only Run uses it.
+	damaged map[string]bool
+}
+
+// New makes a Salvager.
+func New(cfg Config) *Salvager {
+	return &Salvager{cfg: cfg, wake: make(chan struct{}, 1), damaged: map[string]bool{}}
+}
+
+// Sets are the sets of messages that copies on this node had to set aside, oldest first.
+func (s *Salvager) Sets() ([]store.AsideSet, error) {
+	sets, err := s.cfg.Store.Asides()
+	for i := range sets {
+		s.name(&sets[i])
+	}
+	return sets, err
+}
+
+// name adds whose messages a set holds where the set does not say it and the queue still exists. A set that has a reason and no
+// name is of a deleted queue, whose id another queue may have after a reset.
+func (s *Salvager) name(set *store.AsideSet) {
+	if set.Label.Name != "" || set.Why != "" {
+		return
+	}
+	if q, ok := s.cfg.Queue(set.Queue); ok {
+		set.VHost, set.Label.Name = q.Vhost, q.Name
+	}
+}
+
+// Publish publishes a set of messages again, in order, each with a header x-salvaged, waits until all are confirmed, and removes
+// the set. Every 512 messages it writes down how far it is: a later call continues there, and what a crash can double is less than
+// that. The error says how far it came and what to do; ctx ends it like a crash. Errors: proposer.ErrNotUp, an *door.Error about the
+// target, backingqueue.ErrNotFound, ErrOpen.
+func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err error) {
+	up, ok := s.cfg.Present()
+	if !ok {
+		return out, proposer.ErrNotUp
+	}
+	aside, err := s.cfg.Store.OpenAside(r.Set)
+	if err != nil {
+		return out, err
+	}
+	defer func() { err = errors.Join(err, aside.Close()) }()
+	out.Kept = true
+	s.name(&aside.Set)
+	if out.Target, err = r.complete(&aside.Set, up.Routes); err != nil {
+		return out, err
+	}
+	r.begin(aside, out.Target)
+	for _, d := range aside.Damage {
+		out.Damage += d + "\n"
+	}
+	out.VHost, out.Before = r.VHost, aside.Set.Published
+	p := newPublisher(&s.cfg, up, aside, r, out.Target)
+	defer p.close()
+	err = p.run(ctx)
+	out.Published = aside.Set.Published - out.Before
+	log := s.cfg.Log.With("set", aside.Set.Path, "vhost", r.VHost, "target", out.Target, "messages", out.Published)
+	if full, is := errors.AsType[*fullError](err); is && full.room.Refuses {
+		return out, fmt.Errorf("%w: %d of %d messages are published. Set %s is kept; make room and run the command again",
+			full, aside.Set.Published, aside.Set.Messages, r.Set)
+	} else if is {
+		return out, fmt.Errorf("%w: %d of the %d messages of set %s are published, and the other %d would push others out or be lost. The set is kept; "+
+			"make room and run the command again, or add --allow-overflow",
+			full, aside.Set.Published, aside.Set.Messages, r.Set, aside.Set.Messages-aside.Set.Published)
+	}
+	if err != nil {
+		log.Warn("salvage interrupted", "error", err)
+		return out, fmt.Errorf("republish set %s to %s: %d of %d messages are published (the same command resumes there; "+
+			"at most the %d after them may be duplicated): %w", r.Set, out.Target, aside.Set.Published, aside.Set.Messages, batchCount, err)
+	}
+	log.Info("salvage complete", "kept", r.Keep || out.Damage != "")
+	if r.Keep || (out.Damage != "" && r.owedTo == 0) {
+		return out, nil
+	}
+	if err := s.uncount(ctx, &aside.Set); err != nil || out.Damage != "" {
+		return out, err
+	}
+	out.Kept = false
+	return out, aside.Remove()
+}
+
+// queueOf finds the queue of a set. After a reset, another one may have its id.
+func (s *Salvager) queueOf(set *store.AsideSet) (*state.Queue, bool) {
+	q, exists := s.cfg.Queue(set.Queue)
+	return q, exists && q.Vhost == set.VHost && q.Name == set.Label.Name
+}
+
+// uncount takes messages that had returned too late off their queue's doubts.
+func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
+	q, exists := s.queueOf(set)
+	doubted := 0
+	switch {
+	case set.Owed != nil:
+		doubted = set.Owed.Messages
+	case set.Why == mirror.WhyLate: // of a release before 0.8.0
+		doubted = set.Messages
+	}
+	if !exists || doubted == 0 || q.LateMessages() == 0 {
+		return nil
+	}
+	if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, Salvaged: uint64(doubted)}); err != nil {
+		return fmt.Errorf("all messages of %s are published, but still count as in doubt; run the command again: %w", set.Name, err)
+	}
+	return nil
+}
+
+// begin chooses the first message. What has gone elsewhere from a set that was to be kept, as for a look at it, is published anew: the
+// set would otherwise be removed although this target lacks messages of it. Any other salvage may go on into another target.
+func (r *Request) begin(aside *store.Aside, target string) {
+	set := &aside.Set
+	if r.RoutingKey != "" {
+		target += fmt.Sprintf(" with key '%s'", r.RoutingKey)
+	}
+	if r.Restart || set.Target != "" && set.Target != target {
+		aside.Restart()
+	}
+	set.Target = ""
+	if r.Keep || len(aside.Damage) > 0 {
+		set.Target = target
+	}
+}
+
+// complete fills in what the request does not say, and describes the target.
+func (r *Request) complete(set *store.AsideSet, routes *routing.Table) (target string, err error) {
+	r.VHost = cmp.Or(r.VHost, set.VHost, "/") // the set of a deleted queue has no virtual host
+	if r.Exchange != "" {
+		return fmt.Sprintf("exchange '%s' in vhost '%s'", r.Exchange, r.VHost), nil
+	}
+	if r.Queue == "" {
+		r.Queue = set.Label.Name
+	}
+	if r.Queue == "" {
+		return "", door.Errorf(door.PreconditionFailed, "the original queue of %s is unknown: name a queue or an exchange", r.Set)
+	}
+	target = queueTarget(r.Queue, r.VHost)
+	if _, ok := routes.Queue(r.VHost, r.Queue); !ok {
+		return "", door.Errorf(door.NotFound, "no %s", target)
+	}
+	return target, nil
+}
+
+// queueTarget describes a queue as the target of a salvage.
+func queueTarget(name, vhost string) string {
+	return fmt.Sprintf("queue '%s' in vhost '%s'", name, vhost)
+}

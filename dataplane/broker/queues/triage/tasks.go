@@ -1,0 +1,198 @@
+package triage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/base/clock"
+	"warren/metadata/state"
+)
+
+const (
+	// mostRunning is how many tasks of one user, or of the tools, a node runs at once.
+	mostRunning = 8
+	mostEnded   = 200
+	keptFor     = time.Hour
+	// announceAfter is when a task is recorded as begun. Its node might not live to record its end.
+	announceAfter = time.Second
+)
+
+var errCancelled = errors.New("cancelled")
+
+// task is an order that this node carries out, or has.
+type task struct {
+	owner  string
+	queue  uint64
+	cancel context.CancelCauseFunc
+	done   chan struct{}
+
+	// Under Service.mu:
+	status selection.Task
+	ended  time.Time
+}
+
+// Operator is who gives an order, and the history in which that is recorded.
+type Operator struct {
+	Name   string
+	Record func(text string)
+}
+
+// prepare refuses an order that can do nothing.
+func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (*run, error) {
+	q, err := s.open(ctx, o.VHost, o.Queue)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.Type == state.Stream:
+		return nil, door.Errorf(door.PreconditionFailed, "%s is a stream: its messages can be searched and exported, but not moved or deleted", nameOf(q))
+	case state.IsHoldingQueue(q.Name):
+		return nil, door.Errorf(door.PreconditionFailed, "%s is the broker's own: its messages cannot be moved or deleted", nameOf(q))
+	case o.Destination != nil && o.Destination.To == q.Name:
+		return nil, door.Errorf(door.PreconditionFailed, "the messages are in queue '%s' already", q.Name)
+	}
+	if err := s.refuseDoubtful(q, &o.Select); err != nil {
+		return nil, err
+	}
+	o.Select = s.forMaster(q, o.Select)
+	r := &run{s: s, order: o, q: q, by: by, began: time.Now(), troubles: map[uint64]*trouble{}, show: func(selection.Task) {}}
+	r.status = selection.Task{
+		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: int64(clock.Read(s.cfg.Clock).Real),
+		State: selection.Running, Causes: []selection.Cause{},
+	}
+	if r.up, err = s.present(); err != nil || o.Destination == nil {
+		return r, err
+	}
+	r.status.Verb, r.status.To = "move", o.Destination.To
+	if p := rights.FromContext(ctx); p != nil {
+		err = r.up.MayPublish(p, q.Vhost, &message.Message{RoutingKey: o.Destination.To})
+	}
+	if err == nil && o.Destination.To != "" && !o.Destination.AsPublish {
+		_, err = s.queue(q.Vhost, o.Destination.To)
+	}
+	return r, err
+}
+
+// Do carries out an order while its caller waits. It begins no further step after that time.
+func (s *Service) Do(ctx context.Context, o selection.Order, by Operator, longest time.Duration) (selection.Task, error) {
+	r, err := s.prepare(ctx, o, by)
+	if err != nil {
+		return selection.Task{}, err
+	}
+	r.until = time.Now().Add(longest)
+	err = r.carryOut(ctx)
+	return r.status, err
+}
+
+// Start begins an order, which goes on after ctx has ended. It waits for some time, in which most tasks end.
+func (s *Service) Start(ctx context.Context, o selection.Order, by Operator, wait time.Duration) (none selection.Task, _ error) {
+	r, err := s.prepare(ctx, o, by)
+	if err != nil {
+		return none, err
+	}
+	t, err := s.launch(ctx, r)
+	if err != nil {
+		return none, err
+	}
+	return s.await(ctx, []*task{t}, wait)[0], nil
+}
+
+func (s *Service) launch(ctx context.Context, r *run) (*task, error) {
+	t, life := &task{owner: "the tools", queue: r.q.ID, done: make(chan struct{})}, r.up.Context
+	if p := rights.FromContext(ctx); p != nil {
+		t.owner, life = fmt.Sprintf("user '%s'", p.User().Name), rights.NewContext(life, p)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tidy(t.owner) >= mostRunning {
+		return nil, door.Errorf(door.ResourceError, "%s runs %d moves and deletions for %s already; wait for one, or cancel it", s.cfg.Self, mostRunning, t.owner)
+	}
+	life, t.cancel = context.WithCancelCause(life)
+	r.status.ID = s.newID()
+	t.status, s.tasks = r.status, append(s.tasks, t)
+	r.show = func(status selection.Task) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		t.status = status
+		if status.State != selection.Running {
+			t.ended = time.Now()
+		}
+	}
+	r.up.Go(func() {
+		defer close(t.done)
+		t.cancel(r.carryOut(life))
+	})
+	return t, nil
+}
+
+// newID differs from the ids of this node's earlier runs, and most likely from those of other nodes.
+func (s *Service) newID() string {
+	s.started = max(s.started+1, time.Now().UnixMicro())
+	return strconv.FormatInt(s.started, 36)
+}
+
+// tidy forgets old tasks, and counts the running ones of an owner.
+func (s *Service) tidy(owner string) (running int) {
+	surplus := len(s.tasks) - mostEnded
+	s.tasks = slices.DeleteFunc(s.tasks, func(t *task) bool {
+		if t.ended.IsZero() {
+			if t.owner == owner {
+				running++
+			}
+			return false
+		}
+		surplus--
+		return surplus >= 0 || time.Since(t.ended) > keptFor
+	})
+	return running
+}
+
+// Query selects this node's tasks of a queue: the one with an ID, or all that change something.
+type Query struct {
+	VHost, Queue, ID string
+	Cancel           bool
+	// Wait is how long their ends are awaited.
+	Wait time.Duration
+}
+
+// Tasks answers a query. The caller checks the rights.
+func (s *Service) Tasks(ctx context.Context, q Query) []selection.Task {
+	now, missing := s.queue(q.VHost, q.Queue)
+	s.mu.Lock()
+	s.tidy("")
+	chosen := slices.DeleteFunc(slices.Clone(s.tasks), func(t *task) bool {
+		if q.ID != "" {
+			return t.status.ID != q.ID || t.status.VHost != q.VHost || t.status.Queue != q.Queue
+		}
+		return missing != nil || t.queue != now.ID || t.status.DryRun || q.Cancel && !t.ended.IsZero()
+	})
+	s.mu.Unlock()
+	for _, t := range chosen {
+		if q.Cancel {
+			t.cancel(errCancelled)
+		}
+	}
+	return s.await(ctx, chosen, q.Wait)
+}
+
+func (s *Service) await(ctx context.Context, chosen []*task, wait time.Duration) (all []selection.Task) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for _, t := range chosen {
+		select {
+		case <-t.done:
+		case <-ctx.Done():
+		}
+		s.mu.Lock()
+		all = append(all, t.status)
+		s.mu.Unlock()
+	}
+	return all
+}

@@ -1,0 +1,210 @@
+// Package triage searches, moves, deletes and imports messages for operators (docs/design/messages.md). It runs on the node
+// that was asked, and has each step done by whichever node is the queue's master then.
+package triage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/broker/queues/queueproxy"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/base/clock"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+const (
+	stepTimeout = queuehost.TargetTimeout + 10*time.Second
+	// searchWait and taskWait are how long a queue may be without a master that answers.
+	searchWait = 20 * time.Second
+	taskWait   = 2 * time.Minute
+	pause      = 100 * time.Millisecond
+)
+
+// ErrUnavailable means that the queue, or this node, does not serve at present.
+var ErrUnavailable = errors.New("try again later")
+
+// Masters asks the masters of queues; see queuehost.Remote.
+type Masters interface {
+	Search(ctx context.Context, node string, step *selection.Step) (selection.Found, error)
+	Settle(ctx context.Context, node string, b *selection.Batch) (selection.Settled, error)
+	Figures(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
+}
+
+// Incarnation is the node while it is up.
+type Incarnation struct {
+	Context context.Context
+	Go      func(func())
+	Proxies *queueproxy.Table
+	// MayPublish refuses a message as a client's channel would.
+	MayPublish func(by *rights.Principal, vhost string, m *message.Message) error
+}
+
+// Config of a Service.
+type Config struct {
+	Self    string
+	Log     *slog.Logger
+	View    func(func(*state.State))
+	Masters Masters
+	Clock   clock.Source
+	// Alarm and Quota say why all publishers are blocked, and why those of a virtual host are; "" if they are not.
+	Alarm          func() string
+	Quota          func(vhost string) string
+	MaxMessageSize int64
+	// Present returns false while the node takes no part in its cluster.
+	Present func() (Incarnation, bool)
+}
+
+// Service acts for the principal of a context. Without one it acts for a tool, which may do everything. Its methods may be called from any
+// goroutine. Refusals are *door.Error; other errors wrap ErrUnavailable.
+type Service struct {
+	cfg      Config
+	changing atomic.Int64 // see change
+
+	mu      sync.Mutex
+	tasks   []*task // oldest first
+	started int64   // see newID
+	pieces  map[string]*pieces
+	paces   map[uint64]pace // by queue
+}
+
+// New makes a Service.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg, pieces: map[string]*pieces{}, paces: map[uint64]pace{}}
+}
+
+func nameOf(q *state.Queue) string { return fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.Vhost) }
+
+func (s *Service) queue(vhost, name string) (q *state.Queue, err error) {
+	exists := false
+	s.cfg.View(func(st *state.State) { q, exists = st.Queue(vhost, name) })
+	if !exists {
+		return nil, door.Errorf(door.NotFound, "no queue '%s' in vhost '%s'", name, vhost)
+	}
+	return q, nil
+}
+
+func (s *Service) present() (Incarnation, error) {
+	up, ok := s.cfg.Present()
+	if !ok {
+		return up, fmt.Errorf("node %s is not up; %w", s.cfg.Self, ErrUnavailable)
+	}
+	return up, nil
+}
+
+// reader returns the principal with the rights of this moment, if they let it consume from a queue.
+func reader(ctx context.Context, vhost, queue string) (*rights.Principal, error) {
+	p := rights.FromContext(ctx)
+	if p == nil {
+		return nil, nil
+	}
+	p, err := p.Now()
+	if err != nil {
+		return nil, door.Errorf(door.AccessRefused, "%v", err)
+	}
+	if err := p.Check(door.Question{Kind: door.KindVHost, VHost: vhost}); err != nil {
+		return nil, err
+	}
+	return p, p.Check(door.Question{Kind: door.KindQueue, VHost: vhost, Permission: rights.Read, Name: queue})
+}
+
+// open finds a queue whose messages the principal may see.
+func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, error) {
+	p, err := reader(ctx, vhost, name)
+	if err != nil {
+		return nil, err
+	}
+	away := false
+	s.cfg.View(func(st *state.State) { away, _ = holds.Whereabouts(st, vhost) })
+	if away {
+		return nil, door.Errorf(door.PreconditionFailed, "the messages of vhost '%s' are in the old cluster, or are moving; "+
+			"try again when 'warren adopt status' says that Warren serves it", vhost)
+	}
+	q, err := s.queue(vhost, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.Exclusive && p != nil:
+		return nil, door.Errorf(door.ResourceLocked, "%s is exclusive: only its connection may read it", nameOf(q))
+	case q.Status == state.QueueDown:
+		return nil, fmt.Errorf("%s is down; see 'rabbitmqctl why', and %w", nameOf(q), ErrUnavailable)
+	}
+	return q, nil
+}
+
+// atMaster repeats an attempt until a master of the queue has served it. waits is told why it has to be repeated.
+func (s *Service) atMaster(
+	ctx context.Context, q *state.Queue, timeout time.Duration, waits func(why string), attempt func(master string) (later string, err error),
+) error {
+	for end := time.Now().Add(timeout); ; {
+		now, err := s.queue(q.Vhost, q.Name)
+		if err != nil || now.ID != q.ID {
+			return door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
+		}
+		if _, err := reader(ctx, q.Vhost, q.Name); err != nil {
+			return err
+		}
+		later := "the queue is down"
+		if now.Status != state.QueueDown {
+			later, err = attempt(now.Master)
+		}
+		switch {
+		case err != nil:
+			later = fmt.Sprintf("its master on %s does not answer", now.Master)
+			s.cfg.Log.Debug("step of an operator's task failed", "queue", q.Name, "vhost", q.Vhost, "error", err)
+		case later == "":
+			return nil
+		}
+		waits(later)
+		if time.Now().After(end) {
+			return fmt.Errorf("%s has not answered for %v: %s; %w", nameOf(q), timeout, later, ErrUnavailable)
+		}
+		if !retry.Sleep(ctx, pause) {
+			return ctx.Err()
+		}
+	}
+}
+
+// step does the next step of a search, and prepares the one after it.
+func (s *Service) step(
+	ctx context.Context, q *state.Queue, step *selection.Step, timeout time.Duration, waits func(string),
+) (found selection.Found, err error) {
+	err = s.atMaster(ctx, q, timeout, waits, func(master string) (_ string, err error) {
+		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+		defer cancel()
+		found, err = s.cfg.Masters.Search(ctx, master, step)
+		return found.Later, err
+	})
+	if err == nil { // the answer may have taken long
+		_, err = reader(ctx, q.Vhost, q.Name)
+	}
+	step.Horizon, step.Select.After, step.InTurn = found.Horizon, found.After, found.InTurn
+	return found, err
+}
+
+// Search does one step of a search.
+func (s *Service) Search(ctx context.Context, r selection.Search) (none selection.Found, _ error) {
+	q, err := s.open(ctx, r.VHost, r.Queue)
+	if err != nil {
+		return none, err
+	}
+	if r.Horizon.Queue != 0 && r.Horizon.Queue != q.ID && r.Horizon.Queue != s.marked(q) {
+		return none, door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
+	}
+	r.Select = s.forMaster(q, r.Select)
+	step := selection.Step{Queue: q.ID, Select: r.Select, Horizon: r.Horizon, Detail: r.Detail, By: r.By, Truncate: r.Truncate}
+	found, err := s.step(ctx, q, &step, searchWait, func(string) {})
+	found.Horizon.Queue = s.marked(q)
+	return found, err
+}

@@ -1,0 +1,79 @@
+package amqp
+
+import (
+	"time"
+
+	"warren/dataplane/door/amqp/codec"
+)
+
+// Most client libraries write each publish and each acknowledgement by itself. A node that keeps up with such a stream is woken for every
+// one, and so is every stage behind it, on all nodes of the queue. So the reader lets them gather for a moment, but only while the client
+// plainly does not wait for any of them.
+const (
+	gatherFor = 500 * time.Microsecond
+	// gatherDepth is how many publishes or deliveries a channel must have open, and gatherAfter how many publishes and acknowledgements
+	// of such channels must have come in a row.
+	gatherDepth = 128
+	gatherAfter = 64
+	// leastGathered is how many a pause must bring to be repeated.
+	leastGathered = 4
+)
+
+// gatherer is a socket that can tell whether all input has been read, and can pause so that more input gathers; see socket.Conn.
+type gatherer interface {
+	Drained() bool
+	Gather(time.Duration)
+}
+
+// gathering decides when the reader pauses.
+type gathering struct {
+	streak int  // consecutive commands whose channels had at least gatherDepth messages open
+	depth  int  // how many messages the channel of the last command had open
+	since  int  // commands since the last pause
+	paused bool // there was a pause in this streak
+}
+
+// note counts a command whose channel has depth publishes or deliveries open. A small depth suggests that the client waits for
+// answers, and ends the streak.
+func (g *gathering) note(depth int) {
+	if depth < gatherDepth {
+		*g = gathering{}
+		return
+	}
+	g.streak, g.since, g.depth = g.streak+1, g.since+1, depth
+}
+
+// due reports whether the reader should pause now that it has read all input. The streak ends if the last pause brought too few
+// commands to be worth a timer, or more than half of what the client has open, because a further pause would leave the client
+// idle.
+func (g *gathering) due() bool {
+	if g.paused && (g.since < leastGathered || g.since > g.depth/2) {
+		*g = gathering{}
+	}
+	if g.streak < gatherAfter {
+		return false
+	}
+	g.since, g.paused = 0, true
+	return true
+}
+
+// depth returns the number of unconfirmed publishes if id is basic.publish, that of unacknowledged deliveries if id is basic.ack,
+// and 0 for any other method.
+func (ch *channel) depth(id uint32) int {
+	ch.out.mu.Lock()
+	defer ch.out.mu.Unlock()
+	switch id {
+	case codec.IDBasicPublish:
+		return ch.out.confirms.open
+	case codec.IDBasicAck:
+		return ch.out.unacked.Len()
+	}
+	return 0
+}
+
+// gather pauses before a read from the client, if the socket has no more input and a pause is due.
+func (c *conn) gather() {
+	if g, ok := c.nc.Data().(gatherer); ok && g.Drained() && c.gathering.due() {
+		g.Gather(gatherFor)
+	}
+}

@@ -1,0 +1,96 @@
+package outbound
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/memory"
+)
+
+const (
+	// longestTurn is how long a message that is in memory beyond the budget keeps the next such message waiting.
+	longestTurn = 5 * time.Second
+	// maxTurns is how many messages may be in memory beyond the budget, if each has been there for longestTurn.
+	maxTurns = 2
+	// longestYield is how long a message that its destination has refused lets other messages take their turns first.
+	longestYield = 30 * time.Second
+	// longestAsk is for how long a source that has not answered keeps the next one from being asked.
+	longestAsk = time.Second
+)
+
+// Budget is the memory that the windows of a node share. A window never waits in the pool's line, because the answer to a call may
+// lie behind the delivery that would wait. A message that finds no room goes to the spool, or takes a turn beyond the limit.
+type Budget struct {
+	*memory.Pool
+	// Short, if not nil, reports whether the node has a memory alarm. Windows then take nothing from other brokers.
+	Short func() bool
+	// Spool, if not nil, takes the bodies for which the budget has no room.
+	Spool Spool
+
+	mu     sync.Mutex
+	turns  map[any]time.Time // when each turn began, by its holder: a *Window or a *Spooled
+	wanted time.Time         // when a message that does not yield was last denied a turn
+	asking chan struct{}     // holds a token during Ask
+}
+
+// takeTurn reports whether holder may keep a message in memory although the budget has no room, and if so begins its turn. Such
+// messages go one after the other, since each costs several times its size while it moves. With yields, the turn is denied while
+// other messages are waiting for one.
+func (b *Budget) takeTurn(holder any, yields bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	free := len(b.turns) < maxTurns && (!yields || time.Since(b.wanted) > 3*LookAgain)
+	for _, began := range b.turns {
+		free = free && time.Since(began) >= longestTurn
+	}
+	if !free {
+		if !yields {
+			b.wanted = time.Now()
+		}
+		return false
+	}
+	if b.turns == nil {
+		b.turns = map[any]time.Time{}
+	}
+	b.turns[holder] = time.Now()
+	return true
+}
+
+// endTurn ends the turn of holder, if it has one.
+func (b *Budget) endTurn(holder any) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.turns, holder)
+}
+
+// Ask waits until the caller may ask a source for a message of unknown size. The caller calls answered when the message has come.
+// Such a message takes memory before any window can count it, so jobs that start together ask one after the other. The next job
+// waits for longestAsk at most. b may be nil.
+func (b *Budget) Ask(ctx context.Context) (answered func()) {
+	if b == nil {
+		return func() {}
+	}
+	b.mu.Lock()
+	if b.asking == nil {
+		b.asking = make(chan struct{}, 1)
+	}
+	b.mu.Unlock()
+	select {
+	case b.asking <- struct{}{}:
+	case <-ctx.Done():
+		return func() {}
+	}
+	next := sync.OnceFunc(func() { <-b.asking })
+	late := time.AfterFunc(longestAsk, next)
+	return func() {
+		late.Stop()
+		next()
+	}
+}
+
+// Budget is what the connection's windows share with others; nil if there is none.
+func (c *Conn) Budget() *Budget { return c.budget }
+
+// Local reports whether the broker is this node.
+func (c *Conn) Local() bool { return c.local }

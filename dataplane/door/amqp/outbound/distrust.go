@@ -1,0 +1,77 @@
+package outbound
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"warren/dataplane/door/amqp/codec"
+)
+
+// This file protects the node from a faulty broker. Input that nothing else would bound ends the broker's connection.
+
+const (
+	// maxUnwrittenMethods bounds the acknowledgements and answers for a broker that does not read.
+	maxUnwrittenMethods = 1 << 18
+	// PrefetchSlack is by how many messages a broker may exceed a prefetch, as one does that delivers them again after
+	// a failover. A window alone would take millions of empty ones.
+	PrefetchSlack = 1 << 16
+)
+
+// ErrUnread ends a connection whose answers pile up.
+var ErrUnread = errors.New("the broker goes on sending, and does not read the answers")
+
+// RecoverPanic runs code that handles a broker's input, and returns its panic as an error. Otherwise the node would end, and
+// then each node that takes the job over.
+func RecoverPanic(handle func() error) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("internal error: %v", cause)
+		}
+	}()
+	return handle()
+}
+
+// requests records which messages a channel has asked its broker for, so that admit can refuse all others.
+type requests struct {
+	prefetch       uint64 // the sum of all prefetch counts that the channel has set
+	gets           uint64 // the basic.get requests since the last get-ok
+	taken, settled uint64 // the highest delivery tags that were received and that were settled
+	largestSent    uint64 // the size of the largest body that was published; no return can be larger
+}
+
+// note records what a method that the channel sends asks for or settles.
+func (r *requests) note(m codec.Method) {
+	switch m := m.(type) {
+	case *codec.BasicQos:
+		r.prefetch += uint64(m.PrefetchCount)
+		if m.PrefetchCount == 0 {
+			r.prefetch += math.MaxUint32
+		}
+	case *codec.BasicGet:
+		r.gets++
+	case *codec.BasicAck:
+		r.settled = max(r.settled, min(m.DeliveryTag, r.taken))
+	case *codec.BasicNack:
+		r.settled = max(r.settled, min(m.DeliveryTag, r.taken))
+	}
+}
+
+// admit refuses a message that was not asked for, before its body takes memory.
+func (r *requests) admit(m codec.Method, size uint64) error {
+	asked := false
+	switch m.(type) {
+	case *codec.BasicDeliver:
+		r.taken++
+		asked = r.prefetch > 0 && r.taken-r.settled <= r.prefetch+PrefetchSlack
+	case *codec.BasicGetOk:
+		asked = r.gets > 0
+		r.taken, r.gets = r.taken+1, 0
+	case *codec.BasicReturn:
+		asked = size <= r.largestSent
+	}
+	if !asked {
+		return fmt.Errorf("the broker sent a message with %s that was not asked for", m.Name())
+	}
+	return nil
+}

@@ -1,0 +1,220 @@
+package amqp
+
+import (
+	"sync"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/codec"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/message"
+)
+
+// Kinds of items in an outbox.
+const (
+	itemReply uint8 = iota
+	itemDeliver
+	itemGet
+	itemReturn
+)
+
+// item is one thing to send on a channel: a method alone (itemReply), or a delivery, get-ok or return with its message.
+type item struct {
+	kind        uint8
+	redelivered bool
+	last        bool   // nothing follows on the channel
+	code        uint16 // the reply code of a return
+	count       uint32 // get-ok: the messages that remain in the queue
+	tag         uint64 // the delivery tag
+	text        string // the reply text of a return
+	m           codec.Method
+	consumer    *consumer
+	msg         message.Message
+}
+
+// consumer is the outbox's state for one consumer of the channel.
+type consumer struct {
+	tag   string
+	noAck bool
+	// The outbox's lock guards these fields. messages and bytes count the deliveries that the writer has not encoded yet,
+	// which the backend must keep within the consumer's window.
+	messages int
+	bytes    int64
+	gone     bool            // the client or the backend has cancelled the consumer
+	waiting  bool            // consume-ok was not queued yet
+	held     []door.Delivery // the deliveries that came while waiting was set
+	// Only the writer uses these fields: the deliveries that it has encoded and not yet reported with outbox.sent.
+	drained      int
+	drainedBytes int64
+}
+
+// outbox collects what a channel has to send, in order, from the channel's goroutine and from the backend's goroutines. No method
+// blocks. Its content is bounded all the same: deliveries by the consumers' windows, confirms by MaxUnconfirmed, and everything
+// else because the channel handles no method while weight is above maxWeight.
+type outbox struct {
+	w       *writer
+	channel uint16
+	drained func(tag string, messages int, bytes int64) // gives a consumer's window back to the backend
+
+	mu        sync.Mutex
+	items     []item
+	arrived   outgoing.Tally // the messages that the connection's account has not been told of yet
+	fetched   int            // octets of gets and returns since the channel last waited for the spool
+	weight    int            // octets, roughly, of replies, gets and returns
+	queued    bool           // the outbox is in the writer's list
+	closed    bool           // the channel has ended, and push drops further items
+	confirms  confirms
+	unacked   door.Deliveries // the deliveries that the client has not settled
+	nextTag   uint64          // the last delivery tag that was given out
+	consumers map[string]*consumer
+	calling   bool          // the channel carries out a method that has a reply
+	cancelled []*consumer   // consumers that the backend cancelled during calling; the client is told after the reply
+	tx        txWait        // in a transactional channel, the commit takes the place of confirms
+	room      chan struct{} // signalled when weight or the number of unconfirmed publishes has fallen
+	window    int           // the most deliveries that one consumer may have in the outbox
+
+	// serverClosed and clientClosed say which sides have sent channel.close; see answerCrossedClose.
+	serverClosed, clientClosed bool
+}
+
+// maxWeight is how much a client may leave unread before its channel handles no further method.
+const maxWeight = 1 << 20
+
+// itemWeight is what an item weighs besides its body and properties.
+const itemWeight = 256
+
+// push appends an item and counts its weight. An item with last closes the outbox. The caller holds mu, and calls ready
+// afterwards.
+func (o *outbox) push(it item) {
+	if o.closed {
+		return
+	}
+	if it.last { // what was confirmed before the close is still told
+		o.pushConfirms()
+	}
+	o.items = append(o.items, it)
+	if it.kind != itemReply {
+		o.arrived.Add(&it.msg)
+	}
+	if it.kind == itemGet || it.kind == itemReturn {
+		o.fetched += itemWeight + len(it.msg.Body) + len(it.msg.Properties)
+	}
+	if it.kind != itemDeliver {
+		o.weight += itemWeight + len(it.msg.Body) + len(it.msg.Properties)
+	}
+	o.closed = it.last
+}
+
+// pushConfirms turns the answers that the writer has not taken yet into replies, which count towards the outbox's weight.
+// A transaction's answers are never sent. The caller holds mu.
+func (o *outbox) pushConfirms() {
+	if o.tx.active {
+		return
+	}
+	for _, f := range o.confirms.flush(nil) {
+		o.push(item{kind: itemReply, m: f.method()})
+	}
+}
+
+// ready counts the new messages in the connection's account, and puts the outbox into the writer's list unless it is there. The
+// caller does not hold mu.
+func (o *outbox) ready() {
+	o.mu.Lock()
+	o.w.held.Hold(&o.arrived)
+	first := !o.queued
+	o.queued = true
+	o.mu.Unlock()
+	if first {
+		o.w.enqueue(o)
+	}
+}
+
+// reply queues a method for the client. With last, the outbox takes nothing after it.
+func (o *outbox) reply(m codec.Method, last bool) {
+	o.mu.Lock()
+	o.push(item{kind: itemReply, m: m, last: last})
+	o.mu.Unlock()
+	o.ready()
+}
+
+// sendClose queues the server's channel.close, which ends the channel after a failure.
+func (o *outbox) sendClose(m *codec.ChannelClose) {
+	o.mu.Lock()
+	o.push(item{kind: itemReply, m: m, last: true})
+	o.serverClosed = true
+	o.answerCrossedClose()
+	o.mu.Unlock()
+	o.ready()
+}
+
+// noteClientClose records that the reader has put the client's channel.close into the inbox.
+func (o *outbox) noteClientClose() {
+	o.mu.Lock()
+	o.clientClosed = true
+	answered := o.answerCrossedClose()
+	o.mu.Unlock()
+	if answered {
+		o.ready()
+	}
+}
+
+// answerCrossedClose queues close-ok if both sides have sent channel.close, and reports whether it has. A channel that fails
+// never gets to the client's channel.close in its inbox, but the client still waits for the answer. The caller holds mu.
+func (o *outbox) answerCrossedClose() bool {
+	crossed := o.serverClosed && o.clientClosed
+	if crossed { // push would refuse it, because channel.close has closed the outbox
+		o.items = append(o.items, item{kind: itemReply, m: &codec.ChannelCloseOk{}})
+	}
+	return crossed
+}
+
+// shut makes the outbox drop all later items. What is queued is still sent.
+func (o *outbox) shut() {
+	o.mu.Lock()
+	o.closed = true
+	o.mu.Unlock()
+}
+
+// batch is what the writer takes at one turn.
+type batch struct {
+	items    []item
+	confirms []confirmFrame
+}
+
+// take moves the waiting items and confirms into b, whose memory it reuses, and wakes a channel that waits for room. Items and
+// confirms are taken together, so that a return that came before its confirm is sent before it.
+func (o *outbox) take(b *batch) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.queued = false
+	o.w.held.Hold(&o.arrived)
+	b.items, o.items = o.items, b.items[:0]
+	b.confirms = b.confirms[:0]
+	if !o.closed && !o.tx.active {
+		b.confirms = o.confirms.flush(b.confirms)
+	}
+	o.weight = 0
+	select {
+	case o.room <- struct{}{}:
+	default:
+	}
+}
+
+// sent gives c's window back to the backend, after the writer has encoded so many deliveries with so many bytes of bodies.
+func (o *outbox) sent(c *consumer, messages int, bytes int64) {
+	o.mu.Lock()
+	c.messages -= messages
+	c.bytes -= bytes
+	o.mu.Unlock()
+	if o.drained != nil {
+		o.drained(c.tag, messages, bytes)
+	}
+}
+
+// deliver queues a delivery to c under the next delivery tag; the caller holds mu.
+func (o *outbox) deliver(c *consumer, d *door.Delivery) {
+	o.nextTag++
+	if !c.noAck {
+		o.unacked.Add(o.nextTag, d.Token)
+	}
+	o.push(item{kind: itemDeliver, tag: o.nextTag, consumer: c, redelivered: d.Redelivered, msg: d.Message})
+}

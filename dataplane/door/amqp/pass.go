@@ -1,0 +1,202 @@
+package amqp
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"math"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/codec"
+)
+
+// This file relays the frames of a client to the old cluster, while that still serves the client's virtual host (adoption.md,
+// Passing through). "Far" is the old cluster's end. A withheld queue is one that is being moved, and gives clients no messages.
+
+// passGrace is how long a client that is passed through has to answer connection.close. All other clients of its virtual host may be waiting.
+const passGrace = 500 * time.Millisecond
+
+// Prefixes of the consumer tags in cancellations that stand in for a request to a withheld queue.
+const (
+	forConsume = "\x00c"
+	forGet     = "\x00g"
+)
+
+// absentQueues maps the deletion and the purge of a withheld queue to the names of queues that no client can declare. withhold
+// declares such a name passively, so that the old cluster closes the channel.
+var absentQueues = map[uint32]string{codec.IDQueueDelete: "amq.warren.no-delete", codec.IDQueuePurge: "amq.warren.no-purge"}
+
+// lane is the sending side of one direction of a passage. After connection.close it carries only close-ok.
+type lane struct {
+	mu     sync.Mutex
+	w      *bufio.Writer
+	closed bool
+}
+
+// send writes one frame, or drops it if the lane is closed. It flushes if asked to, and always after connection.close or close-ok.
+func (l *lane) send(p codec.Packet, flush bool) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	id := p.Method()
+	if l.closed && id != codec.IDConnectionCloseOk {
+		return nil
+	}
+	l.closed = id == codec.IDConnectionClose || id == codec.IDConnectionCloseOk
+	head := codec.OpenFrame(l.w.AvailableBuffer(), p.Type, p.Channel)
+	binary.BigEndian.PutUint32(head[3:], uint32(len(p.Body)))
+	_, _ = l.w.Write(head) // the writer keeps its first error
+	_, _ = l.w.Write(p.Body)
+	if err := l.w.WriteByte(codec.FrameEnd); err != nil || !(flush || l.closed) {
+		return err
+	}
+	return l.w.Flush()
+}
+
+// passage joins a client and the other broker.
+type passage struct {
+	*conn
+	toClient, toFar lane
+	declared        map[uint16]string // the queue that each channel declared last, which an empty queue name stands for
+}
+
+// pass carries frames both ways until either end closes, or the connection is failed. If the other broker answers, it has carried out all
+// that it was sent when pass returns.
+func (c *conn) pass() {
+	c.client.Note("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.far.RemoteAddr().String())
+	p := &passage{conn: c, declared: map[uint16]string{}}
+	p.toClient.w, p.toFar.w = bufio.NewWriterSize(c.nc, readSize), bufio.NewWriterSize(c.far, readSize)
+	var both sync.WaitGroup
+	ended := make(chan struct{}, 2)
+	both.Go(func() { p.fromFar(); ended <- struct{}{} })
+	both.Go(func() {
+		p.fromClient()
+		ended <- struct{}{}
+		_ = p.toFar.send(codec.PacketOf(0, &codec.ConnectionClose{ReplyCode: 200, ReplyText: "the client has disconnected"}), true) // fromFar notices a failure
+	})
+	select {
+	case <-ended:
+	case <-c.stopping:
+	}
+	// These fail only on connections that are closed anyway.
+	_ = c.far.SetDeadline(time.Now().Add(c.limits.CloseTimeout))
+	_ = c.nc.SetWriteDeadline(time.Now().Add(c.limits.CloseTimeout))
+	_ = c.nc.SetReadDeadline(time.Now().Add(passGrace))
+	if failure := c.failed(); failure != nil {
+		_ = c.nc.SetWriteDeadline(time.Now().Add(passGrace))
+		_ = p.toClient.send(codec.PacketOf(0, closeMethod(failure)), true)
+	}
+	both.Wait()
+}
+
+// fromClient forwards the client's frames to the old cluster until the client's close-ok or an error. The answer to a
+// connection.close that this node has sent itself is not forwarded.
+func (p *passage) fromClient() {
+	for {
+		next, err := codec.ReadPacket(&p.fr)
+		if err == nil && len(p.client.Ticket.Withheld) > 0 {
+			next, err = p.withhold(next)
+		}
+		if err != nil || next.Method() == codec.IDConnectionCloseOk && p.failed() != nil {
+			return
+		}
+		if p.toFar.send(next, p.fr.In.Buffered() == 0) != nil || next.Method() == codec.IDConnectionCloseOk {
+			return
+		}
+	}
+}
+
+// fromFar forwards the old cluster's frames to the client. It reads on when the client is gone, because only the old cluster's
+// close-ok proves that it is done with the connection. If the old cluster is lost, the client is closed with 320.
+func (p *passage) fromFar() {
+	for {
+		next, err := codec.ReadPacket(&p.far.fr)
+		if err != nil {
+			_ = p.toClient.send(codec.PacketOf(0, closeMethod(door.Errorf(door.ConnectionForced, "the connection to the old cluster was lost"))), true)
+			return
+		}
+		last := next.Method() == codec.IDConnectionCloseOk
+		if last && p.failed() != nil {
+			return
+		}
+		_ = p.toClient.send(answerWithheld(next), p.far.fr.In.Buffered() == 0) // fromClient notices a failure
+		if last {
+			return
+		}
+	}
+}
+
+// withhold rewrites a client's request that concerns a withheld queue, and returns other frames unchanged.
+//
+// basic.get and basic.consume become the cancellation of a consumer that does not exist, whose answer answerWithheld translates
+// back. This node cannot answer by itself, because its answer could land amid the frames of a message from the old cluster. A
+// purge or a deletion becomes a request that makes the old cluster close the channel.
+func (p *passage) withhold(next codec.Packet) (codec.Packet, error) {
+	withheld := func(queue string) bool {
+		if queue == "" {
+			queue = p.declared[next.Channel]
+		}
+		return p.client.Ticket.Withholds(door.CleanName(queue))
+	}
+	switch next.Method() {
+	case codec.IDQueueDeclare:
+		if m := (codec.QueueDeclare{}); next.Is(&m) {
+			p.declared[next.Channel] = m.Queue
+		}
+	case codec.IDQueueDelete, codec.IDQueuePurge:
+		d, purge := codec.QueueDelete{}, codec.QueuePurge{}
+		deletes := next.Is(&d) && withheld(d.Queue)
+		purges := next.Is(&purge) && withheld(purge.Queue)
+		if deletes || purges {
+			return codec.PacketOf(next.Channel, &codec.QueueDeclare{Queue: absentQueues[next.Method()], Passive: true}), nil
+		}
+	case codec.IDBasicGet:
+		if m := (codec.BasicGet{}); next.Is(&m) && withheld(m.Queue) {
+			return codec.PacketOf(next.Channel, &codec.BasicCancel{ConsumerTag: forGet}), nil
+		}
+	case codec.IDBasicConsume:
+		if m := (codec.BasicConsume{}); next.Is(&m) && withheld(m.Queue) {
+			if len(forConsume+m.ConsumerTag) > math.MaxUint8 {
+				return next, errors.New("the consumer tag is too long while the queue is moving; use a shorter tag")
+			}
+			return codec.PacketOf(next.Channel, &codec.BasicCancel{ConsumerTag: forConsume + m.ConsumerTag, NoWait: m.NoWait}), nil
+		}
+	}
+	return next, nil
+}
+
+// answerWithheld translates the old cluster's answer to a request that withhold has rewritten into the answer that the client
+// waits for: get-empty, consume-ok or a refusal. Other frames are returned unchanged.
+func answerWithheld(next codec.Packet) codec.Packet {
+	if next.Method() == codec.IDChannelClose {
+		return refuseWithheld(next)
+	}
+	if next.Method() != codec.IDBasicCancelOk {
+		return next
+	}
+	var m codec.BasicCancelOk
+	if next.Is(&m) && m.ConsumerTag == forGet {
+		return codec.PacketOf(next.Channel, &codec.BasicGetEmpty{})
+	}
+	if tag, ok := strings.CutPrefix(m.ConsumerTag, forConsume); ok {
+		return codec.PacketOf(next.Channel, &codec.BasicConsumeOk{ConsumerTag: consumerTag(tag)})
+	}
+	return next
+}
+
+// refuseWithheld replaces a channel.close that withhold has provoked by one that says that the queue is moving. Such a close is
+// recognised by the name from absentQueues, which the old cluster repeats in its text.
+func refuseWithheld(next codec.Packet) codec.Packet {
+	var m codec.ChannelClose
+	for request, name := range absentQueues {
+		if next.Is(&m) && strings.Contains(m.ReplyText, name) {
+			why := closeMethod(door.QueueIsMoving())
+			return codec.PacketOf(next.Channel, &codec.ChannelClose{
+				ReplyCode: why.ReplyCode, ReplyText: why.ReplyText, ClassId: uint16(request >> 16), MethodId: uint16(request),
+			})
+		}
+	}
+	return next
+}

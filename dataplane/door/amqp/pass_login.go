@@ -1,0 +1,103 @@
+package amqp
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/codec"
+)
+
+// farTimeout is how long one node of the other broker has to let a client in, before the next one is asked.
+const farTimeout = 3 * time.Second
+
+// far is the connection to the old cluster of an adoption, to which a client is passed through.
+type far struct {
+	net.Conn
+	fr codec.FrameReader
+}
+
+// openFar logs in at the old cluster with the client's own credentials, and sets c.far. It tries the old cluster's nodes in turn,
+// until one accepts or refuses the client. The error is a *door.Error.
+func (c *conn) openFar() (err error) {
+	switch vhost := c.info.VHost; {
+	case c.client.Local != nil:
+		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster: see warren adopt status", vhost)
+	case c.info.Mechanism == external:
+		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
+	}
+	answered := true
+	if c.client.Ticket.Passed != nil {
+		defer func() { c.client.Ticket.Passed(answered) }()
+	}
+	for _, dial := range c.client.Ticket.Elsewhere {
+		var refused *door.Error
+		err = c.tryFar(dial)
+		finalRefusal := errors.As(err, &refused) && refused.Code != door.InternalError && refused.Code != door.ConnectionForced
+		if err == nil || finalRefusal {
+			return err
+		}
+	}
+	answered = c.ctx.Err() != nil // a client that has left says nothing about the other broker
+	c.log.Warn("cannot pass a connection through", "vhost", c.info.VHost, "error", err)
+	return door.Errorf(door.ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
+}
+
+// tryFar connects to one node of the old cluster and logs in there within farTimeout. On success it sets c.far.
+func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
+	ctx, cancel := context.WithTimeout(c.ctx, farTimeout)
+	defer cancel()
+	nc, err := dial(ctx)
+	if err != nil {
+		return err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // also after a failure, by cancel
+	f := &far{nc, codec.FrameReader{In: bufio.NewReaderSize(nc, readSize), Max: max(c.info.FrameMax, codec.InitialFrameMax)}}
+	if err := f.logIn(c.login, c.info); err != nil {
+		return err
+	}
+	if !stop() {
+		return ctx.Err()
+	}
+	c.far = f
+	return nil
+}
+
+// logIn runs the handshake with the old cluster. It negotiates the frame size and the heartbeat that the client has negotiated
+// here, so that frames and heartbeats can pass unchanged.
+func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) error {
+	login.ClientProperties = door.Table{door.ViaProperty: client.Remote.String()}
+	maps.Copy(login.ClientProperties, client.ClientProperties)
+	if _, err := io.WriteString(f, codec.ProtocolHeader); err != nil {
+		return err
+	}
+	if err := f.call(&codec.ConnectionStart{}); err != nil {
+		return err
+	}
+	var offer codec.ConnectionTune
+	if err := f.call(&offer, &login); err != nil {
+		return err
+	}
+	if offer.FrameMax != 0 && offer.FrameMax < client.FrameMax {
+		return door.Errorf(door.NotAllowed, "the old cluster accepts frames of %d bytes at most: give Warren the same frame_max", offer.FrameMax)
+	}
+	tuned := codec.ConnectionTuneOk{ChannelMax: client.ChannelMax, FrameMax: client.FrameMax, Heartbeat: client.HeartbeatSeconds}
+	if offer.ChannelMax != 0 {
+		tuned.ChannelMax = min(tuned.ChannelMax, offer.ChannelMax)
+	}
+	return f.call(&codec.ConnectionOpenOk{}, &tuned, &codec.ConnectionOpen{VirtualHost: client.VHost})
+}
+
+// call sends methods and reads the answer into want. A refusal is an *Error.
+func (f *far) call(want codec.Method, send ...codec.Method) error {
+	err := codec.ExchangeMethods(f, &f.fr, want, send...)
+	if refusal, ok := err.(*door.Error); ok {
+		return door.Errorf(refusal.Code, "the old cluster says: %v", refusal)
+	}
+	return err
+}

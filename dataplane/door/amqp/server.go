@@ -1,0 +1,149 @@
+package amqp
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"net"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp/codec"
+	"warren/metadata/base/clock"
+)
+
+// Config of a [Server] and of its door. The zero value of a field means its default.
+type Config struct {
+	FrameMax         uint32        // octets; 131072, at least 8192
+	ChannelMax       uint16        // 2047
+	Heartbeat        time.Duration // whole seconds; 60 s; negative: off
+	MaxMessageSize   int64         // octets of a body; 134217728
+	ConsumerTimeout  time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
+	HandshakeTimeout time.Duration // from accept (or the end of TLS's handshake) to connection.open; 10 s
+	TLSTimeout       time.Duration // from accept to the end of TLS's handshake; 5 s
+	CloseTimeout     time.Duration // wait for close-ok and for a backend's Close; 5 s
+	WindowMessages   int           // deliveries under way per consumer; 256
+	WindowBytes      int64         // their bodies; 1 MiB
+	MaxUnconfirmed   int           // publishes of a channel that wait for their confirm; 65536
+	MaxConnections   int           // at once; 0: no limit; negative: none
+	MaxChannels      int           // of all connections together, which the backend counts; 0: no limit
+	MaxConsumers     int           // of a channel; 0: no limit
+	Prefetch         uint16        // of a client's consumers until it sends basic.qos; 0: no limit
+	GlobalPrefetch   bool          // Prefetch also bounds each channel as a whole
+	MaxHandshakes    int           // connections that have not opened a vhost; 1024
+	EvictAfter       time.Duration // after which a silent client that has not logged in yields to others where places are short; 1 s
+	MaxDescriptor    int           // the highest file descriptor that a client may have; 0: no limit
+	RefusalDelay     time.Duration // for which a connection is kept after its login was refused; 3 s
+	Mechanisms       []string      // in the order in which clients are told; PLAIN and AMQPLAIN
+	Version          string        // of Warren; server-properties: platform
+	Product          Product       // server-properties: product and version
+	ClusterName      func() string // server-properties: cluster_name; may be nil
+	Site             func() string // server-properties: door.SiteProperty, unless that equals the cluster's name; may be nil
+	Capabilities     []string      // server-properties: capabilities that the backend adds, such as consumer_priorities
+	Logger           *slog.Logger  // slog.Default()
+	Memory           door.MemoryPlan
+	// Clock times the lives of messages, and dates them and the connections; this machine's.
+	Clock clock.Source
+	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
+	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
+	// Admit is asked when a client that has logged in opens a vhost, and may make it wait. nil: all get the zero Ticket.
+	Admit func(ctx context.Context, vhost string) (door.Ticket, error)
+	// InitialFrameMax bounds frames before FrameMax is agreed on; at least 8192.
+	InitialFrameMax uint32
+	// HostName, if not nil, returns the name by which an IP address is shown, or "". It is asked after the login.
+	HostName func(ctx context.Context, address string) string
+	// CertUser is the user that a client's certificate, which TLS has checked, stands for (mechanism EXTERNAL); nil: nobody.
+	CertUser func(*x509.Certificate) (string, error)
+	// TakeOver, if not nil, is offered each connection with another protocol's header, and all that was read of it. It
+	// returns nil if it does not know that protocol either.
+	TakeOver func(c *door.Client, read []byte) door.Conn
+	// Stamp is door.Config.Stamp.
+	Stamp func(properties []byte, now clock.Real) []byte
+	// AwaitAwake is door.Config.AwaitAwake.
+	AwaitAwake func(context.Context)
+	// Silent is door.Config.Silent.
+	Silent func(vhost, client string, silence time.Duration)
+	// CheckCertificate is door.Config.CheckCertificate.
+	CheckCertificate func(s *tls.ConnectionState, protocol string) error
+}
+
+// Product is what clients are told that they talk to. Several choose by it what they do: kombu (and so Celery) and SimpleAmqpClient ask
+// for a channel-wide prefetch only of RabbitMQ from 3.3 on, NServiceBus refuses RabbitMQ before 3.10, node-amqp knows the default exchange
+// by the product.
+type Product struct{ Name, Version string }
+
+// DefaultProduct is the last series of RabbitMQ that has what Warren has, mirrored queues above all.
+func DefaultProduct() Product { return Product{"RabbitMQ", "3.13.7"} }
+
+func (c Config) withDefaults() Config {
+	if c.Product.Name == "" {
+		c.Product.Name = DefaultProduct().Name
+	}
+	if c.Product.Version == "" {
+		c.Product.Version = DefaultProduct().Version
+	}
+	if c.FrameMax == 0 {
+		c.FrameMax = codec.DefaultFrameMax
+	}
+	c.FrameMax = max(c.FrameMax, codec.InitialFrameMax)
+	c.InitialFrameMax = max(c.InitialFrameMax, codec.InitialFrameMax)
+	if c.ChannelMax == 0 {
+		c.ChannelMax = 2047
+	}
+	if c.Heartbeat == 0 {
+		c.Heartbeat = 60 * time.Second
+	}
+	if len(c.Mechanisms) == 0 {
+		c.Mechanisms = []string{plain, amqPlain}
+	}
+	return c
+}
+
+// Door returns the part of the configuration that holds for all protocols.
+func (c Config) Door() door.Config {
+	return door.Config{
+		MaxMessageSize: c.MaxMessageSize, Memory: c.Memory, ConsumerTimeout: c.ConsumerTimeout,
+		HandshakeTimeout: c.HandshakeTimeout, TLSTimeout: c.TLSTimeout, CloseTimeout: c.CloseTimeout,
+		WindowMessages: c.WindowMessages, WindowBytes: c.WindowBytes, MaxUnconfirmed: c.MaxUnconfirmed,
+		MaxConnections: c.MaxConnections, MaxConsumers: c.MaxConsumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch,
+		MaxHandshakes: c.MaxHandshakes, EvictAfter: c.EvictAfter, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
+		Logger: c.Logger, Clock: c.Clock, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
+		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, Silent: c.Silent, Stamp: c.Stamp,
+	}
+}
+
+// Server serves AMQP 0-9-1 at a door. Its methods may be called from any goroutine.
+type Server struct {
+	*door.Door
+	cfg Config // only its settings for AMQP 0-9-1 are used; the door has the others
+}
+
+// NewServer makes a server with a door of its own; Serve gives it listeners.
+func NewServer(cfg Config, b door.Backend) *Server { return ServerAt(door.New(cfg.Door(), b), cfg) }
+
+// ServerAt makes a server that uses an existing door, which other protocols may share.
+func ServerAt(d *door.Door, cfg Config) *Server {
+	return &Server{Door: d, cfg: cfg.withDefaults()}
+}
+
+// Product is what clients are told that they talk to.
+func (s *Server) Product() Product { return s.cfg.Product }
+
+// Attach implements door.Protocol.
+func (s *Server) Attach(c *door.Client) door.Conn { return newConn(s, c) }
+
+// Serve is Door.Serve for AMQP 0-9-1.
+func (s *Server) Serve(l net.Listener) error { return s.Door.Serve(l, s) }
+
+// ServeLocal serves a connection from within this process that acts for a user who is logged in already. Its client offers the
+// mechanism EXTERNAL. Such connections are not listed, and are logged at the level debug only.
+func (s *Server) ServeLocal(nc net.Conn, user door.User) { s.Enter(nc, s, &user) }
+
+// SystemUser is the name of the broker itself where users are named.
+const SystemUser = "none"
+
+// ServeSystem is ServeLocal for the broker itself, which may do everything: shovels, for example.
+func (s *Server) ServeSystem(nc net.Conn) {
+	s.ServeLocal(nc, door.User{Name: SystemUser, Impersonator: true, System: true})
+}

@@ -1,0 +1,95 @@
+package amqp10
+
+import (
+	"math"
+	"net/url"
+	"strings"
+	"unicode/utf8"
+
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// address is where a link leads. A queue is the default exchange with the queue's name as the key.
+type address struct {
+	exchange, key string
+	// These occur only in RabbitMQ's first format.
+	first     bool
+	bySubject bool // each message's subject is its routing key
+	declares  bool // a missing queue is declared
+}
+
+func (a address) isQueue() bool { return a.exchange == "" && !a.bySubject }
+
+// parseAddress reads both of RabbitMQ's formats.
+func parseAddress(text string) (address, error) {
+	a, ok := parseSecondFormat(text)
+	if !ok {
+		a, ok = parseFirstFormat(text)
+	}
+	if !ok || a.isQueue() && a.key == "" {
+		return a, wire.Errorf(wire.InvalidField,
+			"bad address %.200q: use /queues/NAME or /exchanges/NAME/KEY, with percent-encoded names", text)
+	}
+	return a, checkNames(a.exchange, a.key)
+}
+
+func checkNames(names ...string) error {
+	for _, name := range names {
+		if len(name) > math.MaxUint8 || !utf8.ValidString(name) {
+			return wire.Errorf(wire.InvalidField, "names and routing keys have at most 255 bytes of UTF-8: %.80q", name)
+		}
+	}
+	return nil
+}
+
+func parseSecondFormat(text string) (a address, ok bool) {
+	key, toQueue := strings.CutPrefix(text, "/queues/")
+	var exchange string
+	if !toQueue {
+		rest, toExchange := strings.CutPrefix(text, "/exchanges/")
+		exchange, key, _ = strings.Cut(rest, "/")
+		if !toExchange || exchange == "" || exchange == "amq.default" || strings.Contains(key, "/") {
+			return a, false
+		}
+	}
+	var err error
+	if a.exchange, err = url.PathUnescape(exchange); err == nil {
+		a.key, err = url.PathUnescape(key)
+	}
+	return a, err == nil
+}
+
+func parseFirstFormat(text string) (a address, ok bool) {
+	parts := strings.Split(text, "/")
+	for i := range parts {
+		parts[i] = strings.ReplaceAll(parts[i], "%2F", "/")
+	}
+	a.first, a.key = true, parts[len(parts)-1]
+	switch n := len(parts); {
+	case n == 1:
+		a.declares = true
+	case parts[0] != "":
+		return a, false
+	case n == 2 && parts[1] == "queue":
+		a.key, a.bySubject = "", true
+	case n == 3 && parts[1] == "queue":
+		a.declares = true
+	case n == 4 && parts[1] == "amq" && parts[2] == "queue", n == 3 && parts[1] == "reply-queue":
+	case n == 3 && parts[1] == "topic":
+		a.exchange, a.bySubject = "amq.topic", a.key == ""
+	case n == 3 && parts[1] == "exchange":
+		a.exchange, a.key, a.bySubject = parts[2], "", true
+	case n == 4 && parts[1] == "exchange":
+		a.exchange, a.bySubject = parts[2], a.key == ""
+	default:
+		return a, false
+	}
+	return a, true
+}
+
+// nameDynamic tells the client the queue that it has asked for.
+func nameDynamic(t *wire.Terminus, queue string) {
+	t.Address, t.Durable, t.ExpiryPolicy = convert.QueueAddress(queue), 0, expiresWithLink
+	t.NodeProperties = wire.Map{{Key: wire.Symbol("lifetime-policy"), Value: wire.KindDeleteOnClose.With()}}
+}

@@ -1,0 +1,197 @@
+package amqp10
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// Config is how a node serves AMQP 1.0.
+type Config struct {
+	Node, Platform string
+	ClusterName    func() string
+	// Mechanisms are those of auth_mechanisms. PLAIN and EXTERNAL count here.
+	Mechanisms []string
+	// Anonymous is the login of a client that names no user; without a Username such clients are refused.
+	Anonymous    door.Credentials
+	DefaultVHost string
+	FrameMax     uint32
+	ChannelMax   uint16
+	// Heartbeat is how often clients are asked to send something; 0 or less: never.
+	Heartbeat time.Duration
+	Convert   convert.Options
+}
+
+// TakeOver serves a connection on another protocol's port, of which that one has read the first bytes. It returns nil
+// unless they begin with a header of AMQP 1.0.
+func (cfg *Config) TakeOver(client *door.Client, read []byte) door.Conn {
+	if header := string(read[:len(wire.HeaderSASL)]); header != wire.HeaderSASL && header != wire.HeaderAMQP {
+		return nil
+	}
+	client.Info.Protocol = info.ProtocolAMQP10
+	c := &conn{cfg: cfg, client: client, sessions: map[uint16]*session{}, room: make(chan struct{}, 1)}
+	c.in, c.out = newReader(c, read), newWriter(client, c.room)
+	return c
+}
+
+// conn is one connection.
+type conn struct {
+	cfg    *Config
+	client *door.Client
+	in     *reader
+	out    *writer
+	// room is signalled when something has shrunk for which the reader may wait.
+	room chan struct{}
+	// maxPayload is how much of a message the client takes in one frame. It does not change after the login.
+	maxPayload int
+
+	// Of Serve's goroutine.
+	sessions map[uint16]*session
+	begun    uint64
+
+	mu      sync.Mutex
+	opened  bool // the client has been sent an open, and so understands a close
+	failure *door.Error
+	linger  *time.Timer // cuts the connection if the client does not leave
+}
+
+// errClosed says that the client has sent a close.
+var errClosed = errors.New("closed by the client")
+
+// Serve implements door.Conn.
+func (c *conn) Serve() {
+	var writing sync.WaitGroup
+	writing.Go(c.out.run)
+	err := c.logIn()
+	if err == nil {
+		err = c.read()
+	}
+	if isRefusal(err) {
+		c.fail(err)
+	}
+	c.release(err)
+	c.hangUp(nil, nil)
+	// Unread bytes would reset the connection, and that could destroy what was sent last.
+	_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
+	writing.Wait()
+	c.linger.Stop()
+}
+
+// read hands frames to their sessions until the connection ends.
+func (c *conn) read() error {
+	for {
+		f, err := c.in.next()
+		if err != nil {
+			return err
+		}
+		switch p := f.Performative.(type) {
+		case *wire.Close:
+			return errClosed
+		case *wire.Begin:
+			err = c.begin(f.channel, p)
+		default:
+			err = c.in.route(c.sessions[f.channel], f)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (c *conn) begin(number uint16, b *wire.Begin) error {
+	old := c.sessions[number]
+	switch {
+	case number >= c.client.Info.ChannelMax:
+		return wire.Errorf(wire.FramingError, "channel %d is beyond channel_max, %d", number, c.client.Info.ChannelMax)
+	case b.RemoteChannel.Set || old != nil && !old.inbox.ended():
+		return wire.Errorf(wire.IllegalState, "no session can begin on channel %d now", number)
+	case old != nil:
+		<-old.done
+	}
+	c.begun++
+	s := newSession(c, number, b)
+	c.sessions[number] = s
+	go s.run(door.ChannelInfo{Connection: c.client.Info.ID, Number: number + 1, ID: c.begun})
+	return nil
+}
+
+// release ends the sessions, which first carry out what the client has sent, and logs why.
+func (c *conn) release(cause error) {
+	late := time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cancel)
+	defer late.Stop()
+	for _, s := range c.sessions {
+		s.inbox.push(frame{Performative: &wire.Close{}})
+	}
+	for _, s := range c.sessions {
+		<-s.done
+	}
+	defer c.client.ReturnTicket()
+	if c.client.Session == nil {
+		level := slog.LevelWarn
+		if c.client.CrowdedOut() {
+			level = slog.LevelDebug
+		}
+		c.client.Log.Log(context.Background(), level, "handshake failed", "protocol", info.ProtocolAMQP10, "error", cause)
+		return
+	}
+	c.client.Close()
+	if errors.Is(cause, errClosed) {
+		cause = nil
+	}
+	c.client.LogEnd(c.failed(), cause)
+}
+
+// Fail implements door.Conn.
+func (c *conn) Fail(e *door.Error) { c.fail(e) }
+
+func (c *conn) fail(err error) {
+	told := errorOf(err)
+	logged, ok := errors.AsType[*door.Error](err)
+	if !ok {
+		logged = door.Errorf(door.NotAllowed, "%v", err)
+	}
+	c.hangUp(logged, told)
+	c.client.Cancel()
+}
+
+// hangUp has the writer end with a close. Only the first call counts.
+func (c *conn) hangUp(logged *door.Error, told *wire.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.linger != nil {
+		return
+	}
+	c.failure, c.linger = logged, time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cut)
+	last := batch{last: true}
+	if c.opened {
+		last.control(0, &wire.Close{Error: told})
+	}
+	c.out.push(&last)
+}
+
+func (c *conn) failed() *door.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failure
+}
+
+// Closing implements door.Conn.
+func (c *conn) Closing() bool { return c.failed() != nil }
+
+// Blocked implements door.Conn. A client of AMQP 1.0 only sees that it gets no more credit.
+func (c *conn) Blocked(string) {}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

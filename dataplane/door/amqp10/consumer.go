@@ -1,0 +1,314 @@
+package amqp10
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/deque"
+	"warren/dataplane/base/memory/large"
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/message"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// consumer is a link on which the client receives. It passes the client's credit on to the queue, so that it takes no
+// message which another consumer could have.
+type consumer struct {
+	linkState
+	tag     string // "" unless it consumes from the broker
+	convert convert.Options
+	maxSize uint64 // 0: no limit
+	settled bool   // the client wants no say in the outcome
+	takes   bool   // its messages leave a queue, and can go back there
+	counts  bool   // its queue counts deliveries, and keeps annotations
+	durable bool   // its queue is that of a durable subscription
+
+	pending deque.Deque[delivery]
+	parked  int  // the first so many of pending are with the pager
+	begun   bool // the first of pending has been sent in part
+	busy    bool // it is in delivering.busy
+	// used counts the deliveries that were begun or given back, and allowed is the total that the queue was last told.
+	used, allowed uint64
+	echo          bool
+
+	draining  atomic.Bool
+	unwritten atomic.Int64 // messages that the writer has
+}
+
+// delivery is a message that waits for credit or for the session's window.
+type delivery struct {
+	receipt
+	redelivered bool
+	message     message.Message  // unless it is parked
+	parked      *outgoing.Parked // may be nil
+	id          uint32
+	// Once it has begun, the message is only a body: the encoded rest, of which sent bytes have followed since.
+	sent int64
+}
+
+func (l *consumer) transfer(*frame) {
+	l.session.refuse(l, wire.Errorf(wire.IllegalState, "a receiver cannot send"))
+}
+
+func (l *consumer) flow(f *wire.Flow) {
+	if f.LinkCredit.Set {
+		l.credit = wire.Remaining(f.LinkCredit.Value, l.count-f.DeliveryCount.Value)
+	}
+	l.draining.Store(f.Drain)
+	l.echo = l.echo || f.Echo
+	l.session.delivering.activate(l)
+}
+
+// written is called by the writer.
+func (l *consumer) written(messages int) {
+	if l.tag != "" {
+		l.session.channel.Drained(l.tag, messages, 0)
+	}
+	if l.unwritten.Add(int64(-messages)) == 0 && l.draining.Load() {
+		signal(l.session.inbox.wake)
+	}
+}
+
+// work does all that the link can do now, and reports whether that was all.
+func (l *consumer) work() (idle bool) {
+	if l.allow(l.credit) && l.takes && l.giveBack(int(l.credit)) {
+		l.allow(l.credit)
+	}
+	if l.echo && l.tag != "" {
+		l.sync()
+	}
+	l.send()
+	if l.draining.Load() && !l.ended {
+		l.drain()
+	}
+	if l.echo && !l.ended && !l.begun && !l.draining.Load() {
+		l.echo = false
+		l.sendFlow(false)
+	}
+	l.parkPending()
+	return l.ended || l.pending.Len() == 0 && !l.draining.Load()
+}
+
+// allow lets the queue deliver so many messages beyond those that were sent. It reports whether that is fewer than
+// before, and then waits for those that are under way.
+func (l *consumer) allow(more uint32) (fewer bool) {
+	total, before := l.used+uint64(more), l.allowed
+	if total == before || l.tag == "" {
+		return false
+	}
+	l.allowed = total
+	l.session.channel.Links().Allow(l.tag, total)
+	if total < before {
+		l.sync()
+	}
+	return total < before
+}
+
+// giveBack keeps so many of the deliveries that have not begun, and reports whether there were more. The oldest goes
+// first, since the queue may hand each to another consumer at once.
+func (l *consumer) giveBack(keep int) (some bool) {
+	if l.begun {
+		keep++
+	}
+	for i := keep; i < l.pending.Len(); i++ {
+		l.session.delivering.giveBack(l.tag, l.pending.At(i))
+	}
+	for l.parked = min(l.parked, keep); l.pending.Len() > keep; l.used, some = l.used+1, true {
+		l.pending.PopBack()
+	}
+	return some
+}
+
+// sync waits until all has arrived that the queue has for the link now. It returns door.Backlog.Due.
+func (l *consumer) sync() (due bool) {
+	s := l.session
+	s.flush()
+	left := s.channel.Links().Sync(s.ctx, l.tag)
+	if left.Known {
+		l.available.Value = uint32(min(left.Ready, math.MaxUint32))
+	}
+	s.hear()
+	return left.Due
+}
+
+// drain uses up the credit once the queue has nothing more for it.
+func (l *consumer) drain() {
+	if l.begun || l.credit > 0 && (l.pending.Len() > 0 || l.unwritten.Load() > 0) {
+		return
+	}
+	due := l.sync()
+	if l.ended {
+		return
+	}
+	if due && l.credit > 0 && l.pending.Len() == 0 {
+		l.session.recheck = time.After(recheckInterval) // others may take them
+		return
+	}
+	if l.credit > 0 {
+		if l.pending.Len() == 0 {
+			l.allow(0)
+		}
+		if l.pending.Len() > 0 || l.ended {
+			l.send() // the writer or the client's window wakes the session for the next round
+			return
+		}
+	}
+	l.count, l.credit, l.echo = l.count+l.credit, 0, false
+	l.draining.Store(false)
+	l.sendFlow(true)
+}
+
+// send sends as much as the credit and the session's window allow.
+func (l *consumer) send() {
+	s := l.session
+	for l.pending.Len() > 0 && (l.credit > 0 || l.begun) && s.remoteWindow > 0 && s.ctx.Err() == nil {
+		m, at, err := l.load()
+		if err != nil {
+			s.inbox.fail(err) // the queue delivers it again
+			return
+		}
+		s.out.held.Add(&m)
+		d := l.pending.At(0)
+		if l.begun && !l.resume(d, m.Body[d.sent-at:]) || !l.begun && !l.begin(d, &m) {
+			return
+		}
+		if l.settled {
+			s.delivering.conclude(door.Acked, d.receipt)
+		}
+		s.delivering.release(d)
+		l.pending.Pop()
+		l.begun, l.parked = false, max(0, l.parked-1)
+		l.unwritten.Add(1)
+		s.out.finish(l)
+		if s.out.payload >= 2*door.WriteSize {
+			s.conn.out.push(&s.out)
+		}
+	}
+}
+
+// load returns the message of the first delivery, and counts it once more in the connection's account, for the writer
+// to release. Of one that has begun, it may return only what the window takes, from the position at.
+func (l *consumer) load() (m message.Message, at int64, err error) {
+	s, parked, sent := l.session, l.pending.At(0).parked, l.pending.At(0).sent
+	m = l.pending.At(0).message
+	if parked != nil {
+		shared := parked.Get()
+		if shared == nil {
+			if shared, at, err = l.readSpool(parked, sent); err != nil {
+				return m, 0, err
+			}
+		}
+		defer shared.Release()
+		m = shared.Message
+	}
+	s.delivering.hold(&m)
+	return m, at, nil
+}
+
+func (l *consumer) readSpool(parked *outgoing.Parked, sent int64) (shared *outgoing.Shared, at int64, err error) {
+	s, who := l.session, "connection "+l.session.client.Info.Name()
+	s.delivering.parkDuring(func() {
+		if l.begun {
+			shared, at, err = parked.LoadPart(s.ctx, sent, int64(s.remoteWindow)*int64(s.conn.maxPayload), who)
+		} else {
+			shared, err = parked.Load(s.ctx, who)
+		}
+	})
+	return shared, at, err
+}
+
+func (l *consumer) parkPending() {
+	for ; l.parked < l.pending.Len(); l.parked++ {
+		d := l.pending.At(l.parked)
+		l.session.delivering.park(d, d.message)
+	}
+}
+
+func (l *consumer) render(m *message.Message, redelivered bool) convert.Rendered {
+	if l.management {
+		return convert.Rendered{Parts: [][]byte{m.Body}, Size: len(m.Body)}
+	}
+	return l.convert.Render(m, redelivered)
+}
+
+// begin sends a delivery as far as the session's window allows, and parks the rest.
+func (l *consumer) begin(d *delivery, m *message.Message) (complete bool) {
+	s, r := l.session, l.render(m, d.redelivered)
+	if l.maxSize > 0 && uint64(r.Size) > l.maxSize {
+		s.refuse(l, wire.Errorf(wire.MessageSizeExceeded,
+			"a message has %d bytes, and the link's max-message-size is %d", r.Size, l.maxSize))
+		return false
+	}
+	l.begun, l.used, l.count, l.credit = true, l.used+1, l.count+1, l.credit-1
+	d.releases = r.Releases
+	d.id = s.delivering.begin(d.receipt)
+	parts, left := l.sendFrames(d, r.Parts, r.Size)
+	if left == 0 {
+		return true
+	}
+	rest := make([]byte, 0, left)
+	for _, part := range parts {
+		rest = large.Append(rest, part)
+	}
+	s.delivering.park(d, message.Message{Body: rest})
+	l.parked = max(l.parked, 1)
+	return false
+}
+
+// resume goes on where the session's window has ended last time.
+func (l *consumer) resume(d *delivery, part []byte) (complete bool) {
+	_, left := l.sendFrames(d, [][]byte{part}, int(d.parked.Bytes()-d.sent))
+	d.sent = d.parked.Bytes() - int64(left)
+	return left == 0
+}
+
+// sendFrames sends parts of a delivery of which so many bytes are left, and returns what the window has not taken.
+func (l *consumer) sendFrames(d *delivery, parts [][]byte, left int) ([][]byte, int) {
+	s := l.session
+	for ; left > 0 && s.remoteWindow > 0; s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1 {
+		size := min(left, s.conn.maxPayload)
+		left -= size
+		t := wire.Transfer{Handle: l.handle, DeliveryID: wire.Some(d.id), Settled: l.settled, More: left > 0}
+		s.out.frame(s.number, &t, size)
+		s.out.parts, parts = moveBytes(s.out.parts, parts, size)
+	}
+	return parts, left
+}
+
+// moveBytes moves the first n bytes of one list of parts to the end of another, without copying them.
+func moveBytes(to, from [][]byte, n int) (_, rest [][]byte) {
+	for n > 0 {
+		k := min(n, len(from[0]))
+		to, n = append(to, from[0][:k]), n-k
+		from[0] = from[0][k:]
+		if len(from[0]) == 0 {
+			from = from[1:]
+		}
+	}
+	return to, from
+}
+
+// end gives back all that the client has not settled. The link first loses its credit and last its place, so that
+// these messages neither come here again nor are overtaken at the next single active consumer.
+func (l *consumer) end() {
+	s := l.session
+	l.credit = 0
+	l.allow(0)
+	s.delivering.requeueAll(l)
+	if l.begun && !l.settled {
+		l.pending.At(0).receipt = receipt{} // it was among the unsettled ones
+	}
+	l.begun = false
+	l.giveBack(0)
+	if l.tag == "" {
+		return
+	}
+	delete(s.delivering.byTag, l.tag)
+	s.flush()
+	if err := s.channel.Cancel(s.ctx, l.tag); err != nil {
+		s.inbox.fail(err)
+	}
+}

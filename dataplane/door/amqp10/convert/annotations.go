@@ -1,0 +1,146 @@
+package convert
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
+)
+
+// Annotations that RabbitMQ gives a meaning.
+const (
+	basicType    = "x-basic-type"
+	exchangeName = "x-exchange"
+	routingKey   = "x-routing-key"
+	extraKeys    = "x-cc"
+	receivedTime = "x-opt-rabbitmq-received-time"
+	deaths       = "x-opt-deaths"
+)
+
+// AddAnnotations sets the headers that stand for message annotations. It passes over those that tell of one delivery,
+// so that a client may send on what it has received.
+func AddAnnotations(headers door.Table, annotations wire.Map) {
+	for _, e := range annotations {
+		name, _ := wire.Text(e.Key)
+		v, ok := Field(e.Value)
+		switch {
+		case !ok:
+		case name == extraKeys:
+			headers["CC"] = v
+		case name == receivedTime:
+			if at, isTime := e.Value.(wire.Timestamp); isTime {
+				headers[property.HeaderTimestamp] = int64(at)
+			}
+		case isOrdinary(name):
+			headers[name] = v
+		}
+	}
+}
+
+// isOrdinary reports whether an annotation is the header of the same name.
+func isOrdinary(name string) bool {
+	switch name {
+	case exchangeName, routingKey, deaths, "x-death", deliveryCount, extraKeys, receivedTime:
+		return false
+	}
+	return strings.HasPrefix(name, "x-") && !strings.HasPrefix(name, "x-basic-") && len(name) <= maxShort &&
+		!property.IsInternal(name)
+}
+
+// KeepTypes follows AddAnnotations where no section keeps the annotations; see [property.AnnotationPrefix].
+func KeepTypes(headers door.Table, annotations wire.Map) {
+	for _, e := range annotations {
+		name, _ := wire.Text(e.Key)
+		if key := property.AnnotationPrefix + name; isOrdinary(name) && len(key) <= maxShort {
+			headers[key] = ""
+			if !reflect.DeepEqual(Value(headers[name]), e.Value) {
+				headers[key] = string(wire.Append(nil, e.Value))
+			}
+		}
+	}
+}
+
+// restoreTypes sets the annotations of KeepTypes, except those whose headers have changed since.
+func restoreTypes(headers door.Table, set map[string]any) {
+	for key, kept := range headers {
+		name, typed := strings.CutPrefix(key, property.AnnotationPrefix)
+		if encoded, _ := kept.(string); typed && encoded != "" && isOrdinary(name) {
+			v, _, err := wire.Decode([]byte(encoded))
+			if header, has := Field(v); err == nil && (!has || reflect.DeepEqual(header, headers[name])) {
+				set[text(name)] = v
+			}
+		}
+	}
+}
+
+// annotate adds to a message's own annotations the headers that differ from them, and so have come or changed since it
+// was published. The others keep their types.
+func annotate(own, applicationProperties wire.Map, headers door.Table, set map[string]any) wire.Map {
+	var published door.Table
+	if len(own)+len(applicationProperties) > 0 {
+		published = Table(applicationProperties)
+		AddAnnotations(published, own)
+	}
+	for name, v := range headers {
+		switch was, had := published[name]; {
+		case property.IsInternal(name) || set[name] != nil || had && reflect.DeepEqual(was, v):
+		case name == "CC":
+			set[extraKeys] = Value(v)
+		case name == "x-death":
+			set[deaths] = deathsOf(v)
+		case name == property.HeaderTimestamp:
+			if at, ok := field.Integer(v); ok {
+				set[receivedTime] = wire.Timestamp(at)
+			}
+		case strings.HasPrefix(name, "x-"):
+			set[text(name)] = Value(v)
+		}
+	}
+	restoreTypes(headers, set)
+	all := slices.DeleteFunc(own, func(e wire.Entry) bool {
+		name, _ := wire.Text(e.Key)
+		_, replaced := set[name]
+		return replaced
+	})
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		all = append(all, wire.Entry{Key: wire.Symbol(name), Value: set[name]})
+	}
+	return all
+}
+
+// deathsOf converts the header x-death. That knows only the first time of each kind of death.
+func deathsOf(header any) wire.Array {
+	var all []wire.Map
+	for _, item := range wire.Items(header) {
+		t, _ := item.(door.Table)
+		var death wire.Map
+		add := func(name wire.Symbol, v any) { death = append(death, wire.Entry{Key: name, Value: v}) }
+		textOf := func(v any) string {
+			s, _ := v.(string)
+			return text(s)
+		}
+		if ttl, err := strconv.ParseUint(textOf(t["original-expiration"]), 10, 32); err == nil {
+			add("ttl", uint32(ttl))
+		}
+		count, _ := field.Integer(t["count"])
+		var keys []string
+		for _, key := range wire.Items(t["routing-keys"]) {
+			keys = append(keys, textOf(key))
+		}
+		add("queue", textOf(t["queue"]))
+		add("reason", wire.Symbol(textOf(t["reason"])))
+		add("count", uint64(count))
+		add("first-time", Value(t["time"]))
+		add("last-time", Value(t["time"]))
+		add("exchange", textOf(t["exchange"]))
+		add("routing-keys", wire.ArrayOf(keys...))
+		all = append(all, death)
+	}
+	return wire.ArrayOf(all...)
+}

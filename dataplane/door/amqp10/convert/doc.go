@@ -1,0 +1,24 @@
+// Package convert turns a message of AMQP 1.0 into a stored one, and back (protocols.md, AMQP 1.0).
+//
+// The stored message is what a consumer of AMQP 0-9-1 gets, by RabbitMQ's rules of conversion. Its headers also keep
+// the original sections and a format tag; see [property.FormatTag]. So queues, backups and shovels carry it like any
+// other, and a receiver of AMQP 1.0 gets the bare message byte for byte.
+package convert
+
+import "warren/dataplane/message/legible"
+
+// Options are the keys amqp1_0.convert_… of RabbitMQ 3.13. The zero value converts as RabbitMQ 4 does.
+type Options struct {
+	// NoHeaders keeps application properties from becoming headers, and NoApplicationProperties the reverse.
+	NoHeaders, NoApplicationProperties bool
+	// ShowSections lets clients of other protocols see the headers that keep the sections.
+	ShowSections bool
+	// KeyAsSubject gives a message of another protocol its routing key as its subject.
+	KeyAsSubject bool
+	// PlainReplyTo leaves its reply_to as it is, for another broker, which may not know the addresses of queues.
+	PlainReplyTo bool
+	// TopicExchange is that of MQTT, through which replies reach its clients.
+	TopicExchange string
+}
+
+const encodedBody = legible.EncodedBody

@@ -1,0 +1,236 @@
+package convert
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/legible"
+	"warren/dataplane/message/property"
+)
+
+// A stored message has its headers and properties twice, and an operator edits only the form that people can read.
+
+// sharedProperties are the positions of the properties that both protocols have, by their names in AMQP 0-9-1.
+var sharedProperties = map[string]int{
+	"message_id": wire.MessageID, "correlation_id": wire.CorrelationID, "reply_to": wire.ReplyTo, "content_type": wire.ContentType,
+	"content_encoding": wire.ContentEncoding, "app_id": wire.GroupID, "timestamp": wire.CreationTime, "user_id": wire.UserID,
+}
+
+// headerPrefix tells the name of a header from that of a property.
+const headerPrefix = "header:"
+
+// edits brings the kept sections of a message in line with its other headers and its properties.
+type edits struct {
+	stored property.List
+	// follows is asked about each difference.
+	follows func(name string) bool
+	out     *property.Editor
+}
+
+// Differences names the properties and headers of a message in which its kept sections differ. The broker makes some, as
+// under Options.NoHeaders.
+func Differences(properties []byte) (names []string) {
+	_, _ = edit(properties, func(name string) bool { // nothing is changed
+		names = append(names, name)
+		return false
+	})
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Headerless names the application properties of a message, if no header stands for any of them.
+func Headerless(properties []byte) (names []string) {
+	p, _ := withSections(properties)
+	for name := range Table(kept(&p, wire.KindApplicationProperties).ApplicationProperties) {
+		if _, has := p.Headers[name]; has {
+			return nil
+		}
+		names = append(names, headerPrefix+name)
+	}
+	return names
+}
+
+// ApplyEdits gives receivers of AMQP 1.0 what others get, except in the Differences that the message had before it was edited.
+// A section without an edit keeps its bytes.
+func ApplyEdits(properties []byte, before []string) ([]byte, error) {
+	return edit(properties, func(name string) bool { return !slices.Contains(before, name) })
+}
+
+// EditedBody makes a string value of a text that stands in the place of encoded sections.
+func EditedBody(properties, body []byte) []byte {
+	p, _ := withSections(properties)
+	if p.Headers[property.FormatTag] == nil || p.Type != encodedBody || len(body) == 0 || body[0] == 0 || !utf8.Valid(body) {
+		return body
+	}
+	return wire.Append(nil, wire.Described{Descriptor: uint64(wire.KindValue), Value: string(body)})
+}
+
+// Unshared returns the properties and application properties that only receivers of AMQP 1.0 see, in the notation of JSON.
+func Unshared(properties []byte) map[string]string {
+	p, ok := withSections(properties)
+	if !ok {
+		return nil
+	}
+	all, section := map[string]string{}, kept(&p, wire.KindProperties).Properties
+	for name, position := range map[string]int{
+		"to": wire.To, "subject": wire.Subject, "absolute_expiry_time": wire.AbsoluteExpiryTime, "group_sequence": wire.GroupSequence,
+		"reply_to_group_id": wire.ReplyToGroupID,
+	} {
+		if section[position] != nil {
+			all[name] = legible.Scalar(section[position])
+		}
+	}
+	for _, e := range kept(&p, wire.KindApplicationProperties).ApplicationProperties {
+		name, _ := wire.Text(e.Key)
+		if v, ok := Field(e.Value); !ok || !sameField(v, p.Headers[name]) {
+			all["property "+name] = legible.Scalar(e.Value)
+		}
+	}
+	return all
+}
+
+func withSections(properties []byte) (p property.List, ok bool) {
+	if !bytes.Contains(properties, []byte(property.FormatTag)) && !bytes.Contains(properties, []byte(property.SectionPrefix)) {
+		return p, false
+	}
+	p, err := property.Decode(properties)
+	return p, err == nil
+}
+
+func edit(properties []byte, follows func(string) bool) ([]byte, error) {
+	p, ok := withSections(properties)
+	if !ok {
+		return properties, nil
+	}
+	e := edits{stored: p, follows: follows, out: property.Edit(properties)}
+	// As in Render, a message without the tag has only those sections of its own that it keeps.
+	tag, _ := p.Headers[property.FormatTag].(string)
+	if m := kept(&p, wire.KindProperties); tag != "" || m != noSections {
+		e.properties(m.Properties)
+	}
+	annotations := kept(&p, wire.KindMessageAnnotations).Annotations
+	if m := kept(&p, wire.KindApplicationProperties); tag != "" || m != noSections {
+		e.applicationProperties(m.ApplicationProperties, annotations)
+	}
+	if now, changed := e.entries(annotations, isOrdinary); changed {
+		e.keep(wire.KindMessageAnnotations, wire.KindMessageAnnotations.Of(now))
+	}
+	return e.out.Bytes()
+}
+
+func (e *edits) keep(kind wire.Kind, section wire.Described) {
+	e.out.SetHeader(keptSections[kind], string(wire.Append(nil, section)))
+}
+
+func (e *edits) properties(section wire.Properties) {
+	published := property.List{Headers: field.Table{}}
+	storeProperties(&published, &section)
+	was, now, changed := withOddIDs(&published, &published), withOddIDs(&e.stored, &published), false
+	for name, position := range sharedProperties {
+		if !sameField(was[name], now[name]) && e.follows(name) {
+			section[position], changed = editedProperty(position, section[position], now[name]), true
+		}
+	}
+	if changed {
+		e.keep(wire.KindProperties, wire.KindProperties.With(section[:]...))
+	}
+}
+
+// withOddIDs names the properties, with the ids that became headers when the message was published.
+func withOddIDs(p, published *property.List) field.Table {
+	named := p.Named()
+	for name, header := range map[string]string{"message_id": "x-message-id", "correlation_id": "x-correlation-id"} {
+		if named[name] == nil && published.Headers[header] != nil {
+			named[name] = p.Headers[header]
+		}
+	}
+	return named
+}
+
+func editedProperty(position int, was, now any) any {
+	s, isText := now.(string)
+	address, _ := was.(string)
+	switch {
+	case !isText:
+	case position == wire.UserID:
+		return []byte(s)
+	case position == wire.ContentType, position == wire.ContentEncoding:
+		return wire.Symbol(text(s))
+	case position == wire.ReplyTo && !strings.HasPrefix(s, "/") && (address == "" || replyQueue(address) != address):
+		return QueueAddress(s)
+	}
+	return retyped(was, now)
+}
+
+func (e *edits) applicationProperties(section, annotations wire.Map) {
+	shared := func(name string) bool {
+		hidden := isOrdinary(name) && annotations.Get(name) != nil
+		return name != "CC" && name != "BCC" && !property.IsInternal(name) && len(name) <= maxShort && !hidden
+	}
+	now, changed := e.entries(section, shared)
+	had := map[any]bool{property.HeaderTimestamp: true} // that one is an annotation
+	for _, entry := range section {
+		name, _ := wire.Text(entry.Key)
+		had[name] = true
+	}
+	for _, entry := range Map[string](simpleHeaders(e.stored.Headers)) {
+		if name, _ := wire.Text(entry.Key); !had[name] && e.follows(headerPrefix+name) {
+			now, changed = append(now, entry), true
+		}
+	}
+	if changed {
+		e.keep(wire.KindApplicationProperties, wire.KindApplicationProperties.Of(now))
+	}
+}
+
+// entries changes and removes those of a section's entries that headers stand for.
+func (e *edits) entries(section wire.Map, shared func(name string) bool) (now wire.Map, changed bool) {
+	now = wire.Map{}
+	for _, entry := range section {
+		name, named := wire.Text(entry.Key)
+		was, hasForm := Field(entry.Value)
+		header, present := e.stored.Headers[name]
+		same := present == hasForm && (!present || sameField(was, header))
+		switch {
+		case !named || !shared(name) || same || !e.follows(headerPrefix+name):
+			now = append(now, entry)
+		case present:
+			now, changed = append(now, wire.Entry{Key: entry.Key, Value: retyped(entry.Value, header)}), true
+		default:
+			changed = true
+		}
+	}
+	return now, changed
+}
+
+func sameField(a, b any) bool {
+	x, _ := field.AppendValue(nil, a) // both have a form in a table
+	y, _ := field.AppendValue(nil, b)
+	return bytes.Equal(x, y)
+}
+
+// retyped gives a new value the type of the old one, where a header cannot express that.
+func retyped(was, now any) any {
+	s, isText := now.(string)
+	switch was.(type) {
+	case wire.Symbol:
+		if isText {
+			return wire.Symbol(text(s))
+		}
+	case wire.UUID:
+		if isText {
+			return identifier(s)
+		}
+	case uint64:
+		if n, err := strconv.ParseUint(fmt.Sprint(now), 10, 64); err == nil {
+			return n
+		}
+	}
+	return Value(now)
+}

@@ -1,0 +1,181 @@
+package convert
+
+import (
+	"math"
+	"strings"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
+)
+
+// deliveryCount is the header in which a quorum queue tells how often a message has come back.
+const deliveryCount = "x-delivery-count"
+
+// Rendered is a stored message as a receiver of AMQP 1.0 gets it.
+type Rendered struct {
+	// Parts are the encoded message. They alias the stored body.
+	Parts [][]byte
+	Size  int
+	// Releases is the header property.Releases.
+	Releases int64
+}
+
+func (r *Rendered) add(parts ...[]byte) {
+	for _, part := range parts {
+		if len(part) > 0 {
+			r.Parts, r.Size = append(r.Parts, part), r.Size+len(part)
+		}
+	}
+}
+
+// Render is the opposite of Store, for any stored message. It gives the same bytes each time. A publisher of another
+// protocol may have written any header, so a kept section counts only if it is well formed.
+func (o Options) Render(m *message.Message, redelivered bool) Rendered {
+	p, _ := property.Decode(m.Properties) // they were checked when the message was published
+	tag, _ := p.Headers[property.FormatTag].(string)
+	r := Rendered{Parts: make([][]byte, 0, 4)}
+	r.Releases, _ = field.Integer(p.Headers[property.Releases])
+
+	properties, application := kept(&p, wire.KindProperties), kept(&p, wire.KindApplicationProperties)
+	native := tag != "" || properties != noSections
+	set := map[string]any{exchangeName: text(m.Exchange), routingKey: text(m.RoutingKey)}
+	delete(p.Headers, "x-mqtt") // only that protocol can read it
+	if native {
+		delete(p.Headers, "x-message-id")
+		delete(p.Headers, "x-correlation-id")
+	} else if p.Present&property.Type != 0 {
+		set[basicType] = text(p.Type)
+	}
+	b := wire.Append(make([]byte, 0, 128+len(m.Properties)), headerOf(&p, redelivered, r.Releases).Section())
+	own := kept(&p, wire.KindMessageAnnotations).Annotations
+	b = wire.Append(b, wire.KindMessageAnnotations.Of(annotate(own, application.ApplicationProperties, p.Headers, set)))
+
+	switch user := userOf(&properties.Properties); {
+	case !native:
+		b = o.appendProperties(b, &p, m.RoutingKey)
+	case user != "" && user != p.UserID: // the broker has checked only the stored name
+		properties.Properties[wire.UserID] = nil
+		b = wire.Append(b, wire.KindProperties.With(properties.Properties[:]...))
+	default:
+		b = append(b, properties.Encoded(wire.KindProperties)...)
+	}
+	if tag != "" || application != noSections {
+		b = append(b, application.Encoded(wire.KindApplicationProperties)...)
+	} else if !o.NoApplicationProperties {
+		b = appendApplicationProperties(b, p.Headers)
+	}
+	r.add(b)
+	r.addBody(m.Body, p.Type, tag)
+	r.add(kept(&p, wire.KindFooter).Encoded(wire.KindFooter))
+	return r
+}
+
+var noSections = &wire.Message{}
+
+// kept parses the header that keeps a section.
+func kept(p *property.List, kind wire.Kind) *wire.Message {
+	if section, _ := p.Headers[keptSections[kind]].(string); section != "" {
+		if m, err := wire.ParseMessage([]byte(section)); err == nil {
+			return m
+		}
+	}
+	return noSections
+}
+
+func headerOf(p *property.List, redelivered bool, releases int64) wire.Header {
+	h := wire.Header{Durable: p.DeliveryMode == 2, FirstAcquirer: !redelivered && p.Headers["x-death"] == nil}
+	if p.Present&property.Priority != 0 {
+		h.Priority = wire.Some(p.Priority)
+	}
+	if p.Present&property.Expiration != 0 {
+		ttl, _ := door.ParseExpiration([]byte(p.Expiration)) // checked when the message was published
+		h.TTL = wire.Some(uint32(min(ttl, math.MaxUint32)))
+	}
+	if returns, _ := field.Integer(p.Headers[deliveryCount]); returns == 0 {
+		delete(p.Headers, deliveryCount)
+	} else if redelivered {
+		h.DeliveryCount = uint32(max(0, returns-releases))
+	}
+	return h
+}
+
+func (o Options) appendProperties(b []byte, p *property.List, key string) []byte {
+	var to wire.Properties
+	empty := !o.KeyAsSubject
+	set := func(flag uint16, position int, v any) {
+		if p.Present&flag != 0 {
+			to[position], empty = v, false
+		}
+	}
+	set(property.MessageID, wire.MessageID, identifier(p.MessageID))
+	set(property.UserID, wire.UserID, []byte(p.UserID))
+	if o.PlainReplyTo {
+		set(property.ReplyTo, wire.ReplyTo, text(p.ReplyTo))
+	} else {
+		set(property.ReplyTo, wire.ReplyTo, QueueAddress(p.ReplyTo))
+	}
+	set(property.CorrelationID, wire.CorrelationID, identifier(p.CorrelationID))
+	set(property.ContentType, wire.ContentType, wire.Symbol(text(p.ContentType)))
+	set(property.ContentEncoding, wire.ContentEncoding, wire.Symbol(text(p.ContentEncoding)))
+	set(property.Timestamp, wire.CreationTime, Value(p.Timestamp))
+	set(property.AppID, wire.GroupID, text(p.AppID))
+	if o.KeyAsSubject {
+		to[wire.Subject] = text(key)
+	}
+	// These two headers are MQTT's response topic and correlation data.
+	if topic, ok := p.Headers["x-reply-to-topic"].(string); ok && to[wire.ReplyTo] == nil {
+		to[wire.ReplyTo], empty = "/exchanges/"+Escape(o.TopicExchange)+"/"+Escape(topic), false
+	}
+	if id, ok := p.Headers["x-correlation-id"].(string); ok && to[wire.CorrelationID] == nil {
+		to[wire.CorrelationID], empty = []byte(id), false
+	}
+	if empty {
+		return b
+	}
+	return wire.Append(b, wire.KindProperties.With(to[:]...))
+}
+
+// simpleHeaders are those that become application properties.
+func simpleHeaders(headers door.Table) door.Table {
+	simple := door.Table{}
+	for name, v := range headers {
+		switch v.(type) {
+		case door.Table, []any:
+		default:
+			if !strings.HasPrefix(name, "x-") {
+				simple[name] = v
+			}
+		}
+	}
+	return simple
+}
+
+func appendApplicationProperties(b []byte, headers door.Table) []byte {
+	simple := simpleHeaders(headers)
+	if len(simple) == 0 {
+		return b
+	}
+	return wire.Append(b, wire.KindApplicationProperties.Of(Map[string](simple)))
+}
+
+func (r *Rendered) addBody(body []byte, kind, tag string) {
+	if kind == encodedBody {
+		m, err := wire.ParseMessage(body)
+		if err == nil && len(m.Encoded(m.BodyKind))+len(m.Encoded(wire.KindFooter)) == len(body) {
+			r.add(body)
+			return
+		}
+	}
+	if len(tag) > 1 {
+		if sections, ok := wire.SplitData([]byte(tag[1:]), body); ok {
+			for _, d := range sections {
+				r.add(d.Head, d.Content)
+			}
+			return
+		}
+	}
+	r.add(wire.DataHead(len(body)), body)
+}

@@ -1,0 +1,139 @@
+package convert
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"warren/dataplane/base/memory/large"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/property"
+)
+
+// keptSections are the headers that keep sections as they were sent. Their names are those of RabbitMQ 3.13.
+var keptSections = map[wire.Kind]string{
+	wire.KindMessageAnnotations:    property.SectionPrefix + "message-annotations",
+	wire.KindProperties:            property.SectionPrefix + "properties",
+	wire.KindApplicationProperties: property.SectionPrefix + "app-properties",
+	wire.KindFooter:                property.SectionPrefix + "footer",
+}
+
+// Store returns the stored form of a message, without its exchange and routing key. Its body may alias m.
+func (o Options) Store(m *wire.Message) (message.Message, door.Claims, error) {
+	p := property.List{Present: property.Headers, Headers: door.Table{}}
+	if !o.NoHeaders && len(m.ApplicationProperties) > 0 {
+		p.Headers = Table(m.ApplicationProperties)
+		for name := range p.Headers {
+			if name == "CC" || name == "BCC" || property.IsInternal(name) { // only the annotation x-cc routes
+				delete(p.Headers, name)
+			}
+		}
+	}
+	AddAnnotations(p.Headers, m.Annotations)
+	for kind, name := range keptSections {
+		if section := m.Encoded(kind); section != nil {
+			p.Headers[name] = string(section)
+		}
+	}
+	claims := storeHeader(&p, m.Header)
+	claims.UserID = storeProperties(&p, &m.Properties)
+	if name, ok := wire.Text(m.Annotations.Get(basicType)); ok && name != encodedBody {
+		setText(&p, property.Type, &p.Type, name)
+	}
+	stored := message.Message{Persistent: m.Header.Durable, Priority: p.Priority, Body: o.storeBody(&p, m)}
+	var err error
+	if stored.Properties, err = property.Append(make([]byte, 0, 32), p); err != nil {
+		return stored, claims, fmt.Errorf("convert a message of AMQP 1.0: %w", err)
+	}
+	return stored, claims, nil
+}
+
+func storeHeader(p *property.List, h wire.Header) (claims door.Claims) {
+	if h.Durable {
+		p.Present, p.DeliveryMode = p.Present|property.DeliveryMode, 2
+	}
+	if h.Priority.Set {
+		p.Present, p.Priority = p.Present|property.Priority, h.Priority.Value
+	}
+	if h.TTL.Set {
+		claims.Expiration = strconv.AppendUint(nil, uint64(h.TTL.Value), 10)
+		setText(p, property.Expiration, &p.Expiration, string(claims.Expiration))
+	}
+	return claims
+}
+
+func setText(p *property.List, flag uint16, field *string, value string) {
+	if value != "" && len(value) <= maxShort {
+		p.Present, *field = p.Present|flag, value
+	}
+}
+
+func storeProperties(p *property.List, from *wire.Properties) (user []byte) {
+	setText(p, property.MessageID, &p.MessageID, storeID(p, "x-message-id", from[wire.MessageID]))
+	setText(p, property.CorrelationID, &p.CorrelationID, storeID(p, "x-correlation-id", from[wire.CorrelationID]))
+	setText(p, property.ReplyTo, &p.ReplyTo, replyQueue(from.Text(wire.ReplyTo)))
+	setText(p, property.ContentType, &p.ContentType, from.Text(wire.ContentType))
+	setText(p, property.ContentEncoding, &p.ContentEncoding, from.Text(wire.ContentEncoding))
+	setText(p, property.AppID, &p.AppID, from.Text(wire.GroupID))
+	if created, ok := from[wire.CreationTime].(wire.Timestamp); ok {
+		p.Present, p.Timestamp = p.Present|property.Timestamp, door.Timestamp(created/1000)
+	}
+	name := userOf(from)
+	if name == "" {
+		return nil
+	}
+	setText(p, property.UserID, &p.UserID, name)
+	return []byte(name)
+}
+
+func userOf(p *wire.Properties) string {
+	if name, ok := p[wire.UserID].([]byte); ok {
+		return string(name)
+	}
+	return p.Text(wire.UserID)
+}
+
+// storeID returns an ID as a short string. One that has no such form becomes a header.
+func storeID(p *property.List, header string, id any) string {
+	switch id := id.(type) {
+	case wire.UUID:
+		return urn(id)
+	case uint64:
+		return strconv.FormatUint(id, 10)
+	case []byte:
+		p.Headers[header] = id
+	case string:
+		if len(id) <= maxShort {
+			return id
+		}
+		p.Headers[header] = id
+	}
+	return ""
+}
+
+// storeBody also sets the format tag, which tells how data was cut into sections unless that is the usual way.
+func (o Options) storeBody(p *property.List, m *wire.Message) (body []byte) {
+	tag := []byte{property.SectionsHidden}
+	if o.ShowSections {
+		tag[0] = property.SectionsShown
+	}
+	switch {
+	case m.BodyKind != wire.KindData:
+		setText(p, property.Type, &p.Type, encodedBody)
+		body = m.Encoded(m.BodyKind)
+	case len(m.Data) == 1:
+		body = m.Data[0].Content
+		if !bytes.Equal(m.Data[0].Head, wire.DataHead(len(body))) {
+			tag = append(tag, m.Data[0].Head...)
+		}
+	default:
+		body = make([]byte, 0, len(m.Encoded(wire.KindData)))
+		for _, d := range m.Data {
+			tag, body = append(tag, d.Head...), large.Append(body, d.Content)
+		}
+	}
+	p.Headers[property.FormatTag] = string(tag)
+	return body
+}

@@ -1,0 +1,132 @@
+package convert
+
+import (
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"math"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// maxShort is the length of AMQP 0-9-1's names and of most of its properties.
+const maxShort = math.MaxUint8
+
+// Field returns a value as one of a field table. It reports false for a type that has no form there.
+func Field(v any) (any, bool) {
+	switch v := v.(type) {
+	case wire.Symbol:
+		return string(v), true
+	case float32:
+		return v, isFinite(float64(v))
+	case float64:
+		return v, isFinite(v)
+	case uint64:
+		return int64(v), true
+	case wire.Timestamp:
+		return door.Timestamp(v / 1000), true
+	case wire.UUID:
+		return urn(v), true
+	case wire.Map:
+		return Table(v), true
+	case []any, wire.Array:
+		list := []any{}
+		for _, item := range wire.Items(v) {
+			if f, ok := Field(item); ok {
+				list = append(list, f)
+			}
+		}
+		return list, true
+	case wire.Raw, wire.Described:
+		return nil, false
+	}
+	return v, true
+}
+
+// isFinite is false for the numbers at which pika closes its connection. RabbitMQ leaves them out, too.
+func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
+
+// Table leaves out the entries that have no form in a field table.
+func Table(m wire.Map) door.Table {
+	t := make(door.Table, len(m))
+	for _, e := range m {
+		name, named := wire.Text(e.Key)
+		if v, ok := Field(e.Value); ok && named && len(name) <= maxShort {
+			t[name] = v
+		}
+	}
+	return t
+}
+
+// Value is the opposite of Field.
+func Value(field any) any {
+	switch v := field.(type) {
+	case string:
+		if !utf8.ValidString(v) || strings.Contains(v, "\x00") {
+			return []byte(v)
+		}
+	case door.Timestamp:
+		return wire.Timestamp(v * 1000)
+	case door.Decimal:
+		return float64(int32(v.Value)) / math.Pow10(int(v.Scale))
+	case door.Table:
+		return Map[wire.Symbol](v)
+	case []any:
+		list := make([]any, len(v))
+		for i := range v {
+			list[i] = Value(v[i])
+		}
+		return list
+	}
+	return field
+}
+
+// Map is the opposite of Table, with sorted keys of a type.
+func Map[Key string | wire.Symbol](t door.Table) wire.Map {
+	m := make(wire.Map, 0, len(t))
+	for _, name := range slices.Sorted(maps.Keys(t)) {
+		m = append(m, wire.Entry{Key: Key(text(name)), Value: Value(t[name])})
+	}
+	return m
+}
+
+// text makes a string of other protocols valid in AMQP 1.0, whose clients fail on anything but UTF-8.
+func text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+
+const urnPrefix = "urn:uuid:"
+
+func urn(u wire.UUID) string {
+	return fmt.Sprintf("%s%x-%x-%x-%x-%x", urnPrefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+}
+
+// identifier is a message's or a correlation's ID in AMQP 1.0.
+func identifier(id string) any {
+	if digits, isURN := strings.CutPrefix(id, urnPrefix); isURN {
+		b, _ := hex.DecodeString(strings.ReplaceAll(digits, "-", "")) // the comparison finds any fault
+		if len(b) == len(wire.UUID{}) && strings.EqualFold(urn(wire.UUID(b)), id) {
+			return wire.UUID(b)
+		}
+	}
+	return Value(id)
+}
+
+// Escape percent-encodes a name for an address.
+func Escape(name string) string { return strings.ReplaceAll(url.QueryEscape(name), "+", "%20") }
+
+// QueueAddress is the address of a queue.
+func QueueAddress(name string) string { return "/queues/" + Escape(name) }
+
+// replyQueue is the name in a queue's address. Any other address stays as it is.
+func replyQueue(address string) string {
+	if escaped, ok := strings.CutPrefix(address, "/queues/"); ok {
+		if name, err := url.PathUnescape(escaped); err == nil {
+			return name
+		}
+	}
+	return strings.TrimPrefix(address, "/queue/")
+}

@@ -1,0 +1,242 @@
+package amqp10
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/message"
+	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/property"
+)
+
+// delivering is what the consumers of a session share: the memory, the numbers and the outcomes of their deliveries.
+type delivering struct {
+	session   *session
+	attached  uint64
+	byTag     map[string]*consumer
+	busy      []*consumer // those that have something to do
+	nextID    uint32
+	unsettled map[uint32]receipt
+}
+
+// receipt is what it takes to settle a delivery.
+type receipt struct {
+	link     *consumer
+	token    door.Token // zero if no queue waits for the outcome
+	watched  uint64     // see inbox.watch; 0 if it is not
+	releases int64      // see property.Releases
+}
+
+func (d *delivering) activate(l *consumer) {
+	if !l.busy {
+		l.busy, d.busy = true, append(d.busy, l)
+	}
+}
+
+// arrive takes a message that the connection's account holds already.
+func (d *delivering) arrive(from *door.Delivery) {
+	l := d.byTag[from.ConsumerTag]
+	next := delivery{receipt: receipt{link: l, token: from.Token}, redelivered: from.Redelivered, message: from.Message}
+	if l == nil {
+		d.giveBack(from.ConsumerTag, &next)
+		return
+	}
+	if l.takes {
+		next.watched = d.session.inbox.watch(from.Token)
+	}
+	l.pending.Push(next)
+	d.activate(l)
+}
+
+// sendAll gives each busy link a turn. The one that uses up the session's window comes last next time.
+func (d *delivering) sendAll() {
+	var starved, served []*consumer
+	for i := 0; i < len(d.busy); i++ { // it may grow meanwhile
+		l, hadWindow := d.busy[i], d.session.remoteWindow > 0
+		switch {
+		case l.ended || l.work():
+			l.busy = false
+		case hadWindow:
+			served = append(served, l)
+		default:
+			starved = append(starved, l)
+		}
+	}
+	clear(d.busy)
+	d.busy = append(append(d.busy[:0], starved...), served...)
+}
+
+// park hands what has to wait of a delivery to the pager, in place of its message.
+func (d *delivering) park(of *delivery, m message.Message) {
+	parked := d.session.client.Limits().Memory.Pager.Park(m)
+	d.release(of)
+	of.parked = parked
+}
+
+// parkDuring runs a wait for room. All that the session holds or gets meanwhile is parked, or sessions would wait for
+// the room that they hold themselves.
+func (d *delivering) parkDuring(wait func()) {
+	s, done := d.session, make(chan struct{})
+	go func() {
+		defer close(done)
+		wait()
+	}()
+	defer signal(s.inbox.wake) // for whatever else has woken it
+	for {
+		for _, from := range s.inbox.takeDeliveries() {
+			d.arrive(&from)
+		}
+		for _, l := range d.busy {
+			l.parkPending()
+		}
+		s.flush()
+		select {
+		case <-done:
+			return
+		case <-s.inbox.wake:
+		}
+	}
+}
+
+func (d *delivering) hold(m *message.Message) {
+	var t outgoing.Tally
+	t.Add(m)
+	d.session.client.Held.Hold(&t)
+}
+
+// release lets go of a delivery's message.
+func (d *delivering) release(of *delivery) {
+	if of.parked != nil {
+		of.parked.Release()
+		return
+	}
+	var t outgoing.Tally
+	t.Add(&of.message)
+	d.session.client.Held.Release(&t)
+	of.message = message.Message{}
+}
+
+// giveBack returns a message that the client has not got.
+func (d *delivering) giveBack(tag string, of *delivery) {
+	d.release(of)
+	d.conclude(door.Unseen, of.receipt)
+	if tag != "" {
+		d.session.channel.Drained(tag, 1, 0)
+	}
+}
+
+// begin numbers a delivery.
+func (d *delivering) begin(r receipt) (id uint32) {
+	id, d.nextID = d.nextID, d.nextID+1
+	if !r.link.settled {
+		d.unsettled[id] = r
+	}
+	return id
+}
+
+func (d *delivering) conclude(o door.Outcome, r receipt) {
+	if r.watched != 0 {
+		d.session.inbox.unwatch(r.watched)
+	}
+	if r.token.Ref != nil {
+		d.session.channel.Settle(o, []door.Token{r.token})
+	}
+}
+
+// find returns the IDs of some unsettled deliveries, the oldest first.
+func (d *delivering) find(wanted func(id uint32, r receipt) bool) (ids []uint32) {
+	for id, r := range d.unsettled {
+		if wanted(id, r) {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortFunc(ids, func(a, b uint32) int { return cmp.Compare(a-d.nextID, b-d.nextID) })
+	return ids
+}
+
+// requeueAll counts a failed attempt if the whole session ends, as RabbitMQ does.
+func (d *delivering) requeueAll(l *consumer) {
+	d.session.channel.WaivePenaltyIfLeaving()
+	o := wire.Outcome{State: wire.KindModified, Failed: d.session.last != nil || d.session.ctx.Err() != nil}
+	for _, id := range d.find(func(_ uint32, r receipt) bool { return r.link == l }) {
+		d.settleOne(id, &o)
+	}
+}
+
+// settle carries out a client's disposition.
+func (d *delivering) settle(p *wire.Disposition) {
+	s := d.session
+	switch p.State {
+	case wire.KindAccepted, wire.KindRejected, wire.KindReleased, wire.KindModified:
+	case 0, wire.KindReceived:
+		if !p.Settled {
+			return
+		}
+	case wire.KindTransactional:
+		s.inbox.fail(errTransactions)
+		return
+	default:
+		s.inbox.fail(wire.Errorf(wire.InvalidField, "%v is no outcome", p.State))
+		return
+	}
+	if span := p.Last - p.First; int64(span) < int64(len(d.unsettled)) {
+		for i := range span + 1 {
+			d.settleOne(p.First+i, &p.Outcome)
+		}
+	} else if int32(span) >= 0 {
+		for _, id := range d.find(func(id uint32, _ receipt) bool { return id-p.First <= span }) {
+			d.settleOne(id, &p.Outcome)
+		}
+	} else {
+		s.inbox.fail(wire.Errorf(wire.InvalidField, "a disposition ends at %d, before it begins at %d", p.Last, p.First))
+	}
+	if !p.Settled && s.ctx.Err() == nil {
+		p.Receiver, p.Settled = false, true
+		s.send(p)
+	}
+}
+
+func (d *delivering) settleOne(id uint32, o *wire.Outcome) {
+	r, open := d.unsettled[id]
+	if !open {
+		return
+	}
+	outcome := door.Released
+	if o.State == wire.KindAccepted {
+		outcome = door.Acked
+	} else if o.State == wire.KindRejected || o.Undeliverable {
+		outcome = door.Rejected
+	} else if o.Failed {
+		outcome = door.Abandoned
+	}
+	if r.link.counts && outcome != door.Acked {
+		if err := d.annotate(r, o.Annotations, outcome == door.Released); err != nil {
+			d.session.inbox.fail(err)
+			return
+		}
+	}
+	delete(d.unsettled, id)
+	d.conclude(outcome, r)
+}
+
+// annotate tells a quorum queue what it is to keep of an outcome. released: the return is no failed attempt.
+func (d *delivering) annotate(r receipt, annotations wire.Map, released bool) error {
+	headers, links := door.Table{}, d.session.channel.Links()
+	convert.AddAnnotations(headers, annotations)
+	if released {
+		headers[property.Releases] = r.releases + 1
+	}
+	delete(headers, "CC") // a consumer has no right to route
+	if len(annotations) > 0 {
+		typed := maps.Clone(headers)
+		convert.KeepTypes(typed, annotations)
+		if links.Annotate(r.token, typed) == nil {
+			return nil
+		}
+	}
+	return links.Annotate(r.token, headers) // the values may fit without their types
+}

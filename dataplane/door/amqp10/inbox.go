@@ -1,0 +1,187 @@
+package amqp10
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/door"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/message"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// maxInbox is how many bytes of frames may wait for a session before the reader does.
+const maxInbox = 128 << 10
+
+// inbox is all that a session shares with other goroutines: the reader's frames, the broker's news, and the figures
+// for operators. It is the channel's door.Front, so nothing here blocks.
+type inbox struct {
+	wake chan struct{}
+	room chan<- struct{}
+	held *outgoing.Account
+	fail context.CancelCauseFunc
+	// returned is set by Return, which the broker calls only within the session's own Publish.
+	returned bool
+
+	mu     sync.Mutex
+	frames []frame
+	weight int64
+	news   news
+	last   bool // the client has ended the session
+	closed bool // the session takes nothing more
+	// waiting are the deliveries that the consumer timeout applies to.
+	waiting door.Deliveries
+	tags    uint64
+	shown   info.Channel
+}
+
+// news is what the broker has told a session.
+type news struct {
+	deliveries      []door.Delivery
+	taken, refused  []uint64
+	cancelled, down []string // tags of consumers
+}
+
+// push reports false if the session has failed, and so drops the frame.
+func (in *inbox) push(f frame) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if _, ends := f.Performative.(*wire.End); ends {
+		in.last = true
+	}
+	if !in.closed {
+		in.frames, in.weight = append(in.frames, f), in.weight+f.size+frameWeight
+		signal(in.wake)
+	}
+	return !in.closed
+}
+
+func (in *inbox) ended() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.last
+}
+
+func (in *inbox) full() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.weight > maxInbox
+}
+
+func (in *inbox) takeFrames() (frames []frame) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.weight > maxInbox {
+		signal(in.room)
+	}
+	frames, in.frames, in.weight = in.frames, nil, 0
+	return frames
+}
+
+func (in *inbox) takeNews() (n news) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	n, in.news = in.news, news{}
+	return n
+}
+
+func (in *inbox) takeDeliveries() (ds []door.Delivery) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	ds, in.news.deliveries = in.news.deliveries, nil
+	return ds
+}
+
+func (in *inbox) close() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.closed, in.waiting = true, door.Deliveries{}
+}
+
+// Deliver implements door.Sink.
+func (in *inbox) Deliver(ds []door.Delivery) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.closed {
+		return
+	}
+	var arrived outgoing.Tally
+	for i := range ds {
+		arrived.Add(&ds[i].Message)
+	}
+	in.held.Hold(&arrived)
+	in.news.deliveries = append(in.news.deliveries, ds...)
+	signal(in.wake)
+}
+
+// Confirm implements door.Sink.
+func (in *inbox) Confirm(seqs []uint64, ok bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if ok {
+		in.news.taken = append(in.news.taken, seqs...)
+	} else {
+		in.news.refused = append(in.news.refused, seqs...)
+	}
+	signal(in.wake)
+}
+
+// Return implements door.Sink.
+func (in *inbox) Return(uint16, string, message.Message) { in.returned = true }
+
+// ConsumerCancelled implements door.Sink.
+func (in *inbox) ConsumerCancelled(tag string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.news.cancelled = append(in.news.cancelled, tag)
+	signal(in.wake)
+}
+
+// QueueDown implements door.LinkSink.
+func (in *inbox) QueueDown(tag string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.news.down = append(in.news.down, tag)
+	signal(in.wake)
+}
+
+// Fail implements door.Sink.
+func (in *inbox) Fail(err error) { in.fail(err) }
+
+// watch starts the consumer timeout of a delivery, and unwatch ends it.
+func (in *inbox) watch(t door.Token) (tag uint64) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.tags++
+	in.waiting.Add(in.tags, t)
+	return in.tags
+}
+
+func (in *inbox) unwatch(tag uint64) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	var one [1]door.Unsettled
+	in.waiting.Take(tag, false, one[:0])
+}
+
+// Waiting implements door.Front.
+func (in *inbox) Waiting(now time.Time) door.Ages {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.waiting.Look(now, nil)
+}
+
+func (in *inbox) show(c info.Channel) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.shown = c
+}
+
+// Describe implements door.Front.
+func (in *inbox) Describe() info.Channel {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.shown
+}

@@ -1,0 +1,193 @@
+package amqp10
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// link is a publisher or a consumer. Its methods are called on its session's goroutine.
+type link interface {
+	state() *linkState
+	// attach completes the broker's answer to the client's attach.
+	attach(request, answer *wire.Attach) error
+	transfer(*frame)
+	flow(*wire.Flow)
+	// end is called once, also after a failed attach.
+	end()
+}
+
+// linkState is what links of both directions have.
+type linkState struct {
+	session *session
+	name    string
+	handle  uint32
+	// count and credit are the standard's delivery-count and link-credit.
+	count, credit uint32
+	available     wire.Optional[uint32] // messages that a consumer's queue had ready when it was last asked
+	queue         string                // "" if its address names none
+	temporary     bool                  // the queue ends with the link
+	management    bool
+	// ended is set when either side has detached.
+	ended bool
+}
+
+func (l *linkState) state() *linkState { return l }
+
+// shortName is for the log.
+func (l *linkState) shortName() string { return fmt.Sprintf("%.200s", l.name) }
+
+func (l *linkState) sendFlow(drain bool) {
+	l.session.sendFlow(&wire.Flow{
+		Handle: wire.Some(l.handle), DeliveryCount: wire.Some(l.count), LinkCredit: wire.Some(l.credit),
+		Available: l.available, Drain: drain,
+	})
+}
+
+// declareTemporary gives the link a queue of its own.
+func (l *linkState) declareTemporary() error {
+	q, err := l.session.channel.QueueDeclare(l.session.ctx, door.QueueDeclare{Exclusive: true})
+	l.queue, l.temporary = q.Name, err == nil
+	return err
+}
+
+// provideQueue finds the queue of an address, and declares a missing one if the address asks for that. That queue is durable
+// whatever the terminus says: libraries leave the terminus transient, and yet send durable messages, which a restart must not delete.
+func (l *linkState) provideQueue(to address) (door.QueueDetails, error) {
+	s := l.session
+	l.queue = to.key
+	q, err := s.channel.Links().FindQueue(s.ctx, to.key, false)
+	if !to.declares || !hasCode(err, door.NotFound) {
+		return q, err
+	}
+	if _, err = s.channel.QueueDeclare(s.ctx, door.QueueDeclare{Name: to.key, Durable: true}); err != nil {
+		return q, err
+	}
+	return s.channel.Links().FindQueue(s.ctx, to.key, false)
+}
+
+// handles is a set. A refused link takes only this one bit, since the node has not agreed to spare it any memory.
+type handles [maxHandle/8 + 1]uint8
+
+func (h *handles) has(handle uint32) bool {
+	return handle <= maxHandle && h[handle/8]&(1<<(handle%8)) != 0
+}
+
+func (h *handles) add(handle uint32) { h[handle/8] |= 1 << (handle % 8) }
+
+func (h *handles) remove(handle uint32) {
+	if h.has(handle) {
+		h[handle/8] &^= 1 << (handle % 8)
+	}
+}
+
+// link is nil for a handle that the broker has detached. An unknown one fails the session.
+func (s *session) link(handle uint32) link {
+	l := s.links[handle]
+	if l == nil && !s.detached.has(handle) {
+		s.inbox.fail(wire.Errorf(wire.UnattachedHandle, "no link has the handle %d", handle))
+	}
+	return l
+}
+
+// maxLinkName bounds what a session remembers of a link.
+const maxLinkName = 2048
+
+func (s *session) attach(a *wire.Attach) {
+	if a.Handle > maxHandle || s.links[a.Handle] != nil || s.detached.has(a.Handle) {
+		s.inbox.fail(wire.Errorf(wire.HandleInUse, "the handle %d is in use, or above %d", a.Handle, maxHandle))
+		return
+	}
+	state := linkState{session: s, handle: a.Handle}
+	var l link = &publisher{linkState: state}
+	if a.Receiver {
+		state.available.Set = true // RabbitMQ's Erlang client crashes on a sender's flow without it
+		l = &consumer{linkState: state}
+	}
+	s.links[a.Handle] = l
+	answer := &wire.Attach{
+		Name: a.Name, Handle: a.Handle, Receiver: !a.Receiver, SendMode: a.SendMode, Source: a.Source, Target: a.Target,
+	}
+	err := checkAttach(a)
+	if err == nil {
+		s.flush()
+		l.state().name = a.Name
+		err = l.attach(a, answer)
+	}
+	if err == nil {
+		s.send(answer)
+		if p, publishes := l.(*publisher); publishes {
+			p.grant()
+		}
+		return
+	}
+	if !endsSession(err) {
+		answer.Source, answer.Target = nil, nil
+		s.send(answer)
+	}
+	s.refuse(l, err)
+}
+
+func checkAttach(a *wire.Attach) error {
+	switch {
+	case a.Target != nil && a.Target.Kind == wire.KindCoordinator:
+		return errTransactions
+	case a.Recovers:
+		return errRecovery
+	case a.SettleSecond && a.SendMode != wire.SendSettled:
+		return errSettleSecond
+	case len(a.Name) > maxLinkName:
+		return wire.Errorf(wire.InvalidField, "the name of a link has at most %d bytes", maxLinkName)
+	case !a.Receiver && a.Target == nil:
+		return wire.Errorf(wire.InvalidField, "a sender needs a target")
+	}
+	return nil
+}
+
+// refuse ends a link for an error, or the whole session if the error reaches that far.
+func (s *session) refuse(l link, err error) {
+	switch told := errorOf(err); {
+	case endsSession(err) || s.ctx.Err() != nil:
+		s.inbox.fail(err)
+	case !l.state().ended:
+		s.client.Log.Warn("link detached by the server", "link", l.state().shortName(), "error", err)
+		s.detach(l, &wire.Detach{Handle: l.state().handle, Closed: true, Error: told})
+	}
+}
+
+func (s *session) detach(l link, d *wire.Detach) {
+	s.endLink(l)
+	delete(s.links, d.Handle)
+	s.detached.add(d.Handle)
+	s.send(d)
+}
+
+func (s *session) endLinks() {
+	for _, handle := range slices.Sorted(maps.Keys(s.links)) {
+		if l := s.links[handle]; l != nil { // the end of one may bring news that detaches another
+			s.endLink(l)
+		}
+	}
+}
+
+func (s *session) endLink(l link) {
+	state := l.state()
+	if state.ended {
+		return
+	}
+	state.ended = true
+	l.end()
+	if !state.temporary || s.client.Context.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.client.Context, s.client.Limits().CloseTimeout)
+	defer cancel()
+	s.flush()
+	if _, err := s.channel.QueueDelete(ctx, door.QueueDelete{Name: state.queue}); err != nil {
+		s.client.Log.Warn("queue of a link stays until its connection ends", "queue", state.queue, "error", err)
+	}
+}

@@ -1,0 +1,171 @@
+package amqp10
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/message/amqp10/wire"
+	"warren/metadata/base/bounds"
+)
+
+// announcedVersion is the release of RabbitMQ that these connections behave like. Its clients choose features by it.
+const announcedVersion = "4.2.5"
+
+// shortestIdleTimeout keeps a client from having the node send empty frames without pause.
+const shortestIdleTimeout = 100 * time.Millisecond
+
+// logIn runs from the first protocol header to the broker's open, within the deadline that the socket has.
+func (c *conn) logIn() error {
+	header, err := c.in.header()
+	switch {
+	case err != nil:
+	case header == wire.HeaderSASL:
+		if err = c.negotiate(); err == nil {
+			header, err = c.in.header()
+		}
+	case c.cfg.Anonymous.Username == "":
+		c.out.sendHeader(wire.HeaderSASL)
+		err = errors.New("the client does not use SASL: give it a user and a password")
+	default:
+		err = c.client.LogIn(c.cfg.Anonymous)
+	}
+	if err != nil {
+		return err
+	}
+	c.out.sendHeader(wire.HeaderAMQP)
+	if header != wire.HeaderAMQP {
+		return fmt.Errorf("not AMQP 1.0: the client went on with %q", header)
+	}
+	open, err := expect[*wire.Open](c)
+	if err == nil {
+		err = c.open(open)
+	}
+	if err == nil {
+		c.sendOpen()
+	}
+	return err
+}
+
+func expect[P wire.Performative](c *conn) (P, error) {
+	f, err := c.in.next()
+	p, ok := f.Performative.(P)
+	if err == nil && !ok {
+		err = wire.Errorf(wire.IllegalState, "%s is out of place during the login", wire.Name(f.Performative))
+	}
+	return p, err
+}
+
+func (c *conn) mechanisms() (offered []wire.Symbol) {
+	for _, m := range c.cfg.Mechanisms {
+		if m == "PLAIN" || m == door.MechanismExternal && c.client.Info.TLS != nil {
+			offered = append(offered, wire.Symbol(m))
+		}
+	}
+	if c.cfg.Anonymous.Username != "" {
+		offered = append(offered, door.MechanismAnonymous)
+	}
+	return offered
+}
+
+// negotiate is the exchange of SASL.
+func (c *conn) negotiate() error {
+	c.out.sendHeader(wire.HeaderSASL)
+	c.out.send(wire.KindSASLMechanisms.With(wire.ArrayOf(c.mechanisms()...)))
+	init, err := expect[*wire.SASLInit](c)
+	if err != nil {
+		return fmt.Errorf("the client has chosen none of the mechanisms %v: %w", c.mechanisms(), err)
+	}
+	cred, err := c.credentials(init)
+	if err == nil {
+		err = c.client.LogIn(cred)
+	}
+	outcome := wire.SASLOK
+	if err != nil {
+		c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism,
+			"error", err)
+		outcome = wire.SASLRefused
+		if endsConnection(err) {
+			outcome = wire.SASLTransient
+		}
+	}
+	c.out.send(wire.KindSASLOutcome.With(outcome))
+	return err
+}
+
+func (c *conn) credentials(init *wire.SASLInit) (cred door.Credentials, err error) {
+	if !slices.Contains(c.mechanisms(), init.Mechanism) {
+		return cred, door.Errorf(door.AccessRefused, "the mechanism %.40q is not offered", init.Mechanism)
+	}
+	cred.Mechanism = string(init.Mechanism)
+	switch cred.Mechanism {
+	case door.MechanismAnonymous:
+		return c.cfg.Anonymous, nil
+	case door.MechanismExternal:
+		cred.Username, err = c.client.Certified()
+		return cred, err
+	}
+	if len(init.Response) == 0 {
+		c.out.send(wire.KindSASLChallenge.With([]byte{}))
+		if init, err = expect[*wire.SASLInit](c); err != nil {
+			return cred, err
+		}
+	}
+	cred.Username, cred.Password, err = door.ParsePlain(init.Response)
+	return cred, err
+}
+
+func (c *conn) open(o *wire.Open) error {
+	idle := time.Duration(o.IdleTimeout) * time.Millisecond
+	switch {
+	case o.MaxFrameSize < wire.MinFrameSize:
+		return wire.Errorf(wire.InvalidField, "max-frame-size must be at least %d", wire.MinFrameSize)
+	case idle > 0 && idle < shortestIdleTimeout:
+		return wire.Errorf(wire.NotAllowed, "idle-time-out must be at least %v", shortestIdleTimeout)
+	}
+	properties, err := argumentsOf(o.Properties)
+	if err != nil {
+		return wire.Errorf(wire.InvalidField, "the properties of the connection: %v", err)
+	}
+	delete(properties, door.Resends) // it changes what refusals mean, and only the node's own client obeys that
+	about := &c.client.Info
+	about.ClientProperties, about.Details = properties, door.Table{"container_id": o.ContainerID}
+	about.FrameMax = min(o.MaxFrameSize, c.cfg.FrameMax)
+	about.ChannelMax = min(o.ChannelMax, c.cfg.ChannelMax-1) + 1
+	about.HeartbeatSeconds = uint16(min(max(c.cfg.Heartbeat, 0)/time.Second, math.MaxUint16))
+	vhost, named := strings.CutPrefix(o.Hostname, "vhost:")
+	if !named {
+		vhost = c.cfg.DefaultVHost
+	}
+	if refusal := c.client.Open(vhost, nil); refusal != nil {
+		return refusal
+	}
+	c.maxPayload = int(about.FrameMax) - wire.MaxTransferHead
+	c.in.maxFrame, c.in.timeout = c.cfg.FrameMax, door.MissedHeartbeats*c.cfg.Heartbeat
+	c.out.keepAlive(idle / 2)
+	c.client.Established()
+	return c.client.Socket.SetDeadline(time.Time{})
+}
+
+// sendOpen is only for a client that is let in. The standard would have it precede the close of a refusal, too, but
+// RabbitMQ's clients take any open for success, and would connect again for ever.
+func (c *conn) sendOpen() {
+	properties := door.Table{
+		"product": "RabbitMQ", "version": announcedVersion, "platform": c.cfg.Platform, "node": c.cfg.Node,
+		"cluster_name": c.cfg.ClusterName(),
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.opened = true
+	c.out.send(&wire.Open{
+		ContainerID: c.cfg.Node, MaxFrameSize: c.cfg.FrameMax, ChannelMax: c.client.Info.ChannelMax - 1,
+		IdleTimeout:         1000 * uint32(c.client.Info.HeartbeatSeconds),
+		OfferedCapabilities: wire.ArrayOf[wire.Symbol]("LINK_PAIR_V1_0", "ANONYMOUS-RELAY"),
+		Properties:          convert.Map[wire.Symbol](properties),
+	})
+}

@@ -1,0 +1,246 @@
+package amqp10
+
+import (
+	"cmp"
+	"errors"
+	"net/url"
+	"strings"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/message"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// managementAddress is that of a pair of links with one name, on which RabbitMQ's clients make requests in the manner
+// of HTTP: the property subject is the method or the status, and the property to is the path.
+const managementAddress = "/management"
+
+const (
+	// maxUnreadAnswers is how many answers may wait for their client.
+	maxUnreadAnswers = 1024
+	// maxRequest bounds the body of a request, in bytes.
+	maxRequest = 128 << 10
+)
+
+// management answers the requests of a session.
+type management struct{ *session }
+
+type response struct {
+	status string
+	body   any
+}
+
+var noContent = response{status: "204"}
+
+func badRequest(format string, args ...any) error {
+	return wire.Errorf(wire.InvalidField, format, args...)
+}
+
+// serve answers a request on the link that is paired with the named one.
+func (m management) serve(pair string, request *wire.Message) error {
+	var to *consumer
+	for _, l := range m.links {
+		if l, ok := l.(*consumer); ok && l.management && l.name == pair {
+			to = l
+		}
+	}
+	if to == nil || int64(to.pending.Len())+to.unwritten.Load() >= maxUnreadAnswers {
+		return wire.Errorf(wire.PreconditionFailed,
+			"nobody reads the answers: attach a receiver with the same name to %s, and give it credit", managementAddress)
+	}
+	m.flush()
+	method := request.Properties.Text(wire.Subject)
+	r, err := m.carryOut(method, request.Properties.Text(wire.To), request.Encoded(wire.KindValue))
+	if err != nil {
+		if r, err = refusal(method, err); err != nil {
+			return err
+		}
+	}
+	properties := wire.Properties{wire.Subject: r.status, wire.CorrelationID: request.Properties[wire.MessageID]}
+	b := wire.Append(nil, wire.KindProperties.With(properties[:]...))
+	b = wire.Append(b, wire.KindApplicationProperties.Of(wire.Map{{Key: "http:response", Value: "1.1"}}))
+	answer := message.Message{Body: wire.Append(b, wire.KindValue.Of(withLongBools(r.body)))}
+	m.delivering.hold(&answer)
+	to.pending.Push(delivery{receipt: receipt{link: to}, message: answer})
+	m.delivering.activate(to)
+	return nil
+}
+
+// withLongBools encodes an answer as RabbitMQ does. Its JavaScript client reads the short form of true as false.
+func withLongBools(v any) any {
+	switch v := v.(type) {
+	case bool:
+		return wire.LongBool(v)
+	case wire.Map:
+		for i := range v {
+			v[i].Value = withLongBools(v[i].Value)
+		}
+	case []any:
+		for i := range v {
+			v[i] = withLongBools(v[i])
+		}
+	}
+	return v
+}
+
+// refusal is RabbitMQ's answer to a request that has failed, or the error if that ends the session.
+func refusal(method string, err error) (response, error) {
+	told := errorOf(err)
+	r := response{"400", told.Description}
+	e, fromDoor := errors.AsType[*door.Error](err)
+	if fromDoor {
+		r.body = strings.ToValidUTF8(e.Text, "?")
+	}
+	switch {
+	case fromDoor && e.Kind == door.ReservedName:
+		r.status = "403"
+	case endsSession(err):
+		return r, err
+	case told.Condition == wire.NotFound && method != "POST":
+		r.status = "404"
+	case told.Condition == wire.PreconditionFailed && method == "PUT":
+		r.status = "409"
+	}
+	return r, nil
+}
+
+func (m management) carryOut(method, target string, section []byte) (response, error) {
+	body, err := bodyOf(section)
+	if err != nil {
+		return response{}, err
+	}
+	path, query, _ := strings.Cut(target, "?")
+	segments := strings.Split(path, "/")
+	var name string
+	if len(segments) > 2 && segments[1] != "auth" {
+		name, segments[2] = segments[2], "*"
+		if segments[1] != "bindings" {
+			if name, err = url.PathUnescape(name); err != nil || checkNames(name) != nil || door.CleanName(name) != name {
+				return response{}, badRequest("bad name in %.200q", path)
+			}
+		}
+	}
+	switch method + " " + strings.Join(segments, "/") {
+	case "GET /queues/*":
+		return m.describeQueue("200", name)
+	case "PUT /queues/*":
+		return m.declareQueue(name, body)
+	case "DELETE /queues/*":
+		return counted(m.channel.QueueDelete(m.ctx, door.QueueDelete{Name: name}))
+	case "DELETE /queues/*/messages":
+		return counted(m.channel.QueuePurge(m.ctx, name))
+	case "PUT /exchanges/*":
+		return noContent, m.declareExchange(name, body)
+	case "DELETE /exchanges/*":
+		return noContent, m.channel.ExchangeDelete(m.ctx, door.ExchangeDelete{Name: name})
+	case "POST /bindings":
+		return noContent, m.bind(body)
+	case "GET /bindings":
+		return m.listBindings(query)
+	case "DELETE /bindings/*":
+		return noContent, m.unbind(name)
+	case "PUT /auth/tokens":
+		return noContent, m.renewToken(body)
+	}
+	return response{}, badRequest("there is no operation %.20s %.200q", method, path)
+}
+
+func bodyOf(section []byte) (any, error) {
+	if section == nil {
+		return nil, nil
+	}
+	if len(section) > maxRequest {
+		return nil, badRequest("a request has at most %d bytes", maxRequest)
+	}
+	v, _, err := wire.Decode(section)
+	if err != nil {
+		return nil, badRequest("cannot read the request: %v", err)
+	}
+	return v.(wire.Described).Value, nil
+}
+
+// readFields stores the entries of a request's map in the *bool, *string or *door.Table of their names.
+func readFields(body any, fields map[string]any) (err error) {
+	entries, ok := body.(wire.Map)
+	if !ok {
+		return badRequest("the body of the request must be a map")
+	}
+	for _, e := range entries {
+		name, _ := wire.Text(e.Key)
+		switch to := fields[name].(type) {
+		case *bool:
+			*to, ok = e.Value.(bool)
+		case *string:
+			*to, ok = wire.Text(e.Value)
+			err = checkNames(*to)
+		case *door.Table:
+			args, isMap := e.Value.(wire.Map)
+			ok = isMap || e.Value == nil
+			*to, err = argumentsOf(args)
+		default:
+			ok = false
+		}
+		if !ok || err != nil {
+			return cmp.Or(err, badRequest("the field %.80q is not known, or has the wrong type", name))
+		}
+	}
+	return nil
+}
+
+func counted(messages uint32, err error) (response, error) {
+	return response{"200", wire.Map{{Key: "message_count", Value: uint64(messages)}}}, err
+}
+
+func (m management) describeQueue(status, name string) (response, error) {
+	q, err := m.channel.Links().FindQueue(m.ctx, name, true)
+	return response{status, convert.Map[string](door.Table{
+		"name": name, "vhost": m.client.Info.VHost, "type": q.Type, "arguments": convert.Map[string](q.Arguments),
+		"durable": q.Durable, "auto_delete": q.AutoDelete, "exclusive": q.Exclusive,
+		"leader": q.Master, "replicas": wire.ArrayOf(q.Members...),
+		"message_count": q.Messages, "consumer_count": uint32(q.Consumers),
+	})}, err
+}
+
+func (m management) declareQueue(name string, body any) (response, error) {
+	d := door.QueueDeclare{Name: name, Durable: true}
+	err := readFields(body, map[string]any{
+		"durable": &d.Durable, "exclusive": &d.Exclusive, "auto_delete": &d.AutoDelete, "arguments": &d.Arguments,
+	})
+	if err != nil || name == "" {
+		return response{}, cmp.Or(err, badRequest("declare queue with empty name not allowed"))
+	}
+	q, err := m.channel.QueueDeclare(m.ctx, d)
+	switch {
+	case err != nil:
+		return response{}, err
+	case q.Created:
+		return m.describeQueue("201", name)
+	}
+	return m.describeQueue("200", name)
+}
+
+func (m management) declareExchange(name string, body any) error {
+	d := door.ExchangeDeclare{Name: name, Type: "direct", Durable: true}
+	err := readFields(body, map[string]any{
+		"type": &d.Type, "durable": &d.Durable, "auto_delete": &d.AutoDelete, "internal": &d.Internal,
+		"arguments": &d.Arguments,
+	})
+	if err != nil {
+		return err
+	}
+	return m.channel.ExchangeDeclare(m.ctx, d)
+}
+
+// renewToken closes the connection if the token is refused, as RabbitMQ does.
+func (m management) renewToken(body any) error {
+	token, ok := body.([]byte)
+	if !ok {
+		return badRequest("the token must be a binary")
+	}
+	err := m.client.Session.UpdateSecret(m.ctx, string(token), "management link")
+	if err != nil {
+		m.conn.fail(wire.Errorf(wire.UnauthorizedAccess, "%v", err))
+	}
+	return err
+}

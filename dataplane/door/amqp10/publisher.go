@@ -1,0 +1,371 @@
+package amqp10
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/deque"
+	"warren/dataplane/door"
+	"warren/dataplane/door/incoming"
+	"warren/dataplane/message"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// A sender's credit is what fits into creditBytes by the size of its last message, since the node has to keep that much
+// when the link is blocked.
+const (
+	firstCredit = 128
+	minCredit   = 4
+	maxCredit   = 1024
+	creditBytes = 2 << 20
+)
+
+// rejectionLogEvery is how often a session logs that queues refuse its messages.
+const rejectionLogEvery = time.Minute
+
+// publishing is what the publishers of a session share: the confirms that are to come, and who is blocked.
+type publishing struct {
+	session     *session
+	sequence    uint64
+	unconfirmed map[uint64]unconfirmed
+	blocked     []*publisher
+	logged      time.Time // the last rejection
+}
+
+type unconfirmed struct {
+	link *publisher
+	id   uint32
+}
+
+// answer settles publishes, with one frame for each run of one link.
+func (p *publishing) answer(sequences []uint64, o wire.Outcome) {
+	var run unconfirmed
+	var length uint32
+	for _, seq := range sequences {
+		u, open := p.unconfirmed[seq]
+		if !open {
+			continue
+		}
+		delete(p.unconfirmed, seq)
+		if u != (unconfirmed{run.link, run.id + length}) {
+			run.link.answer(run.id, length, o)
+			run, length = u, 0
+		}
+		length++
+	}
+	run.link.answer(run.id, length, o)
+}
+
+// reject gives the cause only to the log, because RabbitMQ's shovel does not know a rejection that has one.
+func (p *publishing) reject(sequences []uint64) {
+	for _, seq := range sequences {
+		if l := p.unconfirmed[seq].link; l != nil && time.Since(p.logged) >= rejectionLogEvery {
+			p.logged = time.Now()
+			p.session.client.Log.Warn("messages rejected", "link", l.shortName(), "exchange", l.to.exchange, "queue", l.queue,
+				"reason", "a queue is full or down, or too few of its mirrors are in sync")
+		}
+	}
+	p.answer(sequences, wire.Outcome{State: wire.KindRejected})
+}
+
+// resume has the blocked links go on as far as they can.
+func (p *publishing) resume() {
+	p.blocked = slices.DeleteFunc(p.blocked, func(l *publisher) bool {
+		for l.backlog.Len() > 0 && p.session.ctx.Err() == nil && l.ready(l.backlog.At(0)) {
+			f := l.takeBacklog()
+			l.publish(&f)
+		}
+		l.grant()
+		l.parkBacklog()
+		return l.backlog.Len() == 0
+	})
+}
+
+// parkBacklog is repeated while the link is blocked, since the pool may fill or the disk get room meanwhile.
+func (l *publisher) parkBacklog() {
+	if l.backlog.Len() > 0 {
+		l.session.recheck = time.After(recheckInterval)
+	}
+	for i := range l.backlog.Len() {
+		if b := l.backlog.At(i).body; b != nil && !b.Park() {
+			return
+		}
+	}
+}
+
+// publisher is a link on which the client sends.
+type publisher struct {
+	linkState
+	to        address
+	anonymous bool   // each message has its own address
+	window    uint32 // the credit that it is granted at a time
+	backlog   deque.Deque[frame]
+	waiting   atomic.Bool // for a queue or for the end of an alarm
+}
+
+func (l *publisher) attach(a, answer *wire.Attach) (err error) {
+	s, target := l.session, a.Target
+	l.count, l.window = a.InitialDeliveryCount, firstCredit
+	answer.MaxMessageSize = uint64(s.client.Limits().MaxMessageSize)
+	if err := s.channel.AdmitLink(); err != nil {
+		return err
+	}
+	switch {
+	case target.Dynamic:
+		err = l.declareTemporary()
+		l.to.key = l.queue
+		nameDynamic(target, l.queue)
+	case target.Address == managementAddress:
+		l.management, answer.Properties = true, a.Properties
+		return nil
+	case target.Address == "":
+		l.anonymous = true
+		return nil
+	default:
+		l.to, err = parseAddress(target.Address)
+	}
+	if err == nil {
+		err = s.channel.Links().CheckTarget(s.ctx, l.to.exchange)
+	}
+	if err == nil && l.to.isQueue() {
+		_, err = l.provideQueue(l.to)
+	}
+	return err
+}
+
+// end leaves the backlog to be published: a sender that settles in advance may detach right after its last message.
+func (l *publisher) end() {}
+
+func (l *publisher) flow(f *wire.Flow) {
+	if used := f.DeliveryCount.Or(l.count) - l.count; used <= l.credit { // a sender may give up credit
+		l.count, l.credit = l.count+used, l.credit-used
+	}
+	l.grant()
+	if f.Echo {
+		l.sendFlow(false)
+	}
+}
+
+func (l *publisher) grant() {
+	if !l.ended && l.backlog.Len() == 0 && l.credit <= l.window/2 {
+		l.credit = l.window
+		l.sendFlow(false)
+	}
+}
+
+func (l *publisher) transfer(f *frame) {
+	s, t := l.session, f.Performative.(*wire.Transfer)
+	if err := l.checkTransfer(t); err != nil {
+		s.refuse(l, err)
+		return
+	}
+	l.count, l.credit = l.count+1, l.credit-1
+	l.window = uint32(min(max(creditBytes/(f.size+frameWeight), minCredit), maxCredit))
+	switch {
+	case t.Aborted:
+	case l.backlog.Len() == 0 && l.ready(f):
+		l.publish(f)
+	default:
+		l.postpone(f)
+	}
+	l.grant()
+}
+
+// postpone moves a message to the backlog.
+func (l *publisher) postpone(f *frame) {
+	s := l.session
+	if len(f.payload) > 0 {
+		f.body = s.client.Bodies.Begin(int64(len(f.payload)))
+		if err := f.body.Append(f.payload); err != nil {
+			s.inbox.fail(err)
+			return
+		}
+		f.body.End()
+		f.payload = nil
+	}
+	if !slices.Contains(s.publishing.blocked, l) {
+		s.publishing.blocked = append(s.publishing.blocked, l)
+	}
+	s.conn.in.stalled.Add(f.size + frameWeight)
+	l.backlog.Push(*f)
+	f.body = nil
+}
+
+func (l *publisher) checkTransfer(t *wire.Transfer) error {
+	switch {
+	case l.credit == 0:
+		return wire.Errorf(wire.TransferLimitExceeded, "the link has no credit")
+	case !t.DeliveryID.Set:
+		return wire.Errorf(wire.InvalidField, "the first transfer of a message needs a delivery-id")
+	case t.State == wire.KindTransactional:
+		return errTransactions
+	case t.Resume:
+		return errRecovery
+	case t.SettleSecond && !t.Settled:
+		return errSettleSecond
+	case t.Format != 0:
+		return unsupported("This message-format is", "use 0, and send messages one by one")
+	}
+	return nil
+}
+
+func (l *publisher) takeBacklog() frame {
+	f, c := l.backlog.Pop(), l.session.conn
+	c.in.stalled.Add(-f.size - frameWeight)
+	f.body.Free()
+	signal(c.room)
+	return f
+}
+
+func (l *publisher) dropBacklog() {
+	for l.backlog.Len() > 0 {
+		l.takeBacklog()
+	}
+}
+
+// ready puts a message into its frame's payload, unless the link is blocked. Its session is then woken when that ends.
+func (l *publisher) ready(f *frame) bool {
+	s := l.session
+	var err error
+	switch {
+	case l.waiting.Load(), !l.management && len(s.publishing.unconfirmed) >= s.client.Limits().MaxUnconfirmed:
+		return false
+	case !l.management && !f.admitted && s.client.Alarmed():
+		err = incoming.ErrAlarm
+	case f.body != nil:
+		f.payload, err = f.body.TryTake()
+	}
+	if errors.Is(err, incoming.ErrAlarm) {
+		l.waitFor(func() { s.client.AwaitAlarmWithin(s.ctx) })
+	} else if err != nil {
+		s.inbox.fail(err)
+	}
+	return err == nil
+}
+
+func (l *publisher) waitFor(wait func()) {
+	l.waiting.Store(true)
+	l.session.waits.Go(func() {
+		wait()
+		l.waiting.Store(false)
+		signal(l.session.inbox.wake)
+	})
+}
+
+// publish hands a message to the broker. A fault ends the link, except that an anonymous one only rejects the message.
+func (l *publisher) publish(f *frame) {
+	s, t := l.session, f.Performative.(*wire.Transfer)
+	m, err := l.parse(f)
+	switch {
+	case err != nil:
+	case l.management:
+		if err = (management{s}).serve(l.name, m); err == nil && !t.Settled {
+			l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindAccepted})
+		}
+	default:
+		err = l.route(t, m)
+	}
+	if err == nil {
+		return
+	}
+	if told := errorOf(err); !t.Settled && !endsSession(err) {
+		if l.anonymous {
+			l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindRejected, Error: told})
+			return
+		}
+		if told.Condition == wire.NotFound {
+			l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindReleased})
+		}
+	}
+	l.dropBacklog()
+	s.refuse(l, err)
+}
+
+func (l *publisher) parse(f *frame) (*wire.Message, error) {
+	if f.payload == nil && f.size > 0 {
+		return nil, l.checkSize(f.size)
+	}
+	parse := wire.ParseMessage
+	if l.management {
+		parse = wire.ParseRequest
+	}
+	m, err := parse(f.payload)
+	if err != nil {
+		return nil, wire.Errorf(wire.DecodeError, "%v", err)
+	}
+	return m, nil
+}
+
+func (l *publisher) checkSize(size int64) error {
+	if err := l.session.client.CheckSize(uint64(size)); err != nil {
+		return wire.Errorf(wire.MessageSizeExceeded, "%v", err)
+	}
+	return nil
+}
+
+// addressed gives a message its exchange and its routing key.
+func (l *publisher) addressed(m *message.Message, p *wire.Properties) (err error) {
+	to := l.to
+	if l.anonymous {
+		if to, err = parseAddress(p.Text(wire.To)); err != nil {
+			return wire.Errorf(wire.PreconditionFailed, "a link without a target needs the property 'to': %s",
+				errorOf(err).Description)
+		}
+	}
+	m.Exchange, m.RoutingKey = to.exchange, to.key
+	if to.bySubject {
+		m.RoutingKey = p.Text(wire.Subject)
+		return checkNames(m.RoutingKey)
+	}
+	return nil
+}
+
+func (l *publisher) route(t *wire.Transfer, m *wire.Message) error {
+	s, p := l.session, &l.session.publishing
+	stored, claims, err := s.conn.cfg.Convert.Store(m)
+	if err = cmp.Or(err, l.checkSize(int64(len(stored.Body))), l.addressed(&stored, &m.Properties)); err != nil {
+		return err
+	}
+	accepted, err := s.channel.Accept(door.Publish{Mandatory: !t.Settled, Message: stored}, claims)
+	if hasCode(err, door.PreconditionFailed) { // size and time to live are right, so it is the user
+		return wire.Errorf(wire.UnauthorizedAccess, "%v", err)
+	} else if err != nil {
+		return err
+	}
+	var seq uint64
+	if !t.Settled {
+		p.sequence++
+		seq = p.sequence
+	}
+	s.inbox.returned = false
+	wait, err := s.channel.Publish(&accepted, seq)
+	if wait != nil {
+		l.waitFor(func() {
+			select {
+			case <-wait:
+			case <-s.ctx.Done():
+			}
+		})
+	}
+	switch {
+	case err != nil || t.Settled:
+	case !s.inbox.returned:
+		p.unconfirmed[seq] = unconfirmed{l, t.DeliveryID.Value}
+	case l.queue != "" && !strings.HasPrefix(l.queue, door.DirectReplyTo):
+		return wire.Errorf(wire.ResourceDeleted, "queue '%s' was deleted", l.queue)
+	default:
+		l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindReleased})
+	}
+	return err
+}
+
+// answer settles a run of deliveries. l may be nil if that is empty.
+func (l *publisher) answer(first, length uint32, o wire.Outcome) {
+	if length > 0 && !l.ended {
+		l.session.send(&wire.Disposition{Receiver: true, First: first, Last: first + length - 1, Settled: true, Outcome: o})
+	}
+}

@@ -1,0 +1,59 @@
+package amqp10_test
+
+import (
+	"testing"
+
+	"warren/dataplane/broker/brokertest"
+	bt "warren/dataplane/broker/brokertest/bridgetest"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// rig is a broker in memory with the queue q.
+type rig struct {
+	*bt.Broker
+	t *testing.T
+}
+
+func withBroker(t *testing.T, test func(*testing.T, rig)) {
+	brokertest.Run(t, func(t *testing.T) {
+		b := rig{bt.New(t, "here"), t}
+		b.Declare("q", nil)
+		test(t, b)
+	})
+}
+
+// session begins one, and sends frames in it.
+func (b rig) session(frames ...wire.Performative) *bt.Frames {
+	c := bt.Speak(b.t, b.Connect())
+	c.Say(append([]wire.Performative{&wire.Open{MaxFrameSize: 1 << 16}, &wire.Begin{IncomingWindow: 1000}}, frames...)...)
+	bt.Hear[*wire.Begin](c)
+	return c
+}
+
+// next reads a message of one frame.
+func (b rig) next(c *bt.Frames) *wire.Message {
+	b.t.Helper()
+	bt.Hear[*wire.Transfer](c)
+	m, err := wire.ParseMessage(c.Payload)
+	bt.Check(b.t, err)
+	return m
+}
+
+func (b rig) gets(c *bt.Frames, bodies string) {
+	b.t.Helper()
+	for _, want := range bodies {
+		if got := string(b.next(c).Data[0].Content); got != string(want) {
+			b.t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func from(address string, capabilities ...wire.Symbol) *wire.Attach {
+	return &wire.Attach{
+		Receiver: true, Source: &wire.Terminus{Kind: wire.KindSource, Address: address, Capabilities: wire.ArrayOf(capabilities...)},
+	}
+}
+
+func to(address string) *wire.Attach {
+	return &wire.Attach{SendMode: wire.SendMixed, Target: &wire.Terminus{Kind: wire.KindTarget, Address: address}}
+}

@@ -1,0 +1,220 @@
+package amqp10
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/door"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+const (
+	// maxHandle bounds the links of a session.
+	maxHandle = 4095
+	// window is a session's incoming window, in frames. It never closes, since that would stop all links at once.
+	window = math.MaxInt32
+)
+
+// session carries out the frames of one channel, and owns its links.
+type session struct {
+	conn   *conn
+	client *door.Client
+	number uint16
+	ctx    context.Context // its cause is why the session fails
+	inbox  inbox
+	done   chan struct{}
+	// nextIncoming is counted by the reader.
+	nextIncoming atomic.Uint32
+	// recheck wakes the session for a drain or a backlog; it may be nil.
+	recheck <-chan time.Time
+
+	channel      *door.Channel
+	links        map[uint32]link // by the client's handle, which is also the broker's
+	detached     handles         // of the links that the broker has detached, and the client has not
+	publishing   publishing
+	delivering   delivering
+	out          batch
+	nextOutgoing uint32
+	remoteWindow uint32 // frames that the client still takes
+	waits        sync.WaitGroup
+	// last is the client's end or close. Blocked links then get a moment to hand over their messages.
+	last wire.Performative
+}
+
+func newSession(c *conn, number uint16, b *wire.Begin) *session {
+	s := &session{
+		conn: c, client: c.client, number: number, done: make(chan struct{}), links: map[uint32]link{},
+		inbox: inbox{wake: make(chan struct{}, 1), room: c.room, held: c.client.Held}, remoteWindow: b.IncomingWindow,
+	}
+	s.ctx, s.inbox.fail = context.WithCancelCause(c.client.Context)
+	s.nextIncoming.Store(b.NextOutgoingID)
+	s.publishing = publishing{session: s, unconfirmed: map[uint64]unconfirmed{}}
+	s.delivering = delivering{session: s, byTag: map[string]*consumer{}, unsettled: map[uint32]receipt{}}
+	return s
+}
+
+// run is the session's life.
+func (s *session) run(about door.ChannelInfo) {
+	defer close(s.done)
+	defer s.inbox.fail(nil)
+	var err error
+	if s.channel, err = s.client.OpenChannel(s.ctx, about, &s.inbox); hasCode(err, door.NotAllowed) {
+		s.conn.fail(err)
+	}
+	s.send(&wire.Begin{
+		RemoteChannel: wire.Some(s.number), IncomingWindow: window, OutgoingWindow: window, HandleMax: maxHandle,
+	})
+	if err == nil {
+		err = s.serve()
+	}
+	s.close()
+	switch _, ended := s.last.(*wire.End); {
+	case s.client.Context.Err() != nil:
+	case err != nil && endsConnection(err):
+		s.conn.fail(err)
+	case err != nil:
+		s.client.Log.Warn("session ended by the server", "channel", about.Number, "error", err)
+		s.send(&wire.End{Error: errorOf(err)})
+	case ended:
+		s.send(&wire.End{})
+	}
+	s.conn.out.push(&s.out)
+}
+
+const recheckInterval = 500 * time.Millisecond
+
+var errStillBlocked = wire.Errorf(wire.ResourceLimitExceeded,
+	"the last messages were not published, because an alarm or a slow queue still blocks their link")
+
+func (s *session) serve() error {
+	var late <-chan time.Time
+	for s.ctx.Err() == nil {
+		s.flush()
+		if s.last != nil && len(s.publishing.blocked) == 0 {
+			return nil
+		}
+		if s.last != nil && late == nil {
+			late = time.After(s.client.Limits().CloseTimeout / 2)
+		}
+		select {
+		case <-late:
+			return errStillBlocked
+		case <-s.inbox.wake:
+		case <-s.recheck:
+		case <-s.ctx.Done():
+		}
+		frames := s.inbox.takeFrames()
+		for i := range frames {
+			if s.ctx.Err() == nil && s.last == nil {
+				s.handle(&frames[i])
+			}
+			frames[i].body.Free()
+		}
+		s.hear()
+		s.publishing.resume()
+		s.delivering.sendAll()
+	}
+	return context.Cause(s.ctx)
+}
+
+// flush precedes every wait: what the session has gathered leaves for the queues and for the client.
+func (s *session) flush() {
+	s.channel.Flush()
+	s.inbox.show(info.Channel{
+		Confirm: s.publishing.sequence > 0, Unconfirmed: uint64(len(s.publishing.unconfirmed)),
+		Consumers: uint64(len(s.delivering.byTag)), Unacknowledged: uint64(len(s.delivering.unsettled)),
+	})
+	s.conn.out.push(&s.out)
+}
+
+// hear takes the broker's news.
+func (s *session) hear() {
+	n := s.inbox.takeNews()
+	s.publishing.answer(n.taken, wire.Outcome{State: wire.KindAccepted})
+	s.publishing.reject(n.refused)
+	for i := range n.deliveries {
+		s.delivering.arrive(&n.deliveries[i])
+	}
+	for _, tag := range n.cancelled {
+		if l := s.delivering.byTag[tag]; l != nil {
+			s.refuse(l, wire.Errorf(wire.ResourceDeleted, "queue '%s' was deleted", l.queue))
+		}
+	}
+	for _, tag := range n.down {
+		if l := s.delivering.byTag[tag]; l != nil {
+			s.refuse(l, wire.Errorf(wire.IllegalState, "queue '%s' is down; attach again when its node is back", l.queue))
+		}
+	}
+}
+
+func (s *session) handle(f *frame) {
+	switch p := f.Performative.(type) {
+	case *wire.Transfer:
+		if l := s.link(p.Handle); l != nil {
+			l.transfer(f)
+		}
+	case *wire.Disposition:
+		if p.Receiver { // a sender's tells nothing, because the broker settles first
+			s.delivering.settle(p)
+		}
+	case *wire.Flow:
+		s.remoteWindow = wire.Remaining(p.IncomingWindow, s.nextOutgoing-p.NextIncomingID)
+		if p.Handle.Set {
+			if l := s.link(p.Handle.Value); l != nil {
+				l.flow(p)
+			}
+		} else if p.Echo {
+			s.sendFlow(&wire.Flow{})
+		}
+	case *wire.Attach:
+		s.attach(p)
+	case *wire.Detach:
+		if l := s.link(p.Handle); l != nil {
+			s.answerDetach(l, p)
+		}
+		s.detached.remove(p.Handle)
+	case *wire.End, *wire.Close:
+		s.last = p
+		s.endLinks()
+	default:
+		s.inbox.fail(wire.Errorf(wire.IllegalState, "%s is out of place in a session", wire.Name(p)))
+	}
+}
+
+func (s *session) send(p wire.Performative) { s.out.control(s.number, p) }
+
+func (s *session) sendFlow(f *wire.Flow) {
+	f.NextIncomingID, f.IncomingWindow = s.nextIncoming.Load(), window
+	f.NextOutgoingID, f.OutgoingWindow = s.nextOutgoing, window
+	s.send(f)
+}
+
+// errEnded is the cause of a session that has ended in order.
+var errEnded = errors.New("the session has ended")
+
+// close gives back all that the session holds.
+func (s *session) close() {
+	s.inbox.fail(errEnded)
+	if s.channel != nil {
+		s.endLinks()
+		s.channel.Flush()
+		s.channel.Close()
+	}
+	s.inbox.close()
+	for _, f := range s.inbox.takeFrames() {
+		f.body.Free()
+	}
+	for _, d := range s.inbox.takeNews().deliveries {
+		s.delivering.release(&delivery{message: d.Message})
+	}
+	for _, l := range s.publishing.blocked {
+		l.dropBacklog()
+	}
+	s.waits.Wait()
+	s.links, s.publishing.unconfirmed, s.delivering.unsettled = nil, nil, nil
+}

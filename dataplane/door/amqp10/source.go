@@ -1,0 +1,154 @@
+package amqp10
+
+import (
+	"fmt"
+	"math"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/field"
+)
+
+// Capabilities of a source.
+const (
+	// volatileQueue makes a dynamic one direct reply-to.
+	volatileQueue wire.Symbol = "rabbitmq:volatile-queue"
+	// With these, JMS says that it subscribes, and does not browse.
+	topic          wire.Symbol = "topic"
+	temporaryTopic wire.Symbol = "temporary-topic"
+)
+
+// streamFilters are the arguments of a consumer that RabbitMQ's filters stand for.
+var streamFilters = map[string]string{
+	"rabbitmq:stream-offset-spec": "x-stream-offset", "rabbitmq:stream-filter": "x-stream-filter",
+	"rabbitmq:stream-match-unfiltered": "x-stream-match-unfiltered",
+}
+
+var errFilters = unsupported("Filters on queues are", "read a stream instead")
+
+var outcomes = wire.ArrayOf[wire.Symbol](
+	"amqp:accepted:list", "amqp:rejected:list", "amqp:released:list", "amqp:modified:list")
+
+func (l *consumer) attach(a, answer *wire.Attach) (err error) {
+	if a.Source == nil {
+		if a.Source, err = l.recallSource(); err != nil {
+			return err
+		}
+		answer.Source = a.Source
+	}
+	s, d, source := l.session, &l.session.delivering, a.Source
+	l.convert, l.maxSize = s.conn.cfg.Convert, a.MaxMessageSize
+	l.management = source.Address == managementAddress && !source.Dynamic
+	l.settled = a.SendMode == wire.SendSettled || l.management
+	if l.settled {
+		answer.SendMode = wire.SendSettled
+	} else {
+		answer.SendMode = wire.SendUnsettled
+	}
+	answer.SettleSecond, answer.MaxMessageSize = a.SettleSecond, a.MaxMessageSize
+	source.DefaultOutcome, source.Outcomes = wire.KindReleased.With(), outcomes
+	if l.management {
+		answer.Properties = a.Properties
+		return s.channel.AdmitLink()
+	}
+	d.attached++
+	request := door.Consume{Tag: fmt.Sprintf("link-%d", d.attached), Credited: true}
+	if request.Arguments, err = consumerArguments(a); err != nil {
+		return err
+	}
+	if err := l.findQueue(source, &request); err != nil {
+		return err
+	}
+	request.Queue, l.tag = l.queue, request.Tag
+	request.Exclusive = source.Has(temporaryTopic) // it is a queue, so subscribers would split its messages
+	others := len(d.byTag)
+	d.byTag[l.tag] = l
+	if err := s.channel.Consume(s.ctx, request, others); request.Exclusive && hasKind(err, door.InExclusiveUse) {
+		return unsupported("A second subscriber of a temporary topic is", "subscribe to /topic/KEY")
+	} else if err != nil {
+		return err
+	}
+	if request.NoAck {
+		l.queue = s.channel.Links().ReplyName(l.tag)
+	}
+	if source.Dynamic {
+		nameDynamic(source, l.queue)
+	}
+	return nil
+}
+
+// findQueue finds or makes the queue of a source, and fits the request to its type.
+func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error {
+	var q door.QueueDetails
+	from, err := parseAddress(source.Address)
+	l.convert.KeyAsSubject = err == nil && from.first
+	switch {
+	case source.Dynamic && source.Has(volatileQueue):
+		l.queue, request.NoAck = door.DirectReplyTo, true
+		if !l.settled {
+			return unsupported("Direct reply-to with outcomes is", "ask for the snd-settle-mode settled")
+		}
+		return nil
+	case source.Dynamic:
+		err = l.declareTemporary()
+	case err != nil:
+	case from.isQueue():
+		q, err = l.provideQueue(from)
+	case !from.first || from.exchange == "":
+		err = wire.Errorf(wire.InvalidField, "bad address %.200q: a source is /queues/NAME", source.Address)
+	case len(source.Filter) > 0:
+		return errFilters
+	default:
+		q, err = l.subscribe(source, from)
+	}
+	l.takes, l.counts = q.Type != "stream", q.Type == "quorum"
+	switch {
+	case err != nil:
+	case !l.takes:
+		request.Prefetch = math.MaxUint16
+	case source.DistributionMode == "copy" && !l.temporary && !l.durable && !source.Has(topic) && !source.Has(temporaryTopic):
+		return unsupported("Browsing a queue is", "read a stream instead")
+	case len(source.Filter) > 0:
+		return errFilters
+	}
+	return err
+}
+
+func consumerArguments(a *wire.Attach) (door.Table, error) {
+	var args wire.Map
+	if priority := a.Properties.Get("rabbitmq:priority"); priority != nil {
+		args = append(args, wire.Entry{Key: "x-priority", Value: priority})
+	}
+	for _, filter := range a.Source.Filter {
+		name, _ := wire.Text(filter.Key)
+		if d, described := filter.Value.(wire.Described); described {
+			if descriptor, named := wire.Text(d.Descriptor); named {
+				name = descriptor
+			}
+			filter.Value = d.Value
+		}
+		if streamFilters[name] == "" {
+			return nil, unsupported(fmt.Sprintf("The filter %.80q, like all selectors and filter expressions, is", name),
+				"route with an exchange, or use rabbitmq:stream-filter")
+		}
+		args = append(args, wire.Entry{Key: streamFilters[name], Value: filter.Value})
+	}
+	return argumentsOf(args)
+}
+
+// argumentsOf refuses what AMQP 0-9-1 would refuse in a method.
+func argumentsOf(m wire.Map) (door.Table, error) {
+	t := convert.Table(m)
+	if len(t) < len(m) {
+		return nil, wire.Errorf(wire.InvalidField, "a key occurs twice, is no short text, or has a value of a rare type")
+	}
+	encoded, err := field.AppendTable(nil, t)
+	if err == nil {
+		err = field.CheckArguments(encoded)
+	}
+	if err != nil {
+		return nil, wire.Errorf(wire.InvalidField, "%v", err)
+	}
+	return t, nil
+}

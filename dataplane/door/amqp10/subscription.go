@@ -1,0 +1,130 @@
+package amqp10
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/url"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// A receiver whose address names an exchange gets a bound queue. That of a durable subscription is found again by the
+// names of container and link, and lasts until the client closes the link.
+
+const (
+	subscriptionPrefix = "amqp10-subscription-"
+	// argumentAddress is the address with which the queue of a durable subscription was made.
+	argumentAddress = "x-amqp10-address"
+
+	expiresNever    wire.Symbol = "never"
+	expiresWithLink wire.Symbol = "link-detach"
+)
+
+// subscriptionQueue shows operators the beginnings of both names. The hash tells apart what those do not.
+func (l *consumer) subscriptionQueue() string {
+	container, _ := l.session.client.Info.Details["container_id"].(string)
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", container, l.name))
+	return fmt.Sprintf("%s%.64s-%.64s-%x", subscriptionPrefix, url.PathEscape(container), url.PathEscape(l.name), sum[:8])
+}
+
+// subscribe binds a queue, and notes in the source how long that lasts.
+func (l *consumer) subscribe(source *wire.Terminus, from address) (q door.QueueDetails, err error) {
+	reason := "only a durable source with the expiry policy 'never' outlasts its link"
+	if source.Durable > 0 && source.ExpiryPolicy == expiresNever {
+		q, err = l.subscribeDurably(source.Address, from)
+		if !hasCode(err, door.AccessRefused) { // otherwise the user's rights may suffice for a temporary queue
+			return q, err
+		}
+		reason = err.Error()
+	}
+	if source.Durable > 0 || source.ExpiryPolicy == expiresNever {
+		l.session.client.Log.Warn("durable subscription ends with its link", "link", l.shortName(), "reason", reason)
+	}
+	source.Durable, source.ExpiryPolicy = 0, expiresWithLink
+	if err = l.declareTemporary(); err == nil {
+		err = l.bind(from)
+	}
+	return door.QueueDetails{}, err
+}
+
+func (l *consumer) bind(from address) error {
+	return l.session.channel.QueueBind(l.session.ctx, l.bindingTo(from))
+}
+
+func (l *consumer) bindingTo(from address) door.Binding {
+	return door.Binding{Destination: l.queue, Source: from.exchange, RoutingKey: from.key}
+}
+
+// makeWayFor ends the subscription, after a binding has shown that the new address exists and may be read.
+func (l *consumer) makeWayFor(from address) error {
+	if err := l.bind(from); err != nil {
+		return err
+	}
+	if err := l.unsubscribe(); err != nil {
+		return errors.Join(err, l.session.channel.QueueUnbind(l.session.ctx, l.bindingTo(from)))
+	}
+	l.session.client.Log.Info("durable subscription replaced with one to another address; its messages are deleted", "queue", l.queue)
+	return nil
+}
+
+// subscribeDurably resumes the subscription, or begins it. As JMS wants it, one with another address is replaced.
+func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetails, error) {
+	s := l.session
+	l.queue = l.subscriptionQueue()
+	q, err := s.channel.Links().FindQueue(s.ctx, l.queue, false)
+	stored, _ := q.Arguments[argumentAddress].(string)
+	before, _ := parseAddress(stored) // one that cannot be read is another one
+	switch {
+	case err == nil && before == from:
+		err = l.bind(from)
+		l.durable = err == nil
+		return q, err
+	case err == nil:
+		err = l.makeWayFor(from)
+	case hasCode(err, door.NotFound):
+		err = nil
+	}
+	if err == nil {
+		_, err = s.channel.QueueDeclare(s.ctx, door.QueueDeclare{Name: l.queue, Durable: true, Arguments: door.Table{argumentAddress: text}})
+	}
+	if err != nil {
+		return q, err
+	}
+	if err := l.bind(from); err != nil {
+		_ = l.unsubscribe() // a queue that stays has no binding, and so does not grow
+		return q, err
+	}
+	l.durable = true
+	return s.channel.Links().FindQueue(s.ctx, l.queue, false)
+}
+
+// recallSource answers an attach without a source. JMS sends one to find the subscription that it wants to end.
+func (l *consumer) recallSource() (*wire.Terminus, error) {
+	q, err := l.session.channel.Links().FindQueue(l.session.ctx, l.subscriptionQueue(), false)
+	if hasCode(err, door.NotFound) {
+		return nil, wire.Errorf(wire.NotFound, "a receiver needs a source, and this container has no durable subscription %q", l.shortName())
+	}
+	text, _ := q.Arguments[argumentAddress].(string)
+	return &wire.Terminus{Kind: wire.KindSource, Address: text, Durable: 1, ExpiryPolicy: expiresNever}, err
+}
+
+// unsubscribe deletes the subscription's queue, unless another link receives from it.
+func (l *consumer) unsubscribe() error {
+	l.session.flush()
+	_, err := l.session.channel.QueueDelete(l.session.ctx, door.QueueDelete{Name: l.queue, IfUnused: true})
+	return err
+}
+
+// answerDetach ends a link at its client's wish. Closing it ends a durable subscription, too.
+func (s *session) answerDetach(l link, request *wire.Detach) {
+	answer := &wire.Detach{Handle: request.Handle, Closed: request.Closed}
+	if c, receives := l.(*consumer); receives && c.durable && request.Closed && request.Error == nil {
+		s.endLink(l)
+		if err := c.unsubscribe(); err != nil {
+			answer.Error = errorOf(err)
+		}
+	}
+	s.detach(l, answer)
+}

@@ -1,0 +1,147 @@
+package amqp10
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/message/amqp10/wire"
+)
+
+// maxUnread is how much of other frames than transfers a client may leave unread before its own frames wait.
+const maxUnread = 256 << 10
+
+// batch is a run of frames, and what follows once they are written.
+type batch struct {
+	parts    [][]byte
+	payload  int   // bytes of messages
+	weight   int64 // of the frames that no consumer's window bounds
+	held     outgoing.Tally
+	finished []finished
+	last     bool // of the connection
+}
+
+// finished counts the messages of a link whose last frames are in a batch.
+type finished struct {
+	link     *consumer
+	messages int
+}
+
+func (b *batch) frame(channel uint16, p wire.Performative, payload int) {
+	b.parts = append(b.parts, wire.AppendFrame(make([]byte, 0, wire.MaxTransferHead), channel, p, payload))
+	b.payload += payload
+}
+
+func (b *batch) control(channel uint16, p wire.Performative) {
+	b.frame(channel, p, 0)
+	b.weight += frameWeight + int64(len(b.parts[len(b.parts)-1]))
+}
+
+func (b *batch) finish(l *consumer) {
+	if n := len(b.finished); n == 0 || b.finished[n-1].link != l {
+		b.finished = append(b.finished, finished{link: l})
+	}
+	b.finished[len(b.finished)-1].messages++
+}
+
+// writer owns the sending side of a connection. Only its own goroutine waits for the client.
+type writer struct {
+	client *door.Client
+	wake   chan struct{}
+	room   chan<- struct{}
+	weight atomic.Int64
+
+	mu      sync.Mutex
+	batches []batch
+	closed  bool
+	idle    time.Duration // after which it sends an empty frame; 0: never
+}
+
+func newWriter(c *door.Client, room chan<- struct{}) *writer {
+	return &writer{client: c, wake: make(chan struct{}, 1), room: room}
+}
+
+// push takes what a batch has, and empties it.
+func (w *writer) push(b *batch) {
+	if len(b.parts) == 0 && !b.last {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.closed {
+		w.batches, w.closed = append(w.batches, *b), b.last
+		w.weight.Add(b.weight)
+		signal(w.wake)
+	}
+	*b = batch{}
+}
+
+func (w *writer) send(p wire.Performative) {
+	var b batch
+	b.control(0, p)
+	w.push(&b)
+}
+
+func (w *writer) sendHeader(header string) { w.push(&batch{parts: [][]byte{[]byte(header)}}) }
+
+func (w *writer) full() bool { return w.weight.Load() > maxUnread }
+
+func (w *writer) keepAlive(idle time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.idle = idle
+}
+
+// run writes until the last batch, or until a write fails.
+func (w *writer) run() {
+	timer := time.NewTimer(time.Hour)
+	timer.Stop()
+	defer timer.Stop()
+	var err error
+	for closed := false; !closed && err == nil; {
+		select {
+		case <-timer.C:
+			w.sendHeader(wire.EmptyFrame)
+		case <-w.wake:
+		}
+		w.mu.Lock()
+		batches, idle := w.batches, w.idle
+		w.batches, closed = nil, w.closed
+		w.mu.Unlock()
+		err = w.write(batches)
+		if idle > 0 {
+			timer.Reset(idle)
+		}
+	}
+	if err != nil || w.client.Socket.CloseWrite() != nil {
+		w.client.Cut()
+		w.client.Cancel()
+	}
+}
+
+func (w *writer) write(batches []batch) error {
+	out := door.NewSendBuffer(w.client.Socket)
+	out.Begin()
+	defer out.End()
+	for i := range batches {
+		b := &batches[i]
+		for _, part := range b.parts {
+			out.AddBody(part, "")
+			if out.Err() != nil {
+				return out.Err()
+			}
+		}
+		w.client.Held.Release(&b.held)
+		for _, f := range b.finished {
+			f.link.written(f.messages)
+		}
+		if w.weight.Add(-b.weight)+b.weight > maxUnread {
+			signal(w.room)
+		}
+		*b = batch{}
+	}
+	out.Flush()
+	return out.Err()
+}

@@ -1,0 +1,168 @@
+package incoming
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/base/files/spool"
+	"warren/dataplane/base/memory"
+)
+
+const (
+	// allowance is how much memory a connection has even while the pool is full, and allowanceWithoutDisk how much if
+	// the spool takes nothing either. So ordinary messages pass whatever large ones do.
+	allowance            = 32 << 10
+	allowanceWithoutDisk = 256 << 10
+	// diskRetry is how often a connection that waits for room tries the spool again.
+	diskRetry = time.Second
+)
+
+// Config of an Intake.
+type Config struct {
+	Pool  *memory.Pool
+	Spool *spool.Spool
+	// Largest is the size of the largest message, in bytes.
+	Largest int64
+	// Measure, if not nil, raises the memory alarm now if it is due.
+	Measure func()
+}
+
+// Intake is what the publishers of a node share.
+type Intake struct {
+	cfg Config
+	// loading is held while a body is read from the spool.
+	loading chan struct{}
+	// exemption is held by the connection that goes on beyond the pool while the spool takes nothing. Without it,
+	// unfinished bodies would wait for each other for ever.
+	exemption chan struct{}
+}
+
+// New makes an Intake.
+func New(cfg Config) *Intake {
+	return &Intake{cfg: cfg, loading: make(chan struct{}, 1), exemption: make(chan struct{}, 1)}
+}
+
+// Publisher is the connection that an Account belongs to.
+type Publisher interface {
+	// Name is shown to operators.
+	Name() string
+	// Alarmed reports whether an alarm blocks it, and AwaitAlarm waits until that or the connection has ended.
+	Alarmed() bool
+	AwaitAlarm()
+	// Waits says that it begins or ceases to wait for room.
+	Waits(bool)
+	// Refuse ends it, and tells its client why.
+	Refuse(why error)
+}
+
+// Account counts the bodies of one connection. They may belong to different goroutines.
+type Account struct {
+	intake *Intake
+	ctx    context.Context
+	from   Publisher
+
+	shelved atomic.Int64 // bytes that its shelves have in memory
+
+	mu         sync.Mutex
+	bodies     map[*Body]struct{}
+	memory     int64 // bytes that the pool counts
+	unfinished int64 // bytes, in memory and in the spool
+	exempt     bool  // the connection holds the intake's exemption
+}
+
+// Open begins the account of a connection that ends with ctx.
+func (in *Intake) Open(ctx context.Context, from Publisher) *Account {
+	return &Account{intake: in, ctx: ctx, from: from}
+}
+
+// Close frees the bodies that are left. No other goroutine may use them any more.
+func (a *Account) Close() {
+	for _, b := range slices.Collect(maps.Keys(a.bodies)) {
+		b.Free()
+	}
+}
+
+// charge adds to the connection's unfinished bytes, or subtracts from them. It returns an error if they exceed the pool's limit
+// plus the largest message; the bytes are counted all the same. An eighth of that message is added for what protocols wrap around
+// it.
+func (a *Account) charge(bytes int64) error {
+	cfg := &a.intake.cfg
+	most := cfg.Pool.Limit() + cfg.Largest + cfg.Largest/8
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.unfinished += bytes
+	if a.unfinished > most {
+		return fmt.Errorf("the unfinished messages of this connection exceed %d bytes; send fewer at a time", most)
+	}
+	return nil
+}
+
+// take counts so many bytes of memory in the pool, and reports whether it has. It succeeds if the pool has room, if the connection
+// is exempt, or if the connection then holds at most allowed. It never waits.
+func (a *Account) take(bytes, allowed int64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if pool := a.intake.cfg.Pool; a.exempt || a.memory+bytes <= allowed {
+		pool.Add(bytes)
+	} else if !pool.TryTake(bytes) {
+		return false
+	}
+	a.memory += bytes
+	return true
+}
+
+// give returns memory to the pool. A connection that is back within its allowance gives up the exemption.
+func (a *Account) give(bytes int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.memory -= bytes
+	if a.exempt && a.memory <= allowance {
+		a.exempt = false
+		<-a.intake.exemption
+	}
+	a.intake.cfg.Pool.Give(bytes)
+}
+
+// await waits until the pool has room for so many bytes or the connection gets the exemption, and then counts them. Meanwhile it
+// calls spooled once per diskRetry, which tries the disk again. It returns false, having counted nothing, if spooled succeeds or
+// the connection ends.
+func (a *Account) await(bytes int64, spooled func() bool) (taken bool) {
+	granted := make(chan struct{})
+	ticket := a.intake.cfg.Pool.Enqueue(bytes, "connection "+a.from.Name(), func() { close(granted) })
+	exempt := false
+	select {
+	case a.intake.exemption <- struct{}{}:
+		exempt, taken = true, true
+	default:
+		a.from.Waits(true)
+		defer a.from.Waits(false)
+	}
+	for done := false; !taken && !done; {
+		select {
+		case <-granted:
+			taken = true
+		case a.intake.exemption <- struct{}{}:
+			exempt, taken = true, true
+		case <-time.After(diskRetry):
+			done = spooled()
+		case <-a.ctx.Done():
+			done = true
+		}
+	}
+	if !taken {
+		if !ticket.Cancel() {
+			a.intake.cfg.Pool.Give(bytes)
+		}
+		return false
+	}
+	ticket.Force()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.memory, a.exempt = a.memory+bytes, a.exempt || exempt
+	return true
+}

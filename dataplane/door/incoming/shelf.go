@@ -1,0 +1,113 @@
+package incoming
+
+import "warren/dataplane/base/files/spool"
+
+const (
+	// A shelf keeps shelfAllowance bytes in memory in any case, as long as all those of its connection have no more than
+	// allowanceWithoutDisk. So small transactions never meet the disk.
+	shelfAllowance = 16 << 10
+	// overdraft is how many times its limit the pool may hold for shelves while the spool takes nothing.
+	overdraft = 3
+)
+
+// Shelf counts the complete messages that wait for a commit, and keeps in the spool those that its owner puts there. It
+// never waits for room, since only commits give that back. One goroutine at a time uses it, and ends it with Free.
+type Shelf struct {
+	account *Account
+	memory  int64
+	spooled [][]spool.Extent
+}
+
+// Shelf makes an empty shelf.
+func (a *Account) Shelf() Shelf { return Shelf{account: a} }
+
+// Count adds bytes to the memory that the shelf's owner holds, or subtracts them if they are negative. The pool counts them even
+// if it is full.
+func (s *Shelf) Count(bytes int64) {
+	s.memory += bytes
+	s.account.shelved.Add(bytes)
+	if pool := s.account.intake.cfg.Pool; bytes > 0 {
+		pool.Add(bytes)
+	} else {
+		pool.Give(-bytes)
+	}
+}
+
+// Crowded reports whether the owner should put its messages into the spool. A transaction may stay open for ever, so
+// shelves leave half of the pool to the bodies that are still coming.
+func (s *Shelf) Crowded() bool {
+	pool := s.account.intake.cfg.Pool
+	return pool.Used() > pool.Limit()/2 && (s.memory > shelfAllowance || s.account.shelved.Load() > allowanceWithoutDisk)
+}
+
+// Overdrawn reports whether the pool is so far beyond its limit, and this connection holds so much, that the transaction has to be
+// refused if the spool takes nothing.
+func (s *Shelf) Overdrawn() bool {
+	pool := s.account.intake.cfg.Pool
+	return pool.Used()/overdraft > pool.Limit() && s.account.shelved.Load() > allowanceWithoutDisk
+}
+
+// HasDisk reports whether a Put of so many bytes is worth trying.
+func (s *Shelf) HasDisk(bytes int64) bool { return s.account.intake.cfg.Spool.HasRoom(bytes) }
+
+// Put writes a record of several parts to the spool, and reports whether that has taken it.
+func (s *Shelf) Put(parts ...[]byte) bool {
+	record := make([]spool.Extent, 0, len(parts))
+	for _, part := range parts {
+		e, err := s.account.intake.cfg.Spool.Put(part)
+		if err != nil {
+			s.free(record)
+			return false
+		}
+		record = append(record, e)
+	}
+	s.spooled = append(s.spooled, record)
+	return true
+}
+
+// Spooled reports whether the shelf has a record in the spool.
+func (s *Shelf) Spooled() bool { return len(s.spooled) > 0 }
+
+// Take reads the oldest record back and removes it from the spool. If admit refuses the record's size, Take returns that error and
+// keeps the record. As for a Body, the node reads one record at a time, and measures its memory first.
+func (s *Shelf) Take(admit func(bytes int64) error) (parts [][]byte, err error) {
+	in, record := s.account.intake, s.spooled[0]
+	in.loading <- struct{}{}
+	defer func() { <-in.loading }()
+	if in.cfg.Measure != nil {
+		in.cfg.Measure()
+	}
+	var size int64
+	for _, e := range record {
+		size += e.Size()
+	}
+	if err := admit(size); err != nil {
+		return nil, err
+	}
+	for _, e := range record {
+		part, err := e.Read(0, make([]byte, e.Size()))
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, part)
+	}
+	s.free(record)
+	s.spooled = s.spooled[1:]
+	return parts, nil
+}
+
+// free gives the disk space of one record back.
+func (s *Shelf) free(record []spool.Extent) {
+	for _, e := range record {
+		s.account.intake.cfg.Spool.Free(e)
+	}
+}
+
+// Free drops the shelf's records, and gives its memory back to the pool.
+func (s *Shelf) Free() {
+	for _, record := range s.spooled {
+		s.free(record)
+	}
+	s.spooled = nil
+	s.Count(-s.memory)
+}

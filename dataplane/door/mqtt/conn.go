@@ -1,0 +1,271 @@
+package mqtt
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+)
+
+const (
+	// readSize is small, since most devices are idle. A larger packet is read straight into its own memory.
+	readSize = 1024
+	// smallPacket is up to which size a packet gets its memory before it has come.
+	smallPacket = 4096
+	// maxControl bounds every packet but PUBLISH and CONNECT, in bytes.
+	maxControl = 256 << 10
+)
+
+// Attach implements door.Protocol.
+func (cfg *Config) Attach(client *door.Client) door.Conn {
+	c := &conn{cfg: cfg, client: client, ctx: client.Context, version: packet.V311}
+	c.out.conn, c.out.changed, c.out.paused = c, make(chan struct{}, 1), true
+	client.Held.OnStall(c.out.park)
+	return c
+}
+
+// conn is one connection.
+type conn struct {
+	cfg    *Config
+	client *door.Client
+	ctx    context.Context
+	out    outbox
+
+	// These do not change after the login.
+	version  packet.Version
+	id       string
+	bridge   bool // its subscriptions have No Local and Retain As Published
+	maxSize  int  // of a packet that the client takes
+	channel  *door.Channel
+	device   door.Device
+	settings door.Table // for operators
+
+	// Of the reader.
+	in      *bufio.Reader
+	session session
+	will    *will
+	silence time.Duration // after which the client counts as gone; 0: never
+	aliases map[uint16]string
+	// received has the checksum of each message with QoS 2 that the client has not released, by its identifier.
+	received map[uint16]uint32
+
+	// Of the writer.
+	ownAliases map[string]uint16
+
+	// calls is held by whoever calls the channel.
+	calls    sync.Mutex
+	released bool
+
+	mu        sync.Mutex
+	open      bool // its CONNECT is accepted
+	takenOver bool
+	failure   *packet.Error
+	timer     *time.Timer // ends a takeover, or the wait for a client that does not leave
+
+	cancelLimit context.CancelFunc // of the login; only the reader uses it
+}
+
+// Serve implements door.Conn.
+func (c *conn) Serve() {
+	if err := aside(c.client.Handshake); err != nil {
+		c.logRefusal(err)
+		return
+	}
+	c.limitLogin()
+	defer c.endLoginLimit()
+	c.finish(c.read())
+}
+
+// read carries out packets until the connection ends.
+func (c *conn) read() error {
+	c.in = bufio.NewReaderSize(c, readSize)
+	for c.ctx.Err() == nil {
+		head, err := packet.ReadHead(c.in)
+		if err != nil {
+			return err
+		}
+		body, err := c.readBody(c.in, head)
+		if err != nil {
+			return err
+		}
+		if err := c.take(head, body); err != nil {
+			return err
+		}
+	}
+	return door.ErrGone
+}
+
+// take carries out a packet. A device may send nothing but its CONNECT and SUBSCRIBE for days.
+func (c *conn) take(head packet.Head, body []byte) error {
+	switch head.Type {
+	case packet.Connect:
+		return aside(func() error { return c.carryOut(head, body) })
+	case packet.Subscribe:
+		p, err := packet.Decode(head, body, c.version)
+		if err != nil {
+			return err
+		}
+		defer c.announce(p.Filters)()
+		return aside(func() error { return c.handle(&p) })
+	}
+	return c.carryOut(head, body)
+}
+
+// aside runs f on another stack, and waits for it. The reader would keep the deepest stack that it has ever needed.
+func aside(f func() error) (err error) {
+	var running sync.WaitGroup
+	running.Go(func() { err = f() })
+	running.Wait()
+	return err
+}
+
+func (c *conn) carryOut(head packet.Head, body []byte) error {
+	p, err := packet.Decode(head, body, c.version)
+	switch {
+	case head.Type == packet.Connect:
+		return c.connect(&p, err)
+	case err != nil:
+		return err
+	}
+	if err := c.handle(&p); err != nil {
+		return err
+	}
+	c.unmarkIfPaid()
+	return nil
+}
+
+// checkHead refuses a packet before its body is read.
+func (c *conn) checkHead(h packet.Head) error {
+	limit, setting := min(c.cfg.MaxPacket, maxControl), "the limit of such packets"
+	switch first := c.channel == nil; {
+	case first != (h.Type == packet.Connect):
+		return packet.Errorf(packet.ProtocolError, "the client has sent %v; the first packet, and only that, must be CONNECT", h.Type)
+	case first:
+		limit, setting = c.cfg.MaxConnect, "mqtt.max_packet_size_unauthenticated"
+	case h.Type == packet.Publish:
+		limit, setting = c.maxPacket(), "mqtt.max_packet_size_authenticated or max_message_size"
+	}
+	if h.Whole() > limit {
+		return packet.Errorf(packet.TooLarge, "%v has %d bytes, more than %s allows (%d)", h.Type, h.Whole(), setting, limit)
+	}
+	return nil
+}
+
+// maxPacket is the size of the largest packet that the client may send.
+func (c *conn) maxPacket() int {
+	const around = packet.MaxProperties + 1024 // what a PUBLISH has besides its payload
+	return int(min(int64(c.cfg.MaxPacket), c.client.Limits().MaxMessageSize+around))
+}
+
+func (c *conn) readBody(in io.Reader, h packet.Head) (body []byte, err error) {
+	if err := c.checkHead(h); err != nil {
+		return nil, err
+	}
+	if h.Type == packet.Publish {
+		if err := c.client.AwaitAdmission(); err != nil {
+			return nil, err
+		}
+	}
+	if h.Size <= smallPacket {
+		body = make([]byte, h.Size)
+		_, err = io.ReadFull(in, body)
+		return body, err
+	}
+	if h.Type != packet.Publish { // it must not wait for an alarm
+		var b bytes.Buffer
+		_, err = io.CopyN(&b, in, int64(h.Size))
+		return b.Bytes(), err
+	}
+	return c.client.Bodies.Read(in, int64(h.Size))
+}
+
+// Read feeds the reader's buffer. It limits the wait for the client, but not the time in which the reader is held back.
+func (c *conn) Read(b []byte) (int, error) {
+	c.flush()
+	c.mu.Lock()
+	silence := c.silence
+	if c.takenOver {
+		silence = lastWords
+	}
+	if silence > 0 {
+		_ = c.client.Socket.SetReadDeadline(time.Now().Add(silence)) // a socket that is closed fails the read
+	}
+	c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return 0, door.ErrGone
+	}
+	return c.client.Read(b)
+}
+
+func (c *conn) handle(p *packet.Packet) error {
+	if err := c.await((*outbox).hasRoom); err != nil {
+		return err
+	}
+	if err := c.completeClaim(p); err != nil {
+		return err
+	}
+	switch p.Type {
+	case packet.Publish:
+		return c.publish(p)
+	case packet.PubRel:
+		c.release(p.ID)
+	case packet.PubAck, packet.PubRec, packet.PubComp:
+		c.settle(c.out.answered(p))
+	case packet.Subscribe:
+		return c.subscribe(p)
+	case packet.Unsubscribe:
+		return c.unsubscribe(p)
+	case packet.PingReq:
+		c.rememberSession()
+		c.out.send(&packet.Packet{Type: packet.PingResp})
+	case packet.Disconnect:
+		return c.disconnect(p)
+	default:
+		return packet.Errorf(packet.ProtocolError, "a client must not send %v here", p.Type)
+	}
+	return nil
+}
+
+// call calls the channel, unless that is closed.
+func (c *conn) call(f func(*door.Channel) error) error {
+	c.calls.Lock()
+	defer c.calls.Unlock()
+	if c.released || c.channel == nil {
+		return door.ErrGone
+	}
+	return f(c.channel)
+}
+
+// ask is call for what waits for the broker.
+func (c *conn) ask(f func(*door.Channel) error) error {
+	c.flush()
+	return c.call(f)
+}
+
+func (c *conn) flush() {
+	_ = c.call(func(ch *door.Channel) error { // a closed channel has nothing to flush
+		ch.Flush()
+		return nil
+	})
+}
+
+// await holds the reader until ok, which is asked under the outbox's lock whenever something has changed.
+func (c *conn) await(ok func(*outbox) bool) error {
+	for !c.out.is(ok) {
+		c.flush()
+		select {
+		case <-c.out.changed:
+		case <-c.ctx.Done():
+			return door.ErrGone
+		}
+	}
+	return nil
+}
+
+// Blocked implements door.Conn. MQTT has no packet for it. What came before the wait must not wait, too.
+func (c *conn) Blocked(string) { c.flush() }

@@ -1,0 +1,198 @@
+package mqtt
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"log/slog"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+)
+
+const (
+	// A connection that is taken over is read for as long as packets come within lastWords, but at most for lastWordsInAll. A client
+	// that reconnects at once may have sent messages and a DISCONNECT that the node has not read yet.
+	lastWords      = 20 * time.Millisecond
+	lastWordsInAll = 500 * time.Millisecond
+	// linger is how long a connection that has ended waits for its client to take the last packets.
+	linger = time.Second
+)
+
+// errDisconnect: the client has sent DISCONNECT.
+var errDisconnect = errors.New("closed by the client")
+
+var errTakenOver = packet.Errorf(packet.TakenOver, "another connection has this client identifier now")
+
+func (c *conn) disconnect(p *packet.Packet) error {
+	if asked, changes := p.Properties.Find(packet.SessionExpiry); changes {
+		if err := c.changeExpiry(min(asked.Number, c.cfg.MaxSessionExpiry)); err != nil {
+			return err
+		}
+	}
+	if p.Reason == packet.Success {
+		c.dropWill()
+	}
+	return errDisconnect
+}
+
+// after replaces the connection's timer. The caller holds mu.
+func (c *conn) after(wait time.Duration, f func()) {
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	c.timer = time.AfterFunc(wait, f)
+}
+
+// takeOver is door.DeviceSink.TakenOver.
+func (c *conn) takeOver() {
+	c.mu.Lock()
+	open, begun := c.open, c.takenOver || c.failure != nil
+	c.takenOver = true
+	if open && !begun {
+		c.after(lastWordsInAll, func() { c.end(errTakenOver) })
+		_ = c.client.Socket.SetReadDeadline(time.Now().Add(lastWords)) // a socket that is closed fails the read
+	}
+	c.mu.Unlock()
+	if !open {
+		c.end(errTakenOver)
+	}
+}
+
+// Fail implements door.Conn.
+func (c *conn) Fail(e *door.Error) { c.end(c.reasonOf(e)) }
+
+// Closing implements door.Conn.
+func (c *conn) Closing() bool { return c.failed() != nil }
+
+func (c *conn) failed() *packet.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failure
+}
+
+// reasonOf translates an error of the broker.
+func (c *conn) reasonOf(err error) *packet.Error {
+	if own := (*packet.Error)(nil); errors.As(err, &own) {
+		return own
+	}
+	e, internal := door.AsError(err)
+	reason := packet.BrokerError
+	switch {
+	case internal:
+		return packet.Errorf(packet.Unspecified, "%v", err)
+	case e.Kind == door.Overloaded && !c.isOpen(): // before version 5, a quota would read as "not authorized"
+		reason = packet.Unavailable
+	case e.Kind == door.LimitReached || e.Kind == door.Overloaded:
+		reason = packet.QuotaExceeded
+	case e.Kind == door.NoSuchVHost:
+		reason = packet.BadCredentials
+	case e.Code == door.AccessRefused || e.Code == door.NotAllowed:
+		reason = packet.NotAuthorized
+	case e.Code == door.ConnectionForced && c.client.Leaving():
+		reason = packet.ShuttingDown
+	case e.Code == door.ConnectionForced:
+		reason = packet.AdministrativeAction
+	}
+	return packet.Errorf(reason, "%v", e)
+}
+
+func (c *conn) isOpen() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open
+}
+
+// end tells the client why the connection ends, and wakes the reader. The first failure counts.
+func (c *conn) end(failure *packet.Error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.failure != nil {
+		return
+	}
+	c.failure = failure
+	c.after(linger, c.client.Cut)
+	c.client.Cancel()
+	c.out.close(failure)
+}
+
+// hungUp stands for the failure of a connection that the client has ended.
+var hungUp = packet.Errorf(packet.Success, "the client has ended the connection")
+
+// failureOf says why the reader has ended.
+func (c *conn) failureOf(err error) *packet.Error {
+	var (
+		timeout interface{ Timeout() bool }
+		own     *packet.Error
+		broker  *door.Error
+	)
+	c.mu.Lock()
+	open, takenOver := c.open, c.takenOver
+	c.mu.Unlock()
+	switch {
+	case errors.As(err, &own) || errors.As(err, &broker):
+		return c.reasonOf(err)
+	case errors.Is(err, errDisconnect):
+		return hungUp
+	case takenOver:
+		return errTakenOver
+	case !open && c.client.Session != nil:
+		return packet.Errorf(packet.Unavailable, "the session cannot be opened at present: %v", err)
+	case errors.As(err, &timeout) && timeout.Timeout() && c.silence > 0:
+		return packet.Errorf(packet.KeepAliveTimeout, "the client has sent nothing for %v", c.silence)
+	}
+	return hungUp
+}
+
+// finish ends the connection after the reader's error.
+func (c *conn) finish(err error) {
+	c.end(c.failureOf(err))
+	if c.client.Session != nil {
+		c.endSession()
+	}
+	c.client.ReturnTicket()
+	c.logEnd(err)
+	c.out.writing.Wait()
+	c.out.discard()
+	// Unread bytes would reset the connection, and that could destroy what was sent last.
+	if c.failed() != hungUp && c.client.Socket.SetReadDeadline(time.Time{}) == nil {
+		_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.timer.Stop()
+}
+
+func (c *conn) logEnd(err error) {
+	failure := c.failed()
+	forced := failure.Reason == packet.TakenOver || failure.Reason == packet.ShuttingDown || failure.Reason == packet.AdministrativeAction
+	switch {
+	case !c.open && failure == hungUp:
+		c.logRefusal(err)
+	case !c.open:
+		c.logRefusal(failure)
+	case errors.Is(err, errDisconnect):
+		c.client.LogEnd(nil, nil)
+	case failure == hungUp:
+		c.client.LogEnd(nil, cmp.Or(err, door.ErrGone))
+	case forced:
+		c.client.Note("connection closed by the server", "client_id", c.id, "reason", failure.Text)
+	default:
+		c.client.Log.Warn("connection closed by the server", "client_id", c.id, "error", failure)
+	}
+}
+
+func (c *conn) logRefusal(err error) {
+	level := slog.LevelWarn
+	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // a health check that only connects, every few seconds
+		level = slog.LevelDebug
+	}
+	c.client.Log.Log(c.ctx, level, "handshake failed", "protocol", c.protocol(), "client_id", c.id[:min(len(c.id), maxKey)], "error", err)
+}
+
+// abandon ends a connection that cannot be written to.
+func (c *conn) abandon() {
+	c.end(hungUp)
+	c.client.Cut()
+}

@@ -1,0 +1,305 @@
+package mqtt
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/deque"
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/message"
+)
+
+const (
+	// maxControlBytes is how much of answers a client may leave unread before its next packet waits.
+	maxControlBytes = 256 << 10
+	// maxStoring is how many of a client's packets may wait for the device's memory before its next one waits.
+	maxStoring = 2 * receiveMaximum
+
+	// A subscriber without a queue loses messages beyond Config.MailboxLimit once a write to it has taken stalledAfter, and beyond
+	// these limits in any case.
+	stalledAfter    = 200 * time.Millisecond
+	maxMailbox      = 10_000
+	maxMailboxBytes = 16 << 20
+)
+
+// outbox gathers what the client is to be told, from the reader and from the broker, so nothing here blocks. The messages of queues
+// are bounded by their consumers' windows.
+type outbox struct {
+	conn    *conn
+	changed chan struct{} // to the reader
+	writing sync.WaitGroup
+
+	mu           sync.Mutex
+	phase        phase
+	paused       bool // no messages are sent
+	running      bool // the writer
+	writingSince time.Time
+	control      []byte // all packets but PUBLISH, which overtake those
+	storing      int
+	answers      answers
+
+	window, aliases int // that the client takes
+	subscriptions   subscriptions
+	sources         map[string]*source
+	retained        []retainedRun
+	mailbox         deque.Deque[arrival] // messages that need no acknowledgement
+	mailboxBytes    int
+	dropped         int64
+	arrivals        deque.Deque[arrival] // the others
+	unsettled       door.Deliveries
+	deliveries      uint64
+	ready           deque.Deque[prepared]
+	missing         *outgoing.Parked // is next, and has to be loaded
+	loaded          loading
+	flights         flights
+	settlements     []settlement // for the writer to pass on
+}
+
+// phase is how far the connection is.
+type phase uint8
+
+const (
+	greeting   phase = iota // the client has not shown that it speaks MQTT
+	connecting              // it waits for its CONNACK
+	connected
+	closing // the writer has yet to send the last packets
+	closed
+)
+
+// arrival is a message that waits for its turn.
+type arrival struct {
+	held
+	from        *source // nil: the device has offered it
+	delivery    uint64  // its tag in outbox.unsettled; 0: none
+	position    uint64  // in its queue
+	redelivered bool
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// is asks one of the following under the lock.
+func (o *outbox) is(ok func(*outbox) bool) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return ok(o)
+}
+
+func (o *outbox) hasRoom() bool  { return len(o.control) <= maxControlBytes && o.storing <= maxStoring }
+func (o *outbox) hidesOwn() bool { return o.subscriptions.noLocal > 0 }
+
+// change runs f under the lock, and has the writer look at what follows.
+func (o *outbox) change(f func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	f()
+	o.wake()
+}
+
+// wake starts the writer if it has something to do. It needs the lock.
+func (o *outbox) wake() {
+	if !o.running && o.phase != closed && o.hasWork() {
+		o.running = true
+		o.writing.Go(o.conn.write)
+	}
+}
+
+// push needs the lock. A packet that is too large for the client loses its properties, as the standard wants.
+func (o *outbox) push(p *packet.Packet) {
+	if o.phase >= closing {
+		return
+	}
+	before := len(o.control)
+	o.control = packet.Append(o.control, p, o.conn.version)
+	if len(o.control)-before > o.conn.maxSize && len(p.Properties) > 0 {
+		p.Properties = nil
+		o.control = packet.Append(o.control[:before], p, o.conn.version)
+	}
+}
+
+func (o *outbox) send(p *packet.Packet) { o.change(func() { o.push(p) }) }
+
+// sendWhenStored returns what the device calls when it has stored a change. Without that change the session cannot go on.
+func (o *outbox) sendWhenStored(p *packet.Packet) func(ok bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.whenStored(func() { o.push(p) })
+}
+
+// whenStored is sendWhenStored for any step, which runs under the lock. It needs the lock.
+func (o *outbox) whenStored(then func()) func(ok bool) {
+	o.storing++
+	return func(ok bool) {
+		if !ok {
+			o.conn.end(packet.Errorf(packet.BrokerError, "the state of QoS 2 cannot be stored at present; 'warren doctor' says why"))
+			return
+		}
+		o.change(func() {
+			o.storing--
+			then()
+			signal(o.changed)
+		})
+	}
+}
+
+// expectConnAck says that a refusal is to be told from now on.
+func (o *outbox) expectConnAck() {
+	o.change(func() { o.phase = max(o.phase, connecting) })
+}
+
+func (o *outbox) limit(window, aliases int) {
+	o.change(func() { o.window, o.aliases = window, aliases })
+}
+
+func (o *outbox) prefetch() uint16 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return uint16(o.window)
+}
+
+// accept sends the CONNACK, and then whatever the session has.
+func (o *outbox) accept(connAck *packet.Packet) {
+	o.change(func() {
+		o.push(connAck)
+		o.phase, o.paused = max(o.phase, connected), false
+		o.releaseAgain()
+	})
+}
+
+// close has the writer tell why the connection ends, as far as the client's version can be told, and hang up.
+func (o *outbox) close(failure *packet.Error) {
+	why := packet.Properties{{ID: packet.ReasonString, Text: reasonText(failure.Text)}}
+	o.change(func() {
+		switch {
+		case failure == hungUp:
+		case o.phase == connecting:
+			o.push(&packet.Packet{Type: packet.ConnAck, Reason: connAckReason(failure.Reason), Properties: why})
+		case o.phase == connected && o.conn.version == packet.V5:
+			o.push(&packet.Packet{Type: packet.Disconnect, Reason: disconnectReason(failure.Reason), Properties: why})
+		}
+		o.phase = max(o.phase, closing)
+	})
+}
+
+func (o *outbox) pause() { o.change(func() { o.paused = true }) }
+
+// subscribed ends a pause with a SUBACK. The retained messages of the subscriptions come before all others.
+func (o *outbox) subscribed(subAck *packet.Packet, retained []retainedRun) {
+	o.change(func() {
+		o.push(subAck)
+		for _, run := range retained {
+			o.dropRetained(run.subscription.name())
+			if !run.last || len(run.page) > 0 {
+				o.retained = append(o.retained, run)
+			}
+		}
+		o.paused = false
+	})
+}
+
+// subscription is nil if the session has none of that name; count is how many it has.
+func (o *outbox) subscription(name string) (s *subscription, count int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.subscriptions.byName[name], len(o.subscriptions.byName)
+}
+
+func (o *outbox) put(s *subscription) { o.change(func() { o.subscriptions.put(s) }) }
+
+func (o *outbox) remove(s *subscription) {
+	o.change(func() {
+		o.subscriptions.remove(s.name())
+		o.dropRetained(s.name())
+	})
+}
+
+// expect takes the deliveries of a source from now on, until forget.
+func (o *outbox) expect(from *source) {
+	o.change(func() {
+		if o.sources == nil {
+			o.sources = map[string]*source{}
+		}
+		o.sources[from.queue] = from
+	})
+}
+
+func (o *outbox) forget(from *source) { o.change(func() { delete(o.sources, from.queue) }) }
+
+func (o *outbox) consumers() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.sources)
+}
+
+// groups are the queues of the session's shared subscriptions.
+func (o *outbox) groups() (queues []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for queue, from := range o.sources {
+		if !from.own {
+			queues = append(queues, queue)
+		}
+	}
+	slices.Sort(queues)
+	return queues
+}
+
+// Deliver implements door.Sink.
+func (o *outbox) Deliver(ds []door.Delivery) {
+	messages := make([]message.Message, len(ds))
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var arrived outgoing.Tally
+	for i := range ds {
+		messages[i] = ds[i].Message
+		a := arrival{held: held{message: &messages[i]}, from: o.sources[ds[i].ConsumerTag], position: ds[i].Position, redelivered: ds[i].Redelivered}
+		switch {
+		case a.from == nil || o.phase == closed:
+			continue
+		case a.from.qos == 0:
+			o.post(a)
+		default:
+			o.deliveries++
+			a.delivery = o.deliveries
+			o.unsettled.Add(a.delivery, ds[i].Token)
+			o.arrivals.Push(a)
+		}
+		a.count(&arrived)
+	}
+	o.conn.client.Held.Hold(&arrived)
+	o.wake()
+}
+
+// post needs the lock.
+func (o *outbox) post(a arrival) {
+	o.mailbox.Push(a)
+	o.mailboxBytes += a.bytes()
+}
+
+// Offer implements door.DeviceSink.
+func (o *outbox) Offer(s *outgoing.Shared) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	soft := o.conn.cfg.MailboxLimit
+	stalled := soft > 0 && o.mailbox.Len() >= soft && !o.writingSince.IsZero() && time.Since(o.writingSince) > stalledAfter
+	switch {
+	case o.phase >= closing:
+	case stalled || o.mailbox.Len() >= max(maxMailbox, soft) || o.mailboxBytes >= maxMailboxBytes:
+		o.dropped++
+		o.conn.device.Count(0, 1)
+	default:
+		s.Retain()
+		o.post(arrival{held: held{message: &s.Message, shared: s}})
+		var offered outgoing.Tally
+		offered.AddShared(s)
+		o.conn.client.Held.Hold(&offered)
+		o.wake()
+	}
+}

@@ -1,0 +1,137 @@
+package mqtt
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/outgoing"
+)
+
+// Retained messages pass through no queue that could deliver them again. So a lasting session has marks that name the
+// subscriptions whose retained messages its client has not acknowledged (docs/design/mqtt.md, Retained messages that are owed).
+
+// keysPerMark keeps a mark well within the limit of a binding's arguments.
+const keysPerMark = 128
+
+// owedKeys are the keys of the subscriptions that a binding marks; nil if it is no such mark.
+func owedKeys(b door.Binding) (keys []string) {
+	all, _ := b.Arguments[argumentRetained].([]any)
+	for _, one := range all {
+		if key, isText := one.(string); isText && b.RoutingKey == sharedMark {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// needsAnswers reports whether the run may have a message with QoS 1 or 2.
+func (r *retainedRun) needsAnswers() bool {
+	return r.subscription.qos > 0 && (!r.last || slices.ContainsFunc(r.page, func(p *outgoing.Parked) bool {
+		shared := p.Get()
+		if shared == nil {
+			return true
+		}
+		defer shared.Release()
+		return new(extras).qos(&shared.Message) > 0
+	}))
+}
+
+func owedBy(runs []retainedRun) map[string]bool {
+	keys := map[string]bool{}
+	for i := range runs {
+		if runs[i].needsAnswers() {
+			keys[runs[i].subscription.key] = true
+		}
+	}
+	return keys
+}
+
+// owed takes the lock, and returns the keys of the subscriptions whose retained messages are not all acknowledged.
+func (o *outbox) owed() map[string]bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	keys := owedBy(o.retained)
+	for _, key := range o.flights.retained {
+		keys[key] = true
+	}
+	return keys
+}
+
+func (o *outbox) owesNothing() bool { return len(o.retained) == 0 && len(o.flights.retained) == 0 }
+
+// markOwed adds marks for the keys that have none, which it leaves in the set.
+func (c *conn) markOwed(ctx context.Context, keys map[string]bool) error {
+	s := &c.session
+	if len(keys) == 0 || s.expiry == 0 || s.queues[1] == nil || !c.device.RoutesByTopic(c.cfg.Exchange) {
+		return nil
+	}
+	for _, mark := range s.owed {
+		for _, key := range owedKeys(mark) {
+			delete(keys, key)
+		}
+	}
+	for some := range slices.Chunk(slices.Sorted(maps.Keys(keys)), keysPerMark) {
+		var list []any
+		for _, key := range some {
+			list = append(list, key)
+		}
+		mark := door.Binding{
+			Source: c.cfg.Exchange, Destination: s.queues[1].queue, RoutingKey: sharedMark, Arguments: door.Table{argumentRetained: list},
+		}
+		if err := c.device.Mark(ctx, mark, true); err != nil {
+			return err
+		}
+		s.owed = append(s.owed, mark)
+	}
+	return nil
+}
+
+// updateOwed makes the marks name exactly what is owed. The outdated ones go last, so that a crash loses nothing.
+func (c *conn) updateOwed() {
+	keys := c.out.owed()
+	var outdated []door.Binding
+	c.session.owed = slices.DeleteFunc(c.session.owed, func(mark door.Binding) bool {
+		paid := slices.ContainsFunc(owedKeys(mark), func(key string) bool { return !keys[key] })
+		if paid {
+			outdated = append(outdated, mark)
+		}
+		return paid
+	})
+	ctx, cancel := c.lastSteps()
+	defer cancel()
+	err := c.markOwed(ctx, keys)
+	for _, mark := range outdated {
+		if err == nil {
+			err = c.device.Mark(ctx, mark, false)
+		}
+	}
+	if err != nil {
+		c.client.Log.Info("session cannot note which retained messages were acknowledged", "client_id", c.id, "reason", err)
+	}
+}
+
+// unmarkIfPaid follows each packet.
+func (c *conn) unmarkIfPaid() {
+	if len(c.session.owed) == 0 || !c.out.is((*outbox).owesNothing) {
+		return
+	}
+	c.flush()
+	_ = aside(func() error { c.updateOwed(); return nil })
+}
+
+// resumeOwed has the marked subscriptions get their retained messages again, before all others.
+func (c *conn) resumeOwed() {
+	o := &c.out
+	for _, mark := range c.session.owed {
+		for _, key := range owedKeys(mark) {
+			if s, _ := o.subscription(key); s != nil {
+				o.change(func() {
+					o.dropRetained(key)
+					o.retained = append(o.retained, retainedRun{subscription: s})
+				})
+			}
+		}
+	}
+}

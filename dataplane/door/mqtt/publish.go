@@ -1,0 +1,199 @@
+package mqtt
+
+import (
+	"hash/crc32"
+	"strings"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+)
+
+// receiveMaximum is how many of a client's messages with QoS 1 or 2 may be unanswered. Beyond it the client is not read.
+const receiveMaximum = 1024
+
+func (c *conn) publish(p *packet.Packet) error {
+	key, err := c.keyOfPublish(p)
+	if err != nil {
+		return err
+	}
+	c.rememberSession()
+	if p.QoS > 0 {
+		if err := c.await((*outbox).mayPublish); err != nil {
+			return err
+		}
+	}
+	if p.QoS == 2 {
+		sum := checksum(key, p.Payload)
+		if earlier, open := c.received[p.ID]; open && p.Dup && earlier == sum && !c.out.wasRefused(p.ID) {
+			c.out.repeatAnswer(p.ID)
+			return nil
+		}
+		if err := c.noteReceived(p.ID, sum); err != nil {
+			return err
+		}
+	}
+	c.device.AwaitSubscribers(c.ctx, key)
+	// Only a session that can be resumed needs the message to wait for its PUBREL.
+	held := p.QoS == 2 && c.session.lasting
+	accepted, err := c.acceptMessage(p, key, held)
+	if err != nil {
+		return err
+	}
+	var seq uint64
+	if p.QoS > 0 {
+		seq = c.out.expectConfirm(p, held)
+	}
+	var wait <-chan struct{}
+	err = c.call(func(ch *door.Channel) (err error) {
+		wait, err = ch.Publish(&accepted, seq)
+		return err
+	})
+	if err != nil {
+		return c.reasonOf(err)
+	}
+	if held {
+		c.out.hold(hold{id: p.ID, seq: seq, message: accepted.Message()}, false)
+	}
+	return c.awaitRoom(wait)
+}
+
+func (c *conn) awaitRoom(wait <-chan struct{}) error {
+	if wait == nil {
+		return nil
+	}
+	c.flush()
+	select {
+	case <-wait:
+		return nil
+	case <-c.ctx.Done():
+		return door.ErrGone
+	}
+}
+
+// keyOfPublish is the routing key of a PUBLISH, which may have a topic alias.
+func (c *conn) keyOfPublish(p *packet.Packet) (string, error) {
+	property, aliased := p.Properties.Find(packet.TopicAlias)
+	alias := uint16(property.Number)
+	switch {
+	case !aliased:
+		return c.cfg.publishKey(p.Topic)
+	case alias == 0 || alias > c.cfg.TopicAliases:
+		return "", packet.Errorf(packet.InvalidAlias, "the topic alias %d is not from 1 to mqtt.topic_alias_maximum, %d", alias, c.cfg.TopicAliases)
+	case p.Topic == "" && c.aliases[alias] == "":
+		return "", packet.Errorf(packet.ProtocolError, "the topic alias %d has no topic yet", alias)
+	case p.Topic == "":
+		return c.aliases[alias], nil
+	}
+	key, err := c.cfg.publishKey(p.Topic)
+	if c.aliases == nil {
+		c.aliases = map[uint16]string{}
+	}
+	c.aliases[alias] = key
+	return key, err
+}
+
+// acceptMessage has the door check a PUBLISH or a will. A deferred one reaches its queues from the device's memory.
+func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accepted door.Accepted, err error) {
+	if err := c.client.CheckSize(uint64(len(p.Payload))); err != nil {
+		return accepted, packet.Errorf(packet.TooLarge, "%v", err)
+	}
+	var e extras
+	if c.out.is((*outbox).hidesOwn) {
+		e.publisher = c.id
+	}
+	publish, claims, err := c.cfg.publishOf(p, key, e)
+	if err != nil {
+		return accepted, c.reasonOf(err)
+	}
+	publish.Deferred, publish.Mandatory, publish.Retain = deferred, p.QoS > 0, c.retains(p, key)
+	err = c.call(func(ch *door.Channel) (err error) {
+		if err := mayShow(ch, publish); err != nil {
+			return err
+		}
+		if accepted, err = ch.Accept(publish, claims); err != nil || !publish.Retain {
+			return err
+		}
+		return ch.Check(&accepted) // a user who may not publish it must not cause a table
+	})
+	if err == nil && publish.Retain {
+		err = c.device.ProvideRetained(c.ctx)
+	}
+	if err != nil {
+		return accepted, c.reasonOf(err)
+	}
+	return accepted, nil
+}
+
+// mayShow refuses a message that subscribers would get under a topic which its publisher may not write.
+func mayShow(ch *door.Channel, p door.Publish) error {
+	if isTopic(p.Message.RoutingKey) {
+		return nil
+	}
+	p.Message.RoutingKey = asTopic(p.Message.RoutingKey)
+	shown, err := ch.Accept(p, door.Claims{})
+	if err != nil {
+		return err
+	}
+	return ch.Check(&shown)
+}
+
+// retains is false for a key that no row can have.
+func (c *conn) retains(p *packet.Packet, key string) bool {
+	return p.Retain && (!c.cfg.RetainsNothing || len(p.Payload) == 0) && key != "" && !strings.Contains(key, "\x00")
+}
+
+// checksum tells a repeated message from another one that has its identifier.
+func checksum(key string, payload []byte) uint32 {
+	return crc32.Update(crc32.ChecksumIEEE([]byte(key+"\x00")), crc32.IEEETable, payload)
+}
+
+// releaseEarlier stands in for the PUBREL of a client that has gone on to its next message with the same identifier.
+func (c *conn) releaseEarlier(id uint16) error {
+	if _, open := c.received[id]; !open {
+		return nil
+	}
+	// A refusal of the earlier message goes by its identifier, so it must not come after the new one.
+	if err := c.await((*outbox).allAnswered); err != nil {
+		return err
+	}
+	delete(c.received, id)
+	if c.session.lasting && !c.out.wasRefused(id) {
+		c.flush()
+		c.device.Release(id, nil)
+	}
+	return nil
+}
+
+// noteReceived refuses a client of MQTT 5 that releases too few messages. It cannot be made to wait: its PUBRELs would wait, too.
+func (c *conn) noteReceived(id uint16, sum uint32) error {
+	if err := c.releaseEarlier(id); err != nil {
+		return err
+	}
+	for _, refused := range c.out.takeRefused() {
+		delete(c.received, refused)
+	}
+	if c.version == packet.V5 && len(c.received) >= receiveMaximum {
+		return packet.Errorf(packet.ReceiveMaxExceeded, "the client has not released %d messages with QoS 2", receiveMaximum)
+	}
+	if c.received == nil {
+		c.received = map[uint16]uint32{}
+	}
+	c.received[id] = sum
+	return nil
+}
+
+// release takes a PUBREL. That of a lasting session may be about a message that another node has received.
+func (c *conn) release(id uint16) {
+	_, known := c.received[id]
+	delete(c.received, id)
+	complete := &packet.Packet{Type: packet.PubComp, ID: id}
+	if !c.session.lasting {
+		if !known {
+			complete.Reason = packet.UnknownID
+		}
+		c.out.send(complete)
+		return
+	}
+	c.flush()
+	c.device.Release(id, c.out.sendWhenStored(complete))
+}

@@ -1,0 +1,408 @@
+package mqtt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+)
+
+// shortestExpiry is that of the queues of a resumed session that ends with its connection. It holds only if the node dies.
+const shortestExpiry = time.Second
+
+// session is what the reader knows of the client's session.
+type session struct {
+	expiry uint32 // seconds for which it outlasts the connection, or Forever
+	// lasting: it is in replicated queues and in the device's memory. So is one that was resumed, also if it has no expiry now.
+	lasting    bool
+	queues     [2]*source // by QoS; nil where it has none
+	claiming   bool       // a silent node may still have an older connection
+	remembered bool       // rememberSession has run
+	subscribes bool       // the client has sent a SUBSCRIBE
+	incomplete [2]bool    // by QoS: the CONNACK has told of that queue's lost subscription
+	// owed are the marks of retained messages that the client has not acknowledged.
+	owed []door.Binding
+}
+
+// life is the session's expiry as the device takes it.
+func (s *session) life() time.Duration {
+	if s.expiry == Forever {
+		return door.NeverExpires
+	}
+	return time.Duration(s.expiry) * time.Second
+}
+
+// queueExpiry is the session's expiry as a queue takes it.
+func (s *session) queueExpiry() time.Duration {
+	if s.expiry == Forever {
+		return 0
+	}
+	return max(s.life(), shortestExpiry)
+}
+
+func (s *session) hasQueues() bool { return s.queues != [2]*source{} }
+
+func (c *conn) mayQueue(permission, name string) error {
+	return c.device.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
+}
+
+// beginSession takes the client's session from any other connection, and resumes or ends it.
+// A client without a will of which nothing is stored does not wait for silent nodes; see completeClaim.
+func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
+	hasQueues, err := c.maySeize(clean)
+	if err != nil {
+		return false, err
+	}
+	mayDisplace := c.mayInherit
+	if hasQueues { // their permissions have decided already
+		mayDisplace = func() error { return nil }
+	}
+	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() }, mayDisplace)
+	if err != nil {
+		return false, err
+	}
+	if complete {
+		return c.takeSession(clean)
+	}
+	c.session.claiming, c.session.lasting = true, c.session.expiry > 0
+	c.out.resume(c.session.lasting, nil)
+	return false, nil
+}
+
+func (c *conn) hasStoredQueues() bool {
+	return slices.ContainsFunc([]string{SessionQueue(c.id, 0), SessionQueue(c.id, 1), WillPrefix + c.id}, func(name string) bool {
+		_, exists := c.device.SessionQueue(name)
+		return exists
+	})
+}
+
+// completeClaim comes before each packet. It waits only before those that an older connection on a silent node could
+// disturb: subscriptions and stored state. The client has been told that it has no session, so what that connection has
+// left meanwhile is discarded.
+func (c *conn) completeClaim(p *packet.Packet) error {
+	stores := c.session.lasting && (p.Type == packet.PubRel || p.Type == packet.Publish && p.QoS == 2)
+	if !c.session.claiming || p.Type != packet.Subscribe && !stores && !c.device.Claimed() {
+		return nil
+	}
+	c.flush()
+	err := c.device.AwaitClaim(c.ctx)
+	if err == nil {
+		c.session.claiming = false
+		_, err = c.takeSession(true)
+	}
+	if err != nil {
+		return c.reasonOf(err)
+	}
+	return nil
+}
+
+// takeSession resumes or ends what other connections have left.
+func (c *conn) takeSession(clean bool) (present bool, err error) {
+	if _, err := c.maySeize(clean); err != nil { // again: now this node knows all queues
+		return false, err
+	}
+	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time
+		return false, err
+	}
+	memory, err := c.device.Recall(c.ctx, clean, c.mayInherit)
+	if err != nil {
+		return false, err
+	}
+	var kept [2]*door.SessionQueue
+	for qos := range byte(len(kept)) {
+		name := SessionQueue(c.id, qos)
+		switch q, exists := c.device.SessionQueue(name); {
+		case exists && (clean || q.Exclusive):
+			if err := c.device.Discard(c.ctx, name); err != nil {
+				return false, err
+			}
+		case exists:
+			kept[qos], present, c.session.incomplete[qos] = &q, true, q.Incomplete
+		}
+	}
+	// A session that has lost a queue or a binding must not seem to be present: its client would not subscribe again. What is left of it is kept.
+	resumed := present
+	present = present && c.isWhole(kept) || !present && !clean && memory.Known && !memory.Subscribed
+	if memory.Known && !present {
+		c.device.Forget()
+		memory.Sent = nil
+	}
+	c.session.lasting = present || resumed || c.session.expiry > 0
+	c.device.Describe(c.session.life(), kept != [2]*door.SessionQueue{})
+	c.out.resume(c.session.lasting, memory.Sent)
+	for qos, q := range kept {
+		if q != nil && err == nil {
+			err = c.resumeQueue(byte(qos), q.Bindings)
+		}
+	}
+	c.resumeOwed()
+	return present, err
+}
+
+// rememberSession makes a lasting session without queues present at its next CONNECT. A client that heard otherwise would drop
+// its unanswered messages. It comes with the first PUBLISH or PINGREQ, or the connection's end, and so costs a client nothing that
+// subscribes first.
+func (c *conn) rememberSession() {
+	s := &c.session
+	if s.remembered || s.claiming || s.expiry == 0 || s.hasQueues() {
+		return
+	}
+	s.remembered = true
+	// A user who may not publish must not cause a table.
+	if c.device.May(door.Question{Kind: door.KindExchange, Permission: "write", Name: c.cfg.Exchange}) == nil {
+		c.device.Remember(c.ctx)
+	}
+}
+
+// isWhole reports whether a session still has its bindings, and all queues that its own ones name. Each expires by itself, and a failover starts the
+// expiry of some anew.
+func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
+	for qos, q := range kept {
+		if q == nil {
+			continue
+		}
+		if q.Incomplete {
+			return false
+		}
+		for _, b := range q.Bindings {
+			if marksPair(b.RoutingKey, b.Arguments) && kept[1-qos] == nil {
+				return false
+			}
+			if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == sharedMark {
+				if _, exists := c.device.SessionQueue(sharedQueue(shared)); !exists {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}
+
+// mendSession follows a SUBSCRIBE that has worked. Until then each CONNACK tells the client that it has to subscribe anew.
+func (c *conn) mendSession() error {
+	for qos, incomplete := range c.session.incomplete {
+		if !incomplete {
+			continue
+		}
+		if err := c.device.Mend(c.ctx, SessionQueue(c.id, byte(qos))); err != nil {
+			return c.reasonOf(err)
+		}
+		c.session.incomplete[qos] = false
+	}
+	return nil
+}
+
+// markPair notes at one of the session's queues whether it has the other.
+func (c *conn) markPair(qos byte, paired bool) error {
+	b := door.Binding{
+		Source: c.cfg.Exchange, Destination: SessionQueue(c.id, qos), RoutingKey: sharedMark, Arguments: door.Table{argumentPaired: true},
+	}
+	return c.device.Mark(c.ctx, b, paired)
+}
+
+// mayInherit refuses a user who may not take a connection or a session without queues from another user. The session becomes the new
+// user's own, who can then end it.
+func (c *conn) mayInherit() error {
+	name := SessionQueue(c.id, 1)
+	return cmp.Or(c.mayQueue("read", name), c.mayQueue("configure", name))
+}
+
+// maySeize refuses a user who may not resume or end the session, before its connection is disturbed. It reports whether the
+// session has queues, without which there is nothing to check.
+func (c *conn) maySeize(clean bool) (hasQueues bool, _ error) {
+	for qos := range byte(2) {
+		name := SessionQueue(c.id, qos)
+		q, exists := c.device.SessionQueue(name)
+		if !exists {
+			continue
+		}
+		hasQueues = true
+		if !clean {
+			if err := c.mayQueue("read", name); err != nil {
+				return true, err
+			}
+		}
+		if clean || q.Exclusive || q.Outlasts(c.session.queueExpiry()) || c.session.expiry == 0 {
+			if err := c.mayQueue("configure", name); err != nil {
+				return true, err
+			}
+		}
+	}
+	return hasQueues, nil
+}
+
+// resumeQueue takes up the subscriptions that are the bindings of a queue.
+func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
+	from := &source{queue: SessionQueue(c.id, qos), qos: qos, own: true}
+	if err := c.consume(from); err != nil {
+		return err
+	}
+	c.session.queues[qos] = from
+	if err := c.device.Provide(c.ctx, from.queue, false, c.session.queueExpiry()); err != nil {
+		return err
+	}
+	for _, b := range bindings {
+		if b.Source != c.cfg.Exchange {
+			continue
+		}
+		if owedKeys(b) != nil {
+			c.session.owed = append(c.session.owed, b)
+			continue
+		}
+		if marksPair(b.RoutingKey, b.Arguments) {
+			if err := c.unpairIfAlone(qos); err != nil {
+				return err
+			}
+			continue
+		}
+		s := &subscription{key: b.RoutingKey, options: optionsOf(b.Arguments, qos), from: from, arguments: b.Arguments}
+		if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == sharedMark {
+			if err := c.resumeShared(s, shared); err != nil {
+				return err
+			}
+		}
+		if err := c.replace(s); err != nil { // a node that died within a SUBSCRIBE may have left two bindings
+			return err
+		}
+	}
+	return nil
+}
+
+// unpairIfAlone makes a session whole again whose client is being told that it has to subscribe anew.
+func (c *conn) unpairIfAlone(qos byte) error {
+	if _, exists := c.device.SessionQueue(SessionQueue(c.id, 1-qos)); exists {
+		return nil
+	}
+	return c.markPair(qos, false)
+}
+
+func (c *conn) consume(from *source) error {
+	c.out.expect(from)
+	return c.ask(func(ch *door.Channel) error {
+		return ch.Consume(c.ctx, door.Consume{Queue: from.queue, Tag: from.queue, NoAck: from.qos == 0, Prefetch: c.out.prefetch()}, c.out.consumers()-1)
+	})
+}
+
+// ownQueue finds or makes the session's queue for a QoS.
+func (c *conn) ownQueue(qos byte) (*source, error) {
+	qos = min(qos, 1)
+	if from := c.session.queues[qos]; from != nil {
+		return from, nil
+	}
+	from := &source{queue: SessionQueue(c.id, qos), qos: qos, own: true}
+	var err error
+	if c.session.lasting {
+		err = c.device.Provide(c.ctx, from.queue, c.cfg.Quorum && qos > 0, c.session.queueExpiry())
+		if err == nil && c.session.queues[1-qos] != nil && c.device.RoutesByTopic(c.cfg.Exchange) { // other types have rules for a binding's key
+			err = cmp.Or(c.markPair(0, true), c.markPair(1, true))
+		}
+	} else {
+		err = c.ask(func(ch *door.Channel) error {
+			classic := door.Table{"x-queue-type": "classic"}
+			queue := door.QueueDeclare{Name: from.queue, Durable: true, Exclusive: true, Arguments: classic}
+			_, err := ch.QueueDeclare(door.BindingFollows(c.ctx), queue)
+			return err
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.session.queues[qos] = from
+	c.device.Describe(c.session.life(), true)
+	return from, c.consume(from)
+}
+
+// lastSteps bounds what has to be done although the connection ends.
+func (c *conn) lastSteps() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(c.ctx), c.client.Limits().CloseTimeout)
+}
+
+// changeExpiry takes the expiry of a DISCONNECT.
+func (c *conn) changeExpiry(seconds uint32) (err error) {
+	s := &c.session
+	if s.expiry == 0 && seconds > 0 {
+		c.client.Log.Warn("session expiry in DISCONNECT has no effect", "client_id", c.id, "reason", "the CONNECT had none")
+		return nil
+	}
+	for _, from := range s.queues {
+		if from != nil && seconds < s.expiry {
+			if err := c.mayQueue("configure", from.queue); err != nil {
+				return err
+			}
+		}
+	}
+	s.expiry = seconds
+	c.device.Describe(s.life(), s.hasQueues())
+	ctx, cancel := c.lastSteps()
+	defer cancel()
+	for _, from := range s.queues {
+		if from != nil && seconds > 0 {
+			err = errors.Join(err, c.device.Provide(ctx, from.queue, c.cfg.Quorum && from.qos > 0, s.queueExpiry()))
+		}
+	}
+	for _, queue := range c.out.groups() {
+		err = errors.Join(err, c.provideGroup(ctx, queue))
+	}
+	return err
+}
+
+// endSession closes what openVHost has opened. The device's claim ends last, so the next connection finds everything in order.
+func (c *conn) endSession() {
+	if c.open && !c.session.subscribes { // after a SUBSCRIBE that failed, the client must hear that it has to repeat it
+		c.rememberSession()
+	}
+	if c.channel != nil {
+		c.settle(c.out.takeSettlements()...)
+		c.flush()
+		c.sendWill()
+		c.awaitSettled()
+		c.calls.Lock()
+		c.released = true
+		c.channel.Close()
+		c.calls.Unlock()
+		c.discardEnded()
+	}
+	if c.open && c.session.expiry > 0 {
+		c.updateOwed()
+	}
+	c.client.Close()
+	if c.device != nil {
+		c.device.Close()
+	}
+}
+
+// settledWait is how long the end of a connection waits to forget its last deliveries with QoS 2.
+const settledWait = 200 * time.Millisecond
+
+func (c *conn) awaitSettled() {
+	late := time.NewTimer(settledWait)
+	defer late.Stop()
+	for !c.out.is((*outbox).allSettled) {
+		select {
+		case <-c.out.changed:
+		case <-late.C:
+			return
+		}
+	}
+}
+
+// discardEnded deletes the queues of a resumed session that ends with its connection.
+func (c *conn) discardEnded() {
+	if !c.open || !c.session.lasting || c.session.expiry > 0 {
+		return
+	}
+	ctx, cancel := c.lastSteps()
+	defer cancel()
+	for _, from := range c.session.queues {
+		if from == nil {
+			continue
+		}
+		if err := c.device.Discard(ctx, from.queue); err != nil {
+			c.client.Log.Info("queue of an ended session is left to expire", "queue", from.queue, "reason", err)
+		}
+	}
+}

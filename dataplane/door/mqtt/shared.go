@@ -1,0 +1,108 @@
+package mqtt
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+)
+
+// The members of a shared subscription consume from one queue. A member with a persistent session notes that in a binding to its
+// own queue, and the group's queue lives at least as long as that session.
+
+// groupExpiry is how long the queue of a group of clean sessions outlasts its last member: long enough for a failover.
+const groupExpiry = 10 * time.Second
+
+func (c *conn) subscribeShared(s, old *subscription) error {
+	if !c.device.RoutesByTopic(c.cfg.Exchange) {
+		return packet.Errorf(packet.NoSharing, "shared subscriptions need a topic exchange as mqtt.exchange")
+	}
+	// What one member leaves unfinished goes to another, so "exactly once" cannot be promised. What it passed over
+	// as its own, no other would get.
+	s.qos, s.noLocal = min(s.qos, 1), false
+	if old != nil {
+		s.from = old.from
+	}
+	if err := c.joinGroup(s); err != nil || !c.session.lasting {
+		return err
+	}
+	s.arguments = door.Table{argumentShared: s.shared}
+	maps.Copy(s.arguments, s.table(1))
+	if _, err := c.ownQueue(1); err != nil {
+		return err
+	}
+	return c.mark(s, true)
+}
+
+// resumeShared makes the subscription of a mark.
+func (c *conn) resumeShared(s *subscription, filter string) error {
+	if err := c.parse(s, filter); err != nil {
+		return err
+	}
+	s.from, s.qos = nil, min(s.qos, 1)
+	if old, _ := c.out.subscription(s.name()); old != nil {
+		s.from = old.from
+	}
+	return c.joinGroup(s)
+}
+
+func (c *conn) joinGroup(s *subscription) error {
+	name := sharedQueue(s.shared)
+	_, exists := c.device.SessionQueue(name)
+	if err := c.maySubscribe(name, !exists, s.key); err != nil {
+		return err
+	}
+	if err := c.provideGroup(c.ctx, name); err != nil {
+		return err
+	}
+	err := c.ask(func(ch *door.Channel) error {
+		return ch.QueueBind(c.ctx, door.Binding{Source: c.cfg.Exchange, Destination: name, RoutingKey: s.key})
+	})
+	if err != nil || s.from != nil {
+		return err
+	}
+	s.from = &source{queue: name, qos: 1}
+	return c.consume(s.from)
+}
+
+// provideGroup has a group's queue last at least as long as the session. It never shortens that: other members may need more.
+func (c *conn) provideGroup(ctx context.Context, queue string) error {
+	expires := c.session.queueExpiry()
+	if expires != 0 {
+		expires = max(expires, groupExpiry)
+	}
+	return c.device.Prolong(ctx, queue, c.cfg.Quorum, expires)
+}
+
+func (c *conn) markOf(s *subscription) door.Binding {
+	return door.Binding{Source: c.cfg.Exchange, Destination: SessionQueue(c.id, 1), RoutingKey: sharedMark, Arguments: s.arguments}
+}
+
+func (c *conn) mark(s *subscription, on bool) error {
+	if s.arguments == nil {
+		return nil
+	}
+	return c.device.Mark(c.ctx, c.markOf(s), on)
+}
+
+// leaveGroup deletes the group's queue after its last member, or else that would fill until it expires.
+func (c *conn) leaveGroup(s *subscription) error {
+	if err := c.mark(s, false); err != nil {
+		return err
+	}
+	if err := c.ask(func(ch *door.Channel) error { return ch.Cancel(c.ctx, s.from.queue) }); err != nil {
+		return err
+	}
+	c.out.forget(s.from)
+	others := door.Binding{Source: c.cfg.Exchange, RoutingKey: sharedMark, Arguments: door.Table{argumentShared: s.shared}}
+	if c.device.Marked(others) {
+		return nil
+	}
+	_ = c.ask(func(ch *door.Channel) error { // it is refused while members are connected; without the right, the queue expires
+		_, err := ch.QueueDelete(c.ctx, door.QueueDelete{Name: s.from.queue, IfUnused: true})
+		return err
+	})
+	return nil
+}

@@ -1,0 +1,244 @@
+package mqtt
+
+import (
+	"maps"
+	"reflect"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+)
+
+// subscribe holds all messages back until the SUBACK is sent, and the retained ones. As in RabbitMQ, a refusal ends the connection,
+// but not that of a filter which RabbitMQ would have taken.
+func (c *conn) subscribe(p *packet.Packet) (failure error) {
+	c.flush()
+	c.out.pause()
+	c.session.subscribes = true
+	answer := packet.Packet{Type: packet.SubAck, ID: p.ID}
+	var retained []*subscription
+	someNew := false
+	for _, f := range p.Filters {
+		var s *subscription
+		var isNew bool
+		if failure == nil {
+			s, isNew, failure = c.subscribeTo(f, p.Properties.Number(packet.SubscriptionID, 0))
+		}
+		if failure != nil {
+			reason := c.reasonOf(failure).Reason
+			answer.Reasons = append(answer.Reasons, reason)
+			if reason == packet.InvalidFilter {
+				c.client.Log.Warn("subscription refused", "client_id", c.id, "error", failure)
+				failure = nil
+			}
+			continue
+		}
+		answer.Reasons = append(answer.Reasons, packet.Reason(s.qos))
+		if s.shared == "" && s.key != "" && (f.RetainHandling == packet.RetainedAlways || f.RetainHandling == packet.RetainedIfNew && isNew) {
+			retained, someNew = append(retained, s), someNew || isNew
+		}
+	}
+	if failure != nil {
+		c.out.send(&answer)
+		return c.reasonOf(failure)
+	}
+	if err := c.mendSession(); err != nil {
+		return err
+	}
+	runs := c.readRetained(retained, someNew)
+	// Many clients subscribe again at each connect. Their queues have had these messages, so they cost no write here.
+	if someNew {
+		if err := c.markOwed(c.ctx, owedBy(runs)); err != nil {
+			releaseRuns(runs)
+			return c.reasonOf(err)
+		}
+	}
+	c.out.subscribed(&answer, runs)
+	return nil
+}
+
+// announce has messages let these subscriptions go first, until done. It comes before any wait: a client's next PUBLISH, on another
+// connection, is only microseconds behind.
+func (c *conn) announce(filters []packet.Filter) (done func()) {
+	var ends []func()
+	for _, f := range filters {
+		if s := (subscription{}); c.parse(&s, f.Text) == nil {
+			ends = append(ends, c.device.Subscribing(s.key))
+		}
+	}
+	return func() {
+		for _, end := range ends {
+			end()
+		}
+	}
+}
+
+// readAheadBytes is after how many bytes of retained messages a SUBSCRIBE leaves the rest to the writer.
+const readAheadBytes = 1 << 20
+
+// readRetained is firstPages, but a new subscription misses no retained message that was on its way to the table. The reading must
+// not begin before the wait has ended: a message may be stored after the reading and before its node is asked.
+func (c *conn) readRetained(subscriptions []*subscription, someNew bool) []retainedRun {
+	if someNew {
+		c.device.AwaitRetained(c.ctx)
+	}
+	return c.firstPages(subscriptions)
+}
+
+func releaseRuns(runs []retainedRun) {
+	for _, run := range runs {
+		releaseAll(run.page)
+	}
+}
+
+// firstPages reads retained messages before the SUBACK. One that is published after the SUBACK would otherwise come twice,
+// as a retained and as a live message.
+func (c *conn) firstPages(subscriptions []*subscription) (runs []retainedRun) {
+	room := readAheadBytes
+	for _, s := range subscriptions {
+		run := retainedRun{subscription: s}
+		if room > 0 {
+			page, next, err := c.device.Retained(c.ctx, s.key, "", false)
+			if err != nil { // the writer tries again, and waits for memory or ends the connection with the reason
+				room = 0
+			} else {
+				run = retainedRun{s, page, next, next == ""}
+			}
+		}
+		for _, k := range run.page {
+			room -= int(k.Bytes())
+		}
+		runs = append(runs, run)
+	}
+	return runs
+}
+
+func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew bool, err error) {
+	s = &subscription{options: options{
+		qos: f.QoS, noLocal: f.NoLocal || c.bridge, retainAsPublished: f.RetainAsPublished || c.bridge, id: id,
+	}}
+	if err := c.parse(s, f.Text); err != nil {
+		return nil, false, err
+	}
+	old, count := c.out.subscription(s.name())
+	if old == nil && count >= maxSubscriptions {
+		return nil, false, packet.Errorf(packet.QuotaExceeded, "the session has %d subscriptions, which is the limit", count)
+	}
+	if s.shared != "" {
+		err = c.subscribeShared(s, old)
+	} else {
+		err = c.subscribeAlone(s)
+	}
+	if err == nil {
+		err = c.replace(s)
+	}
+	return s, old == nil, err
+}
+
+// parse gives a subscription the key of a filter.
+func (c *conn) parse(s *subscription, filter string) (err error) {
+	inner, err := sharedFilter(filter)
+	switch {
+	case err != nil || filter == "":
+		return err
+	case inner != "":
+		s.shared, filter = filter, inner
+	}
+	s.key, err = c.cfg.FilterKey(filter)
+	return err
+}
+
+// maySubscribe asks for all rights first, so that a refusal leaves no queue. They are the same without a queue.
+func (c *conn) maySubscribe(queue string, declares bool, key string) error {
+	questions := []door.Question{
+		{Kind: door.KindQueue, Permission: "write", Name: queue}, {Kind: door.KindQueue, Permission: "read", Name: queue},
+		{Kind: door.KindExchange, Permission: "read", Name: c.cfg.Exchange},
+		{Kind: door.KindTopic, Permission: "read", Name: c.cfg.Exchange, RoutingKey: key},
+	}
+	if declares {
+		questions = append(questions, door.Question{Kind: door.KindQueue, Permission: "configure", Name: queue})
+	}
+	for _, q := range questions {
+		if err := c.device.May(q); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *conn) subscribeAlone(s *subscription) (err error) {
+	queue := SessionQueue(c.id, s.qos)
+	if err := c.maySubscribe(queue, c.session.queues[min(s.qos, 1)] == nil, s.key); err != nil {
+		return err
+	}
+	if s.qos == 0 && !c.session.lasting && c.device.RoutesByTopic(c.cfg.Exchange) {
+		return c.device.Listen(c.ctx, door.Binding{Source: c.cfg.Exchange, Destination: queue, RoutingKey: s.key})
+	}
+	if s.from, err = c.ownQueue(s.qos); err != nil {
+		return err
+	}
+	s.arguments = s.table(s.from.qos)
+	return c.ask(func(ch *door.Channel) error { return ch.QueueBind(c.ctx, c.binding(s)) })
+}
+
+func (c *conn) binding(s *subscription) door.Binding {
+	return door.Binding{Source: c.cfg.Exchange, Destination: s.from.queue, RoutingKey: s.key, Arguments: s.arguments}
+}
+
+// replace makes a subscription the one of its name. The old one's binding goes last, so that no message falls between them.
+func (c *conn) replace(s *subscription) error {
+	old, _ := c.out.subscription(s.name())
+	c.out.put(s)
+	switch {
+	case old == nil, old.from == s.from && (s.from == nil || maps.EqualFunc(old.arguments, s.arguments, reflect.DeepEqual)):
+		return nil
+	case old.shared != "":
+		return c.mark(old, false)
+	}
+	return c.unbind(old)
+}
+
+func (c *conn) unbind(s *subscription) error {
+	if s.from == nil {
+		c.device.Unlisten(s.key)
+		return nil
+	}
+	return c.ask(func(ch *door.Channel) error { return ch.QueueUnbind(c.ctx, c.binding(s)) })
+}
+
+func (c *conn) unsubscribe(p *packet.Packet) error {
+	c.flush()
+	answer := packet.Packet{Type: packet.UnsubAck, ID: p.ID}
+	for _, f := range p.Filters {
+		reason, err := c.unsubscribeFrom(f.Text)
+		if err != nil && c.version < packet.V5 { // its UNSUBACK could only say that all is well
+			return c.reasonOf(err)
+		}
+		if err != nil {
+			c.client.Log.Warn("subscription stays", "client_id", c.id, "error", err)
+			reason = c.reasonOf(err).Reason
+		}
+		answer.Reasons = append(answer.Reasons, reason)
+	}
+	c.out.send(&answer)
+	return nil
+}
+
+func (c *conn) unsubscribeFrom(filter string) (reason packet.Reason, err error) {
+	var named subscription
+	if c.parse(&named, filter) != nil {
+		return packet.InvalidFilter, nil
+	}
+	s, _ := c.out.subscription(named.name())
+	switch {
+	case s == nil:
+		return packet.NoSubscription, nil
+	case s.shared != "":
+		err = c.leaveGroup(s)
+	default:
+		err = c.unbind(s)
+	}
+	if err == nil {
+		c.out.remove(s)
+	}
+	return packet.Success, err
+}

@@ -1,0 +1,92 @@
+package mqtt
+
+import (
+	"slices"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+	"warren/dataplane/message/property"
+)
+
+// will is one that the device has stored.
+type will struct {
+	message door.Accepted
+	delay   time.Duration
+	retain  bool
+}
+
+// keepWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose will cannot be published is let in.
+func (c *conn) keepWill(p *packet.Packet) error {
+	if p == nil {
+		return nil
+	}
+	w := &will{delay: time.Duration(p.Properties.Number(packet.WillDelay, 0)) * time.Second}
+	key, err := c.cfg.publishKey(p.Topic)
+	if err == nil {
+		w.message, err = c.acceptMessage(p, key, true)
+	}
+	if err == nil {
+		err = c.mayPublish(w)
+	}
+	hopeless := []packet.Reason{packet.NotAuthorized, packet.InvalidTopic, packet.TooLarge}
+	if err != nil && slices.Contains(hopeless, c.reasonOf(err).Reason) {
+		c.client.Log.Warn("will has no effect", "client_id", c.id, "error", err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	c.will, w.retain = w, c.retains(p, key)
+	return c.device.KeepWill(c.ctx, w.message.Message(), w.retain, c.willDelay())
+}
+
+// restampWill stores the will again if the node stamps messages: its time is to say when the client went, not when it came.
+func (c *conn) restampWill() {
+	if c.client.Limits().Stamp == nil {
+		return
+	}
+	m := c.will.message.Message()
+	e := property.Edit(m.Properties)
+	e.Delete(property.Timestamp)
+	e.DeleteHeader(property.HeaderTimestamp)
+	unstamped, err := e.Bytes()
+	if err == nil {
+		ctx, cancel := c.lastSteps()
+		defer cancel()
+		m.Properties = c.channel.Stamped(unstamped)
+		err = c.device.KeepWill(ctx, m, c.will.retain, c.willDelay())
+	}
+	if err != nil {
+		c.client.Log.Info("will keeps the time of its CONNECT", "client_id", c.id, "reason", err)
+	}
+}
+
+// willDelay ends with the session at the latest.
+func (c *conn) willDelay() time.Duration { return min(c.will.delay, c.session.life()) }
+
+func (c *conn) mayPublish(w *will) error {
+	return c.call(func(ch *door.Channel) error { return ch.Check(&w.message) })
+}
+
+func (c *conn) dropWill() {
+	if c.will != nil {
+		c.will = nil
+		c.device.DropWill()
+	}
+}
+
+// sendWill comes when a connection ends that has not withdrawn its will.
+func (c *conn) sendWill() {
+	if c.will == nil || !c.open || c.client.Ticket.Sealed() { // the client is not gone, but sent to another site
+		c.dropWill()
+		return
+	}
+	if err := c.mayPublish(c.will); err != nil {
+		c.client.Log.Warn("will dropped", "client_id", c.id, "error", err)
+		c.dropWill()
+		return
+	}
+	c.restampWill()
+	c.device.SendWill(c.willDelay(), c.client.Leaving())
+}

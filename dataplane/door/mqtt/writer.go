@@ -1,0 +1,209 @@
+package mqtt
+
+import (
+	"sync"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/mqtt/packet"
+	"warren/dataplane/door/outgoing"
+)
+
+// writer owns the sending side of a connection while there is something to send.
+type writer struct {
+	*conn
+	buf   door.SendBuffer
+	batch []prepared
+	// settled: the channel has settlements that are not flushed.
+	settled bool
+}
+
+// writers have the batches of those at work, so that an idle connection has none.
+var writers = sync.Pool{New: func() any { return new(writer) }}
+
+// write sends what the outbox has, until that is nothing.
+func (c *conn) write() {
+	w := writers.Get().(*writer)
+	w.conn, w.buf = c, door.NewSendBuffer(c.client.Socket)
+	w.buf.Begin()
+	for w.step() {
+	}
+	w.buf.End()
+	w.conn, w.buf = nil, door.SendBuffer{}
+	writers.Put(w)
+}
+
+// step reports whether the writer goes on.
+func (w *writer) step() bool {
+	o := &w.out
+	o.mu.Lock()
+	o.prepare()
+	w.buf.Bytes, o.control = append(w.buf.Bytes, o.control...), nil
+	for o.sendsMessages() && o.headIsReady() {
+		w.batch = append(w.batch, o.ready.Pop())
+	}
+	last, fetches := o.phase == closing, o.needsPage()
+	var load *outgoing.Parked
+	if o.needsLoad() {
+		load = o.missing
+	}
+	var run retainedRun
+	if fetches {
+		run = o.retained[0]
+	}
+	o.writingSince = time.Now()
+	o.mu.Unlock()
+	signal(o.changed)
+
+	w.sendBatch()
+	w.passSettlements()
+	if w.settled {
+		w.settled = false
+		w.flush()
+	}
+	if last || w.buf.Err() != nil {
+		w.hangUp()
+	} else {
+		w.client.AwaitSent(w.ctx)
+		if load != nil {
+			w.load(load)
+		} else if fetches {
+			w.fetch(run)
+		}
+	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.writingSince = time.Time{}
+	if last || w.buf.Err() != nil {
+		o.phase = closed
+	}
+	o.running = o.phase != closed && o.hasWork()
+	return o.running
+}
+
+func (w *writer) passSettlements() {
+	if all := w.out.takeSettlements(); len(all) > 0 {
+		w.settle(all...)
+		w.settled = true
+	}
+}
+
+// hangUp ends the sending side, and wakes the reader.
+func (w *writer) hangUp() {
+	switch {
+	case w.buf.Err() != nil && w.ctx.Err() == nil: // the reader may still find a DISCONNECT before the end
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.failure == nil {
+			w.after(linger, w.abandon)
+		}
+	case w.buf.Err() != nil || w.failed() == hungUp || w.buf.Writes() == 0 || w.client.Socket.CloseWrite() != nil:
+		w.client.Cut()
+	default:
+		_ = w.client.Socket.SetReadDeadline(time.Now()) // a socket that is closed fails the read
+	}
+}
+
+func (w *writer) fetch(run retainedRun) {
+	page, next, err := w.device.Retained(w.ctx, run.subscription.key, run.next, true)
+	if err != nil {
+		w.end(w.reasonOf(err))
+		return
+	}
+	w.out.mu.Lock()
+	defer w.out.mu.Unlock()
+	w.out.tookPage(run, page, next)
+}
+
+func (w *writer) sendBatch() {
+	for i := range w.batch {
+		if out := &w.batch[i]; !out.skipped {
+			w.publish(out)
+		}
+	}
+	w.buf.Flush()
+	if w.buf.Err() == nil {
+		w.noteSent()
+	}
+	var written outgoing.Tally
+	for i := range w.batch {
+		w.batch[i].drop(&written)
+	}
+	w.client.Held.Release(&written)
+	clear(w.batch)
+	w.batch = w.batch[:0]
+}
+
+// noteSent gives windows back.
+func (w *writer) noteSent() {
+	unqueued, run, bytes := 0, 0, int64(0)
+	for i := range w.batch {
+		out := &w.batch[i]
+		if out.from == nil {
+			if !out.skipped && out.qos == 0 {
+				unqueued++
+			}
+			continue
+		}
+		run++
+		bytes += int64(len(out.message.Body))
+		if i+1 == len(w.batch) || w.batch[i+1].from != out.from {
+			w.channel.Drained(out.from.queue, run, bytes)
+			run, bytes = 0, 0
+		}
+	}
+	if unqueued > 0 {
+		w.device.Count(unqueued, 0)
+	}
+}
+
+// publish writes a message, or gathers it. One that is larger than the client takes is rejected, as the standard says.
+func (w *writer) publish(out *prepared) {
+	m := out.message
+	p := packet.Packet{Type: packet.Publish, Topic: w.cfg.TopicOf(out.key), Payload: m.Body, QoS: out.qos, Retain: out.retain}
+	if out.flight != nil {
+		p.ID, p.Dup = out.flight.ID, out.redelivered
+	}
+	topic, isNew := p.Topic, false
+	if w.version == packet.V5 {
+		p.Properties = w.cfg.propertiesOf(m, &out.extras, w.client.Limits().Clock.Time)
+		for _, id := range out.ids {
+			p.Properties = append(p.Properties, packet.Property{ID: packet.SubscriptionID, Number: id})
+		}
+		isNew = w.abbreviate(&p)
+	}
+	before := len(w.buf.Bytes)
+	w.buf.Bytes = packet.AppendHead(w.buf.Bytes, &p, w.version)
+	if len(w.buf.Bytes)-before+len(m.Body) > w.maxSize {
+		w.buf.Bytes = w.buf.Bytes[:before]
+		w.out.change(func() { w.out.skip(out, door.Rejected) })
+		return
+	}
+	if out.delivery != 0 && out.flight == nil { // before the client can have it and leave: QoS 0 is at most once
+		w.out.change(func() { w.out.skip(out, door.Acked) })
+		w.passSettlements()
+	}
+	if isNew {
+		w.ownAliases[topic] = uint16(len(w.ownAliases) + 1)
+	}
+	w.buf.AddBody(m.Body, "")
+}
+
+// abbreviate gives the first topics that a client gets an alias each, as RabbitMQ does. It reports whether the alias is new.
+func (w *writer) abbreviate(p *packet.Packet) (isNew bool) {
+	alias, known := w.ownAliases[p.Topic]
+	switch {
+	case known:
+		p.Topic = ""
+	case len(w.ownAliases) >= w.out.aliases || len(p.Topic) < 2:
+		return false
+	case w.ownAliases == nil:
+		w.ownAliases = map[string]uint16{}
+		fallthrough
+	default:
+		alias = uint16(len(w.ownAliases) + 1)
+	}
+	p.Properties = append(p.Properties, packet.Property{ID: packet.TopicAlias, Number: uint32(alias)})
+	return !known
+}

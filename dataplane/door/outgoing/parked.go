@@ -1,0 +1,295 @@
+package outgoing
+
+import (
+	"container/list"
+	"context"
+	"hash/maphash"
+	"strings"
+	"sync/atomic"
+
+	"warren/dataplane/base/files/spool"
+	"warren/dataplane/message"
+	"warren/metadata/base/clock"
+)
+
+// Shared is a message that is counted once, however many connections hold it.
+type Shared struct {
+	Message message.Message
+	pager   *Pager
+	holders atomic.Int64
+	parked  *Parked // under the pager's lock
+}
+
+// Share counts a message. The caller is its first holder.
+func (p *Pager) Share(m message.Message) *Shared {
+	p.pools[classOf(&m)].Add(sizeOf(&m))
+	return p.counted(m)
+}
+
+// counted wraps a message whose memory is counted in its pool already. The caller is its first holder.
+func (p *Pager) counted(m message.Message) *Shared {
+	s := &Shared{Message: m, pager: p}
+	s.holders.Store(1)
+	return s
+}
+
+// Retain adds a holder. Only a holder may call it.
+func (s *Shared) Retain() { s.holders.Add(1) }
+
+// Release removes a holder. The last one gives the message's memory back to its pool.
+func (s *Shared) Release() {
+	if s.holders.Add(-1) == 0 {
+		s.pager.pools[classOf(&s.Message)].Give(sizeOf(&s.Message))
+	}
+}
+
+// Parked is a message that waits for its client, and that the pager may move to the spool meanwhile. Its fields are
+// guarded by the pager's lock, or never change.
+type Parked struct {
+	pager *Pager
+	head  message.Message // without properties and body
+	class int
+	size  int64
+	key   fingerprint // zero unless ParkOnce has made it
+
+	holders int
+	shared  *Shared        // nil: it is only in the spool
+	place   *list.Element  // in Pager.parked
+	stored  []spool.Extent // properties and body; nil: it was never moved
+}
+
+// Park takes a message that may have to wait for long. The caller is its first holder.
+func (p *Pager) Park(m message.Message) *Parked { return p.Share(m).Park() }
+
+// Park turns the caller's hold on s into a hold on a Parked message, which the pager may move to the spool. All who park the same
+// s get the same Parked.
+func (s *Shared) Park() *Parked {
+	p := s.pager
+	p.mu.Lock()
+	k := s.parked
+	if k != nil && k.holders > 0 {
+		k.holders++
+		p.mu.Unlock()
+		s.Release()
+		return k
+	}
+	m := &s.Message
+	k = &Parked{pager: p, head: *m, class: classOf(m), size: sizeOf(m), holders: 1}
+	k.head.Properties, k.head.Body = nil, nil
+	// The names would keep the buffer in which the message came.
+	k.head.Exchange, k.head.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
+	k.keep(s)
+	p.mu.Unlock()
+	return k
+}
+
+// keep makes s the copy of k in memory, and puts k at the end of the pager's list. k takes over one hold on s. The caller holds
+// the pager's lock.
+func (k *Parked) keep(s *Shared) {
+	k.shared, s.parked = s, k
+	k.place = k.pager.parked[k.class].PushBack(k)
+}
+
+// fingerprint tells a message from all others, by hashes with secret seeds.
+type (
+	seeds       [2]maphash.Seed
+	fingerprint struct {
+		exchange, routingKey string
+		expiry               clock.Even
+		persistent           bool
+		properties, body     [2]uint64
+	}
+)
+
+func newSeeds() seeds { return seeds{maphash.MakeSeed(), maphash.MakeSeed()} }
+
+// sum returns a hash of 128 bits, which a client cannot predict.
+func (s seeds) sum(b []byte) [2]uint64 {
+	return [2]uint64{maphash.Bytes(s[0], b), maphash.Bytes(s[1], b)}
+}
+
+// ParkOnce is Park for a message that other clients may have read for themselves, too: equal ones are held once.
+func (p *Pager) ParkOnce(m message.Message) *Parked {
+	key := fingerprint{m.Exchange, m.RoutingKey, m.Expiry, m.Persistent, p.seeds.sum(m.Properties), p.seeds.sum(m.Body)}
+	p.mu.Lock()
+	k := p.known[key]
+	if k != nil {
+		k.holders++
+	}
+	p.mu.Unlock()
+	if k != nil {
+		return k
+	}
+	k = p.Park(m)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.known[key] == nil {
+		p.known[key], k.key = k, key
+	}
+	return k
+}
+
+// Bytes is the length of the message's properties and body.
+func (k *Parked) Bytes() int64 { return k.size - overhead }
+
+// Get returns the message if it is in memory, and otherwise nil. The caller becomes a holder of the result.
+func (k *Parked) Get() *Shared {
+	k.pager.mu.Lock()
+	defer k.pager.mu.Unlock()
+	if k.shared != nil {
+		k.shared.Retain()
+	}
+	return k.shared
+}
+
+// Load is Get, but waits for room and reads the spool if need be. It fails if ctx ends, or the disk has lost the message.
+func (k *Parked) Load(ctx context.Context, who string) (*Shared, error) {
+	if s := k.Get(); s != nil {
+		return s, nil
+	}
+	p := k.pager
+	pool := p.pools[k.class]
+	if err := pool.Take(ctx, k.size, who); err != nil {
+		return nil, err
+	}
+	if s := k.Get(); s != nil { // another holder has loaded it meanwhile
+		pool.Give(k.size)
+		return s, nil
+	}
+	m, err := k.read()
+	if err != nil {
+		pool.Give(k.size)
+		return nil, err
+	}
+	s := p.counted(m)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if k.shared == nil {
+		s.Retain()
+		k.keep(s)
+	}
+	return s, nil
+}
+
+// LoadPart reads a part of the body from the spool, once its pool has room: at least n bytes starting at from, or all the rest.
+// The part is rounded to whole pieces, and at is its position in the body. The result has nothing but a body. Get must have
+// returned nil.
+func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Shared, at int64, err error) {
+	p := k.pager
+	p.mu.Lock()
+	body := k.stored[1]
+	p.mu.Unlock()
+	first, last := from/spool.PieceSize, (from+n-1)/spool.PieceSize
+	at = first * spool.PieceSize
+	size := min((last+1)*spool.PieceSize, body.Size()) - at
+	pool := p.pools[k.class]
+	if err := pool.Take(ctx, size, who); err != nil {
+		return nil, 0, err
+	}
+	defer pool.Give(size)
+	part, err := body.Read(int(first), make([]byte, size))
+	if err != nil {
+		return nil, 0, err
+	}
+	return p.Share(message.Message{Body: part}), at, nil
+}
+
+// read reads the whole message back from the spool, without counting its memory.
+func (k *Parked) read() (m message.Message, err error) {
+	k.pager.mu.Lock()
+	stored := k.stored
+	k.pager.mu.Unlock()
+	m = k.head
+	for i, to := range [...]*[]byte{&m.Properties, &m.Body} {
+		if *to, err = stored[i].Read(0, make([]byte, stored[i].Size())); err != nil {
+			return m, err
+		}
+	}
+	return m, nil
+}
+
+// Retain adds a holder. Only a holder may call it.
+func (k *Parked) Retain() {
+	k.pager.mu.Lock()
+	defer k.pager.mu.Unlock()
+	k.holders++
+}
+
+// Release removes a holder. The last one frees the message's memory, and leaves its disk space for Pager.Run to free, so Release
+// never waits for the disk.
+func (k *Parked) Release() {
+	p := k.pager
+	p.mu.Lock()
+	var s *Shared
+	k.holders--
+	if k.holders == 0 {
+		s = k.forget()
+		if p.known[k.key] == k {
+			delete(p.known, k.key)
+		}
+		if k.stored != nil {
+			p.unused = append(p.unused, k.stored...)
+			p.Wake()
+		}
+	}
+	p.mu.Unlock()
+	if s != nil {
+		s.Release()
+	}
+}
+
+// forget detaches k's copy in memory and returns it, or nil if there is none. The caller holds the pager's lock, and releases the
+// result.
+func (k *Parked) forget() *Shared {
+	s := k.shared
+	if s != nil {
+		k.pager.parked[k.class].Remove(k.place)
+		k.shared, k.place = nil, nil
+	}
+	return s
+}
+
+// pageOut moves the oldest parked message of a class out of memory, and writes it to the spool unless it is there from before. It
+// returns false if there is no such message, or the disk does not take it.
+func (p *Pager) pageOut(class int) bool {
+	p.mu.Lock()
+	oldest := p.parked[class].Front()
+	if oldest == nil {
+		p.mu.Unlock()
+		return false
+	}
+	k := oldest.Value.(*Parked)
+	k.holders++
+	m, stored := &k.shared.Message, k.stored
+	p.mu.Unlock()
+	defer k.Release()
+	if stored == nil {
+		properties, err := p.put(m.Properties)
+		if err != nil {
+			return false
+		}
+		body, err := p.put(m.Body)
+		if err != nil {
+			p.spool.Free(properties)
+			return false
+		}
+		stored = []spool.Extent{properties, body}
+	}
+	p.mu.Lock()
+	k.stored = stored
+	s := k.forget()
+	p.mu.Unlock()
+	s.Release()
+	return true
+}
+
+// freeUnused gives back the disk space of the parked messages that have lost their last holder.
+func (p *Pager) freeUnused() {
+	p.mu.Lock()
+	unused := p.unused
+	p.unused = nil
+	p.mu.Unlock()
+	for _, e := range unused {
+		p.spool.Free(e)
+	}
+}

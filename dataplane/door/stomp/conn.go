@@ -1,0 +1,305 @@
+package stomp
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/door/websocket"
+)
+
+// Config is how a node serves STOMP. It is a [door.Protocol].
+type Config struct {
+	// DefaultUser and DefaultPassword stand for the headers login and passcode where a client leaves them out.
+	DefaultUser, DefaultPassword string
+	DefaultVHost                 string
+	TopicExchange                string // of /topic
+	NackRequeue                  bool   // unless a NACK says otherwise
+	ImplicitConnect              bool   // a client over TCP may leave out CONNECT
+	CertLogin                    bool   // a client with a certificate and without the header login is who that names
+	HTTPLogin                    bool   // a client over WebSocket is who its HTTP request names
+	Server                       string // the header server; "": none
+	LoginTimeout                 time.Duration
+	MaxFrame                     int64 // bytes
+}
+
+// Attach implements door.Protocol.
+func (cfg *Config) Attach(client *door.Client) door.Conn {
+	c := &conn{cfg: cfg, client: client, ctx: client.Context, busy: make(chan struct{}, 1)}
+	c.web, _ = client.Socket.Conn.(*websocket.Conn)
+	c.out.init(client.Limits().MaxUnconfirmed, client.Held)
+	return c
+}
+
+// conn is one connection.
+type conn struct {
+	cfg    *Config
+	client *door.Client
+	ctx    context.Context
+	web    *websocket.Conn // nil over TCP
+	out    outbox
+
+	// These do not change after the login.
+	version, session string
+	channel          *door.Channel
+
+	// busy is held by whoever may call the channel: by the reader, except while it waits for the client. So a connection
+	// that fails gives its messages back at once, whatever its client does. The lock guards the following.
+	busy       chan struct{}
+	released   bool
+	readErr    error
+	begun      begunMessages
+	timeout    time.Duration // for a read; 0: none
+	loginTimer *time.Timer
+
+	complaints   int
+	prefetch     uint16
+	declared     map[string]*door.QueueDeclare // queues of /queue
+	transactions map[string]*transaction
+	uncommitted  door.Uncommitted
+	last         struct { // destination of a SEND
+		text string
+		destination
+	}
+
+	mu       sync.Mutex
+	speaking bool // the handshakes below STOMP are done
+	failure  *door.Error
+	linger   *time.Timer // cuts the connection if the client does not leave
+}
+
+// errDisconnect: the client has sent DISCONNECT.
+var errDisconnect = errors.New("closed by the client")
+
+// Serve implements door.Conn.
+func (c *conn) Serve() {
+	if err := c.client.Handshake(); err != nil {
+		c.logRefusal(err)
+		return
+	}
+	c.mu.Lock()
+	c.speaking = true
+	c.mu.Unlock()
+	c.loginTimer = time.AfterFunc(c.cfg.LoginTimeout, func() {
+		c.Fail(door.Errorf(door.ConnectionForced, "the client has not logged in within %v", c.cfg.LoginTimeout))
+	})
+	defer c.loginTimer.Stop()
+	var tasks sync.WaitGroup
+	tasks.Go(c.write)
+	tasks.Add(1)
+	context.AfterFunc(c.ctx, func() {
+		defer tasks.Done()
+		c.busy <- struct{}{}
+		defer func() { <-c.busy }()
+		c.release()
+	})
+	c.busy <- struct{}{}
+	c.readErr = c.read()
+	<-c.busy
+	c.client.Cancel()
+	c.hangUp(nil)
+	// Unread bytes would reset the connection, and that could destroy what was sent last.
+	_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
+	tasks.Wait()
+	c.linger.Stop()
+}
+
+// read carries out frames until the connection ends.
+func (c *conn) read() error {
+	p := parser{
+		in: bufio.NewReaderSize(c, readSize), maxFrame: c.cfg.MaxFrame, maxBody: c.client.Limits().MaxMessageSize, bodies: c.client.Bodies,
+	}
+	var f frame
+	for c.ctx.Err() == nil {
+		if err := c.readFrame(&p, &f); err != nil {
+			return c.failToRead(err)
+		}
+		if err := c.answer(&f, c.handle(&f)); err != nil {
+			return err
+		}
+		f.body = nil
+	}
+	return context.Cause(c.ctx)
+}
+
+func (c *conn) readFrame(p *parser, f *frame) error {
+	if err := p.readHead(f); err != nil {
+		return err
+	}
+	if c.channel == nil && c.cfg.ImplicitConnect && c.web == nil && !isConnect(f) {
+		if _, err := c.logIn(&frame{}); err != nil {
+			return err
+		}
+	}
+	if f.command == "SEND" && c.channel == nil { // nobody may send a body before the login
+		return complain("Illegal command", "You must log in using CONNECT first")
+	}
+	if f.command == "SEND" {
+		if err := c.client.AwaitAdmission(); err != nil {
+			return err
+		}
+	}
+	return p.readBody(f)
+}
+
+// Read feeds the parser. It limits the wait for the client, but not the time in which the reader is held back.
+func (c *conn) Read(b []byte) (n int, err error) {
+	if c.channel != nil && !c.released {
+		c.channel.Flush()
+	}
+	if c.timeout > 0 {
+		if err := c.client.Socket.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
+			return 0, err
+		}
+	}
+	<-c.busy
+	n, err = c.client.Read(b)
+	c.busy <- struct{}{}
+	if c.ctx.Err() != nil {
+		return 0, door.ErrGone
+	}
+	return n, err
+}
+
+// failToRead tells the client why no more of its frames can be read, if it is still there.
+func (c *conn) failToRead(err error) error {
+	var (
+		syntax  malformed
+		size    tooLarge
+		refusal *complaint
+		timeout interface{ Timeout() bool }
+	)
+	switch {
+	case errors.As(err, &refusal):
+		c.refuse(refusal)
+	case errors.As(err, &syntax):
+		c.Fail(door.Errorf(door.FrameError, "%s", syntax))
+	case errors.As(err, &size):
+		c.failWith(cmp.Or[error](c.client.CheckSize(uint64(size)),
+			door.Errorf(door.FrameError, "the frame is larger than stomp.max_frame_size, %d bytes", c.cfg.MaxFrame)))
+	case errors.As(err, &timeout) && timeout.Timeout():
+		if c.timeout > 0 && !c.Closing() {
+			c.client.NoteSilence(c.timeout)
+		}
+		c.Fail(door.Errorf(door.ConnectionForced, "the client has sent no heart-beat for %v", c.timeout))
+	}
+	return err
+}
+
+func isConnect(f *frame) bool { return f.command == "CONNECT" || f.command == "STOMP" }
+
+// maxID bounds the headers that name something which the connection has to remember, in bytes.
+const maxID = 512
+
+func (c *conn) handle(f *frame) error {
+	switch {
+	case c.channel == nil && isConnect(f):
+		return c.connect(f)
+	case c.channel == nil:
+		return complain("Illegal command", "You must log in using CONNECT first")
+	}
+	if c.version == "1.0" {
+		f.trim()
+	}
+	for _, name := range [...]string{"receipt", "transaction"} {
+		if value, _ := f.header(name); len(value) > maxID {
+			return invalidHeader(name, value, fmt.Sprintf("at most %d bytes long", maxID))
+		}
+	}
+	if err := c.await((*outbox).hasRoom, nil); err != nil {
+		return err
+	}
+	switch f.command {
+	case "SEND":
+		return c.send(f)
+	case "ACK", "NACK":
+		return c.receipted(f, c.acknowledge(f))
+	}
+	c.channel.Flush()
+	switch f.command {
+	case "SUBSCRIBE":
+		return c.subscribe(f)
+	case "UNSUBSCRIBE":
+		return c.receipted(f, c.unsubscribe(f))
+	case "BEGIN":
+		return c.receipted(f, c.begin(f))
+	case "ABORT":
+		return c.receipted(f, c.abort(f))
+	case "COMMIT":
+		return c.commit(f)
+	case "DISCONNECT":
+		return c.disconnect(f)
+	case "CONNECT", "STOMP":
+		return complain("Illegal command", "You are logged in already")
+	}
+	return complain("Bad command", "Could not interpret command %.80q\n", f.command)
+}
+
+// trim drops the spaces that clients of STOMP 1.0 write behind a colon.
+func (f *frame) trim() {
+	for i, h := range f.headers {
+		f.headers[i].value = strings.TrimLeft(h.value, " ")
+	}
+}
+
+// receipted sends the receipt that a frame asks for, unless it has failed.
+func (c *conn) receipted(f *frame, err error) error {
+	if r := receiptOf(f); err == nil && r.wanted {
+		c.channel.Flush()
+		c.out.send(receiptFrame(r.id))
+	}
+	return err
+}
+
+// loggedComplaints is how many ERROR frames of a connection are logged as warnings; a client must not fill the log.
+const loggedComplaints = 10
+
+// answer tells the client of a frame's error. It returns an error if the connection ends.
+func (c *conn) answer(f *frame, err error) error {
+	var soft *complaint
+	switch {
+	case err == nil || errors.Is(err, errDisconnect) || c.ctx.Err() != nil:
+		return err
+	case !errors.As(err, &soft):
+		c.failWith(err, receiptOf(f).header()...)
+		return err
+	case c.channel == nil:
+		c.refuse(soft)
+		return err
+	}
+	c.spoil(f)
+	level := slog.LevelWarn
+	c.complaints++
+	if c.complaints > loggedComplaints {
+		level = slog.LevelDebug
+	}
+	c.client.Log.Log(c.ctx, level, "STOMP frame refused", "error", soft)
+	c.out.send(errorFrame(soft.message, soft.detail, receiptOf(f).header()...))
+	return nil
+}
+
+// await holds the reader until ok, which is asked under the outbox's lock whenever something has changed.
+func (c *conn) await(ok func(*outbox) bool, late <-chan time.Time) error {
+	for !c.out.is(ok) {
+		c.channel.Flush()
+		select {
+		case <-c.out.changed:
+		case <-late:
+			return context.DeadlineExceeded
+		case <-c.ctx.Done():
+			return door.ErrGone
+		}
+	}
+	return nil
+}
+
+// Blocked implements door.Conn. STOMP has no frame for it. What came before the wait must not wait, too.
+func (c *conn) Blocked(string) { c.channel.Flush() }

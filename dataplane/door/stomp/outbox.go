@@ -1,0 +1,398 @@
+package stomp
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/door"
+	"warren/dataplane/door/outgoing"
+	"warren/dataplane/message"
+)
+
+const (
+	// maxWeight is how much of receipts and errors a client may leave unread before its next frame waits, in bytes.
+	maxWeight = 1 << 20
+	// frameWeight is what a frame weighs besides its texts.
+	frameWeight = 128
+)
+
+// outbox gathers what the client is to be told, in order, from the reader and from the broker. It is the channel's
+// door.Sink, so nothing here blocks. Messages are bounded by their consumers' windows, and all else by maxWeight.
+type outbox struct {
+	wake           chan struct{} // to the writer
+	changed        chan struct{} // to the reader
+	maxUnconfirmed int
+	account        *outgoing.Account
+
+	mu            sync.Mutex
+	items         []item
+	weight        int
+	closed        bool
+	beat          time.Duration // after which an idle writer sends a heart-beat; 0: never
+	subscriptions map[string]*subscription
+	held          map[string][]*holding // by consumer tag, which a later subscription may use again
+	deliveries    uint64
+	published     uint64
+	returned      bool // see takeReturned
+	unconfirmed   map[uint64]unconfirmed
+	shown         info.Channel
+}
+
+// item is a frame, or a message for a subscription.
+type item struct {
+	frame       *frame
+	to          *subscription
+	number      uint64
+	redelivered bool
+	message     message.Message
+}
+
+// holding is what a subscription has not settled. It outlasts an UNSUBSCRIBE.
+type holding struct {
+	door.Deliveries
+	cumulative bool
+}
+
+// unconfirmed is a SEND that waits for the broker's answer.
+type unconfirmed struct {
+	receipt     receipt
+	destination string
+	commit      *outcome // nil outside a transaction
+}
+
+// outcome counts the messages of a COMMIT, under the outbox's lock.
+type outcome struct{ open, refused int }
+
+func (o *outbox) init(maxUnconfirmed int, account *outgoing.Account) {
+	o.account = account
+	o.wake, o.changed, o.maxUnconfirmed = make(chan struct{}, 1), make(chan struct{}, 1), maxUnconfirmed
+	o.subscriptions, o.held, o.unconfirmed = map[string]*subscription{}, map[string][]*holding{}, map[uint64]unconfirmed{}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// is asks one of the following under the lock.
+func (o *outbox) is(ok func(*outbox) bool) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return ok(o)
+}
+
+func (o *outbox) hasRoom() bool     { return o.weight <= maxWeight }
+func (o *outbox) mayPublish() bool  { return len(o.unconfirmed) < o.maxUnconfirmed }
+func (o *outbox) allAnswered() bool { return len(o.unconfirmed) == 0 }
+
+// push needs the lock.
+func (o *outbox) push(f *frame) {
+	if o.closed {
+		return
+	}
+	o.items = append(o.items, item{frame: f})
+	o.weight += frameWeight + len(f.body)
+	for _, h := range f.headers {
+		o.weight += len(h.value)
+	}
+	signal(o.wake)
+}
+
+func (o *outbox) send(f *frame) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.push(f)
+}
+
+// close takes nothing after last, which may be nil.
+func (o *outbox) close(last *frame) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if last != nil {
+		o.push(last)
+	}
+	o.closed = true
+	signal(o.wake)
+}
+
+func (o *outbox) beatEvery(interval time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.beat = interval
+}
+
+// next swaps what waits into the memory of spare.
+func (o *outbox) next(spare []item) (items []item, beat time.Duration, closed bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	items, o.items, o.weight = o.items, spare[:0], 0
+	signal(o.changed)
+	return items, o.beat, o.closed
+}
+
+// expect numbers a publish.
+func (o *outbox) expect(u unconfirmed) uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.published++
+	o.unconfirmed[o.published] = u
+	if u.commit != nil {
+		u.commit.open++
+	}
+	return o.published
+}
+
+// Confirm implements door.Sink.
+func (o *outbox) Confirm(seqs []uint64, ok bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, seq := range seqs {
+		u, open := o.unconfirmed[seq]
+		if !open {
+			continue
+		}
+		delete(o.unconfirmed, seq)
+		if u.commit != nil {
+			u.commit.open--
+		}
+		switch {
+		case ok && u.receipt.wanted:
+			o.push(receiptFrame(u.receipt.id))
+		case !ok:
+			if u.commit != nil {
+				u.commit.refused++
+			}
+			detail := fmt.Sprintf("A queue of '%s' has refused the message: it is full, not available, or does not exist.\n", u.destination)
+			o.push(errorFrame("Message refused", detail, u.receipt.header()...))
+		}
+	}
+	signal(o.changed)
+}
+
+// Return implements door.Sink. It is called within the Publish of a message whose queue does not exist, and keeps the confirm that
+// follows from becoming a receipt.
+func (o *outbox) Return(uint16, string, message.Message) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if u := o.unconfirmed[o.published]; u.commit != nil {
+		u.commit.open--
+	}
+	delete(o.unconfirmed, o.published)
+	o.returned = true
+}
+
+// takeReturned reports whether the last publish has found no queue.
+func (o *outbox) takeReturned() (returned bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	returned, o.returned = o.returned, false
+	return returned
+}
+
+// subscription is nil if there is none with the tag.
+func (o *outbox) subscription(tag string) *subscription {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.subscriptions[tag]
+}
+
+// add holds a subscription's messages back until start, and returns how many others there are.
+func (o *outbox) add(s *subscription) (others int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s.starting = true
+	o.subscriptions[s.tag] = s
+	return len(o.subscriptions) - 1
+}
+
+func (o *outbox) start(s *subscription, r receipt) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if r.wanted {
+		o.push(receiptFrame(r.id))
+	}
+	for i := range s.held {
+		o.deliver(s, &s.held[i])
+	}
+	s.starting, s.held = false, nil
+	if s.cancelled {
+		o.cancelled(s)
+	}
+}
+
+func (o *outbox) remove(s *subscription) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.subscriptions, s.tag)
+	o.forgetSettled(s.tag)
+	var unsent outgoing.Tally
+	for i := range s.held {
+		unsent.Add(&s.held[i].Message)
+	}
+	s.held = nil
+	o.account.Release(&unsent)
+}
+
+// forgetSettled needs the lock.
+func (o *outbox) forgetSettled(tag string) {
+	s := o.subscriptions[tag]
+	o.held[tag] = slices.DeleteFunc(o.held[tag], func(h *holding) bool { return h.Len() == 0 && (s == nil || s.holding != h) })
+	if len(o.held[tag]) == 0 {
+		delete(o.held, tag)
+	}
+}
+
+// holdings needs the lock.
+func (o *outbox) holdings(yield func(*holding) bool) {
+	for _, all := range o.held {
+		for _, h := range all {
+			if !yield(h) {
+				return
+			}
+		}
+	}
+}
+
+// holder is the holding that has a delivery; nil if none has. It needs the lock.
+func (o *outbox) holder(tag string, delivery uint64) *holding {
+	for _, h := range o.held[tag] {
+		if h.Has(delivery) {
+			return h
+		}
+	}
+	return nil
+}
+
+// Deliver implements door.Sink.
+func (o *outbox) Deliver(ds []door.Delivery) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var arrived outgoing.Tally
+	for i := range ds {
+		switch s := o.subscriptions[ds[i].ConsumerTag]; {
+		case s == nil:
+			continue
+		case s.starting:
+			s.held = append(s.held, ds[i])
+		default:
+			o.deliver(s, &ds[i])
+		}
+		arrived.Add(&ds[i].Message)
+	}
+	o.account.Hold(&arrived)
+}
+
+// deliver needs the lock.
+func (o *outbox) deliver(s *subscription, d *door.Delivery) {
+	if o.closed {
+		return
+	}
+	o.deliveries++
+	if s.mode != ackAuto {
+		if s.holding == nil {
+			s.holding = &holding{cumulative: s.mode == ackCumulative}
+			o.held[s.tag] = append(o.held[s.tag], s.holding)
+		}
+		s.holding.Add(o.deliveries, d.Token)
+	}
+	o.items = append(o.items, item{to: s, number: o.deliveries, redelivered: d.Redelivered, message: d.Message})
+	signal(o.wake)
+}
+
+// ConsumerCancelled implements door.Sink.
+func (o *outbox) ConsumerCancelled(tag string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch s := o.subscriptions[tag]; {
+	case s == nil:
+	case s.starting:
+		s.cancelled = true
+	default:
+		o.cancelled(s)
+	}
+}
+
+// cancelled needs the lock.
+func (o *outbox) cancelled(s *subscription) {
+	delete(o.subscriptions, s.tag)
+	o.forgetSettled(s.tag)
+	detail := "The server has canceled a subscription.\nNo more messages will be delivered for " + describeTag(s.tag) + ".\n"
+	o.push(errorFrame("Server cancelled subscription", detail, header{"subscription", s.tag[len(namedTag):]}))
+}
+
+// knows reports whether a tag is a subscription's, or has messages to settle.
+func (o *outbox) knows(tag string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.subscriptions[tag] != nil || o.held[tag] != nil
+}
+
+// take returns what an ACK or a NACK settles; nothing if the delivery is unknown. A cumulative one is about its own
+// subscription alone, as the standard says.
+func (o *outbox) take(tag string, delivery uint64) (tokens []door.Token) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	h := o.holder(tag, delivery)
+	if h == nil {
+		return nil
+	}
+	var one [1]door.Unsettled
+	settled, _ := h.Take(delivery, h.cumulative, one[:0])
+	for _, d := range settled {
+		tokens = append(tokens, d.Token)
+	}
+	o.forgetSettled(tag)
+	return tokens
+}
+
+// check returns the error that carrying out the settlements in their order would meet.
+func (o *outbox) check(settlements []settlement) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	settled, upTo := map[uint64]bool{}, map[*holding]uint64{}
+	for _, s := range settlements {
+		h := o.holder(s.tag, s.delivery)
+		if h == nil || settled[s.delivery] || s.delivery <= upTo[h] {
+			return s.unknown()
+		}
+		settled[s.delivery] = true
+		if h.cumulative {
+			upTo[h] = s.delivery
+		}
+	}
+	return nil
+}
+
+// Waiting implements door.Front.
+func (o *outbox) Waiting(now time.Time) (ages door.Ages) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for h := range o.holdings {
+		ages = h.Look(now, ages)
+	}
+	return ages
+}
+
+// show changes the figures that only the reader knows.
+func (o *outbox) show(change func(*info.Channel)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	change(&o.shown)
+}
+
+// Describe implements door.Front.
+func (o *outbox) Describe() info.Channel {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	d := o.shown
+	d.Confirm, d.Unconfirmed, d.Consumers = o.published > 0, uint64(len(o.unconfirmed)), uint64(len(o.subscriptions))
+	for h := range o.holdings {
+		d.Unacknowledged += uint64(h.Len())
+	}
+	return d
+}

@@ -1,0 +1,164 @@
+package stomp
+
+import (
+	"strings"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/door"
+)
+
+// transaction keeps messages and acknowledgements until its COMMIT. As in RabbitMQ, the commit is atomic for each
+// message, not for all together.
+type transaction struct {
+	messages    door.Postponed // their notes are the destination, and the receipt if one is wanted
+	settlements []settlement
+	size        door.Uncommitted
+	refused     int // frames that got an ERROR
+}
+
+// transactionOf is nil for a frame outside any transaction.
+func (c *conn) transactionOf(f *frame) (*transaction, error) {
+	name, present := f.header("transaction")
+	tx := c.transactions[name]
+	if !present {
+		return nil, nil
+	}
+	if tx == nil {
+		return nil, complain("Bad transaction", "Invalid transaction identifier: %q\n", name)
+	}
+	return tx, nil
+}
+
+func transactionName(f *frame) (string, error) {
+	name, present := f.header("transaction")
+	if !present {
+		return "", complain("Missing transaction", "%q must include a 'transaction' header\n", f.command)
+	}
+	return name, nil
+}
+
+func (c *conn) begin(f *frame) error {
+	name, err := transactionName(f)
+	if err != nil {
+		return err
+	}
+	if c.transactions[name] != nil { // as in RabbitMQ, it begins anew
+		if err := c.abort(f); err != nil {
+			return err
+		}
+	}
+	if c.transactions == nil {
+		c.transactions = map[string]*transaction{}
+	}
+	tx := &transaction{messages: c.channel.Postpone()}
+	c.transactions[strings.Clone(name)] = tx
+	return c.count(tx, len(name))
+}
+
+// count adds an entry to a transaction. The limit holds for all open transactions of the connection together.
+func (c *conn) count(tx *transaction, bytes int) error {
+	tx.size.Entries++
+	tx.size.Bytes += int64(bytes)
+	return c.uncommitted.Add(bytes)
+}
+
+func (c *conn) postponeSend(tx *transaction, m sending) error {
+	if err := c.channel.Check(&m.Accepted); err != nil {
+		return err
+	}
+	if err := c.count(tx, m.Size()+len(m.destination)); err != nil {
+		return err
+	}
+	notes := []string{m.destination}
+	if m.receipt.wanted {
+		notes = append(notes, m.receipt.id)
+	}
+	c.out.show(func(shown *info.Channel) { shown.Uncommitted++ })
+	return tx.messages.Add(m.Accepted, notes...)
+}
+
+func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
+	s.tag = strings.Clone(s.tag)
+	tx.settlements = append(tx.settlements, s)
+	c.out.show(func(shown *info.Channel) { shown.AcksOpen++ })
+	return c.count(tx, len(s.tag))
+}
+
+// spoil notes that a frame has got an ERROR. A client need not wait for answers before its COMMIT, so the rest of that
+// frame's transaction must not be carried out.
+func (c *conn) spoil(f *frame) {
+	if tx, _ := c.transactionOf(f); tx != nil {
+		tx.refused++
+	}
+}
+
+// endTransaction takes the transaction of a COMMIT or an ABORT from those that are open.
+func (c *conn) endTransaction(f *frame) (*transaction, error) {
+	name, err := transactionName(f)
+	if err != nil {
+		return nil, err
+	}
+	tx, err := c.transactionOf(f)
+	if err != nil {
+		return nil, err
+	}
+	delete(c.transactions, name)
+	c.uncommitted.Entries -= tx.size.Entries
+	c.uncommitted.Bytes -= tx.size.Bytes
+	c.out.show(func(shown *info.Channel) {
+		shown.Uncommitted -= uint64(tx.messages.Len())
+		shown.AcksOpen -= uint64(len(tx.settlements))
+	})
+	return tx, nil
+}
+
+func (c *conn) abort(f *frame) error {
+	tx, err := c.endTransaction(f)
+	if err == nil {
+		tx.messages.Drop()
+	}
+	return err
+}
+
+// commit settles only when the transaction's messages are confirmed. A worker that sends its result and acknowledges its
+// task in one transaction thus keeps the task if the result is refused or lost.
+func (c *conn) commit(f *frame) error {
+	tx, err := c.endTransaction(f)
+	if err != nil {
+		return err
+	}
+	defer tx.messages.Drop()
+	if tx.refused > 0 {
+		return complain("Transaction failed", "%d of its frames got an ERROR. None of the others was carried out.\n", tx.refused)
+	}
+	if err := c.out.check(tx.settlements); err != nil {
+		return err
+	}
+	var result outcome
+	err = tx.messages.Commit(func(a door.Accepted, notes []string) error {
+		m := sending{a, unconfirmed{destination: notes[0], commit: &result}}
+		if len(notes) > 1 {
+			m.receipt = receipt{notes[1], true}
+		}
+		if err := c.client.AwaitAdmission(); err != nil {
+			return err
+		}
+		return c.publish(&m)
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.await(func(*outbox) bool { return result.open == 0 }, nil); err != nil {
+		return err
+	}
+	if result.refused > 0 {
+		return complain("Transaction failed", "%d of its %d messages were refused. Its ACK and NACK frames were not carried out.\n",
+			result.refused, tx.messages.Len())
+	}
+	for _, s := range tx.settlements {
+		if err := c.settle(s); err != nil {
+			return err
+		}
+	}
+	return c.receipted(f, nil)
+}

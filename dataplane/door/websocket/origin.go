@@ -1,0 +1,54 @@
+package websocket
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"warren/dataplane/base/network/webhost"
+)
+
+// ForeignOrigin returns the origin of the page that has opened the WebSocket, if that page belongs to another site, and
+// Options.OriginsKey. The origin is empty for all other clients.
+func (c *Conn) ForeignOrigin() (origin, originsKey string) {
+	return c.foreignOrigin, c.options.OriginsKey
+}
+
+// originOf also knows the header of the drafts 7 and 8.
+func originOf(r *http.Request) string {
+	return cmp.Or(r.Header.Get("Origin"), r.Header.Get("Sec-WebSocket-Origin"))
+}
+
+func (o *Options) allows(origin string) bool {
+	return origin == "" || len(o.Origins) == 0 || o.lists(origin)
+}
+
+func (o *Options) lists(origin string) bool {
+	return slices.ContainsFunc(o.Origins, func(pattern string) bool {
+		matches, _ := path.Match(strings.ToLower(pattern), strings.ToLower(origin)) // a bad pattern matches nothing
+		return matches || pattern == "*" || strings.EqualFold(pattern, origin)
+	})
+}
+
+// isForeign reports whether a request comes from a page that is neither listed, nor on a loopback host, nor on the host that the
+// request is for. Ports do not count, because a port for WebSockets serves no pages. The origin "null" is foreign: any site can
+// get it with a sandboxed frame.
+func (o *Options) isForeign(r *http.Request) bool {
+	origin := originOf(r)
+	if origin == "" || o.lists(origin) {
+		return false
+	}
+	page, err := url.Parse(origin)
+	if err != nil || page.Hostname() == "" {
+		return true
+	}
+	requested := url.URL{Host: r.Host}
+	if !strings.EqualFold(page.Hostname(), requested.Hostname()) {
+		return !webhost.IsLoopback(page.Hostname())
+	}
+	// A stranger may have pointed the name at this node. A page with TLS would then fail, because it must check the node's certificate.
+	return page.Scheme != "https" && webhost.CanBeRebound(page.Hostname())
+}

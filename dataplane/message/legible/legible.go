@@ -1,0 +1,198 @@
+// Package legible writes the value or the sequences that are the body of an AMQP 1.0 message as text for operators. Unlike the
+// protocol's decoder it reads the beginning of a body, too, since a list of messages has no more.
+package legible
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/property"
+)
+
+// EncodedBody is the property type of a message whose body is its encoded sections.
+const EncodedBody = "amqp-1.0"
+
+// Format codes (section 1.6 of the standard). The upper half of a code says how long its value is.
+const (
+	described = 0x00
+	firstCode = 0x40
+	character = 0x73
+	octets    = 0xa0
+	list      = 0xc0
+	pairs     = 0xc1
+	array     = 0xe0
+	wide      = 0x10
+)
+
+// The text has at most growth bytes for each of the body, and slack more. An array of nulls takes no byte for its elements.
+const (
+	growth = 8
+	slack  = 1024
+)
+
+// Body returns a string as it is, and any other value in the notation of JSON. Each sequence has a line. It reports false for
+// a body of data, for binary that is no text, and for what is malformed.
+func Body(properties, body []byte) (text string, ok bool) {
+	if len(body) == 0 || body[0] != described || property.Edit(properties).Text(property.Type) != EncodedBody {
+		return "", false
+	}
+	w := writer{in: body, most: growth*len(body) + slack}
+	for len(w.in) > 0 && w.in[0] == described && w.goesOn() {
+		if len(w.out) > 0 {
+			w.write("\n")
+		}
+		w.value(w.code(), 0)
+	}
+	return string(w.out), !w.odd && len(w.in) == 0
+}
+
+type writer struct {
+	in, out []byte
+	most    int
+	cut     bool // the input has ended within a value
+	odd     bool
+}
+
+func (w *writer) goesOn() bool {
+	w.odd = w.odd || len(w.out) > w.most
+	return !w.cut && !w.odd
+}
+
+func (w *writer) write(text string) {
+	if w.goesOn() {
+		w.out = append(w.out, text...)
+	}
+}
+
+func (w *writer) take(n uint64) []byte {
+	if n > uint64(len(w.in)) {
+		w.cut, n = true, uint64(len(w.in))
+	}
+	taken := w.in[:n]
+	w.in = w.in[n:]
+	return taken
+}
+
+func (w *writer) number(size uint64) (n uint64) {
+	for _, b := range w.take(size) {
+		n = n<<8 | uint64(b)
+	}
+	return n
+}
+
+func (w *writer) length(code byte) uint64 {
+	if code&wide != 0 {
+		return w.number(4)
+	}
+	return w.number(1)
+}
+
+func (w *writer) content(code byte) []byte {
+	if code >= octets {
+		return w.take(w.length(code))
+	}
+	return w.take(1 << (max(code, firstCode)>>4 - firstCode>>4) / 2) // 0, 1, 2, 4, 8 or 16
+}
+
+// code reads the next format code, and passes over descriptors.
+func (w *writer) code() byte {
+	code := byte(w.number(1))
+	for code == described && !w.cut {
+		w.content(byte(w.number(1)))
+		code = byte(w.number(1))
+	}
+	return code
+}
+
+func (w *writer) value(code byte, depth int) {
+	switch {
+	case w.cut:
+	case depth > wire.MaxDepth:
+		w.odd = true
+	case code >= list:
+		w.compound(code, depth)
+	case code >= octets:
+		w.text(w.content(code), depth)
+	default:
+		w.scalar(code, w.content(code))
+	}
+}
+
+func (w *writer) compound(code byte, depth int) {
+	w.length(code)
+	count, brackets, separators := w.length(code), "[]", ",,"
+	if code&^wide == pairs {
+		brackets, separators = "{}", ",:"
+	}
+	var element byte
+	if code&^wide == array {
+		element = w.code()
+	}
+	w.write(brackets[:1])
+	for i := uint64(0); i < count && w.goesOn(); i++ {
+		if i > 0 {
+			w.write(string(separators[i%2]))
+		}
+		if code&^wide != array {
+			element = w.code()
+		}
+		w.value(element, depth+1)
+	}
+	w.write(brackets[1:])
+}
+
+func (w *writer) text(b []byte, depth int) {
+	for i := 1; w.cut && i < utf8.UTFMax && !utf8.Valid(b); i++ { // it may be cut within a character
+		b = b[:len(b)-1]
+	}
+	switch valid := utf8.Valid(b); {
+	case depth == 0:
+		w.out, w.odd = append(w.out, b...), !valid
+	case valid:
+		w.out = append(w.out, strings.TrimSuffix(quote(string(b)), `"`)...)
+		w.write(`"`)
+	default:
+		w.out = base64.StdEncoding.AppendEncode(append(w.out, `{"base64":"`...), b)
+		w.write(`"}`)
+	}
+}
+
+func (w *writer) scalar(code byte, content []byte) {
+	v, _, err := wire.Decode(append([]byte{code}, content...))
+	w.odd = err != nil && !w.cut
+	w.write(Scalar(v))
+}
+
+// Scalar writes a value that has no parts in the notation of JSON.
+func Scalar(v any) string {
+	switch v := v.(type) {
+	case nil:
+		return "null"
+	case string, wire.Symbol, []byte:
+		return quote(fmt.Sprintf("%s", v))
+	case wire.Timestamp:
+		return quote(time.UnixMilli(int64(v)).UTC().Format(time.RFC3339Nano))
+	case wire.UUID:
+		return fmt.Sprintf(`"%x-%x-%x-%x-%x"`, v[:4], v[4:6], v[6:8], v[8:10], v[10:])
+	case wire.Raw:
+		if v[0] == character {
+			return quote(string(rune(binary.BigEndian.Uint32(v[1:]))))
+		}
+		return fmt.Sprintf(`{"decimal%d":"0x%x"}`, 8*len(v[1:]), []byte(v[1:]))
+	}
+	return fmt.Sprint(v)
+}
+
+func quote(text string) string {
+	var b strings.Builder
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(text) // every string has a form
+	return strings.TrimSuffix(b.String(), "\n")
+}

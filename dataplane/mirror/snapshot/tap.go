@@ -1,0 +1,192 @@
+package snapshot
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"warren/dataplane/message"
+	"warren/dataplane/storage/backingqueue"
+)
+
+// Tap is the store of a queue's copy. While a backup watches the queue, the tap keeps the messages that are removed before the backup
+// has read them. It is used by the copy's owner only.
+type Tap struct {
+	backingqueue.Queue
+	complete func() bool
+	watches  []*watch
+	// removals reads what is about to be removed. That lies behind what consumers read, and would cost them what they have read ahead.
+	removals backingqueue.Cursor
+}
+
+// NewTap wraps a store. complete reports whether the copy holds the whole queue and follows it.
+func NewTap(q backingqueue.Queue, complete func() bool) *Tap {
+	return &Tap{Queue: q, complete: complete, removals: q.Cursor()}
+}
+
+// watch is one backup's interest in one copy. Its fields are guarded by Sessions.mu.
+type watch struct {
+	sessions *Sessions
+	tap      *Tap
+	half     int // of Sessions.Pool
+	// Removed messages are kept from position from on and below end, which is the highest position until the mark is taken.
+	from, end uint64
+	served    Set // the backup has read these positions, so they are not kept
+	kept      map[uint64]message.Message
+	bytes     int    // of memory
+	runs      []*run // the kept messages that are in files
+	indexed   int    // the share of bytes that the runs take
+	lastRun   int    // in which a message was last found
+	spoiled   bool   // a message has found no room, so the backup needs another cut
+	ended     bool   // the backup needs it no more
+	broken    bool   // the copy has stopped following the queue
+	deleted   bool
+	removed   bool // a message has left the queue since the watch began
+}
+
+// Remove implements backingqueue.Queue.
+func (t *Tap) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
+	if len(t.watches) > 0 {
+		t.watches = slices.DeleteFunc(t.watches, func(w *watch) bool { return !t.keep(w, rs) })
+		if len(t.watches) == 0 {
+			t.removals.Release()
+		}
+	}
+	return t.Queue.Remove(rs)
+}
+
+// PublishedBy passes on what the store's index knows; see queue.OriginIndex.
+func (t *Tap) PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range {
+	index, ok := t.Queue.(indexed)
+	if !ok {
+		return nil
+	}
+	return index.PublishedBy(ref, within)
+}
+
+// keep saves what w wants of the messages that are about to be removed, and reports whether w goes on. A message that finds no room, or
+// cannot be read, is not kept: the backup notices that it is missing.
+func (t *Tap) keep(w *watch, rs []backingqueue.Range) bool {
+	wanted, active := w.removing(rs)
+	if !active {
+		return false
+	}
+	for _, r := range wanted {
+		for at, ok := t.Next(r.First); ok && at <= r.Last; at, ok = t.Next(at + 1) {
+			if !w.hasRoom() {
+				return true
+			}
+			if e, held, err := t.removals.Get(at); err == nil && held {
+				w.add(at, detached(e.Message))
+			}
+		}
+	}
+	return true
+}
+
+// detached returns a message that does not keep the frame or the piece of a file alive that m came in.
+func detached(m message.Message) message.Message {
+	if len(m.Body) < BlockBytes {
+		m.Exchange, m.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
+		m.Properties, m.Body = bytes.Clone(m.Properties), bytes.Clone(m.Body)
+	}
+	return m
+}
+
+// SetMeta implements backingqueue.Queue. A mirror that stops following its master notes that here first.
+func (t *Tap) SetMeta(meta []byte) (backingqueue.LSN, error) {
+	if len(t.watches) > 0 && !t.complete() {
+		t.stop(false)
+	}
+	return t.Queue.SetMeta(meta)
+}
+
+// Truncate implements backingqueue.Queue. A mirror truncates when it begins anew.
+func (t *Tap) Truncate(seq uint64) (backingqueue.LSN, error) {
+	t.stop(false)
+	return t.Queue.Truncate(seq)
+}
+
+// Close implements backingqueue.Queue.
+func (t *Tap) Close() error {
+	t.stop(false)
+	return t.Queue.Close()
+}
+
+// Delete implements backingqueue.Queue.
+func (t *Tap) Delete() error {
+	t.stop(true)
+	return t.Queue.Delete()
+}
+
+func (t *Tap) stop(deleted bool) {
+	for _, w := range t.watches {
+		w.sessions.mu.Lock()
+		w.broken, w.deleted = true, deleted
+		w.sessions.mu.Unlock()
+	}
+	t.watches = nil
+	t.removals.Release()
+}
+
+// removing returns the positions among rs that the backup has yet to read.
+func (w *watch) removing(rs []backingqueue.Range) (wanted Set, active bool) {
+	w.sessions.mu.Lock()
+	defer w.sessions.mu.Unlock()
+	w.removed = true
+	return Union(rs).And(Between(w.from, w.end)).Without(w.served), !w.ended
+}
+
+func (w *watch) hasRoom() bool {
+	w.sessions.mu.Lock()
+	defer w.sessions.mu.Unlock()
+	for !w.spoiled && int64(w.sessions.kept[w.half]) >= w.sessions.Pool.Limit()/2 {
+		before := w.sessions.kept[w.half]
+		w.sessions.makeRoom(w.half)
+		w.spoiled = w.sessions.kept[w.half] >= before
+	}
+	return !w.spoiled
+}
+
+// keptOverhead is the memory that a kept message takes beside its bytes.
+const keptOverhead = 160
+
+func (w *watch) add(position uint64, m message.Message) {
+	w.sessions.mu.Lock()
+	defer w.sessions.mu.Unlock()
+	if w.ended {
+		return
+	}
+	if w.kept == nil {
+		w.kept = map[uint64]message.Message{}
+	}
+	w.kept[position] = m
+	w.charge(keptSize(&m))
+}
+
+// forget is called with Sessions.mu held.
+func (w *watch) forget(position uint64) {
+	if m, ok := w.kept[position]; ok {
+		w.charge(-keptSize(&m))
+		delete(w.kept, position)
+	}
+}
+
+func keptSize(m *message.Message) int { return keptOverhead + message.Size(m) }
+
+// charge counts memory, or gives it back. It is called with Sessions.mu held, as release is.
+func (w *watch) charge(bytes int) {
+	w.bytes += bytes
+	w.sessions.kept[w.half] += bytes
+	if bytes > 0 {
+		w.sessions.Pool.Add(int64(bytes))
+	} else {
+		w.sessions.Pool.Give(int64(-bytes))
+	}
+}
+
+func (w *watch) release() {
+	w.charge(-w.bytes)
+	w.freeRuns()
+	w.kept, w.ended = nil, true
+}

@@ -1,0 +1,250 @@
+package selection
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+
+	"warren/dataplane/queue/ages"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/base/clock"
+)
+
+// Limits of one Step. It passes that of the bytes by one message.
+const (
+	StepMessages    = 1 << 14
+	StepBytes       = 8 << 20
+	contentOverhead = 256
+)
+
+// Horizon is what a queue had when a search began: the positions below End that Epoch or an earlier one gave.
+type Horizon struct {
+	Queue    uint64     `msgpack:"q"`
+	End      uint64     `msgpack:"e"`
+	Epoch    uint64     `msgpack:"p"`
+	Time     clock.Even `msgpack:"t"` // ages are as of then
+	Messages int        `msgpack:"n"`
+}
+
+// Detail says how much a search tells of each message.
+type Detail uint8
+
+// Counts makes a Tally. The others make Hits: bare ones, with a Death, or with that and the Content.
+const (
+	Counts Detail = iota
+	Positions
+	Deaths
+	Contents
+)
+
+// Step is one part of a search. It begins after Select.After, and ends after Select.Limit messages or earlier.
+type Step struct {
+	Queue    uint64    `msgpack:"q"`
+	Select   Selection `msgpack:"s"`
+	Horizon  Horizon   `msgpack:"h"` // zero in the first step
+	Detail   Detail    `msgpack:"d"`
+	By       []Facet   `msgpack:"b"`
+	Truncate int       `msgpack:"t"` // bytes of each body
+	Skip     int       `msgpack:"k"` // messages to pass over first
+	// InTurn asks for the ready messages in the order in which consumers would get them, after Skip of them.
+	InTurn bool `msgpack:"u"`
+}
+
+// State says who has a message.
+type State uint8
+
+// Only Ready and Delayed messages can be moved or deleted.
+const (
+	Ready   State = iota
+	Delayed       // it waits for a retry
+	Held          // by a consumer
+	Leaving       // as a dead letter
+	Moving
+	Gone
+)
+
+// String implements fmt.Stringer.
+func (s State) String() string {
+	return [...]string{"ready", "delayed", "unacknowledged", "dead_lettering", "moving", "gone"}[min(s, Gone)]
+}
+
+// Hit is a message that was selected. Size is that of its whole body.
+type Hit struct {
+	Epoch, Seq uint64
+	Size       int64
+	State      State
+	Death      Death
+	Content    *Content
+}
+
+// Content is a message as it is stored, but for the end of a long body.
+type Content struct {
+	Exchange    string     `msgpack:"x"`
+	RoutingKey  string     `msgpack:"k"`
+	Properties  []byte     `msgpack:"h"`
+	Body        []byte     `msgpack:"b"`
+	Redelivered bool       `msgpack:"d"`
+	Returns     int        `msgpack:"r"`
+	Arrived     clock.Real `msgpack:"t"`
+	Age         int64      `msgpack:"a"` // seconds
+	AtLeast     bool       `msgpack:"l"` // it may be older
+}
+
+// Found answers a Step. The next one begins After that position, with what is left of Skip.
+type Found struct {
+	Horizon  Horizon `msgpack:"h"`
+	Hits     []Hit   `msgpack:"m"`
+	Tally    Tally   `msgpack:"t"`
+	Examined int     `msgpack:"x"`
+	After    uint64  `msgpack:"a"`
+	Skip     int     `msgpack:"k"`
+	Done     bool    `msgpack:"d"`
+	// InTurn is false if the turn of the messages is that of their positions, by which the search then goes on.
+	InTurn bool `msgpack:"u"`
+	// MoreAsText counts the messages that Selection.Decoded would add.
+	MoreAsText int `msgpack:"n,omitempty"`
+	// Regainable counts the queue's messages that a disk has lost, and that another copy may still bring back.
+	Regainable int `msgpack:"g,omitempty"`
+	// Later says why the master cannot answer now.
+	Later string `msgpack:"l"`
+}
+
+// ID is that of one of the hits.
+func (f *Found) ID(hit *Hit) ID { return ID{f.Horizon.Queue, hit.Epoch, hit.Seq} }
+
+// Copy is what a search reads of a queue. Nothing in it belongs to the queue's actor.
+type Copy struct {
+	Cursor   backingqueue.Cursor
+	EpochOf  func(seq uint64) uint64
+	Arrivals ages.Table
+	Calendar clock.Calendar
+	// Stream: each message has the time of its arrival as its expiry.
+	Stream bool
+}
+
+// SameEpoch compares the epoch of an id with that which a copy has for its position. A copy forgets the oldest epochs.
+func SameEpoch(ofID, ofPosition uint64) bool { return ofID == ofPosition || ofPosition == 0 }
+
+type scan struct {
+	Copy
+	step  *Step
+	found Found
+	bytes int
+}
+
+// Scan does a step. It leaves the states and the returns of the hits to its caller.
+func (c Copy) Scan(step *Step) (Found, error) {
+	s := scan{Copy: c, step: step, found: Found{Horizon: step.Horizon, After: step.Select.After, Skip: step.Skip}}
+	for {
+		seq, ok := s.next(s.found.After + 1)
+		s.found.Done = !ok
+		if !ok || s.full() {
+			break
+		}
+		s.found.Examined++
+		s.found.After = seq
+		if s.found.Skip > 0 {
+			s.found.Skip--
+		} else if err := s.examine(seq); err != nil {
+			return Found{}, err
+		}
+	}
+	return s.found, nil
+}
+
+// ScanInTurn is Scan for the positions whose turn it is.
+func (c Copy) ScanInTurn(step *Step, turn []uint64) (Found, error) {
+	s := scan{Copy: c, step: step, found: Found{Horizon: step.Horizon, InTurn: true, Done: len(turn) == 0}}
+	for i := 0; i < len(turn) && !s.full(); i++ {
+		if err := s.examine(turn[i]); err != nil {
+			return Found{}, err
+		}
+	}
+	return s.found, nil
+}
+
+func (s *scan) full() bool {
+	hits, limit := len(s.found.Hits), s.step.Select.Limit
+	return s.found.Examined >= StepMessages || s.bytes >= StepBytes || len(s.found.Tally.Groups) == MostGroups ||
+		limit > 0 && hits+s.found.Tally.Messages >= limit
+}
+
+func (s *scan) next(from uint64) (seq uint64, ok bool) {
+	of := &s.step.Select
+	if len(of.IDs) == 0 {
+		seq, ok = s.Cursor.Next(from)
+	} else {
+		ids := of.IDs[sort.Search(len(of.IDs), func(i int) bool { return of.IDs[i].Seq >= from }):]
+		if i := slices.IndexFunc(ids, s.holds); i >= 0 {
+			seq, ok = ids[i].Seq, true
+		}
+	}
+	return seq, ok && seq < s.step.Horizon.End && s.EpochOf(seq) <= s.step.Horizon.Epoch && (of.Before == 0 || seq < of.Before)
+}
+
+func (s *scan) holds(id ID) bool {
+	seq, ok := s.Cursor.Next(id.Seq)
+	return ok && seq == id.Seq && id.Queue == s.step.Queue && SameEpoch(id.Epoch, s.EpochOf(seq))
+}
+
+func (s *scan) examine(seq uint64) error {
+	step, now := s.step, s.step.Horizon.Time
+	arrival := s.Arrivals.Of(seq, now)
+	if !s.Stream && !step.Select.takesAge(arrival, now) {
+		return nil
+	}
+	e, size, held, err := s.read(seq)
+	if err != nil || !held {
+		return err
+	}
+	if s.Stream {
+		arrival = ages.Arrival{From: e.Message.Expiry, To: e.Message.Expiry}
+	}
+	c := content{Message: e.Message}
+	if !step.Select.takesAge(arrival, now) {
+		return nil
+	}
+	takes, nearly := step.Select.takesContent(&c)
+	if nearly {
+		s.found.MoreAsText++
+	}
+	if !takes {
+		return nil
+	}
+	age := ages.Seconds(arrival.Since(), now)
+	if step.Detail == Counts {
+		g := Group{Messages: 1, Bytes: size, OldestAge: age}
+		for i, f := range step.By[:min(len(step.By), mostFacets)] {
+			g.Values[i] = f.of(&c)
+		}
+		s.found.Tally.Add(g)
+		return nil
+	}
+	hit := Hit{Epoch: s.EpochOf(seq), Seq: seq, Size: size}
+	if step.Detail >= Deaths {
+		hit.Death = c.death()
+	}
+	if step.Detail == Contents { // copied, or each would keep all that was read with it
+		s.bytes += contentOverhead + 2*(len(c.Exchange)+len(c.RoutingKey))
+		hit.Content = &Content{
+			Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: bytes.Clone(c.Properties),
+			Body:        bytes.Clone(c.Body[:min(len(c.Body), max(step.Truncate, 0))]),
+			Redelivered: e.Delivered, Arrived: s.Calendar.Real(arrival.Since()), Age: age, AtLeast: arrival.Vague(),
+		}
+	}
+	if len(s.found.Hits) == cap(s.found.Hits) { // append would grow it in many small steps
+		s.found.Hits = slices.Grow(s.found.Hits, min(7*len(s.found.Hits), StepMessages-len(s.found.Hits)))
+	}
+	s.found.Hits = append(s.found.Hits, hit)
+	return nil
+}
+
+// read leaves a message on the disk if its size is all that the step needs.
+func (s *scan) read(seq uint64) (e backingqueue.Entry, size int64, held bool, err error) {
+	if s.Stream || s.step.Detail >= Deaths || len(s.step.By) > 0 || s.step.Select.needsContent() {
+		e, held, err = s.Cursor.Get(seq)
+		s.bytes += len(e.Message.Body) + len(e.Message.Properties)
+		return e, int64(len(e.Message.Body)), held, err
+	}
+	return s.Cursor.GetWithin(seq, -1)
+}

@@ -1,0 +1,83 @@
+package selection
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"warren/dataplane/message/legible"
+)
+
+const (
+	// textWindow is how much of a body is unescaped at a time.
+	textWindow = 64 << 10
+	// longestValue is how much of a value of AMQP 1.0 is decoded. Its strings are found beyond that, too.
+	longestValue = 1 << 20
+)
+
+// reads reports whether an application finds a text in the body: behind the escapes of JSON, or in a value of AMQP 1.0.
+func (c *content) reads(text string) bool {
+	body := c.Body
+	if value, ok := legible.Body(c.Properties, body[:min(len(body), longestValue)]); ok && contains([]byte(value), text) {
+		return true
+	}
+	return bytes.IndexByte(body, '\\') >= 0 && contains(body, text)
+}
+
+// contains looks for a text as it is, and behind the escapes of JSON.
+func contains(body []byte, text string) bool {
+	if bytes.Contains(body, []byte(text)) {
+		return true
+	}
+	var window []byte
+	for len(body) > 0 {
+		window, body = appendUnescaped(window, body)
+		if bytes.Contains(window, []byte(text)) {
+			return true
+		}
+		window = append(window[:0], window[max(0, len(window)-len(text)):]...)
+	}
+	return false
+}
+
+// appendUnescaped fills a window, and returns the rest of its input.
+func appendUnescaped(window, in []byte) (_, rest []byte) {
+	for len(in) > 0 && len(window) < textWindow {
+		plain, _, _ := bytes.Cut(in[:min(len(in), textWindow)], []byte{'\\'})
+		window, in = append(window, plain...), in[len(plain):]
+		if len(plain) == 0 {
+			r, size := unescape(in)
+			window, in = utf8.AppendRune(window, r), in[size:]
+		}
+	}
+	return window, in
+}
+
+// unescape reads what begins with a backslash. One that begins no escape stands for itself.
+func unescape(in []byte) (r rune, size int) {
+	if first, ok := codeUnit(in); ok {
+		second, _ := codeUnit(in[codeUnitSize:])
+		if pair := utf16.DecodeRune(first, second); pair != utf8.RuneError {
+			return pair, 2 * codeUnitSize
+		}
+		return first, codeUnitSize
+	}
+	if len(in) > 1 {
+		if i := strings.IndexByte(`"\/bfnrt`, in[1]); i >= 0 {
+			return rune("\"\\/\b\f\n\r\t"[i]), 2
+		}
+	}
+	return '\\', 1
+}
+
+const codeUnitSize = len(`\u0000`)
+
+func codeUnit(in []byte) (rune, bool) {
+	if len(in) < codeUnitSize || in[0] != '\\' || in[1] != 'u' {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(string(in[2:codeUnitSize]), 16, 16)
+	return rune(n), err == nil
+}

@@ -1,0 +1,230 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/pack"
+	"warren/dataplane/storage/record"
+)
+
+const suffix = ".journal"
+
+func (j *Journal) path(id uint32) string { return fmt.Sprintf("%s/%010d%s", j.o.Dir, id, suffix) }
+
+// Path returns the path of the journal file with the given ID.
+func (j *Journal) Path(id uint32) string { return j.path(id) }
+
+// Start starts the committer; Put may be called from now on.
+func (j *Journal) Start() { go j.commits() }
+
+func (j *Journal) file(id uint32) *File {
+	j.files.RLock()
+	defer j.files.RUnlock()
+	return j.files.m[id]
+}
+
+// FileInfo describes a file.
+type FileInfo struct {
+	ID     uint32
+	Size   int64
+	Live   int64 // entries in it that were not freed
+	Wanted int64 // bytes of those entries
+
+	unfinished bool // the file is the empty placeholder of a lane that is still being written
+}
+
+// worthwhile is the size from which on a file is worth giving back early, in bytes.
+const worthwhile = 1 << 20
+
+// Wasteful reports whether dropping some of the oldest files would free enough space to be worth the work. Files leave oldest first, so
+// every prefix of the files is considered. A prefix qualifies if half of it is dead, or if at least enough bytes are dead. The dead bytes
+// must also be at least twice again, which is how many bytes the caller would have to log once more.
+func (j *Journal) Wasteful(again, enough int64) bool {
+	var size, wanted int64
+	for _, f := range j.Files() {
+		size += f.Size
+		wanted += f.Wanted
+		halfDead := size >= worthwhile && wanted <= size/2
+		worthIt := halfDead || size-wanted >= enough
+		if worthIt && size-wanted >= 2*again {
+			return true
+		}
+	}
+	return false
+}
+
+// Files are the files there are, oldest first. The newest may not be on disk yet.
+func (j *Journal) Files() []FileInfo {
+	j.files.RLock()
+	defer j.files.RUnlock()
+	is := make([]FileInfo, len(j.files.order))
+	for i, f := range j.files.order {
+		is[i] = FileInfo{ID: f.ID, unfinished: f.unfinished.Load(), Size: f.size.Load(), Live: f.live.Load(), Wanted: f.wanted.Load()}
+	}
+	return is
+}
+
+// Hold counts n more live entries, with so many bytes in all, in a file. An unknown file is ignored.
+func (j *Journal) Hold(id uint32, n int, bytes int64) {
+	if f := j.file(id); f != nil {
+		f.live.Add(int64(n))
+		f.wanted.Add(bytes)
+	}
+}
+
+// Free is the opposite of Hold.
+func (j *Journal) Free(id uint32, n int, bytes int64) { j.Hold(id, -n, -bytes) }
+
+// Started says whether the journal has a file on disk.
+func (j *Journal) Started() bool { return j.committed.Load() > 1<<32 }
+
+// Written reports whether the record at the offset off of the file id is durable.
+func (j *Journal) Written(id, off uint32) bool {
+	return uint64(id)<<32|uint64(off) < j.committed.Load() && !j.unfinished(id)
+}
+
+// unfinished reports whether a file is the placeholder of a lane that is still being written.
+func (j *Journal) unfinished(id uint32) bool {
+	f := j.file(id)
+	return f != nil && f.unfinished.Load()
+}
+
+// ReadAt fills b from a file, and returns the framing that checks the file's records. The error is fs.ErrNotExist or fs.ErrClosed if the
+// file was dropped meanwhile. The caller should then look up the entry's place again.
+func (j *Journal) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, error) {
+	j.files.RLock()
+	file := j.files.m[id]
+	var f vfs.File
+	if file != nil {
+		f = file.f
+	}
+	j.files.RUnlock()
+	if f == nil {
+		return 0, record.Frames{}, fmt.Errorf("read journal file %d: %w", id, fs.ErrNotExist)
+	}
+	n, err := f.ReadAt(b, off)
+	return n, file.frames, err
+}
+
+// Complete returns the files that take no more records, oldest first. The list ends before the file that was written last, and before the
+// first unfinished lane.
+func (j *Journal) Complete() []FileInfo {
+	current := uint32(j.committed.Load() >> 32)
+	files := j.Files()
+	for i, f := range files {
+		if f.ID >= current || f.unfinished {
+			return files[:i]
+		}
+	}
+	return files
+}
+
+// Has says whether a file is in the journal.
+func (j *Journal) Has(id uint32) bool { return j.file(id) != nil }
+
+// Missing reports whether a file is absent from the directory, for example because another program has removed it.
+func (j *Journal) Missing(id uint32) bool {
+	f, err := j.o.FS.Open(j.path(id))
+	if err == nil {
+		_ = f.Close() // nothing was written
+	}
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// After is the first file after the one with this id. If there is none yet, the next record begins it.
+func (j *Journal) After(id uint32) uint32 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, f := range j.Files() {
+		if f.ID > id {
+			return f.ID
+		}
+	}
+	return j.nextFile
+}
+
+// oldest prepares the removal of the file id and returns the file, or ErrOrder if it is not the oldest. The digests of older files that
+// were lost are removed first. A start would otherwise replay their States without the files in between, and remove messages that those
+// files had added.
+func (j *Journal) oldest(id uint32) (*File, error) {
+	file := j.file(id)
+	if file == nil || j.After(0) != id {
+		return nil, fmt.Errorf("drop journal file %d: %w", id, backingqueue.ErrOrder)
+	}
+	for len(j.lost) > 0 && j.lost[0] < id {
+		if err := j.Forget(j.lost[0]); err != nil {
+			return nil, err
+		}
+		j.lost = j.lost[1:]
+	}
+	return file, nil
+}
+
+// Drop deletes the oldest file, which must have this ID and be one of Complete. With hurry, the space is freed at once instead of in steps.
+func (j *Journal) Drop(id uint32, hurry bool) error {
+	file, err := j.oldest(id)
+	if err != nil {
+		return err
+	}
+	// Its digest goes first: one that is left without its file means that the file was lost.
+	if err := errors.Join(j.forget(file), j.removeDigest(id), j.Discard(j.path(id), file.size.Load(), hurry)); err != nil {
+		// The cause is not wrapped, so that no caller goes on to the next file while this one may be on disk.
+		return fmt.Errorf("drop journal file %d: %v", id, err)
+	}
+	return nil
+}
+
+// HandOver takes the oldest file out of the journal without deleting it, so that it can become a pack. The caller has called Flush, and
+// take must rename the file durably. The file can be read through the journal until take returns, and stays in the journal if take fails.
+func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frames, damaged bool) error) error {
+	file, err := j.oldest(id)
+	if err != nil {
+		return err
+	}
+	if err := j.Forget(id); err != nil {
+		return err
+	}
+	if err := take(j.path(id), file.frames, file.damaged); err != nil {
+		return err
+	}
+	return j.forget(file)
+}
+
+// ownNames lists a directory without the packs and indexes that share it.
+func ownNames(fsys vfs.FS, dir string) ([]string, error) {
+	names, err := fsys.ReadDir(dir)
+	return slices.DeleteFunc(names, pack.Owns), err
+}
+
+// A file system that gives 64 MiB back at once holds up every sync meanwhile, up to a tenth of a second on ext4 that discards. So a
+// file is given back in steps, under a name by which Load knows that it counts no more.
+const (
+	droppedSuffix = ".dropped"
+	shrinkStep    = 4 << 20
+	shrinkPause   = 10 * time.Millisecond
+)
+
+// Discard deletes a file of the given size from the journal's directory. A large file is first renamed durably and then truncated in steps,
+// unless hurry is set.
+func (j *Journal) Discard(path string, size int64, hurry bool) error {
+	if size <= shrinkStep || hurry || j.o.FS.Rename(path, path+droppedSuffix) != nil { // it may be gone, or the disk too full for a new name
+		return errors.Join(vfs.Forget(j.o.FS, path), j.o.FS.SyncDir(j.o.Dir))
+	}
+	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
+		return err
+	}
+	f, err := j.o.FS.Open(path + droppedSuffix)
+	if err != nil {
+		return err
+	}
+	for n := size - shrinkStep; n > 0 && f.Truncate(n) == nil; n -= shrinkStep {
+		time.Sleep(shrinkPause)
+	}
+	return errors.Join(f.Close(), j.o.FS.Remove(path+droppedSuffix))
+}

@@ -1,0 +1,421 @@
+package journal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/record"
+)
+
+// endless stands for the end of a hole whose real end is unknown.
+const endless = 1 << 62
+
+// Damage says what is wrong with one file of the journal.
+type Damage struct {
+	File uint32
+	What string // a sentence for the log, without the file's name
+	// Foreign: the file there is not the one that was written here. It is no part of the journal and may be moved away.
+	Foreign bool
+
+	told    *told   // the digest that says what the file held; nil if none can be used
+	unknown []int64 // the offsets of the holes that the digest does not cover, ascending
+}
+
+// Visitor is shown what the journal holds, in the order in which it was written.
+type Visitor interface {
+	// Record is called for each record. The payload is valid during the call. A pos of size 0 stands for one that is not in its file any
+	// more, and was found in the digest; it has no entry.
+	Record(pos Pos, payload []byte) error
+	// Lost is called for entries that were there and are lost.
+	Lost(file uint32, op record.Op) error
+	// Unknown is called where something is lost, and it is not known what.
+	Unknown(file uint32)
+}
+
+// Load opens the journal in o.Dir, shows the visitor what it holds, cuts the torn end of the newest file, and finds out what is damaged.
+// Nothing can be written before Start. ErrFormat of package record if a file is newer than this build.
+func Load(o Options, to Visitor) (*Journal, []Damage, error) {
+	j := newJournal(o)
+	if err := j.openFiles(); err != nil {
+		return nil, nil, errors.Join(err, j.closeFiles())
+	}
+	digests, err := j.readDigests()
+	if err != nil {
+		return nil, nil, errors.Join(err, j.closeFiles())
+	}
+	if err := j.inspect(digests, to); err != nil {
+		return nil, nil, errors.Join(err, j.closeFiles())
+	}
+	j.committed.Store(uint64(j.nextFile) << 32)
+	for _, f := range j.files.order {
+		j.o.Version = max(j.o.Version, f.frames.Version())
+	}
+	return j, j.damages, nil
+}
+
+// Version is that of the format of new files: as Options say, or newer if there is a newer file. For use before Start.
+func (j *Journal) Version() int { return j.o.Version }
+
+// Unvouched returns the files for which Load could not rule out that they have lost records at their end.
+func (j *Journal) Unvouched() []uint32 { return j.unvouched }
+
+// openFiles opens the journal files in the directory, oldest first, and deletes what is left of dropped files and unfinished lanes.
+func (j *Journal) openFiles() error {
+	names, err := ownNames(j.o.FS, j.o.Dir)
+	if err != nil {
+		return fmt.Errorf("list the journal: %w", err)
+	}
+	for _, name := range names {
+		if strings.HasSuffix(name, droppedSuffix) {
+			if err := j.o.FS.Remove(j.o.Dir + "/" + name); err != nil {
+				return fmt.Errorf("remove the remains of a dropped journal file: %w", err)
+			}
+			continue
+		}
+		id, err := strconv.ParseUint(strings.TrimSuffix(name, suffix), 10, 32)
+		if err != nil || !strings.HasSuffix(name, suffix) {
+			j.o.Log.Warn("unknown file in the journal's directory", "file", name)
+			continue
+		}
+		f, err := j.o.FS.Open(j.o.Dir + "/" + name)
+		if err != nil {
+			return fmt.Errorf("open journal file: %w", err)
+		}
+		j.addFile(&File{ID: uint32(id), f: f})
+		j.nextFile = uint32(id) + 1
+	}
+	return j.settleNewest()
+}
+
+// settleNewest makes sure that the newest file is read as it is on the disk. After a failed sync, the page cache may hold data that the
+// disk lacks, so the cache is dropped. After a crash of the process, data and names may not be durable yet, so they are synced.
+func (j *Journal) settleNewest() error {
+	if len(j.files.order) == 0 {
+		return nil
+	}
+	newest := j.files.order[len(j.files.order)-1]
+	if err := errors.Join(newest.f.Sync(), newest.f.Uncache(), j.o.FS.SyncDir(j.o.Dir)); err != nil {
+		return fmt.Errorf("sync journal file %d: %w", newest.ID, err)
+	}
+	return nil
+}
+
+func (j *Journal) closeFiles() (err error) {
+	j.files.Lock()
+	defer j.files.Unlock()
+	for _, f := range j.files.order {
+		if f.f != nil {
+			err = errors.Join(err, f.f.Close())
+		}
+	}
+	j.files.order, j.files.m = nil, map[uint32]*File{}
+	return err
+}
+
+// inspect goes through the files that exist and the files that are missing, in the order of their IDs, and shows the visitor what each of
+// them held.
+func (j *Journal) inspect(digests map[uint32]*digests, to Visitor) error {
+	there := slices.Clone(j.files.order)
+	missing, err := j.missing(there, digests)
+	if err != nil {
+		return err
+	}
+	for i, file := range there {
+		for len(missing) > 0 && missing[0] < file.ID {
+			if err := j.inspectMissing(missing[0], digests[missing[0]], to); err != nil {
+				return err
+			}
+			missing = missing[1:]
+		}
+		if err := j.inspectFile(file, digests[file.ID], i+1 == len(there), to); err != nil {
+			return err
+		}
+	}
+	for _, id := range missing {
+		if err := j.inspectMissing(id, digests[id], to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inspectMissing records that a file is gone, and shows the visitor what the file's digest says of it.
+func (j *Journal) inspectMissing(id uint32, all *digests, to Visitor) error {
+	d := Damage{File: id, What: "is missing"}
+	_, t := all.pick(j.o.By, id, nil)
+	d.ask(t, []record.Hole{{To: endless}})
+	return j.damaged(d, telling{}, to)
+}
+
+// damaged records the damage d, marks its file as damaged or lost, and shows the visitor what the file held. w has the file's whole
+// records, if there are any.
+func (j *Journal) damaged(d Damage, w telling, to Visitor) error {
+	j.damages = append(j.damages, d)
+	if file := j.file(d.File); file != nil {
+		file.damaged = true
+	} else {
+		j.lost = append(j.lost, d.File)
+	}
+	return j.tellOf(&d, w, to)
+}
+
+// tellOf shows the visitor the whole records in w, merged with what the digest in d says of the lost records.
+func (j *Journal) tellOf(d *Damage, w telling, to Visitor) error {
+	w.to, w.file, w.unknown = to, d.File, d.unknown
+	if err := w.all(d.told); err != nil {
+		return fmt.Errorf("%s: %w", j.path(d.File), err)
+	}
+	return nil
+}
+
+// missing returns the IDs of the files that were lost, ascending. A file is lost if its number lies between those of existing files, or if
+// only its digest is left, since dropping a file removes the digest first. An older build that knows no digests leaves them behind when it
+// drops files. That case shows in newer files without a digest, and such stale digests are removed.
+func (j *Journal) missing(there []*File, digests map[uint32]*digests) (ids []uint32, err error) {
+	gone := map[uint32]bool{}
+	for i := 1; i < len(there); i++ {
+		for id := there[i-1].ID + 1; id < there[i].ID; id++ {
+			gone[id] = true
+		}
+	}
+	for id := range digests {
+		j.nextFile = max(j.nextFile, id+1)
+		if j.file(id) != nil {
+			continue
+		}
+		if slices.ContainsFunc(there, func(f *File) bool { return f.ID > id && digests[f.ID] == nil }) {
+			if err := j.removeDigest(id); err != nil {
+				return nil, fmt.Errorf("remove a digest without a journal file: %w", err)
+			}
+			continue
+		}
+		gone[id] = true
+	}
+	return slices.Sorted(maps.Keys(gone)), nil
+}
+
+// ask decides how far the digest t, which may be nil, explains the ascending holes of a file. It keeps t if t can be used, and records the
+// offsets of the holes that reach beyond t. A hole without a known end counts as explained if the digest is complete.
+func (d *Damage) ask(t *told, holes []record.Hole) {
+	end := int64(0) // told up to here
+	if t != nil && !t.holed {
+		d.told, end = t, t.end
+	}
+	for _, h := range holes {
+		endsWithDigest := h.To >= endless && d.told != nil && !t.open
+		if h.To > end && !endsWithDigest {
+			d.unknown = append(d.unknown, max(h.From, end))
+		}
+	}
+}
+
+// inspectFile reads one file, shows the visitor what it holds, and cuts a torn end. The file and its digests vote on the file's key, so a
+// damaged header is survived and a file from another store is recognised. last says that the file is the newest one.
+func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (err error) {
+	content, err := j.contentInto(file.ID, j.content)
+	if err != nil {
+		return err
+	}
+	j.content = content
+	d := Damage{File: file.ID}
+	var own *record.Key
+	file.frames, err = record.ReadHeader(content, uint64(file.ID))
+	if errors.Is(err, record.ErrFormat) {
+		return fmt.Errorf("%s: %w", j.path(file.ID), err)
+	} else if err == nil {
+		k := file.frames.Key()
+		own = &k
+	}
+	key, t := all.pick(j.o.By, file.ID, own)
+	switch {
+	case key == nil && last && all == nil && !record.Marked(content, uint64(file.ID)):
+		return j.remove(file)
+	case key == nil && own == nil:
+		d.What = "has no readable header"
+	case key == nil, own != nil && *own != *key:
+		d.What = "was replaced by a different file"
+	case own == nil:
+		file.frames = record.FramesOf(uint64(file.ID), *key)
+	}
+	if d.What != "" {
+		d.Foreign = true
+		d.ask(t, []record.Hole{{To: endless}})
+		return errors.Join(j.forget(file), j.damaged(d, telling{}, to))
+	}
+	damages := len(j.damages)
+	err = j.inspectContent(file, content, own != nil, t, last, to)
+	if err == nil && len(j.damages) == damages && !all.complete(file) {
+		j.retell(file, content, j.whole)
+	}
+	return err
+}
+
+// inspectContent scans the records of a file whose key is known. It tells holes in what had been durable from a torn end, shows the visitor
+// the records and the losses, and cuts the torn end. header says whether the file's own header was readable, t is the file's best digest or
+// nil, and last says that the file is the newest one.
+func (j *Journal) inspectContent(file *File, content []byte, header bool, t *told, last bool, to Visitor) error {
+	size, synced := int64(len(content)), int64(0)
+	if !last {
+		synced = size - int64(zeroes(content)) // a full disk can keep a file from being cut to what was written
+	}
+	if t != nil {
+		synced = max(synced, t.end)
+	}
+	holes, end, err := j.places(file, content, synced)
+	if written := size - int64(zeroes(content)); err == nil && end < written && j.o.Kept && !file.frames.Unfinished(content, end) {
+		holes, end, err = j.places(file, content, written)
+	}
+	if err != nil {
+		return err
+	}
+	file.size.Store(end)
+	// A torn write is followed by the zeroes that were allocated ahead; a file that was cut short has none.
+	// What was written after an open digest may have been confirmed, and nothing says where that ended.
+	ahead := last && t != nil && t.open && max(end, size-int64(zeroes(content))) > t.end
+	noDigest := t == nil || t.holed || t.end == 0
+	cutShort := end < size && zeroes(content) == 0
+	if noDigest || cutShort || ahead {
+		j.unvouched = append(j.unvouched, file.ID)
+	}
+	if t != nil && end < t.end {
+		holes = append(holes, record.Hole{From: end, To: endless})
+	} else if n := len(holes); n > 0 && holes[n-1].To == end && size-int64(zeroes(content)) != end {
+		holes[n-1].To = endless // zeroes or garbage cross the known end, and may have replaced more
+	}
+	d, w := Damage{File: file.ID}, telling{frames: file.frames, content: content, whole: j.whole}
+	d.ask(t, holes)
+	if !header {
+		holes = append([]record.Hole{{To: min(size, file.frames.HeaderSize())}}, holes...)
+	}
+	if n := len(holes); n > 0 {
+		d.What = fmt.Sprintf("is damaged from %d to %d", holes[0].From, min(holes[n-1].To, max(size, synced)))
+		err = j.damaged(d, w, to)
+	} else {
+		err = j.tellOf(&Damage{File: file.ID}, w, to)
+	}
+	if err == nil && end < size {
+		err = j.cut(file, end, zeroes(content[end:]) == len(content[end:]))
+	}
+	return err
+}
+
+// places scans a file's content, and stores the places of its whole records in j.whole. For synced and the results see record.Frames.Scan.
+func (j *Journal) places(file *File, content []byte, synced int64) (holes []record.Hole, end int64, err error) {
+	j.whole = j.whole[:0]
+	return file.frames.Scan(content, synced, func(off int64, size int, _ []byte) error {
+		j.whole = append(j.whole, place{off, size})
+		return nil
+	})
+}
+
+// forget takes a file out of the journal's list and closes it. The file stays on the disk.
+func (j *Journal) forget(file *File) error {
+	j.files.Lock()
+	delete(j.files.m, file.ID)
+	j.files.order = slices.DeleteFunc(j.files.order, func(f *File) bool { return f == file })
+	j.files.Unlock()
+	return file.f.Close()
+}
+
+// remove removes the newest file, which a crash left without a header.
+func (j *Journal) remove(file *File) error {
+	j.o.Log.Warn("removing an unfinished journal file, left by a crash", "file", j.path(file.ID))
+	if err := errors.Join(j.forget(file), j.o.FS.Remove(j.path(file.ID)), j.o.FS.SyncDir(j.o.Dir)); err != nil {
+		return fmt.Errorf("remove journal file %d: %w", file.ID, err)
+	}
+	if j.nextFile == file.ID+1 {
+		j.nextFile = file.ID // a gap in the row would mean that a file was lost
+	}
+	return nil
+}
+
+// cut durably truncates a file at end. zeroes says that only space that was allocated ahead is cut, which needs no warning.
+func (j *Journal) cut(file *File, end int64, zeroes bool) error {
+	if !zeroes {
+		j.o.Log.Warn("truncating the journal's torn end", "file", j.path(file.ID), "at", end)
+	}
+	if err := errors.Join(file.f.Truncate(end), file.f.Sync()); err != nil {
+		return fmt.Errorf("truncate journal file %d at %d: %w", file.ID, end, err)
+	}
+	return nil
+}
+
+// zeroes is how many bytes at the end of b are 0.
+func zeroes(b []byte) int { return len(b) - len(bytes.TrimRight(b, "\x00")) }
+
+// Replay shows again what Load has shown. For use before Start.
+func (j *Journal) Replay(to Visitor) error {
+	damages := j.damages
+	for _, file := range j.Files() {
+		for len(damages) > 0 && damages[0].File < file.ID {
+			if err := j.tellOf(&damages[0], telling{}, to); err != nil {
+				return err
+			}
+			damages = damages[1:]
+		}
+		d := Damage{File: file.ID}
+		if len(damages) > 0 && damages[0].File == file.ID {
+			d, damages = damages[0], damages[1:]
+		}
+		if err := j.replayFile(&d, to); err != nil {
+			return err
+		}
+	}
+	for i := range damages {
+		if err := j.tellOf(&damages[i], telling{}, to); err != nil {
+			return err
+		}
+	}
+	j.damages, j.whole, j.content = nil, nil, nil
+	return nil
+}
+
+// replayFile reads the file d.File again, and shows the visitor its records and the losses that Load has recorded in d.
+func (j *Journal) replayFile(d *Damage, to Visitor) (err error) {
+	file := j.file(d.File)
+	if j.content, err = j.contentInto(d.File, j.content); err != nil {
+		return err
+	}
+	content := j.content[:min(int64(len(j.content)), file.size.Load())]
+	if _, _, err := j.places(file, content, int64(len(content))); err != nil {
+		return err
+	}
+	return j.tellOf(d, telling{frames: file.frames, content: content, whole: j.whole}, to)
+}
+
+// Scan calls visit for every whole record of a file that is on disk, and returns what of it is damaged or missing. The payloads stay valid.
+// fs.ErrNotExist if the file was dropped, or nothing of it is written yet.
+func (j *Journal) Scan(id uint32, visit func(pos Pos, payload []byte) error) ([]record.Hole, error) {
+	file := j.file(id)
+	written := j.committed.Load()
+	if file == nil || id > uint32(written>>32) {
+		return nil, fmt.Errorf("read journal file %d: %w", id, fs.ErrNotExist)
+	}
+	end := file.size.Load()
+	if id == uint32(written>>32) {
+		end = int64(uint32(written)) // it is being written
+	}
+	content, err := j.contentInto(id, nil)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // somebody else removed it
+		return nil, err
+	}
+	return file.frames.ScanAll(content, end, func(off int64, size int, p []byte) error {
+		return visit(Pos{File: id, Off: uint32(off), Size: uint32(size)}, p)
+	})
+}
+
+// contentInto reads a whole file, into b if b is large enough. Sectors that cannot be read come back as zeroes.
+func (j *Journal) contentInto(id uint32, b []byte) ([]byte, error) {
+	b, err := vfs.ReadAround(j.o.FS, j.path(id), b)
+	if err != nil {
+		return nil, fmt.Errorf("read journal file: %w", err)
+	}
+	return b, nil
+}

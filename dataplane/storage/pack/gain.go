@@ -1,0 +1,58 @@
+package pack
+
+import (
+	"time"
+
+	"warren/dataplane/storage/record"
+)
+
+// Removal says how messages have left a pack. The kind of removal tells whether more messages of the pack are likely to follow.
+type Removal int
+
+const (
+	// AtOnce is a removal that nothing is expected to follow, such as a purge or the deletion of a queue.
+	AtOnce Removal = iota
+	// Gradual is one of many small removals, such as the acknowledgements of a consumer that works off a backlog.
+	Gradual
+)
+
+const (
+	// leastDeadShare is the inverse of the share of a pack that must be dead for a copy to pay, if no message has left the pack. Every
+	// journal file has some dead bytes from the beginning, such as the records of removals and the queues' states.
+	leastDeadShare = 8
+	// longestConsumerPause is the longest time without a removal for which a pack still counts as being consumed.
+	longestConsumerPause = 30 * time.Second
+)
+
+// Garbage is how many bytes writing the pack again would give back.
+func (p Info) Garbage() int64 { return p.Size - record.MaxHeader - p.Live }
+
+// Reclaimable returns how many of the pack's dead bytes justify a copy during a disk alarm, once no consumer works on the pack.
+func (p Info) Reclaimable() int64 {
+	garbage := max(0, p.Garbage())
+	if garbage >= p.Size/leastDeadShare {
+		return garbage
+	}
+	return min(p.Removed, garbage)
+}
+
+// Gain returns how many of the pack's dead bytes justify a copy during a disk alarm at the time now.
+//
+// The bytes that a consumer has freed do not count while the consumer goes on, because the pack may become empty without any copy.
+// The bytes of a purge always count, so that a consumer of another queue does not delay the end of the alarm.
+func (p Info) Gain(now time.Time) int64 {
+	if p.beingConsumed(now) {
+		return min(p.Removed-p.Consumed, p.Reclaimable())
+	}
+	return p.Reclaimable()
+}
+
+// beingConsumed reports whether the last gradual removal was so recent that the next one is worth waiting for. The more wasteful a copy
+// would be, the longer the wait is: one second for each byte that would be copied to free one byte.
+func (p Info) beingConsumed(now time.Time) bool {
+	if p.Consumed == 0 {
+		return false
+	}
+	copiedPerFreed := p.Live / max(p.Garbage(), 1)
+	return now.Sub(p.ConsumedAt) < min(time.Duration(copiedPerFreed)*time.Second, longestConsumerPause)
+}

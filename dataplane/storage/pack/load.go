@@ -1,0 +1,132 @@
+package pack
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
+)
+
+// loadAtOnce is how many packs are opened side by side, to hide the latency of a network volume.
+const loadAtOnce = 16
+
+// Loader takes what Load finds, oldest pack first.
+type Loader interface {
+	// Message is told of each message that an index lists. lost: the pack is known not to have it any more.
+	Message(pack uint32, l record.Location, lost bool)
+	// Damaged is told of a pack before its messages; what ends a sentence for the log.
+	Damaged(pack uint32, what string)
+	// Foreign is told of a file that was not written for this place. It must move it away.
+	Foreign(path string) error
+}
+
+// Load fills a new Set. The manifest is zero if the journal has none. Packs that it has dropped are deleted, and those that are newer
+// than it are taken as they are.
+func (s *Set) Load(m record.Manifest, to Loader) error {
+	s.SkipTo(m.Next)
+	for _, p := range m.Packs {
+		s.add(Info{Pack: p})
+	}
+	err := s.eachUnlisted(s.o.Dir, suffix, func(id uint32) error {
+		if id < m.Next {
+			return s.o.FS.Remove(s.Path(id))
+		}
+		p, err := s.identify(id)
+		if errors.Is(err, backingqueue.ErrDamaged) {
+			s.SkipTo(id + 1)
+			to.Damaged(id, "has no readable header")
+			return to.Foreign(s.Path(id))
+		}
+		if err == nil {
+			s.add(Info{Pack: p})
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for some := range slices.Chunk(s.Files(), loadAtOnce) {
+		if err := s.loadSome(some, to); err != nil {
+			return err
+		}
+	}
+	for _, suffix := range indexSuffixes {
+		remove := func(id uint32) error { return s.o.FS.Remove(s.indexPath(id, suffix)) }
+		err = errors.Join(err, s.eachUnlisted(s.o.Indexes, suffix, remove))
+	}
+	return err
+}
+
+// eachUnlisted visits the files of a directory that belong to no pack of the Set.
+func (s *Set) eachUnlisted(dir, suffix string, visit func(id uint32) error) error {
+	names, err := s.o.FS.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		base, ok := strings.CutSuffix(name, suffix)
+		number, err := strconv.ParseUint(base, 10, 30)
+		id := uint32(number) | Bits
+		if !ok || err != nil || base != fmt.Sprintf("%010d", number) || s.Has(id) {
+			continue
+		}
+		if err := visit(id); err != nil {
+			return fmt.Errorf("%s/%s: %w", dir, name, err)
+		}
+	}
+	return nil
+}
+
+// loadSome reads the headers and indexes of some packs concurrently, and then reports their messages to the Loader, oldest pack first.
+func (s *Set) loadSome(packs []Info, to Loader) error {
+	verdicts, indexes := make([]verdict, len(packs)), make([][]byte, len(packs))
+	var reading errgroup.Group
+	for i, p := range packs {
+		reading.Go(func() (err error) {
+			indexes[i] = s.readIndex(p.Pack, indexSuffixes[0])
+			verdicts[i], err = s.inspect(p.Pack)
+			return err
+		})
+	}
+	if err := reading.Wait(); err != nil {
+		return err
+	}
+	for i, p := range packs {
+		if err := s.load(p.Pack, verdicts[i], indexes[i], to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// load reports the messages of one pack to the Loader. v is the result of inspecting the pack, and index is the first copy of its index, or
+// nil. The messages themselves are read and checked only if something is wrong with the pack.
+func (s *Set) load(p record.Pack, v verdict, index []byte, to Loader) error {
+	fault := v.fault
+	if v.foreign {
+		if err := to.Foreign(s.Path(p.ID)); err != nil {
+			return err
+		}
+	}
+	locations, complete, err := s.locations(p, index)
+	switch {
+	case err != nil:
+		return err
+	case fault == "" && complete:
+		for l := range locations.All {
+			to.Message(p.ID, l, false)
+		}
+		return nil
+	case fault == "":
+		fault = "is damaged"
+	}
+	s.MarkDamaged(p.ID)
+	to.Damaged(p.ID, fault)
+	return s.Check(Source{p, locations}, func(l record.Location, whole bool) { to.Message(p.ID, l, !whole) })
+}

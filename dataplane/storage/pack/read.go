@@ -1,0 +1,142 @@
+package pack
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
+)
+
+// Records are read together if no more than readGap lies between them, up to readStep bytes at once. A larger record is read in pieces.
+const (
+	readGap  = 64 << 10
+	readStep = 1 << 20
+)
+
+// reader reads and checks the records of one pack.
+type reader struct {
+	frames record.Frames
+	readAt func(b []byte, off int64) error
+	buf    []byte // has readStep bytes
+}
+
+func (s *Set) reader(p record.Pack, buf []byte) reader {
+	return reader{frames: p.Frames(), readAt: vfs.ReaderAround(s.file(p.ID).content), buf: buf}
+}
+
+// read returns the bytes from one offset to another, which are valid until the next call. What the disk does not have comes as zeroes.
+func (r reader) read(from, to int64) ([]byte, error) {
+	b := r.buf[:to-from]
+	clear(b)
+	if err := r.readAt(b, from); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read a pack: %w", err)
+	}
+	return b, nil
+}
+
+// readAll checks the records of some entries, which are sorted by their offsets. keep gets the payload of each whole record that is
+// not large.
+func (r reader) readAll(entries []*entry, keep func(e *entry, payload []byte)) (err error) {
+	for len(entries) > 0 {
+		if first := entries[0]; first.large() {
+			if first.whole, err = r.readLarge(first.Location, func(uint32) {}, func([]byte) {}); err != nil {
+				return err
+			}
+			entries = entries[1:]
+			continue
+		}
+		from, n := int64(entries[0].Off), 1
+		for n < len(entries) && int64(entries[n].Off)-entries[n-1].End() <= readGap && entries[n].End()-from <= readStep {
+			n++
+		}
+		b, err := r.read(from, entries[n-1].End())
+		if err != nil {
+			return err
+		}
+		for _, e := range entries[:n] {
+			if payload, err := r.frames.Payload(b[int64(e.Off)-from:e.End()-from], int64(e.Off)); err == nil {
+				e.whole = true
+				keep(e, payload)
+			}
+		}
+		entries = entries[n:]
+	}
+	return nil
+}
+
+// readLarge reads one record in pieces. begin is told the checksum of the payload, and piece gets the payload's parts in order.
+func (r reader) readLarge(l record.Location, begin func(sum uint32), piece func([]byte)) (whole bool, err error) {
+	payloadAt := int64(l.Off) + int64(r.frames.FrameSize())
+	frame, err := r.read(int64(l.Off), payloadAt)
+	if err != nil {
+		return false, err
+	}
+	want, ok := r.frames.PayloadSum(frame, int64(l.Off), int64(l.Size))
+	if !ok {
+		return false, nil
+	}
+	begin(want)
+	var sum uint32
+	for from := payloadAt; from < l.End(); from += readStep {
+		b, err := r.read(from, min(from+readStep, l.End()))
+		if err != nil {
+			return false, err
+		}
+		sum = record.AddToSum(sum, b)
+		piece(b)
+	}
+	return sum == want, nil
+}
+
+// identify reads the size of a pack's file, and the number and key in its header. If the header is not valid, it returns the size together
+// with backingqueue.ErrDamaged.
+func (s *Set) identify(id uint32) (p record.Pack, err error) {
+	f, err := s.o.FS.Open(s.Path(id))
+	if err != nil {
+		return p, err
+	}
+	defer f.Close()
+	if p.Size, err = f.Size(); err != nil {
+		return p, err
+	}
+	header := make([]byte, record.MaxHeader)
+	if err := vfs.ReaderAround(f)(header, 0); err != nil {
+		return p, err
+	}
+	frames, err := record.ReadAnyHeader(header)
+	p.ID, p.Header, p.Key = id, frames.File(), frames.Key()
+	return p, err
+}
+
+// Inspect compares a pack's size and header with what they should be. fault ends a sentence for the log, and is empty if they agree.
+func (s *Set) Inspect(p record.Pack) (fault string, err error) {
+	v, err := s.inspect(p)
+	return v.fault, err
+}
+
+// verdict is the result of inspecting a pack. The zero value stands for a pack whose size and header are right.
+type verdict struct {
+	fault   string // ends a sentence for the log
+	foreign bool   // another file has the pack's name
+}
+
+// inspect compares the file of a pack with the size, number and key that the manifest has for it.
+func (s *Set) inspect(p record.Pack) (verdict, error) {
+	found, err := s.identify(p.ID)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return verdict{fault: "is missing"}, nil
+	case errors.Is(err, backingqueue.ErrDamaged):
+		return verdict{fault: "has no readable header"}, nil
+	case err != nil:
+		return verdict{}, fmt.Errorf("%s: %w", s.Path(p.ID), err)
+	case found.Key != p.Key || found.Header != p.Header:
+		return verdict{fault: "was replaced by a different file", foreign: true}, nil
+	case found.Size < p.Size:
+		return verdict{fault: fmt.Sprintf("is damaged from %d to %d", found.Size, p.Size)}, nil
+	}
+	return verdict{}, nil
+}

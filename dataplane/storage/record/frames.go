@@ -1,0 +1,255 @@
+package record
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"warren/dataplane/base/memory/large"
+	"warren/dataplane/storage/backingqueue"
+)
+
+// Versions of the format. This build reads both.
+const (
+	Version1 = 1
+	Version2 = 2
+)
+
+const (
+	fileMagic   = "WARRENQ\x00"
+	headerSize2 = 40
+	frameSize2  = 12
+	// MaxHeader is the size of the largest header, in bytes. Every file that holds a record is longer.
+	MaxHeader = headerSize2
+	// MaxOverhead is the most that a record takes besides its payload, a mark before it included, in bytes.
+	MaxOverhead = markSize1 + frameSize2
+)
+
+// ErrFormat: the file was written by a newer build, in a format that this one does not know.
+var ErrFormat = errors.New("unknown format version")
+
+// castagnoli is the polynomial that processors have an instruction for.
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Key is drawn at random for each file of version 2. It never leaves the node's disk, so nobody who writes a message can write a
+// record. The zero Key stands for a file of version 1.
+type Key [16]byte
+
+// Owner is the second half of the keys of one store's journal files: by it a file of another node is recognised.
+type Owner [8]byte
+
+// Owner is whose file the key belongs to; a random value if an earlier build drew the key.
+func (k Key) Owner() Owner { return Owner(k[8:]) }
+
+// Frames writes and checks the header and the record frames of one file. It is a value, and its methods may be called from any goroutine.
+type Frames struct {
+	version uint32
+	file    uint64
+	key     Key
+}
+
+// NewFrames begins a file in the given version of the format.
+func NewFrames(version int, file uint64) Frames {
+	f := Frames{version: uint32(version), file: file}
+	if version >= Version2 {
+		_, _ = rand.Read(f.key[:]) // never fails
+	}
+	return f
+}
+
+// Owned returns the framing of a new file with the owner in the second half of its key. Version 1 has no key, and stays as it is.
+func (f Frames) Owned(by Owner) Frames {
+	if f.version >= Version2 && by != (Owner{}) {
+		copy(f.key[8:], by[:])
+	}
+	return f
+}
+
+// KeyedFrames are the frames of a version 2 file whose key is known from elsewhere.
+func KeyedFrames(file uint64, key Key) Frames {
+	return Frames{version: Version2, file: file, key: key}
+}
+
+// FramesOf are the frames of a file of either version whose header was not read.
+func FramesOf(file uint64, key Key) Frames {
+	if key == (Key{}) {
+		return NewFrames(Version1, file)
+	}
+	return KeyedFrames(file, key)
+}
+
+// ReadAnyHeader is ReadHeader for a file whose number is not known. It needs MaxHeader bytes.
+func ReadAnyHeader(header []byte) (Frames, error) {
+	return ReadHeader(header, binary.LittleEndian.Uint64(header[12:]))
+}
+
+// ReadHeader reads the header of the file's content. Errors: backingqueue.ErrDamaged if it is not whole or another file's,
+// ErrFormat if a newer build wrote it.
+func ReadHeader(content []byte, file uint64) (Frames, error) {
+	f := Frames{file: file}
+	if len(content) < headerSize1 || string(content[:8]) != fileMagic {
+		return f, fmt.Errorf("file header: %w", backingqueue.ErrDamaged)
+	}
+	size := headerSize1
+	f.version = binary.LittleEndian.Uint32(content[8:])
+	if f.version != Version1 {
+		size = headerSize2
+	}
+	if len(content) < size || Checksum(content[:size-4], nil) != binary.LittleEndian.Uint32(content[size-4:]) {
+		return f, fmt.Errorf("file header: %w", backingqueue.ErrDamaged)
+	}
+	if f.version > Version2 || f.version == 0 {
+		return f, fmt.Errorf("file format %d, this build reads up to %d: %w", f.version, Version2, ErrFormat)
+	}
+	if n := binary.LittleEndian.Uint64(content[12:]); n != file {
+		return f, fmt.Errorf("file header: number %d, expected %d: %w", n, file, backingqueue.ErrDamaged)
+	}
+	if f.version == Version2 {
+		copy(f.key[:], content[20:])
+	}
+	return f, nil
+}
+
+// AppendHeader appends the file's header.
+func (f Frames) AppendHeader(b []byte) []byte {
+	n := len(b)
+	b = append(b, fileMagic...)
+	b = binary.LittleEndian.AppendUint32(b, f.version)
+	b = binary.LittleEndian.AppendUint64(b, f.file)
+	if f.version >= Version2 {
+		b = append(b, f.key[:]...)
+	}
+	return binary.LittleEndian.AppendUint32(b, Checksum(b[n:], nil))
+}
+
+// File is the number in the file's header.
+func (f Frames) File() uint64 { return f.file }
+
+// Key is the file's key.
+func (f Frames) Key() Key { return f.key }
+
+// Version is the file's version.
+func (f Frames) Version() int { return int(f.version) }
+
+// HeaderSize is where the first record stands.
+func (f Frames) HeaderSize() int64 {
+	if f.version < Version2 {
+		return headerSize1
+	}
+	return headerSize2
+}
+
+// FrameSize is how many bytes stand before a payload.
+func (f Frames) FrameSize() int {
+	if f.version < Version2 {
+		return frameSize1
+	}
+	return frameSize2
+}
+
+// AppendFrame appends the frame of a payload with that length and Checksum, for a record that stands at off in the file.
+func (f Frames) AppendFrame(b []byte, off int64, length int, sum uint32) []byte {
+	if f.version < Version2 {
+		return AppendFrame(b, uint32(length), sum)
+	}
+	b = AppendFrame(b, uint32(length), sum^binary.LittleEndian.Uint32(f.key[4:]))
+	return binary.LittleEndian.AppendUint32(b, f.check(b[len(b)-8:], off))
+}
+
+// Append appends a whole record.
+func (f Frames) Append(b []byte, off int64, head, body []byte) []byte {
+	b = f.AppendFrame(b, off, len(head)+len(body), Checksum(head, body))
+	return large.Append(large.Append(b, head), body)
+}
+
+// AppendMark appends a mark that stands at off: everything before it is on disk.
+func (f Frames) AppendMark(b []byte, off int64) []byte {
+	if f.version < Version2 {
+		return AppendMark(b, f.file, off)
+	}
+	return f.Append(b, off, []byte{byte(TypeMark)}, nil)
+}
+
+// check computes the last field of a version 2 frame, which proves that the length and the checksum were written for this offset by
+// somebody who knows the key. It is a CRC-32C, seeded with the key, of lengthAndSum and of off in little endian. The bytes of off are added
+// one by one, because a buffer for them would be allocated on each call.
+func (f Frames) check(lengthAndSum []byte, off int64) uint32 {
+	crc := ^crc32.Update(binary.LittleEndian.Uint32(f.key[:]), castagnoli, lengthAndSum)
+	for range 8 {
+		crc = castagnoli[byte(crc)^byte(off)] ^ crc>>8
+		off >>= 8
+	}
+	return ^crc
+}
+
+// Checksum is the CRC-32C of a payload made of head and body.
+func Checksum(head, body []byte) uint32 {
+	return AddToSum(AddToSum(0, head), body)
+}
+
+// AddToSum continues a Checksum with more bytes. It works in pieces, because the runtime cannot preempt a goroutine during one long
+// checksum.
+func AddToSum(sum uint32, b []byte) uint32 {
+	for ; len(b) > large.Piece; b = b[large.Piece:] {
+		sum = crc32.Update(sum, castagnoli, b[:large.Piece])
+	}
+	return crc32.Update(sum, castagnoli, b)
+}
+
+// Payload checks one whole record, as read from off, and returns its payload. ErrDamaged if it is not what was written there.
+func (f Frames) Payload(rec []byte, off int64) ([]byte, error) {
+	size, ok := f.framed(rec, off)
+	if !ok || size != len(rec) {
+		return nil, fmt.Errorf("record length: %w", backingqueue.ErrDamaged)
+	}
+	if !f.sound(rec) {
+		return nil, fmt.Errorf("record checksum: %w", backingqueue.ErrDamaged)
+	}
+	return rec[f.FrameSize():], nil
+}
+
+// PayloadSum checks the frame of a record of so many bytes, as read from off, and returns the Checksum that the payload must have.
+// With AddToSum, it checks a record that is too large to be read at once.
+func (f Frames) PayloadSum(frame []byte, off, size int64) (sum uint32, ok bool) {
+	if int64(binary.LittleEndian.Uint32(frame)) != size-int64(f.FrameSize()) {
+		return 0, false
+	}
+	sum = binary.LittleEndian.Uint32(frame[4:])
+	if f.version < Version2 {
+		return sum, true
+	}
+	return sum ^ binary.LittleEndian.Uint32(f.key[4:]), f.check(frame[:8], off) == binary.LittleEndian.Uint32(frame[8:])
+}
+
+// framed returns the size of the record at the start of b, which was read from the offset off. ok is false if the frame is not valid or the
+// record does not fit into b. The payload is not checked.
+func (f Frames) framed(b []byte, off int64) (size int, ok bool) {
+	frame := f.FrameSize()
+	if len(b) <= frame {
+		return 0, false
+	}
+	n := int64(binary.LittleEndian.Uint32(b))
+	if n == 0 || n > int64(len(b)-frame) {
+		return 0, false
+	}
+	if f.version >= Version2 && f.check(b[:8], off) != binary.LittleEndian.Uint32(b[8:]) {
+		return 0, false
+	}
+	return frame + int(n), true
+}
+
+// sound reports whether the payload of a complete record matches the checksum in its frame.
+func (f Frames) sound(rec []byte) bool {
+	sum := binary.LittleEndian.Uint32(rec[4:])
+	if f.version >= Version2 {
+		sum ^= binary.LittleEndian.Uint32(f.key[4:])
+	}
+	return Checksum(rec[f.FrameSize():], nil) == sum
+}
+
+// isMark says whether a payload at off is a mark.
+func (f Frames) isMark(payload []byte, off int64) bool {
+	return Type(payload[0]) == TypeMark && (f.version >= Version2 || isMark1(payload, f.file, off))
+}

@@ -1,0 +1,184 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/record"
+)
+
+func parent(dir string) string { return path.Dir(dir) }
+
+// Loader takes what Load finds, file after file. The payload is valid during the call.
+type Loader interface {
+	Record(id uint32, off int64, size int, payload []byte) error
+	// Damaged is told of a file that has lost some of what had been on disk; what is a sentence for the log, without the file's name.
+	Damaged(id uint32, what string)
+	// Foreign is told of a file that was not written for this place. It must move it away.
+	Foreign(path string) error
+}
+
+// Load opens the files of a queue in a new Set. state is what the journal last said of them; stated is false if it said
+// nothing, and then all are taken as they are. Files that state no longer knows are deleted, and torn ends are cut.
+func (s *Set) Load(state record.State, stated bool, to Loader) error {
+	names, err := s.o.FS.ReadDir(s.o.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("list segments: %w", err)
+	}
+	s.next = max(1, state.NextSegment)
+	known := map[uint32]record.Segment{}
+	for _, g := range state.Segments {
+		known[g.File] = g
+	}
+	var ids []uint32
+	for _, name := range names {
+		id, ok := classify(name, known, state.NextSegment, stated)
+		if !ok {
+			if err := s.o.FS.Remove(s.o.Dir + "/" + name); err != nil {
+				return fmt.Errorf("remove a left-over segment: %w", err)
+			}
+			continue
+		}
+		if _, ok := known[id]; !ok {
+			known[id] = record.Segment{File: id}
+		}
+		ids = append(ids, id)
+		s.next = max(s.next, id&^Bit+1)
+	}
+	for _, g := range state.Segments {
+		if !slices.Contains(ids, g.File) {
+			ids = append(ids, g.File)
+		}
+	}
+	slices.Sort(ids)
+	l := loading{s: s, to: to}
+	for i, id := range ids {
+		if err := l.file(known[id], i+1 == len(ids)); err != nil {
+			return errors.Join(err, s.Close())
+		}
+	}
+	return nil
+}
+
+// classify returns the ID of the segment with a file name. ok is false if the file is to be deleted: it is no segment, or the queue's
+// State, if there is one (stated), does not list it although its number is below next.
+func classify(name string, known map[uint32]record.Segment, next uint32, stated bool) (id uint32, ok bool) {
+	n, err := strconv.ParseUint(strings.TrimSuffix(name, suffix), 10, 30)
+	if err != nil || !strings.HasSuffix(name, suffix) {
+		return 0, false
+	}
+	id = uint32(n) | Bit
+	_, isKnown := known[id]
+	return id, isKnown || !stated || uint32(n) >= next
+}
+
+// loading is a Load under way.
+type loading struct {
+	s   *Set
+	to  Loader
+	buf []byte
+}
+
+// file opens one segment, checks its header against the journal's key, and reads it. known is what the journal says of the file, with the
+// size 0 if the journal says nothing. last says that it is the queue's newest segment.
+func (l *loading) file(known record.Segment, last bool) error {
+	s, path := l.s, l.s.path(known.File)
+	h, err := s.o.FS.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		l.to.Damaged(known.File, "is missing")
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("open segment: %w", err)
+	}
+	f := &file{Info: Info{ID: known.File}, f: h}
+	s.files = append(s.files, f)
+	if l.buf, err = vfs.ReadAround(s.o.FS, path, l.buf); err != nil {
+		return fmt.Errorf("read segment: %w", err)
+	}
+	f.frames, err = record.ReadHeader(l.buf, uint64(f.ID))
+	keyed := known.Key != (record.Key{})
+	switch {
+	case errors.Is(err, record.ErrFormat):
+		return fmt.Errorf("%s: %w", path, err)
+	case err != nil && keyed:
+		f.frames = record.KeyedFrames(uint64(f.ID), known.Key) // the rest may be whole
+	case err != nil, keyed && known.Key != f.frames.Key():
+		return l.reject(f, known)
+	}
+	return l.read(f, known, err != nil, last)
+}
+
+// reject takes a file out of the Set whose header is unreadable or has the wrong key. A file that a crash left just after its creation is
+// deleted. Any other is reported as damaged and moved away.
+func (l *loading) reject(f *file, known record.Segment) error {
+	s, path := l.s, l.s.path(f.ID)
+	s.files = s.files[:len(s.files)-1]
+	if err := f.f.Close(); err != nil {
+		return fmt.Errorf("close segment: %w", err)
+	}
+	if known.Size == 0 && !record.Marked(l.buf, uint64(f.ID)) { // a crash left it as it was being begun
+		if err := s.o.FS.Remove(path); err != nil {
+			return fmt.Errorf("remove a segment without a header: %w", err)
+		}
+		return nil
+	}
+	l.to.Damaged(known.File, "was replaced by a different file")
+	return l.to.Foreign(path)
+}
+
+// read passes the records of a file to the Loader, cuts a torn end, and reports damage. headless says that the file's header is damaged. If
+// the file is the last one and whole, it becomes the active file.
+func (l *loading) read(f *file, known record.Segment, headless, last bool) error {
+	s, size, strange := l.s, int64(len(l.buf)), false
+	synced := size
+	if last {
+		synced = known.Size
+	}
+	holes, end, err := f.frames.Scan(l.buf, synced, func(off int64, size int, p []byte) error {
+		rec, err := record.DecodeSlim(p)
+		if err != nil {
+			return fmt.Errorf("%s at %d: %w", s.path(f.ID), off, err)
+		}
+		strange = strange || rec.Queue != s.o.Queue
+		if rec.Queue != s.o.Queue {
+			return nil // a file of version 1 has no key that tells whose it is
+		}
+		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
+			f.note(rec.Entry.Seq)
+		} else {
+			f.Controls = true
+		}
+		return l.to.Record(f.ID, off, size, p)
+	})
+	if err != nil {
+		return err
+	}
+	f.Size = end
+	if end < size {
+		if err := errors.Join(f.f.Truncate(end), f.f.Sync()); err != nil {
+			return fmt.Errorf("truncate segment %s: %w", s.path(f.ID), err)
+		}
+	}
+	if end < known.Size {
+		holes = append(holes, record.Hole{From: end, To: known.Size})
+	}
+	if headless {
+		holes = append([]record.Hole{{To: f.frames.HeaderSize()}}, holes...)
+	}
+	switch n := len(holes); {
+	case strange:
+		l.to.Damaged(f.ID, "holds records of another queue")
+	case n > 0:
+		l.to.Damaged(f.ID, fmt.Sprintf("is damaged from %d to %d", holes[0].From, holes[n-1].To))
+	case last:
+		f.Active = true
+		s.bufOff, s.synced = end, true
+	}
+	return nil
+}

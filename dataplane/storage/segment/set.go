@@ -1,0 +1,463 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
+)
+
+// Bits that tell the ids of segment files from those of journal files, and volatile ones from both.
+const (
+	Bit         uint32 = 1 << 31
+	VolatileBit uint32 = 1 << 30
+)
+
+const (
+	suffix         = ".segment"
+	volatileSuffix = ".transient"
+	// Buffered is how much is gathered before it is written, in bytes.
+	Buffered = 1 << 20
+)
+
+// Options of a Set.
+type Options struct {
+	FS       vfs.FS
+	Queue    backingqueue.ID
+	Dir      string     // the queue's directory; made when the first file is
+	MaxSize  int64      // of a file in bytes, one record that is larger excepted
+	Version  func() int // of the format of new files (package record); nil: the newest
+	Volatile bool
+}
+
+// Info describes a file of a Set.
+type Info struct {
+	ID       uint32
+	Size     int64 // written
+	Entries  int   // ever put into it
+	Live     int   // of them, wanted
+	Controls bool  // it holds removals or marks
+	Active   bool  // the next record goes here
+}
+
+// file is one file of a Set; guarded by Set.mu.
+type file struct {
+	Info
+	f        vfs.File
+	frames   record.Frames
+	min, max uint64 // of the entries' seqs, alive or not
+}
+
+// note counts an entry that was written to the file, and widens the file's range of positions.
+func (f *file) note(seq uint64) {
+	if f.Entries == 0 || seq < f.min {
+		f.min = seq
+	}
+	f.max = max(f.max, seq)
+	f.Entries++
+}
+
+// Set is one queue's segment files. Append, Control and Commit are for one goroutine at a time; the others may be called
+// from any.
+type Set struct {
+	o Options
+
+	mu     sync.RWMutex
+	files  []*file // ascending ID
+	next   uint32  // number of the next file, without Bit
+	closed bool
+
+	// Of the writer alone.
+	buf     []byte
+	bufOff  int64 // the offset in the active file at which buf belongs
+	synced  bool  // nothing was written since the last sync: the next record is preceded by a mark
+	newName bool  // the active file's name has not been synced yet
+	before  *file // the active file as it was at the last Commit; nil: it has been begun since, or nothing was added
+}
+
+// New returns an empty Set; nothing is done on disk before the first record.
+func New(o Options) *Set { return &Set{o: o, next: 1, synced: true} }
+
+// NewAfter is New for files that continue those of another Set, whose last one had that number.
+func NewAfter(o Options, number uint32) *Set { return &Set{o: o, next: number + 1, synced: true} }
+
+// bit returns the bit that is set in the IDs of this Set's files.
+func (s *Set) bit() uint32 {
+	if s.o.Volatile {
+		return VolatileBit
+	}
+	return Bit
+}
+
+func (s *Set) path(id uint32) string {
+	sfx := suffix
+	if s.o.Volatile {
+		sfx = volatileSuffix
+	}
+	return fmt.Sprintf("%s/%010d%s", s.o.Dir, id&^(Bit|VolatileBit), sfx)
+}
+
+// Path of a file, for a log line.
+func (s *Set) Path(id uint32) string { return s.path(id) }
+
+// Append adds a record that holds the entry seq, made of head and body, and says where it will be. It can be read after Commit.
+func (s *Set) Append(head, body []byte, seq uint64) (id, off, size uint32, err error) {
+	f, at, err := s.put(head, body)
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	s.mu.Lock()
+	f.note(seq)
+	s.mu.Unlock()
+	return f.ID, uint32(at), uint32(f.frames.FrameSize() + len(head) + len(body)), nil
+}
+
+// Control adds a record without an entry, given as its payload.
+func (s *Set) Control(payload []byte) error {
+	f, _, err := s.put(payload, nil)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	f.Controls = true
+	s.mu.Unlock()
+	return nil
+}
+
+// put adds a record to the buffer, and returns its file and offset. A large record is written out in pieces, so that the buffer stays
+// small.
+func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
+	if f, err = s.room(len(head) + len(body) + record.MaxOverhead); err != nil {
+		return nil, 0, err
+	}
+	off = s.bufOff + int64(len(s.buf))
+	s.buf = f.frames.AppendFrame(s.buf, off, len(head)+len(body), record.Checksum(head, body))
+	for _, p := range [][]byte{head, body} {
+		for ; len(p) > 2*Buffered; p = p[Buffered:] {
+			s.buf = append(s.buf, p[:Buffered]...)
+			if err := s.flush(f); err != nil {
+				return nil, 0, err
+			}
+		}
+		s.buf = append(s.buf, p...)
+	}
+	return f, off, nil
+}
+
+// room returns the file for the next record of the given size. It commits and seals the active file if the record does not fit, begins a
+// file if none is active, and puts a mark before the first record after a sync.
+func (s *Set) room(size int) (*file, error) {
+	s.mu.RLock()
+	var f *file
+	if n := len(s.files); n > 0 && s.files[n-1].Active {
+		f = s.files[n-1]
+	}
+	closed := s.closed
+	s.mu.RUnlock()
+	if closed {
+		return nil, fmt.Errorf("write segment: %w", backingqueue.ErrClosed)
+	}
+	if f != nil && s.bufOff+int64(len(s.buf)+size) > s.o.MaxSize && s.bufOff+int64(len(s.buf)) > f.frames.HeaderSize()+record.MaxOverhead {
+		if err := s.Commit(); err != nil {
+			return nil, err
+		}
+		s.Seal()
+		f = nil
+	}
+	if len(s.buf) >= Buffered {
+		if err := s.flush(f); err != nil {
+			return nil, err
+		}
+	}
+	if f == nil {
+		return s.begin()
+	}
+	if s.synced {
+		s.mu.RLock()
+		before := *f
+		s.mu.RUnlock()
+		s.before = &before
+		s.buf = f.frames.AppendMark(s.buf, s.bufOff+int64(len(s.buf)))
+		s.synced = false
+	}
+	return f, nil
+}
+
+// Undo takes back what was added since the last Commit, after one of Append, Control and Commit has failed: nothing of it was
+// durable, and what it took of the disk is given back.
+func (s *Set) Undo() error {
+	f, whole := s.forgetUncommitted()
+	if f == nil {
+		return nil
+	}
+	if whole {
+		if err := errors.Join(f.f.Close(), s.o.FS.Remove(s.path(f.ID)), s.o.FS.SyncDir(s.o.Dir)); err != nil {
+			return fmt.Errorf("roll back %s: %w", s.path(f.ID), err)
+		}
+		return nil
+	}
+	// Durably: only the newest file may end in half a record, and the next record may begin another.
+	if err := errors.Join(f.f.Truncate(s.bufOff), f.f.Sync()); err != nil {
+		return fmt.Errorf("roll back the end of %s: %w", s.path(f.ID), err)
+	}
+	return nil
+}
+
+// forgetUncommitted is the part of Undo that needs the lock, which readers must get while the disk works. It returns
+// the file that was written to, or nil; whole says that all of it goes.
+func (s *Set) forgetUncommitted() (f *file, whole bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := len(s.files)
+	s.buf, s.newName = nil, false
+	if s.synced || n == 0 || !s.files[n-1].Active {
+		return nil, false
+	}
+	f = s.files[n-1]
+	s.synced = true
+	if s.before == nil {
+		s.files = s.files[:n-1]
+		s.bufOff = 0
+		return f, true
+	}
+	live := f.Live
+	*f, s.before = *s.before, nil
+	f.Live, s.bufOff = live, f.Size
+	return f, false
+}
+
+// begin starts the next file.
+func (s *Set) begin() (*file, error) {
+	if err := s.o.FS.MkdirAll(s.o.Dir); err != nil {
+		return nil, fmt.Errorf("make the queue's directory: %w", err)
+	}
+	id := s.next | s.bit()
+	h, err := s.o.FS.Create(s.path(id))
+	if err != nil {
+		return nil, fmt.Errorf("create segment: %w", err)
+	}
+	version := record.Version2
+	if s.o.Version != nil {
+		version = s.o.Version()
+	}
+	f := &file{Info: Info{ID: id, Active: true}, f: h, frames: record.NewFrames(version, uint64(id))}
+	s.mu.Lock()
+	s.files = append(s.files, f)
+	s.next++
+	s.mu.Unlock()
+	s.buf, s.bufOff = f.frames.AppendHeader(s.buf[:0]), 0
+	s.buf = f.frames.AppendMark(s.buf, int64(len(s.buf)))
+	s.synced, s.newName = false, true
+	return f, nil
+}
+
+// write writes the buffer to the file without a sync, and empties the buffer.
+func (s *Set) write(f *file) error {
+	if _, err := f.f.WriteAt(s.buf, s.bufOff); err != nil {
+		return fmt.Errorf("write %s: %w", s.path(f.ID), err)
+	}
+	s.bufOff += int64(len(s.buf))
+	s.buf = s.buf[:0]
+	return nil
+}
+
+// flush writes a full buffer before the Commit and, unless the Set is volatile, syncs it. One large sync at the Commit would delay the
+// journal's syncs.
+func (s *Set) flush(f *file) error {
+	if err := s.write(f); err != nil || s.o.Volatile {
+		return err
+	}
+	if err := f.f.Sync(); err != nil {
+		return fmt.Errorf("sync %s: %w", s.path(f.ID), err)
+	}
+	return nil
+}
+
+// Commit writes what was added and, unless the Set is volatile, makes it durable.
+func (s *Set) Commit() error {
+	s.mu.RLock()
+	var f *file
+	if n := len(s.files); n > 0 && s.files[n-1].Active {
+		f = s.files[n-1]
+	}
+	s.mu.RUnlock()
+	if f == nil || s.synced {
+		return nil
+	}
+	if err := s.write(f); err != nil {
+		return err
+	}
+	s.buf = nil
+	if !s.o.Volatile {
+		if err := f.f.Sync(); err != nil {
+			return fmt.Errorf("sync %s: %w", s.path(f.ID), err)
+		}
+		if s.newName {
+			if err := errors.Join(s.o.FS.SyncDir(s.o.Dir), s.o.FS.SyncDir(parent(s.o.Dir))); err != nil {
+				return fmt.Errorf("sync the queue's directory: %w", err)
+			}
+		}
+	}
+	s.mu.Lock()
+	f.Size = s.bufOff
+	s.mu.Unlock()
+	s.synced, s.newName, s.before = true, false, nil
+	return nil
+}
+
+// Seal ends the active file after a Commit: the next record begins another one.
+func (s *Set) Seal() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n := len(s.files); n > 0 {
+		s.files[n-1].Active = false
+	}
+	s.buf, s.bufOff = s.buf[:0], 0
+}
+
+// Hold counts n more live entries in a file.
+func (s *Set) Hold(id uint32, n int) { s.Free(id, -n) }
+
+// Free counts n fewer live entries in a file. It reports whether the file has just become worth tidying, because it is dead or Sparse.
+func (s *Set) Free(id uint32, n int) (tidy bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := s.find(id)
+	if f == nil {
+		return false
+	}
+	before := f.Live
+	f.Live -= n
+	becameDead := before > 0 && f.Live <= 0
+	becameSparse := !Sparse(before, f.Entries) && Sparse(f.Live, f.Entries)
+	return becameDead || becameSparse
+}
+
+// Sparse says whether so little of a file is wanted that the rest is worth giving back by writing that little again.
+func Sparse(live, entries int) bool { return live*4 < entries }
+
+func (s *Set) find(id uint32) *file {
+	for _, f := range s.files {
+		if f.ID == id {
+			return f
+		}
+	}
+	return nil
+}
+
+// ReadAt fills b from a file, and returns the framing that checks the file's records. The error is fs.ErrNotExist if the file was dropped
+// meanwhile. The caller should then look up the entry's place again.
+func (s *Set) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, error) {
+	s.mu.RLock()
+	f := s.find(id)
+	s.mu.RUnlock()
+	if f == nil {
+		return 0, record.Frames{}, fmt.Errorf("read segment %d: %w", id, fs.ErrNotExist)
+	}
+	n, err := f.f.ReadAt(b, off)
+	return n, f.frames, err
+}
+
+// Scan calls visit for every whole record of a file, and returns what of it is damaged. The payloads stay valid.
+func (s *Set) Scan(id uint32, visit func(off int64, size int, payload []byte) error) ([]record.Hole, error) {
+	s.mu.RLock()
+	f, size := s.find(id), int64(0)
+	if f != nil {
+		size = f.Size
+	}
+	s.mu.RUnlock()
+	if f == nil {
+		return nil, fmt.Errorf("read segment %d: %w", id, fs.ErrNotExist)
+	}
+	content, err := vfs.ReadAround(s.o.FS, s.path(id), nil)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // somebody else removed it
+		return nil, fmt.Errorf("read segment: %w", err)
+	}
+	return f.frames.ScanAll(content, size, visit)
+}
+
+// Files are the files there are, oldest first.
+func (s *Set) Files() []Info {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	is := make([]Info, len(s.files))
+	for i, f := range s.files {
+		is[i] = f.Info
+	}
+	return is
+}
+
+// State is what a record.State says of the Set.
+func (s *Set) State() (next uint32, segments []record.Segment) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, f := range s.files {
+		segments = append(segments, record.Segment{File: f.ID, Size: f.Size, Key: f.frames.Key()})
+	}
+	return s.next, segments
+}
+
+// Spans returns the lowest and highest position ever written to each file that has entries. If before is not 0, only files with a lower ID
+// count.
+func (s *Set) Spans(before uint32) []backingqueue.Range {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	var rs []backingqueue.Range
+	for _, f := range s.files {
+		if f.Entries > 0 && (before == 0 || f.ID < before) {
+			rs = append(rs, backingqueue.Range{First: f.min, Last: f.max})
+		}
+	}
+	return rs
+}
+
+// Detach takes a file out of the Set. If it was the active one, the next record begins another. The caller must call release, which
+// closes the file, and deletes it if unlink is true.
+func (s *Set) Detach(id uint32) (release func(unlink bool) error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := s.find(id)
+	if f == nil {
+		return func(bool) error { return nil }
+	}
+	files := make([]*file, 0, len(s.files)-1)
+	for _, g := range s.files {
+		if g != f {
+			files = append(files, g)
+		}
+	}
+	s.files = files
+	if f.Active {
+		s.buf, s.bufOff, s.synced = s.buf[:0], 0, true
+	}
+	return func(unlink bool) error {
+		err := f.f.Close()
+		if unlink {
+			err = errors.Join(err, vfs.Forget(s.o.FS, s.path(id)))
+		}
+		if err != nil {
+			return fmt.Errorf("drop segment: %w", err)
+		}
+		return nil
+	}
+}
+
+// Close closes the files; nothing can be added or read afterwards.
+func (s *Set) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil
+	}
+	s.closed = true
+	var err error
+	for _, f := range s.files {
+		err = errors.Join(err, f.f.Close())
+	}
+	s.files = nil
+	return err
+}

@@ -1,0 +1,315 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
+	"warren/metadata/base/retry"
+)
+
+// asideFor is how long what was set aside is kept at least (design/storage.md).
+const asideFor = 7 * 24 * time.Hour
+
+// asidePath returns a new path in aside/. The name begins with the current time, from which ExpireAsides tells its age.
+func (s *Store) asidePath(name string) string {
+	return s.dir("aside", strconv.FormatInt(time.Now().UnixNano(), 10)+"-"+name)
+}
+
+// moveAside moves a file that cannot be used out of the way, and says so.
+func (s *Store) moveAside(file string) error {
+	to := s.asidePath(path.Base(path.Dir(file)) + "-" + path.Base(file))
+	if err := errors.Join(s.fs.Rename(file, to), s.fs.SyncDir(path.Dir(file)), s.fs.SyncDir(s.dir("aside"))); err != nil {
+		return fmt.Errorf("set %s aside: %w", file, err)
+	}
+	s.log.Error("unusable file set aside", "file", file, "aside", to)
+	return nil
+}
+
+// sweepAside deletes the old files in aside/ that belong to no known queue. Only the store's owner can tell whether a queue still
+// needs a set, so the other sets are left to ExpireAsides.
+func (s *Store) sweepAside() {
+	s.ExpireAsides(func(set *AsideSet) bool { return set.Noted && set.Label.Name == "" })
+}
+
+// ExpireAsides deletes what was set aside at least seven days ago: the sets for which expires is true, and all files that are no
+// sets. A failure is logged only: nothing depends on it.
+func (s *Store) ExpireAsides(expires func(*AsideSet) bool) {
+	names, err := s.fs.ReadDir(s.dir("aside"))
+	if err != nil {
+		s.log.Warn("cannot list set-aside messages", "error", err)
+		return
+	}
+	// The earlier of two clocks counts, so that setting the machine's clock deletes nothing early.
+	now := time.Unix(0, min(time.Now().UnixNano(), s.opened.Add(time.Since(s.opened)).UnixNano()))
+	for _, name := range names {
+		stamp, _, _ := strings.Cut(name, "-")
+		ns, err := strconv.ParseInt(stamp, 10, 64)
+		if err != nil || now.Sub(time.Unix(0, ns)) < asideFor {
+			continue
+		}
+		set, isSet, err := s.asideSet(name)
+		kept := err != nil || (isSet && !expires(&set))
+		if kept || !s.beginAside(name) {
+			continue
+		}
+		err = s.fs.RemoveAll(s.dir("aside", name))
+		s.endAside(name)
+		if err != nil {
+			s.log.Warn("cannot delete set-aside messages", "file", s.dir("aside", name), "error", err)
+			continue
+		}
+		s.log.Info("set-aside messages deleted after seven days", "file", s.dir("aside", name))
+	}
+}
+
+// SetAside implements backingqueue.Store; what is known of the queue is its id.
+func (s *Store) SetAside(id backingqueue.ID) (string, error) { return s.SetAsideAs(id, Label{}) }
+
+// SetAsideAs is SetAside with a label for the set. It moves the queue's messages to a directory in aside/, as segment files with a STATE
+// (one record of that type) and a NOTE (salvage.go), and the store forgets the queue. It waits for the disk. The errors include
+// backingqueue.ErrOpen and ErrNotFound.
+func (s *Store) SetAsideAs(id backingqueue.ID, l Label) (string, error) {
+	return s.SetAsideContext(context.Background(), id, l)
+}
+
+// HasBacklog says whether setting a queue aside may take long: the queue holds more than fits into one file, or the files that it
+// shares with others may have to be copied as well.
+func (s *Store) HasBacklog(id backingqueue.ID) bool {
+	q := s.lookup(id)
+	if q == nil {
+		return false
+	}
+	size := q.storedBytes()
+	largeForATightDisk := size > s.smallCopy() && s.space.tight.Load()
+	return size > s.o.JournalFileSize || largeForATightDisk
+}
+
+func (q *queue) storedBytes() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.stored
+}
+
+// SetAsideContext is SetAsideAs that gives up when ctx ends. The queue keeps what is in no set by then.
+func (s *Store) SetAsideContext(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
+	return s.setAside(ctx, id, &asideMover{s: s, label: l})
+}
+
+// SetDeletedAside is SetAsideContext for a queue that nobody will open again. It waits for room on the disk. If the messages cannot
+// be copied at once, their set is listed from the beginning, and deleting its directory also discards those that are not in it yet.
+func (s *Store) SetDeletedAside(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
+	return s.setAside(ctx, id, &asideMover{s: s, label: l, ofDeleted: true})
+}
+
+// setAside moves a whole queue into a set, and returns the set's path. For a deleted queue it keeps trying while the disk has no room,
+// until ctx ends or the store closes.
+func (s *Store) setAside(ctx context.Context, id backingqueue.ID, m *asideMover) (to string, err error) {
+	if m.q, err = s.claimQueue(id); err != nil {
+		return "", fmt.Errorf("set queue %d aside: %w", id, err)
+	}
+	defer s.unclaimQueue(m.q)
+	defer m.end()
+	s.complete.aside.Store(id, nil)
+	to, err = s.trySetAside(ctx, m)
+	if m.ofDeleted && noRoom(err) {
+		s.log.Warn("quarantining the messages of a deleted queue waits for free disk space", "queue", uint64(id), "error", err)
+	}
+	for backoff := (retry.Backoff{First: time.Second, Max: loanDelay}); m.ofDeleted && noRoom(err); {
+		if !retry.SleepOr(ctx, backoff.Next(), s.end) || s.stopping.Load() {
+			break
+		}
+		to, err = s.trySetAside(ctx, m)
+	}
+	if err != nil {
+		return "", fmt.Errorf("set queue %d aside: %w", id, err)
+	}
+	s.log.Warn("queue set aside", "queue", uint64(id), "aside", to)
+	return to, nil
+}
+
+// claimQueue keeps others from opening a queue until unclaimQueue.
+func (s *Store) claimQueue(id backingqueue.ID) (*queue, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q := s.queues[id]
+	switch {
+	case s.closed:
+		return nil, backingqueue.ErrClosed
+	case q == nil:
+		return nil, backingqueue.ErrNotFound
+	case q.h != nil || q.busy:
+		return nil, backingqueue.ErrOpen
+	}
+	q.busy = true
+	return q, nil
+}
+
+func (s *Store) unclaimQueue(q *queue) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q.busy = false
+}
+
+// trySetAside makes one attempt, after whose success the store has forgotten the queue.
+func (s *Store) trySetAside(ctx context.Context, m *asideMover) (to string, err error) {
+	s.work.Lock()
+	if s.packing.Load() {
+		s.work.Unlock()
+		to, err = s.copyOff(ctx, m)
+	} else {
+		defer s.work.Unlock()
+		to, err = s.carryOff(m.q, m.label)
+	}
+	if err != nil {
+		return "", err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return to, s.forget(m.q)
+}
+
+// carryOff sets a queue aside in a store without packs. It copies the queue's messages from the journal to its segments, and renames the
+// queue's directory into aside/. The rename happens before the journal records the deletion, so a crash in between loses nothing. The
+// caller holds Store.work.
+func (s *Store) carryOff(q *queue, l Label) (string, error) {
+	if err := s.j.Flush(); err != nil {
+		return "", err
+	}
+	if err := q.gather(); err != nil {
+		return "", err
+	}
+	q.mu.Lock()
+	st := q.stats()
+	q.mu.Unlock()
+	to, err := s.finishAside(q, s.queueDir(q.id), l, st.Messages, st.Bytes)
+	if err != nil {
+		return "", err
+	}
+	if err := errors.Join(q.segs.Close(), q.spill.Close()); err != nil { // they are synced, so nothing depends on it
+		s.log.Warn("cannot close the files of set-aside messages", "file", to, "error", err)
+	}
+	return to, nil
+}
+
+// finishAside adds STATE and NOTE to a directory that has all messages of a queue, and gives it the name of a set.
+func (s *Store) finishAside(q *queue, from string, l Label, messages int, bytes int64) (string, error) {
+	if err := s.fs.MkdirAll(from); err != nil {
+		return "", err
+	}
+	if err := s.writeState(from, q); err != nil {
+		return "", err
+	}
+	if err := writeNote(s.fs, from, q.id, l, messages, bytes); err != nil {
+		return "", err
+	}
+	to := s.newSetPath(q.id)
+	if err := s.renameAside(from, to); err != nil {
+		return "", err
+	}
+	return to, nil
+}
+
+// newSetPath is the directory for a new set of a queue's messages.
+func (s *Store) newSetPath(id backingqueue.ID) string {
+	return s.asidePath("queue-" + strconv.FormatUint(uint64(id), 10))
+}
+
+// writeState writes the file STATE of a set, or replaces the one that a failed attempt has left.
+func (s *Store) writeState(dir string, q *queue) error {
+	q.mu.Lock()
+	head := record.AppendState(record.Head(nil, record.TypeState, q.id, q.number), q.state())
+	q.mu.Unlock()
+	frame := record.AppendFrame(nil, uint32(len(head)), record.Checksum(head, nil))
+	return vfs.ReplaceFile(s.fs, dir+"/STATE", append(frame, head...))
+}
+
+// renameAside moves a queue's directory durably. After a failure it is in its old place, where the queue still looks for its files.
+func (s *Store) renameAside(from, to string) error {
+	if err := s.fs.SyncDir(from); err != nil {
+		return err
+	}
+	if err := s.fs.Rename(from, to); err != nil {
+		return err
+	}
+	if err := errors.Join(s.fs.SyncDir(s.dir("aside")), s.fs.SyncDir(path.Dir(from))); err != nil {
+		return errors.Join(err, s.fs.Rename(to, from), s.fs.SyncDir(path.Dir(from)))
+	}
+	return nil
+}
+
+// gather makes the queue's segments complete by themselves, because the journal does not go into the set. It copies the messages that are
+// in the journal to the segments, followed by the removals and the delivered marks.
+func (q *queue) gather() error {
+	g := &moving{q: q}
+	err := q.copyJournal(g)
+	if err == nil {
+		err = q.segs.Commit()
+	}
+	if err != nil {
+		return errors.Join(err, q.segs.Undo())
+	}
+	g.relocate()
+	return nil
+}
+
+// payload reads and checks the journal record in a slot, and returns its payload.
+func (q *queue) payload(at slot) ([]byte, error) {
+	rec := make([]byte, at.size)
+	_, frames, err := q.st.j.ReadAt(at.file, rec, int64(at.off))
+	if err != nil {
+		return nil, err
+	}
+	payload, err := frames.Payload(rec, int64(at.off))
+	if err != nil {
+		return nil, fmt.Errorf("%s at %d: %w", q.st.j.Path(at.file), at.off, err)
+	}
+	return payload, nil
+}
+
+// copyJournal adds the entries that are in the journal to the segments. Nobody has the queue open, so they stay as they are meanwhile.
+func (q *queue) copyJournal(g *moving) error {
+	entries, removed, delivered := q.journaled()
+	for _, it := range entries {
+		payload, err := q.payload(it.from)
+		if errors.Is(err, backingqueue.ErrDamaged) {
+			q.st.log.Error("could not set an unreadable message aside", "queue", uint64(q.id), "position", it.seq, "error", err)
+			continue
+		} else if err != nil {
+			return err
+		}
+		id, off, size, err := q.segs.Append(payload, nil, it.seq)
+		if err != nil {
+			return err
+		}
+		it.to = slot{file: id, off: off, size: size, body: it.from.body}
+		g.add(it)
+	}
+	if err := g.control(record.TypeRemove, removed); err != nil {
+		return err
+	}
+	return g.control(record.TypeDelivered, delivered)
+}
+
+// journaled lists the entries that are in the journal, the positions that the queue does not hold, and those that it has delivered.
+func (q *queue) journaled() (entries []moved, removed, delivered []backingqueue.Range) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for seq, ok := q.idx.next(0); ok; seq, ok = q.idx.next(seq + 1) {
+		it, _ := q.idx.get(seq)
+		if it.delivered {
+			delivered = backingqueue.JoinRanges(delivered, backingqueue.Range{First: seq, Last: seq})
+		}
+		if it.file != 0 && it.file&segmentBits == 0 {
+			entries = append(entries, moved{seq: seq, from: it.slot})
+		}
+	}
+	return entries, q.stillSo(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}}), delivered
+}

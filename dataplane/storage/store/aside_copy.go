@@ -1,0 +1,104 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"strconv"
+
+	"warren/dataplane/storage/backingqueue"
+)
+
+// unfinishedAside begins the name of a set that is being copied. Its queue still has all of it, so a start removes it.
+const unfinishedAside = "unfinished-"
+
+// unfinishedPath returns the directory in which a queue's segments are written before they belong to a set.
+func (s *Store) unfinishedPath(id backingqueue.ID) string {
+	return s.dir("aside", unfinishedAside+strconv.FormatUint(uint64(id), 10))
+}
+
+// copyOff sets a queue aside in a store with packs, where the queue shares its files with others. It copies the queue at once if the disk
+// has room to spare, and moves it in steps otherwise. The janitor goes on meanwhile.
+func (s *Store) copyOff(ctx context.Context, m *asideMover) (to string, err error) {
+	if err := cmp.Or(ctx.Err(), s.j.Flush()); err != nil {
+		return "", err
+	}
+	h := &handle{q: m.q}
+	defer h.read.reset(&s.ahead)
+	if m.path == "" {
+		copied, err := m.tryAtOnce(m.q.storedBytes(), func() (err error) {
+			to, err = s.copyWhole(m.q, m.label, h.readable(ctx))
+			return err
+		})
+		if copied || err != nil {
+			return to, err
+		}
+	}
+	return m.moveQueue(ctx, h.readable(ctx))
+}
+
+// smallCopy is the size up to which a copy is made at once even during an alarm. Moving it would mean copying a whole pack.
+func (s *Store) smallCopy() int64 { return s.space.floor / 16 }
+
+// tryAtOnce makes a copy of so many bytes, if all such copies together take at most half of the room that is left until the alarm.
+// copied is false if there is no room for the copy, which may also turn out while it is made.
+func (m *asideMover) tryAtOnce(size int64, copyAll func() error) (copied bool, err error) {
+	d := &m.s.space
+	if err := m.s.measure(); err != nil {
+		return false, err
+	}
+	together := d.asideCopies.Add(size)
+	defer d.asideCopies.Add(-size)
+	spare := together <= (d.free.Load()-d.alarm())/2
+	small := size <= min(m.s.smallCopy(), max(0, d.left.Load()))
+	if !spare && !small {
+		return false, nil
+	}
+	err = copyAll()
+	if noRoom(err) {
+		m.refused = true
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// copyWhole makes a set of all messages of a queue. The set gets its name when it is complete.
+func (s *Store) copyWhole(q *queue, l Label, entries iter.Seq2[backingqueue.Entry, error]) (to string, err error) {
+	dir := s.unfinishedPath(q.id)
+	if err := s.fs.RemoveAll(dir); err != nil {
+		return "", err
+	}
+	messages, bytes, err := s.writeEntries(dir, q.id, entries)
+	if err == nil {
+		to, err = s.finishAside(q, dir, l, messages, bytes)
+	}
+	if err != nil {
+		return "", errors.Join(err, s.fs.RemoveAll(dir))
+	}
+	return to, nil
+}
+
+// readable yields the messages of a queue that nobody has open. It leaves out damaged ones, but ends at an error of the disk: the
+// next attempt may be able to read what Get would give up.
+func (h *handle) readable(ctx context.Context) iter.Seq2[backingqueue.Entry, error] {
+	return func(yield func(backingqueue.Entry, error) bool) {
+		q := h.q
+		for seq, ok := h.Next(0); ok; seq, ok = h.Next(seq + 1) {
+			e, _, held, err := h.fetch(&h.reading, seq, backingqueue.MaxMessage, func(_ uint64, _ slot, why error) error { return why })
+			switch {
+			case ctx.Err() != nil:
+				yield(e, ctx.Err())
+				return
+			case errors.Is(err, backingqueue.ErrDamaged), errors.Is(err, io.EOF):
+				q.st.log.Error("could not set an unreadable message aside", "queue", uint64(q.id), "position", seq, "error", err)
+			case err != nil:
+				yield(e, err)
+				return
+			case held && !yield(e, nil):
+				return
+			}
+		}
+	}
+}

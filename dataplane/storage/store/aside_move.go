@@ -1,0 +1,294 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"iter"
+	"path"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/pack"
+	"warren/dataplane/storage/segment"
+)
+
+// Where the disk has no room for a copy of a queue, the queue's messages are moved into their set in steps, one in each round
+// (aside_round.go).
+//
+// The set has a step's messages durably before the queue loses them. After a crash they may be in both, and the rest of the queue becomes another set.
+
+// errSetDeleted ends the move of a deleted queue.
+var errSetDeleted = errors.New("an operator has deleted the set")
+
+// asideCount is a number of messages, and the bytes of their bodies.
+type asideCount struct {
+	messages int
+	bytes    int64
+}
+
+// asideMover fills one set with messages of a queue, over any number of attempts.
+type asideMover struct {
+	s         *Store
+	q         *queue
+	label     Label
+	ofDeleted bool // see SetDeletedAside
+	refused   bool // a copy has found no room although the disk seemed to have enough
+
+	path     string // of the set; empty: there is none yet
+	count    asideCount
+	segments uint32     // the number of the set's last segment
+	step     *asideStep // nil between two rounds
+	progress moveProgress
+}
+
+// moveProgress is the state of one attempt of a mover. While the mover is in a moveGroup, only the goroutine that has the group's turn may
+// use the mover.
+type moveProgress struct {
+	ctx      context.Context
+	next     func() (backingqueue.Entry, error, bool)
+	entry    backingqueue.Entry // the next entry, which is in no step yet
+	hasEntry bool               // false after the last entry, and after an error
+	err      error
+	ended    chan struct{} // closed when the mover leaves its group
+}
+
+// asideStep is a step in the making. Its segments are in the queue's unfinished directory.
+type asideStep struct {
+	segments  *segment.Set
+	positions []backingqueue.Range
+	count     asideCount
+	size      int64 // of the records that are in no set
+}
+
+// moveQueue moves all messages of a queue that is not open, and returns the path of their set.
+func (m *asideMover) moveQueue(ctx context.Context, entries iter.Seq2[backingqueue.Entry, error]) (string, error) {
+	if m.ofDeleted { // the operator can delete the set even while there is no room for a step
+		if err := m.ensureSet(); err != nil {
+			return m.unlessDeleted(err)
+		}
+	}
+	if err := m.move(ctx, entries); err != nil {
+		return m.unlessDeleted(err)
+	}
+	return m.unlessDeleted(m.s.writeState(m.path, m.q))
+}
+
+// unlessDeleted is the result of a move, which also counts as done if the operator has deleted the set of a deleted queue.
+func (m *asideMover) unlessDeleted(err error) (string, error) {
+	if err != nil && m.ofDeleted && m.setIsGone() {
+		m.s.log.Warn("a set in quarantine was deleted before it was complete; the rest of its messages is discarded", "aside", m.path)
+		return m.path, nil
+	}
+	return m.path, err
+}
+
+// setIsGone reports whether an operator has deleted the set that is being filled, which shows in its missing NOTE.
+func (m *asideMover) setIsGone() bool {
+	if m.path == "" {
+		return false
+	}
+	_, err := vfs.ReadFile(m.s.fs, m.path+"/"+noteFile)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// ensureSet makes the directory of the set. It may use reserved space, since the set is how an operator gets rid of the messages.
+func (m *asideMover) ensureSet() error {
+	s := m.s
+	switch gone := m.setIsGone(); {
+	case gone && m.ofDeleted:
+		return errSetDeleted
+	case m.path != "" && !gone:
+		return nil
+	}
+	m.end()
+	files := vfs.MakingRoom(s.fs, s.releaseReserve)
+	dir := s.unfinishedPath(m.q.id) + "-set"
+	if err := files.MkdirAll(dir); err != nil {
+		return err
+	}
+	if err := writeNote(files, dir, m.q.id, m.label, 0, 0); err != nil {
+		return err
+	}
+	m.path = s.newSetPath(m.q.id)
+	s.beginAside(path.Base(m.path)) // nobody else knows the name
+	if m.ofDeleted {
+		held := (&handle{q: m.q}).Stats()
+		s.growingSets.Store(path.Base(m.path), asideCount{held.Messages, held.Bytes})
+	}
+	if err := s.renameAside(dir, m.path); err != nil {
+		m.end()
+		return err
+	}
+	return nil
+}
+
+// end releases the set, so that others can read it, or removes the set if it has no segment. The mover then has no set.
+func (m *asideMover) end() {
+	if m.path == "" {
+		return
+	}
+	if m.segments == 0 {
+		_ = m.s.fs.RemoveAll(m.path) // otherwise it goes after seven days
+	}
+	m.s.growingSets.Delete(path.Base(m.path))
+	m.s.endAside(path.Base(m.path))
+	m.path, m.count, m.segments = "", asideCount{}, 0
+}
+
+// move writes the entries to the set in steps. After each step the queue gives up the step's messages, and their old files are deleted.
+// Only deleted queues share their rounds, because somebody waits for every other move.
+func (m *asideMover) move(ctx context.Context, entries iter.Seq2[backingqueue.Entry, error]) error {
+	next, stop := iter.Pull2(entries)
+	defer stop()
+	m.progress = moveProgress{ctx: ctx, next: next, ended: make(chan struct{})}
+	m.advance()
+	var err error
+	switch {
+	case m.progress.err != nil:
+		err = m.progress.err
+	case !m.progress.hasEntry:
+		err = m.ensureSet()
+	case m.ofDeleted:
+		err = m.s.deletedMoves.run(m)
+	default:
+		err = newMoveGroup().run(m)
+	}
+	m.s.noteIfNoRoom(err)
+	return err
+}
+
+// advance reads the next entry.
+func (m *asideMover) advance() {
+	var err error
+	m.progress.entry, err, m.progress.hasEntry = m.progress.next()
+	if err != nil {
+		m.fail(err)
+	}
+}
+
+// fail ends the attempt with an error, and discards the current step.
+func (m *asideMover) fail(err error) {
+	m.progress.hasEntry, m.progress.err = false, cmp.Or(m.progress.err, err)
+	m.endStep()
+}
+
+// failIfAbandoned ends the attempt if its context has ended, or if an operator has deleted the set of a deleted queue.
+func (m *asideMover) failIfAbandoned() {
+	if err := m.progress.ctx.Err(); err != nil {
+		m.fail(err)
+	} else if m.ofDeleted && m.setIsGone() {
+		m.fail(errSetDeleted)
+	}
+}
+
+// nextSource returns the file in which the next entry outlasts a restart.
+func (m *asideMover) nextSource() moveSource {
+	m.q.mu.Lock()
+	defer m.q.mu.Unlock()
+	it, held := m.q.idx.get(m.progress.entry.Seq)
+	switch {
+	case !held || !it.persistent || !m.q.durable:
+		return moveSource{}
+	case pack.Is(it.file):
+		return moveSource{file: it.file}
+	}
+	return moveSource{file: it.file, queue: m.q.id}
+}
+
+// addNextEntry writes the next entry to the step, and advances. It returns the size of the entry's record, or 0 after an error.
+func (m *asideMover) addNextEntry() int64 {
+	size, err := m.add(&m.progress.entry)
+	if err != nil {
+		m.fail(err)
+		return 0
+	}
+	m.advance()
+	return size
+}
+
+// add writes a message to the step, and begins a step in an empty directory if there is none.
+func (m *asideMover) add(e *backingqueue.Entry) (int64, error) {
+	s := m.s
+	if m.step == nil {
+		dir := s.unfinishedPath(m.q.id)
+		if err := s.fs.RemoveAll(dir); err != nil {
+			return 0, err
+		}
+		m.step = &asideStep{segments: segment.NewAfter(s.asideOptions(dir, m.q.id), m.segments)}
+	}
+	step := m.step
+	_, _, size, err := step.segments.Append(entryHead(m.q.id, e), e.Message.Body, e.Seq)
+	if err != nil {
+		return 0, err
+	}
+	s.wrote(int64(size))
+	step.size += int64(size)
+	step.count.messages++
+	step.count.bytes += int64(len(e.Message.Body))
+	step.positions = backingqueue.JoinRanges(step.positions, backingqueue.Range{First: e.Seq, Last: e.Seq})
+	return int64(size), nil
+}
+
+// commitStep gives the step's messages to the set, and takes them from the queue.
+func (m *asideMover) commitStep() error {
+	if err := m.addStepToSet(); err != nil {
+		return err
+	}
+	return m.q.giveUp(m.step.positions)
+}
+
+// addStepToSet makes the step's segments durable, renames them into the set's directory, and updates the counts in the set's NOTE.
+func (m *asideMover) addStepToSet() error {
+	s, step := m.s, m.step
+	if err := step.segments.Commit(); err != nil {
+		return err
+	}
+	if err := m.ensureSet(); err != nil {
+		return err
+	}
+	for _, f := range step.segments.Files() {
+		from := step.segments.Path(f.ID)
+		if err := s.fs.Rename(from, m.path+"/"+path.Base(from)); err != nil {
+			return err
+		}
+		m.segments = f.ID &^ segment.Bit
+	}
+	count := asideCount{m.count.messages + step.count.messages, m.count.bytes + step.count.bytes}
+	if err := s.fs.SyncDir(m.path); err != nil {
+		return err
+	}
+	if err := writeNote(s.fs, m.path, m.q.id, m.label, count.messages, count.bytes); err != nil {
+		return err
+	}
+	m.count, step.size = count, 0
+	return nil
+}
+
+// giveUp drops messages that a set has got. The queue counts them as lost, so that it does not pass for whole after a crash.
+func (q *queue) giveUp(positions []backingqueue.Range) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, r := range positions {
+		q.release(r.First, r.Last)
+	}
+	if !q.durable {
+		return nil
+	}
+	q.lose(positions)
+	return q.putState()
+}
+
+// endStep ends the current step, if there is one, and removes what the set has not got.
+func (m *asideMover) endStep() {
+	s, step := m.s, m.step
+	if step == nil {
+		return
+	}
+	_ = step.segments.Close()                    // what counts was synced
+	_ = s.fs.RemoveAll(s.unfinishedPath(m.q.id)) // or the next step or start does
+	s.space.quota.unlisted.Add(-step.size)
+	s.space.moved.Add(-step.size)
+	m.step = nil
+}

@@ -1,0 +1,202 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/dataplane/storage/pack"
+)
+
+// tendPacks runs each of the janitor's jobs once, in a store with packs, and reports whether any made progress. A job that finds no disk
+// space does not stop the others, which may free some. Its error is returned only if no job made progress.
+func (s *Store) tendPacks() (worked bool, short error) {
+	defer s.endMove()
+	for _, job := range []func() (bool, error){s.retireDue, s.dropDead, s.compact, s.dropDead, s.convert} {
+		if s.stopping.Load() {
+			return false, nil
+		}
+		did, err := job()
+		s.noteIfNoRoom(err)
+		if err != nil && !noRoom(err) {
+			return false, err
+		}
+		worked = worked || (did && err == nil)
+		short = cmp.Or(short, err)
+	}
+	if worked {
+		return true, nil
+	}
+	return false, short
+}
+
+// dropDead deletes the packs in which nothing is alive, and brings the manifest up to date.
+func (s *Store) dropDead() (worked bool, err error) {
+	packs := s.packs.Files()
+	unlisted := len(packs) > 0 && packs[len(packs)-1].ID >= s.manifest.next
+	dead := slices.DeleteFunc(packs, func(p pack.Info) bool { return p.Live > 0 })
+	if len(dead) == 0 && !unlisted {
+		return false, nil
+	}
+	// The removals that emptied the packs must be durable before the manifest is. restate takes each queue's lock, so it also waits
+	// for a removal that has freed its messages and is not logged yet.
+	if err := s.restate(s.all(), 0); err != nil {
+		return false, err
+	}
+	if err := s.j.Flush(); err != nil {
+		return false, err
+	}
+	if err := s.commitManifest(dead); err != nil {
+		return false, err
+	}
+	hurry := s.hurries() || len(dead) > 2
+	for _, p := range dead {
+		if err := s.deletePack(p, hurry); err != nil {
+			return false, fmt.Errorf("drop a pack: %w", err)
+		}
+	}
+	return true, s.measureIfTight()
+}
+
+// deletePack deletes a pack that the manifest does not list any more.
+func (s *Store) deletePack(p pack.Info, hurry bool) error {
+	d := &s.space
+	if d.tight.Load() {
+		d.mu.Lock() // a measurement between the next steps could raise the alarm
+		defer d.mu.Unlock()
+		empty(s.fs, s.packs.Path(p.ID))
+	}
+	d.moved.Store(max(0, d.moved.Load()-p.Size))
+	return errors.Join(s.packs.Drop(p.ID), s.j.Discard(s.packs.Path(p.ID), p.Size, hurry))
+}
+
+// measureIfTight finds out whether deleting a file has ended the alarm, so that the janitor copies no more than is needed.
+func (s *Store) measureIfTight() error {
+	if !s.space.tight.Load() {
+		return nil
+	}
+	return s.measure()
+}
+
+// policy returns the settings for pack.Plan that follow from the store's options and the state of the disk.
+func (s *Store) policy() pack.Policy {
+	now := time.Now()
+	p := pack.Policy{
+		Most: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
+		Tight: s.space.tight.Load(), Blocked: s.reclaims(now), Now: now,
+	}
+	if p.Blocked {
+		p.Most = min(p.Most, s.space.floor/2)
+	}
+	if !s.inBurst() {
+		p.SortBelow = s.packs.Next() - uint32(s.o.JournalFiles) // the newest may well be consumed soon
+	}
+	return p
+}
+
+// compact copies what is alive in some packs to a new one, which leaves them dead.
+func (s *Store) compact() (worked bool, err error) {
+	packs, policy := s.packs.Files(), s.policy()
+	sources, err := s.plan(packs, policy)
+	if noRoom(err) { // smaller packs may fit, and make room for the others
+		room := s.space.left.Load() - s.j.Ahead() + s.leeway()
+		policy.Most = min(policy.Most, room)
+		fitting := slices.DeleteFunc(slices.Clone(packs), func(p pack.Info) bool { return copySize(p) > room })
+		if smaller, _ := s.plan(fitting, policy); len(smaller) > 0 {
+			sources, err = smaller, nil
+		}
+	}
+	s.notePace(packs, policy.Slack)
+	if err != nil || len(sources) == 0 {
+		return false, err
+	}
+	return true, s.copyPacks(sources)
+}
+
+// copySize is about how much room the copy of a pack takes, with its index.
+func copySize(p pack.Info) int64 { return p.Live + p.IndexSize*p.Live/p.Size }
+
+// plan chooses the packs that are copied next, and takes room for their copy.
+func (s *Store) plan(packs []pack.Info, policy pack.Policy) ([]pack.Info, error) {
+	sources := pack.Plan(packs, policy)
+	if len(sources) == 0 {
+		return nil, nil
+	}
+	var size, garbage int64
+	for _, p := range sources {
+		size += copySize(p)
+		garbage += p.Garbage()
+	}
+	gainsMuch := 3*garbage > size
+	if err := s.promisePack(size, gainsMuch || policy.Blocked); err != nil {
+		return nil, err
+	}
+	return sources, nil
+}
+
+// promisePack reserves disk space for a new pack of the given size. gains says that the copy will free space, and only such a copy may use
+// the floor and borrow the reserve.
+func (s *Store) promisePack(size int64, gains bool) error {
+	if err := s.j.Full(); err != nil {
+		return err // its sources could not be deleted
+	}
+	if !gains {
+		return s.promise(size, 0)
+	}
+	if err := s.promiseGain(size); err != nil {
+		s.stuckAt = cmp.Or(s.stuckAt, time.Now())
+		return err
+	}
+	s.stuckAt = time.Time{}
+	return nil
+}
+
+// copyPacks moves what is alive in some packs to a new one, for which room was promised.
+func (s *Store) copyPacks(packs []pack.Info) error {
+	defer s.space.moving.Store(0)
+	var sources []pack.Source
+	isSource := map[uint32]bool{}
+	for _, p := range packs {
+		source, err := s.survivors(p.Pack)
+		if err != nil {
+			return err
+		}
+		sources = append(sources, source)
+		isSource[p.ID] = true
+	}
+	found := damage{}
+	fill := func(w *pack.Writer) error { return s.packs.Copy(w, sources, found.add) }
+	if err := s.writePack(fill, func(_ *queue, file uint32) bool { return isSource[file] }); err != nil {
+		return err
+	}
+	return s.condemnAll(found)
+}
+
+// writePack writes a new pack with the messages that fill adds. It then points the queues' indexes to the new pack, for each message that
+// is still in a file for which isOld is true.
+func (s *Store) writePack(fill func(*pack.Writer) error, isOld func(q *queue, file uint32) bool) (err error) {
+	var written int64
+	defer func() {
+		s.space.quota.unlisted.Add(-written)
+		if err != nil {
+			s.space.moved.Add(-written)
+		}
+	}()
+	defer s.pace.release()
+	w := s.packs.Create(func(bytes int64) {
+		written += bytes
+		s.wrote(bytes)
+		s.paceBy(bytes)
+	})
+	if err := fill(w); err != nil {
+		w.Abandon()
+		return err
+	}
+	id, locations, err := w.Finish()
+	if err == nil {
+		s.relocate(id, locations, isOld)
+	}
+	return err
+}

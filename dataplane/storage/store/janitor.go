@@ -1,0 +1,315 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
+)
+
+// chores are what the janitor has to do besides looking at the journal's size.
+type chores struct {
+	mu        sync.Mutex
+	untidy    map[*queue]struct{}     // has files that are dead or sparse
+	deleted   []*queue                // deleted: memory and files are to be given back
+	uncleared map[backingqueue.ID]int // of each queue: how many deletions are not cleared yet
+}
+
+// untidy asks the janitor to look for dead or sparse files among the queue's segments and spill files.
+func (s *Store) untidy(q *queue) {
+	s.chores.mu.Lock()
+	if s.chores.untidy == nil {
+		s.chores.untidy = map[*queue]struct{}{}
+	}
+	s.chores.untidy[q] = struct{}{}
+	s.chores.mu.Unlock()
+	s.kick(s.tendC)
+}
+
+// discard asks the janitor to free the memory and the files of a deleted queue.
+func (s *Store) discard(q *queue) {
+	s.chores.mu.Lock()
+	s.chores.deleted = append(s.chores.deleted, q)
+	if s.chores.uncleared == nil {
+		s.chores.uncleared = map[backingqueue.ID]int{}
+	}
+	s.chores.uncleared[q.id]++
+	s.chores.mu.Unlock()
+	s.kick(s.tendC)
+}
+
+// cleared records that the janitor has freed everything of one deleted queue with this ID.
+func (c *chores) cleared(id backingqueue.ID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.uncleared[id]--
+	if c.uncleared[id] == 0 {
+		delete(c.uncleared, id)
+	}
+}
+
+// inherited reports whether a deleted queue with this ID has not been cleared yet, so that it may still have files.
+func (c *chores) inherited(id backingqueue.ID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.uncleared[id] > 0
+}
+
+// takeDeleted takes the deletions of one queue off the list.
+func (c *chores) takeDeleted(id backingqueue.ID) (mine []*queue) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.deleted = slices.DeleteFunc(c.deleted, func(q *queue) bool {
+		if q.id == id {
+			mine = append(mine, q)
+		}
+		return q.id == id
+	})
+	return mine
+}
+
+// makeRoom clears the deleted queues with this ID before a queue with the same ID is opened. The new queue uses the same directory, and the
+// deletion must be durable before the old files go.
+func (s *Store) makeRoom(id backingqueue.ID) error {
+	if !s.chores.inherited(id) {
+		return nil
+	}
+	s.work.Lock()
+	defer s.work.Unlock()
+	return s.clearAll(s.chores.takeDeleted(id))
+}
+
+// clearAll makes the deletion of some queues durable, and then frees their memory and files. After an error, the rest goes back on the list
+// of chores. The caller holds Store.work.
+func (s *Store) clearAll(deleted []*queue) error {
+	if len(deleted) == 0 {
+		return nil
+	}
+	// Were the files gone before the queue is, a crash would find a queue without them.
+	if err := s.j.Flush(); err != nil {
+		s.chores.giveBack(nil, deleted)
+		return err
+	}
+	for i, q := range deleted {
+		if err := s.clear(q); err != nil {
+			s.chores.giveBack(nil, deleted[i:])
+			return err
+		}
+		s.chores.cleared(q.id)
+	}
+	return nil
+}
+
+// take empties the list of chores.
+func (c *chores) take() (untidy map[*queue]struct{}, deleted []*queue) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	untidy, deleted = c.untidy, c.deleted
+	c.untidy, c.deleted = nil, nil
+	return untidy, deleted
+}
+
+// giveBack puts on the list what could not be done.
+func (c *chores) giveBack(untidy map[*queue]struct{}, deleted []*queue) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.untidy == nil {
+		c.untidy = map[*queue]struct{}{}
+	}
+	maps.Copy(c.untidy, untidy)
+	c.deleted = append(deleted, c.deleted...)
+}
+
+// startHelpers starts the janitor, the pager and the scrubber; stop ends them and waits.
+func (s *Store) startHelpers() {
+	if s.o.Passive {
+		return
+	}
+	s.helpers.Go(s.scrub)
+	s.help(s.tendC, func() error {
+		s.noteJournal()
+		err := s.tend()
+		s.undone.Store(noRoom(err))
+		return err
+	})
+	s.help(s.pageC, s.page)
+}
+
+// help starts a goroutine that calls work once for each signal on asked. A lack of disk space is logged once, and the work is repeated at
+// the next signal, which Usage sends while work is left. Any other error ends the store.
+func (s *Store) help(asked <-chan struct{}, work func() error) {
+	s.helpers.Go(func() {
+		short := false
+		for range asked {
+			if s.stopping.Load() {
+				return
+			}
+			err := work()
+			s.noteIfNoRoom(err)
+			switch full := noRoom(err); {
+			case err == nil || s.stopping.Load():
+				short = false
+			case !full:
+				s.j.Fail(err)
+				return
+			case !short:
+				short = true
+				s.log.Warn("message store maintenance waits for free disk space", "error", err)
+			}
+		}
+	})
+}
+
+// stop ends the janitor, the pager and the scrubber, and waits for them.
+func (s *Store) stop() {
+	s.stopping.Store(true)
+	close(s.end)
+	s.kick(s.tendC)
+	s.kick(s.pageC)
+	s.helpers.Wait()
+	if s.burst.over != nil {
+		s.burst.over.Stop()
+	}
+}
+
+// tend is the janitor's work, and loops until nothing is left to do. Deleted queues are cleared first, because a queue's directory must be
+// gone before the journal drops the record of its deletion. A queue that finds no disk space for tidying stays on the list, since the other
+// work may free some.
+func (s *Store) tend() error {
+	s.work.Lock()
+	defer s.work.Unlock()
+	defer s.returnReserve()
+	var short error
+	waiting := map[*queue]struct{}{}
+	defer s.chores.giveBack(waiting, nil)
+	for {
+		s.probeQuota()
+		untidy, deleted := s.chores.take()
+		if err := s.clearAll(deleted); err != nil {
+			s.chores.giveBack(untidy, nil)
+			return err
+		}
+		for q := range untidy {
+			if err := s.tidy(q); noRoom(err) {
+				waiting[q], short = struct{}{}, err
+			} else if err != nil {
+				return err
+			}
+		}
+		if err := s.raiseLayout(); err != nil {
+			return err
+		}
+		step := s.tendSegments
+		if s.packing.Load() {
+			step = s.tendPacks
+		}
+		if worked, err := step(); err != nil || !worked {
+			return cmp.Or(err, short)
+		}
+		s.work.Unlock() // a conversion may take hours, and a queue that begins again waits for the lock
+		s.work.Lock()
+	}
+}
+
+// wasteful reports whether retiring the oldest journal files would free enough disk space to be worth it. Less is enough during a disk
+// alarm.
+func (s *Store) wasteful() bool {
+	enough := int64(math.MaxInt64)
+	if s.space.told.Load() { // publishers wait
+		enough = s.space.floor
+	}
+	restated := s.restatedSize()
+	if s.reclaims(time.Now()) {
+		enough = leastFromJournal
+	}
+	return s.j.Wasteful(restated, enough)
+}
+
+// clear gives back what a deleted queue held.
+func (s *Store) clear(q *queue) error {
+	q.mu.Lock()
+	q.release(0, ^uint64(0))
+	q.mu.Unlock()
+	s.paging.Lock()
+	defer s.paging.Unlock()
+	used := len(q.segs.Files())+len(q.spill.Files()) > 0
+	if err := errors.Join(q.segs.Close(), q.spill.Close()); err != nil {
+		return fmt.Errorf("close the segments of deleted queue %d: %w", q.id, err)
+	}
+	if !used && !q.durable {
+		return nil
+	}
+	if err := errors.Join(s.fs.RemoveAll(s.queueDir(q.id)), s.fs.SyncDir(s.dir("queues"))); err != nil {
+		return fmt.Errorf("remove the segments of deleted queue %d: %w", q.id, err)
+	}
+	return nil
+}
+
+// tidy deletes a queue's dead spill files. In a store without packs it also deletes or rewrites the queue's dead and sparse segments.
+func (s *Store) tidy(q *queue) error {
+	for _, f := range q.spill.Files() {
+		if f.Live == 0 {
+			if err := q.dropSpill(f.ID); err != nil {
+				return err
+			}
+		}
+	}
+	if s.packing.Load() {
+		return nil
+	}
+	return s.tidySegments(q)
+}
+
+// dropSpill drops a file of transient messages, if it is dead still.
+func (q *queue) dropSpill(id uint32) error {
+	q.st.paging.Lock()
+	defer q.st.paging.Unlock()
+	q.mu.Lock()
+	release := func(bool) error { return nil }
+	for _, f := range q.spill.Files() {
+		if f.ID == id && f.Live == 0 {
+			release = q.spill.Detach(id)
+		}
+	}
+	q.mu.Unlock()
+	return release(true)
+}
+
+// forget deletes a queue that is not open. It logs the deletion, and leaves the memory and the files to the janitor. The caller holds s.mu.
+func (s *Store) forget(q *queue) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delete(s.queues, q.id)
+	q.gone = true
+	var err error
+	if q.durable {
+		_, err = q.put(q.begin(record.TypeDelete), nil, false)
+		s.j.Sync()
+	}
+	s.discard(q)
+	if err != nil {
+		return fmt.Errorf("delete queue %d: %w", q.id, err)
+	}
+	return nil
+}
+
+// lookup is the queue, if there is one.
+func (s *Store) lookup(id backingqueue.ID) *queue {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queues[id]
+}
+
+// all returns all queues of the store, open or not, in no particular order.
+func (s *Store) all() []*queue {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.queues))
+}

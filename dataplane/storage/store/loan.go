@@ -1,0 +1,97 @@
+package store
+
+import (
+	"errors"
+	"time"
+
+	"warren/dataplane/storage/backingqueue"
+)
+
+// What has to be copied before a file can go may be larger than the floor. Nothing would come back then, so
+// the janitor borrows the reserve and the workspace. Messages get none of that.
+
+// loanDelay is how long the janitor waits for other room before it borrows what is meant for a disk that somebody else fills.
+const loanDelay = 5 * time.Second
+
+// unspentLoan is what the janitor has borrowed and not written yet; space.mu is held.
+func (d *space) unspentLoan() int64 { return max(0, d.lent-d.moved.Load()) }
+
+// janitorsFloor is how much of the floor a move may use that frees more than it takes.
+func (d *space) janitorsFloor() int64 { return d.floor / 16 * 15 }
+
+// aboveFloor reports whether at least the floor is free, which shows that no other program has filled the disk.
+func (d *space) aboveFloor() bool { return d.free.Load() >= d.floor }
+
+// leeway returns how many bytes beyond the room for messages the janitor may use for a copy that frees space: most of the floor, its
+// unspent loan, and what it may borrow by now. The caller holds Store.work.
+func (s *Store) leeway() int64 {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	leeway := d.janitorsFloor() + d.unspentLoan()
+	if s.waitedForRoom() {
+		leeway += d.workspace + sizeOf(s.fs, s.dir(reserveFile))
+	}
+	return leeway
+}
+
+// waitedForRoom reports whether the janitor has been without room for loanDelay, after which it may borrow the reserve.
+func (s *Store) waitedForRoom() bool {
+	return !s.stuckAt.IsZero() && time.Since(s.stuckAt) >= loanDelay
+}
+
+// promiseGain reserves n bytes for a copy that frees more than it takes. It tries the ordinary room first, then the workspace and the
+// floor, and after loanDelay also the reserve. The workspace comes before the floor, so that messages are not refused meanwhile.
+func (s *Store) promiseGain(n int64) error {
+	d := &s.space
+	err := s.promise(n, 0)
+	if !errors.Is(err, backingqueue.ErrFull) {
+		return err
+	}
+	if d.aboveFloor() {
+		s.borrowWorkspace()
+	}
+	err = s.promise(n, d.janitorsFloor())
+	if !errors.Is(err, backingqueue.ErrFull) || !s.waitedForRoom() || n > d.left.Load()-s.j.Ahead()+s.leeway() {
+		return err
+	}
+	s.borrowWorkspace()
+	s.borrowReserve()
+	return s.promise(n, d.janitorsFloor())
+}
+
+// borrowWorkspace deletes the workspace file, and counts its bytes as lent to the janitor.
+func (s *Store) borrowWorkspace() {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lent += s.releaseWorkspace()
+}
+
+// borrowReserve deletes the reserve's file, and counts its bytes as lent to the janitor.
+func (s *Store) borrowReserve() {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	size := sizeOf(s.fs, s.dir(reserveFile))
+	empty(s.fs, s.dir(reserveFile))
+	if shrink(s.fs, s.dir(reserveFile), size) {
+		d.reserved = false
+		d.lent += size
+	}
+}
+
+// returnReserve ends the janitor's loan by allocating the workspace and the reserve again. If the disk has no room for them now, measure
+// does it later.
+func (s *Store) returnReserve() {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.lent > 0 {
+		s.keepWorkspace(d.lent)
+		d.lent = 0
+		if !d.reserved && d.free.Load() > d.floor/2 {
+			_, d.reserved = s.reserve(reserveFile, d.floor)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package store
+
+import (
+	"sync/atomic"
+
+	"warren/dataplane/storage/pack"
+)
+
+// Publishers can leave the janitor too little of the disk's speed, and the packs then outgrow their bound. So while the janitor is
+// behind, publishers may write only half as much as it copies. Such a copy frees more than it writes, so the janitor catches up.
+
+// behindFiles is by how many files the packs may grow beyond their bound before publishers are slowed.
+const behindFiles = 2
+
+// pace slows the publishers of this node. Store.work guards it, but for hold.
+type pace struct {
+	hold atomic.Pointer[chan struct{}] // nil: publishers go on
+
+	// The lowest size and excess of the packs since they were last within their bound. Both have to grow for the janitor to be behind:
+	// removals alone raise the excess, and a backlog alone raises the size.
+	size, excess int64
+	beyond       bool // the packs were beyond their bound at the last look
+
+	behind  bool
+	allowed uint64 // what the journal may have written since it was opened
+}
+
+// notePace decides before each copy whether the janitor is behind. It is behind if both the size of the packs and their excess have grown
+// by behindFiles files since the packs left their bound.
+func (s *Store) notePace(packs []pack.Info, slack int64) {
+	p := &s.pace
+	var size int64
+	for _, f := range packs {
+		size += f.Size
+	}
+	excess := pack.Excess(packs, slack)
+	if excess <= 0 || !p.beyond {
+		p.size, p.excess = size, max(excess, 0)
+	}
+	p.beyond = excess > 0
+	p.size, p.excess = min(p.size, size), min(p.excess, max(excess, 0))
+	margin := behindFiles * s.o.JournalFileSize
+	behind := size > p.size+margin && excess > p.excess+margin
+	if behind && !p.behind {
+		p.allowed = s.j.Metrics().Bytes
+	}
+	p.behind = behind
+}
+
+// paceBy holds or releases the publishers after the janitor has copied so many more bytes.
+func (s *Store) paceBy(copied int64) {
+	p := &s.pace
+	if !p.behind {
+		return
+	}
+	p.allowed += uint64(copied / 2)
+	if s.j.Metrics().Bytes <= p.allowed {
+		p.release()
+	} else if p.hold.Load() == nil {
+		p.hold.Store(new(make(chan struct{})))
+	}
+}
+
+// release lets the publishers go on. They are held only while a pack is being written, so a janitor that cannot work holds nobody.
+func (p *pace) release() {
+	if hold := p.hold.Swap(nil); hold != nil {
+		close(*hold)
+	}
+}

@@ -1,0 +1,281 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/segment"
+)
+
+const (
+	// DefaultCache is how much memory messages take by default that are on disk as well, in bytes.
+	DefaultCache = 16 << 20
+	// pageStep is how much a queue gives back while its lock is held once, in bytes.
+	pageStep = 4 << 20
+	// segmentBits are set in the id of a file that is not the journal's.
+	segmentBits = segment.Bit | segment.VolatileBit
+)
+
+// SetBudget changes how many bytes of memory message bodies may take, from 0 up; what is over is paged out soon.
+func (s *Store) SetBudget(bytes int64) {
+	s.budget.Store(bytes)
+	s.subside()
+	if !s.stopping.Load() {
+		s.kick(s.pageC)
+	}
+}
+
+// page is the pager's work. It drops messages from memory until those that are also on disk fit into the cache, and all fit into the
+// budget. Transient messages are written to spill files first. It starts with the queue that has most in memory, and within a queue at the
+// tail, which is needed last.
+func (s *Store) page() error {
+	s.paging.Lock()
+	defer s.paging.Unlock()
+	s.shrinkCache()
+	for {
+		budget := s.budget.Load()
+		target := budget - budget/16
+		over := s.ram.Load() - target
+		if over <= budget/16 {
+			return nil
+		}
+		var freed int64
+		for _, q := range s.byMemory() {
+			for over > freed && !s.stopping.Load() {
+				n, err := q.pageOut(min(over-freed, pageStep), false)
+				if err != nil {
+					return err
+				}
+				if n == 0 {
+					break
+				}
+				freed += n
+			}
+		}
+		if freed == 0 {
+			// All that is left is not written yet: the next commit wakes the pager again.
+			s.j.Sync()
+			return nil
+		}
+	}
+}
+
+// willRead reports whether the messages of the commit that begins should stay in the page cache. That is so if the store's own cache is
+// full and a master has published since the last commit. Mirrors do not read their messages, so the page cache would only cost them a copy
+// and new memory.
+func (s *Store) willRead() bool { return s.published.Swap(false) && s.cached.Load() > s.o.Cache }
+
+// shrinkCache forgets messages that the disk has, so that a long backlog does not take the memory that others need.
+func (s *Store) shrinkCache() {
+	over := s.cached.Load() - s.o.Cache
+	if over <= 0 {
+		return
+	}
+	over += s.o.Cache / 8 // so that this is not done for every message
+	for _, q := range s.byMemory() {
+		for over > 0 && !s.stopping.Load() {
+			n, _ := q.pageOut(min(over, pageStep), true) // writes nothing that could fail
+			if n == 0 {
+				break
+			}
+			over -= n
+		}
+	}
+}
+
+// byMemory are the queues that have messages in memory, the one with most first.
+func (s *Store) byMemory() []*queue {
+	type sized struct {
+		q *queue
+		n int64
+	}
+	var qs []sized
+	s.mu.Lock()
+	for _, q := range s.queues {
+		q.mu.Lock()
+		if q.inRAM > 0 {
+			qs = append(qs, sized{q, q.ramBytes + 256*int64(q.inRAM)})
+		}
+		q.mu.Unlock()
+	}
+	s.mu.Unlock()
+	slices.SortFunc(qs, func(a, b sized) int { return cmp.Compare(b.n, a.n) })
+	out := make([]*queue, len(qs))
+	for i, e := range qs {
+		out[i] = e.q
+	}
+	return out
+}
+
+// pageOut frees about want bytes of the queue's messages in memory, from the tail, and returns how many it has freed. Messages that are
+// only in memory are written to spill files, unless cached is set, which leaves them alone. Messages that the journal has not written yet
+// stay.
+func (q *queue) pageOut(want int64, cached bool) (int64, error) {
+	q.mu.Lock()
+	if q.gone {
+		q.mu.Unlock()
+		return 0, nil
+	}
+	var freed int64
+	var out []*backingqueue.Entry
+	var outBytes int64
+	q.idx.fromEnd(q.inRAM, cached, func(seq uint64, it item) bool {
+		c := cost(it.ram)
+		switch {
+		case it.file == 0 && cached:
+		case it.file == 0:
+			out = append(out, it.ram)
+			outBytes += c
+		case it.file >= segment.VolatileBit || q.st.j.Written(it.file, it.off):
+			q.evict(seq, it)
+			freed += c
+		}
+		return freed+outBytes < want
+	})
+	q.mu.Unlock()
+	if len(out) == 0 {
+		return freed, nil
+	}
+	n, err := q.spillOut(out)
+	return freed + n, err
+}
+
+// evict drops the copy in memory of a message, and updates the counts of memory. The caller holds the queue's lock.
+func (q *queue) evict(seq uint64, it item) {
+	q.idx.evict(seq)
+	q.inRAM--
+	q.ramBytes -= int64(it.body)
+	q.st.ram.Add(-cost(it.ram))
+	if it.cached() {
+		q.st.cached.Add(-cost(it.ram))
+	}
+	q.st.subside()
+}
+
+// spillOut writes transient messages to disk, without a sync, and forgets their bodies.
+func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
+	to := make([]slot, len(out))
+	for i, e := range out {
+		id, off, size, err := q.spill.Append(entryHead(q.id, e), e.Message.Body, e.Seq)
+		if err != nil {
+			return 0, q.unspill(err)
+		}
+		to[i] = slot{file: id, off: off, size: size, body: uint32(len(e.Message.Body))}
+	}
+	if err := q.spill.Commit(); err != nil {
+		return 0, q.unspill(err)
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for i, e := range out {
+		if it, ok := q.idx.get(e.Seq); ok && it.ram == e {
+			q.evict(e.Seq, it)
+			q.move(e.Seq, to[i])
+			q.spill.Hold(to[i].file, 1)
+			freed += cost(e)
+		}
+	}
+	q.st.untidy(q)
+	return freed, nil
+}
+
+// unspill undoes a write to the spill files that has failed with err, and returns the error. It returns nil if the cause is that the queue
+// was deleted meanwhile.
+func (q *queue) unspill(err error) error {
+	if errors.Is(err, backingqueue.ErrClosed) {
+		return nil
+	}
+	defer q.st.untidy(q) // it may have completed files
+	return errors.Join(err, q.spill.Undo())
+}
+
+// Flood. When bodies come faster than they are paged out, this node's own publishers are held (Calm) from five quarters of the
+// budget on, until the budget holds; what other nodes send goes on, and from twice the budget on it is an alarm (Flooded).
+
+// Bodies is how many bytes the messages in memory take. It does not wait for the disk.
+func (s *Store) Bodies() int64 { return s.ram.Load() }
+
+// Flooded says that message bodies take twice their budget. It costs nothing.
+func (s *Store) Flooded() bool { return s.ram.Load() > 2*s.budget.Load() }
+
+// Calm is nil, or a channel that is closed when publishers may go on: during a flood, and while they outrun the janitor (pace.go). It
+// costs nothing.
+func (s *Store) Calm() <-chan struct{} {
+	if c := s.calm.Load(); c != nil {
+		return *c
+	}
+	if c := s.pace.hold.Load(); c != nil {
+		return *c
+	}
+	return nil
+}
+
+// added reacts to messages in memory having grown by bytes, to ram bytes in all. Above the budget it wakes the pager, above five quarters
+// of it it holds the publishers, and on crossing twice the budget it calls OnFlood.
+func (s *Store) added(ram, bytes int64) {
+	budget := s.budget.Load()
+	if ram <= budget {
+		return
+	}
+	s.kick(s.pageC)
+	if ram > budget/4*5 && s.calm.Load() == nil {
+		c := make(chan struct{})
+		s.calm.CompareAndSwap(nil, &c)
+		s.subside() // the pager may have been done just before
+	}
+	if 2*budget < ram && 2*budget >= ram-bytes && s.o.OnFlood != nil {
+		s.o.OnFlood()
+	}
+}
+
+// subside releases the publishers that a flood has held, once the messages in memory fit into the budget again.
+func (s *Store) subside() {
+	c := s.calm.Load()
+	if c != nil && s.ram.Load() <= s.budget.Load() && s.calm.CompareAndSwap(c, nil) {
+		close(*c)
+	}
+}
+
+// Usage is what the store takes, in bytes.
+type Usage struct {
+	Bodies  int64  // messages in memory
+	Budget  int64  // what Bodies is kept to
+	Pending int64  // memory of what waits for the journal
+	Free    uint64 // on the disk, less Pending
+	Total   uint64 // of the file system that holds the directory
+	// Least is the free space below which publishers must be blocked: messages will soon be refused, a message waits for room, a quota is
+	// near, or an alarm has not ended yet (alarm.go).
+	Least uint64
+	// Reclaimable is how many bytes of removed messages the janitor can give back by copying files (reclaim.go). It is 0 without a disk
+	// alarm.
+	Reclaimable uint64
+}
+
+// Usage measures the store, for the memory and disk alarms: whoever sees too little Free, or too much memory, blocks
+// publishers. Call it about once a second, not for every message.
+func (s *Store) Usage() (Usage, error) {
+	u := Usage{Bodies: s.ram.Load(), Budget: s.budget.Load(), Pending: s.j.Pending()}
+	err := s.measure()
+	if s.space.tight.Load() || s.undone.Load() {
+		s.kick(s.tendC)
+	}
+	if u.Bodies > u.Budget { // the pager may have found no room, and publishers that are held cause no commit that would wake it
+		s.kick(s.pageC)
+	}
+	sp, err2 := s.fs.Space(s.o.Dir)
+	free, toEnd := s.judgeAlarm()
+	forMessages := s.space.floor + max(s.space.floor, s.space.wanted.Load())
+	u.Free, u.Total, u.Least = uint64(free), sp.Total, uint64(max(forMessages, toEnd))
+	if toEnd > 0 && s.packing.Load() {
+		u.Reclaimable = uint64(s.reclaimable())
+	}
+	if free >= forMessages {
+		s.space.wanted.Store(0) // it may come again
+	}
+	if hidden := uint64(s.space.quota.hidden.Load()); hidden > 0 { // Free is what the file system reports, so the limit moves instead
+		u.Free, u.Least = u.Free+hidden, max(u.Least, uint64(s.space.alarm()))+hidden
+	}
+	return u, errors.Join(err, err2)
+}

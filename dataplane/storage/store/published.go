@@ -1,0 +1,52 @@
+package store
+
+import "warren/dataplane/storage/backingqueue"
+
+// PublishedBy returns the positions within a range that hold messages of the origin with a Ref, as ascending runs. It
+// reads only the index.
+func (h *handle) PublishedBy(ref uint64, within backingqueue.Range) (runs []backingqueue.Range) {
+	h.q.mu.Lock()
+	defer h.q.mu.Unlock()
+	if h.closed {
+		return nil
+	}
+	x := &h.q.idx
+	for _, r := range x.dir[x.locate(within.First):] {
+		if r.base > within.Last {
+			break
+		}
+		own := r.c.publishedBy(ref)
+		runs = appendRuns(runs, r.base, &own)
+	}
+	clipped := runs[:0]
+	for _, run := range runs {
+		run.First, run.Last = max(run.First, within.First), min(run.Last, within.Last)
+		if run.First <= run.Last {
+			clipped = append(clipped, run)
+		}
+	}
+	return clipped
+}
+
+// publishedBy has the bits of the chunk's messages that an origin has published.
+func (c *chunk) publishedBy(ref uint64) (own bitmap) {
+	o := c.origins
+	if c.packed != nil && o.lines != nil {
+		o.of = c.packed.codes()
+	}
+	if o.of == nil {
+		if !o.apart && o.ref == ref {
+			return c.present
+		}
+		if bit, ok := o.find(&c.present, 0, ref, o.base); ok {
+			own.put(bit, true)
+		}
+		return own
+	}
+	bit := -1
+	for _, code := range o.of {
+		bit = c.present.next(bit + 1)
+		own.put(bit, o.lines[code>>lineShift].ref == ref)
+	}
+	return own
+}

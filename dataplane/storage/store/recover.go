@@ -1,0 +1,314 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"strconv"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/journal"
+	"warren/dataplane/storage/record"
+)
+
+// recovery is what start knows while it rebuilds the queues. It is the journal.Visitor of the second reading.
+type recovery struct {
+	s       *Store
+	queues  map[backingqueue.ID]*recovering
+	deleted map[backingqueue.ID]int // how many lives of a queue end in the journal
+	newest  uint32                  // journal file at start
+	damages []journal.Damage
+	unknown bool   // the journal lacks something, and does not know what
+	gap     string // the path of the last journal file so far that has lost unknown records
+
+	manifest   record.Manifest // the newest in the journal
+	oldest     uint32          // the journal file that must be the first at the latest; 0: not known
+	packDamage string          // of the last pack that is damaged
+
+	mu      sync.Mutex
+	damaged bool // a segment or a pack is damaged, or files are missing that damages does not list
+}
+
+// recovering is one queue while it is rebuilt.
+type recovering struct {
+	r      *recovery
+	q      *queue
+	state  record.State // the newest in the journal
+	stated bool         // the journal has a State of the queue
+	dir    bool         // has a directory
+	what   string       // what is damaged, for the log; empty: nothing
+	more   bool         // it is not known what all was lost
+	begun  bool         // a record was replayed
+	gap    string       // as recovery.gap, until a record proves that the queue lost nothing there
+}
+
+// start rebuilds the queues from the disk and starts the store's goroutines.
+func (s *Store) start() error {
+	r := &recovery{s: s, queues: map[backingqueue.ID]*recovering{}, deleted: map[backingqueue.ID]int{}}
+	j, damages, err := journal.Load(journal.Options{
+		FS: s.fs, Dir: s.dir("journal"), Digests: s.dir("digests"), FileSize: s.o.JournalFileSize, Version: s.o.Format, Log: s.log,
+		By: s.owner, Kept: s.kept(), OnFatal: s.o.OnFatal, OnCommit: s.committed, MakeRoom: s.makeRoomFor, Spare: s.space.left.Load,
+		Large: s.o.LargeMessage, OnSynced: s.o.OnSynced,
+		Keep: s.willRead,
+	}, survey{r})
+	if err != nil {
+		return err
+	}
+	s.j, r.damages = j, damages
+	s.format.Store(int32(j.Version()))
+	for _, f := range j.Files() {
+		r.newest = f.ID
+	}
+	r.checkOldest()
+	if err := errors.Join(r.checkComplete(), s.listAside()); err != nil {
+		return errors.Join(err, r.close())
+	}
+	if err := r.run(); err != nil {
+		return errors.Join(err, r.close())
+	}
+	j.Start()
+	if err := r.finish(); err != nil {
+		return errors.Join(err, j.Close(), r.closeFiles())
+	}
+	s.noteBoot()
+	s.startHelpers()
+	s.kick(s.tendC)
+	return nil
+}
+
+// bootFile says during which boot of the machine the store was last opened.
+const bootFile = "BOOT"
+
+// kept reports whether the machine has not restarted since the store was last opened. If so, no power failure can have torn a write.
+func (s *Store) kept() bool {
+	boot := vfs.BootOf(s.fs)
+	was, err := vfs.ReadFile(s.fs, s.dir(bootFile))
+	return err == nil && boot != "" && string(was) == boot
+}
+
+// noteBoot records the machine's boot ID, after recovery has cut whatever a power failure had torn. A failure is only logged: the next
+// start then assumes that the power may have failed.
+func (s *Store) noteBoot() {
+	if s.kept() {
+		return
+	}
+	if err := vfs.ReplaceFile(s.fs, s.dir(bootFile), []byte(vfs.BootOf(s.fs))); err != nil {
+		s.log.Warn("could not record the boot ID", "error", err)
+	}
+}
+
+// committed is called by the journal after each commit. It wakes the janitor if a new file was begun, and the pager if memory holds too
+// much, and trims the cover.
+func (s *Store) committed(rotated bool) {
+	if rotated {
+		s.burst.turn()
+		s.kick(s.tendC)
+	}
+	if s.ram.Load() > s.budget.Load() || s.cached.Load() > s.o.Cache {
+		s.kick(s.pageC)
+	}
+	s.trimCoverIfShort()
+}
+
+// run rebuilds the queues after the journal's first reading (survey). It loads the segments and the packs, replays the journal on top of
+// them, and hands the queues to the store.
+func (r *recovery) run() error {
+	for _, d := range r.damages {
+		r.s.log.Error("a journal file "+d.What, "file", r.s.j.Path(d.File))
+		if d.Foreign {
+			if err := r.s.moveAside(r.s.j.Path(d.File)); err != nil {
+				return err
+			}
+		}
+	}
+	if err := r.loadSegments(); err != nil {
+		return err
+	}
+	if err := r.loadPacks(); err != nil {
+		return err
+	}
+	if err := r.s.j.Replay(r); err != nil {
+		return fmt.Errorf("replay the journal: %w", err)
+	}
+	for id, rq := range r.queues {
+		rq.end()
+		if rq.q.damaged != "" {
+			r.s.log.Error("copy of a queue is damaged", append([]any{"queue", uint64(id), "detail", rq.q.damaged}, rq.q.losses()...)...)
+		}
+		r.s.queues[id] = rq.q
+		r.s.untidy(rq.q)
+	}
+	return nil
+}
+
+func (r *recovery) close() error {
+	return errors.Join(r.s.j.Abandon(), r.closeFiles())
+}
+
+func (r *recovery) closeFiles() error {
+	err := r.s.packs.Close()
+	for _, rq := range r.queues {
+		err = errors.Join(err, rq.q.segs.Close())
+	}
+	return err
+}
+
+// finish runs once the journal can be written. It deletes expired sets and, if recovery has met damage, retires the old journal files so
+// that the next start does not meet the damage again. On a full disk that is left to the next start.
+func (r *recovery) finish() error {
+	s := r.s
+	s.work.Lock()
+	defer s.work.Unlock()
+	s.sweepAside()
+	if err := s.raiseLayout(); err != nil {
+		return err
+	}
+	if len(r.damages) == 0 && !r.damaged {
+		return nil
+	}
+	err := r.moveOn()
+	if noRoom(err) {
+		s.log.Warn("disk full: damaged files are set aside at the next start", "error", err)
+		return nil
+	}
+	return err
+}
+
+// moveOn leaves damaged files behind. It logs every queue's State, with its losses, and the manifest. It then retires all journal files
+// that the start has found, and removes the digests of the lost ones.
+func (r *recovery) moveOn() error {
+	s := r.s
+	for _, rq := range r.queues {
+		rq.q.mu.Lock()
+		err := rq.q.putState()
+		rq.q.mu.Unlock()
+		if err != nil {
+			return err
+		}
+	}
+	if err := s.j.Flush(); err != nil {
+		return err
+	}
+	if s.packing.Load() {
+		if err := s.commitManifest(nil); err != nil {
+			return err
+		}
+	}
+	for _, f := range s.j.Files() {
+		if f.ID > r.newest {
+			break
+		}
+		if err := s.retire(f); err != nil {
+			return err
+		}
+	}
+	for _, d := range r.damages {
+		if err := s.j.Forget(d.File); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// get returns the queue that is being rebuilt under an ID, and creates it at the first call.
+func (r *recovery) get(id backingqueue.ID) *recovering {
+	rq := r.queues[id]
+	if rq == nil {
+		rq = &recovering{r: r, q: newQueue(r.s, id)}
+		rq.q.durable = true
+		r.queues[id] = rq
+	}
+	return rq
+}
+
+// survey takes from the journal's first reading the newest State of each queue, which were deleted, and the manifest.
+type survey struct{ r *recovery }
+
+// Record implements journal.Visitor.
+func (v survey) Record(pos journal.Pos, payload []byte) error {
+	r := v.r
+	if t := record.Type(payload[0]); t != record.TypeState && t != record.TypeDelete && !ofStore(t) {
+		return nil
+	}
+	rec, err := record.Decode(payload)
+	if err != nil {
+		return err
+	}
+	switch rec.Type {
+	case record.TypeManifest:
+		r.manifest, r.s.manifest.at = *rec.Manifest, pos
+	case record.TypeOldest:
+		r.oldest = uint32(rec.At)
+	case record.TypeDelete:
+		r.deleted[rec.Queue]++
+		delete(r.queues, rec.Queue)
+	default:
+		rq := r.get(rec.Queue)
+		rec.State.Meta = nil // aliases a buffer, and is of no use here
+		rq.state, rq.stated = rec.State, true
+	}
+	return nil
+}
+
+// ofStore says whether records of a type belong to no queue.
+func ofStore(t record.Type) bool { return t == record.TypeManifest || t == record.TypeOldest }
+
+// Lost implements journal.Visitor.
+func (v survey) Lost(uint32, record.Op) error { return nil }
+
+// Unknown implements journal.Visitor.
+func (v survey) Unknown(uint32) { v.r.unknown = true }
+
+// dead reports whether the journal ends with the queue deleted. If the queue was created again instead, its directory has nothing of the
+// deleted one, because Open clears that first.
+func (r *recovery) dead(id backingqueue.ID) bool {
+	return r.deleted[id] > 0 && r.queues[id] == nil
+}
+
+// loadSegments reads the segments of every queue that has some, several queues at once.
+func (r *recovery) loadSegments() error {
+	names, err := r.s.fs.ReadDir(r.s.dir("queues"))
+	if err != nil {
+		return fmt.Errorf("list the queues: %w", err)
+	}
+	for _, name := range names {
+		id, err := strconv.ParseUint(name, 10, 64)
+		switch {
+		case err != nil:
+			r.s.log.Warn("unknown name among the queues' directories", "file", r.s.dir("queues", name))
+		case r.dead(backingqueue.ID(id)):
+			// For good, as the journal will forget that the queue was deleted.
+			if err := errors.Join(r.s.fs.RemoveAll(r.s.dir("queues", name)), r.s.fs.SyncDir(r.s.dir("queues"))); err != nil {
+				return fmt.Errorf("remove the segments of deleted queue %d: %w", id, err)
+			}
+		default:
+			r.get(backingqueue.ID(id)).dir = true
+		}
+	}
+	var g errgroup.Group
+	g.SetLimit(runtime.GOMAXPROCS(0))
+	for id, rq := range r.queues {
+		if !rq.dir && len(rq.state.Segments) == 0 {
+			continue
+		}
+		g.Go(func() error {
+			if err := rq.q.segs.Load(rq.state, rq.stated, rq); err != nil {
+				return fmt.Errorf("recover queue %d: %w", id, err)
+			}
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	for id, rq := range r.queues {
+		if !rq.stated && len(rq.q.segs.Files()) == 0 {
+			delete(r.queues, id) // only transient messages were there
+		}
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package store
+
+import (
+	"fmt"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
+)
+
+// checkOldest finds out whether the journal has lost its oldest files together with their digests.
+func (r *recovery) checkOldest() {
+	first := r.s.j.After(0)
+	if len(r.damages) > 0 {
+		first = min(first, r.damages[0].File)
+	}
+	if r.oldest != 0 && first > r.oldest {
+		r.s.log.Error("a journal file is missing", "file", r.s.j.Path(r.oldest))
+		r.unknown, r.damaged = true, true
+	}
+}
+
+// loadPacks adds all messages that the packs' indexes list to their queues. Replaying the journal afterwards takes away the messages that
+// were removed.
+func (r *recovery) loadPacks() error {
+	s := r.s
+	if err := s.packs.Load(r.manifest, packLoader{r}); err != nil {
+		return fmt.Errorf("load the packs: %w", err)
+	}
+	for _, rq := range r.queues {
+		rq.q.firstPack = rq.state.FirstPack
+		s.packs.SkipTo(rq.q.firstPack)
+	}
+	s.manifest.next = r.manifest.Next
+	if r.oldest != 0 || r.manifest.Next != 0 || len(s.packs.Files()) > 0 { // whatever has happened to FORMAT
+		s.packing.Store(true)
+	}
+	return nil
+}
+
+type packLoader struct{ r *recovery }
+
+// Message implements pack.Loader. It adds a message to its queue, in place of one at the same position from an older file. Messages of a
+// deleted queue, and of an earlier queue with the same ID, are skipped. If the queue's State is lost, the message counts as delivered.
+func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
+	r := p.r
+	rq := r.queues[l.Queue]
+	if rq == nil {
+		// A whole journal knows every queue, so this one was deleted. A damaged one may have lost it.
+		journalIsWhole := r.oldest != 0 && !r.unknown
+		if r.dead(l.Queue) || journalIsWhole {
+			return
+		}
+		rq, r.damaged = r.get(l.Queue), true
+	}
+	if pack < rq.state.FirstPack {
+		return
+	}
+	q := rq.q
+	if _, _, held := q.idx.at(l.Seq); held {
+		q.release(l.Seq, l.Seq)
+	}
+	if lost {
+		return
+	}
+	e := backingqueue.Entry{Seq: l.Seq, Ref: l.Ref, Number: l.Number, Delivered: !rq.stated}
+	e.Message.Persistent = true
+	r.s.packs.Hold(pack, int64(l.Size))
+	q.holdAt(&e, slot{file: pack, off: l.Off, size: l.Size, body: l.Body}, l.Priority, nil)
+	if !rq.stated {
+		q.nextSeq = max(q.nextSeq, l.Seq+1)
+	}
+}
+
+// Damaged implements pack.Loader.
+func (p packLoader) Damaged(pack uint32, what string) {
+	path := p.r.s.packs.Path(pack)
+	p.r.s.log.Error("a pack file "+what, "file", path)
+	p.r.damaged, p.r.packDamage = true, path+" "+what
+}
+
+// Foreign implements pack.Loader.
+func (p packLoader) Foreign(path string) error { return p.r.s.moveAside(path) }

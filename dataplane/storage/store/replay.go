@@ -1,0 +1,214 @@
+package store
+
+import (
+	"fmt"
+
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/journal"
+	"warren/dataplane/storage/record"
+)
+
+// Record implements segment.Loader. It applies one record of a segment to the queue. A message replaces an earlier one at the same
+// position.
+func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) error {
+	rec, err := record.DecodeSlim(payload)
+	if err != nil {
+		return err
+	}
+	if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
+		if _, _, held := rq.q.idx.at(rec.Entry.Seq); held {
+			rq.q.release(rec.Entry.Seq, rec.Entry.Seq)
+		}
+		rq.q.segs.Hold(id, 1)
+		rq.q.hold(&rec.Entry, slot{file: id, off: uint32(off), size: uint32(size)}, false)
+		if !rq.stated {
+			rq.q.nextSeq = max(rq.q.nextSeq, rec.Entry.Seq+1)
+		}
+		return nil
+	}
+	rq.q.replay(rec, journal.Pos{})
+	return nil
+}
+
+// Damaged implements segment.Loader. What the file held, the journal's next State says.
+func (rq *recovering) Damaged(id uint32, what string) {
+	path := rq.q.segs.Path(id)
+	rq.r.s.log.Error("a segment file "+what, "file", path)
+	rq.note(path+" "+what, true)
+	rq.r.mu.Lock()
+	defer rq.r.mu.Unlock()
+	rq.r.damaged = true
+}
+
+// Foreign implements segment.Loader.
+func (rq *recovering) Foreign(path string) error {
+	return rq.r.s.moveAside(path)
+}
+
+// note adds a sentence to the description of the queue's damage. more says that messages may be lost which cannot be named.
+func (rq *recovering) note(what string, more bool) {
+	if rq.what != "" {
+		rq.what += "; "
+	}
+	rq.what += what
+	rq.more = rq.more || more
+}
+
+// life returns the queue to which the current record with that ID belongs, or nil if a deletion of the queue is still to come in the
+// journal. A queue that has had no record yet inherits the last gap, which may have held its records.
+func (r *recovery) life(id backingqueue.ID) *recovering {
+	if r.deleted[id] > 0 {
+		return nil
+	}
+	rq := r.get(id)
+	if !rq.begun {
+		rq.gap = r.gap
+	}
+	return rq
+}
+
+// Record implements journal.Visitor for the second reading. It checks the record's number, and applies the record to its queue.
+func (r *recovery) Record(pos journal.Pos, payload []byte) error {
+	if ofStore(record.Type(payload[0])) {
+		return nil
+	}
+	rec, err := record.DecodeSlim(payload)
+	if err != nil {
+		return fmt.Errorf("%s at %d: %w", r.s.j.Path(pos.File), pos.Off, err)
+	}
+	rq := r.life(rec.Queue)
+	if rq == nil {
+		if rec.Type == record.TypeDelete {
+			r.deleted[rec.Queue]--
+		}
+		return nil
+	}
+	rq.follow(rec.Number, 1)
+	rq.q.replay(rec, pos)
+	if rec.Type == record.TypeState {
+		rq.q.stateFile, rq.q.stateSize, rq.q.stateExact = pos.File, pos.Size, rec.State.Exact
+		rq.more = rq.more && !rec.State.Stated // whatever was lost before, it is known now
+	}
+	return nil
+}
+
+// Lost implements journal.Visitor. It records a run of messages as lost, which the digest names and the journal file lacks.
+func (r *recovery) Lost(file uint32, op record.Op) error {
+	rq := r.life(op.Queue)
+	if rq == nil {
+		return nil
+	}
+	rq.follow(op.Number, op.Count)
+	if rq.what == "" {
+		rq.note("messages were in "+r.s.j.Path(file), false)
+	}
+	for seq := op.Seq; seq < op.Seq+op.Count; seq++ {
+		// Packs are older than the journal, so a message found there is an earlier one at the same position. The same holds for
+		// segments once the store uses packs, because segments then get no more removals.
+		if it, ok := rq.q.idx.get(seq); ok && it.file&segmentBits != 0 && r.s.packing.Load() {
+			rq.q.release(seq, seq)
+		}
+	}
+	rq.q.lose([]backingqueue.Range{{First: op.Seq, Last: op.Seq + op.Count - 1}})
+	rq.q.nextSeq = max(rq.q.nextSeq, op.Seq+op.Count)
+	return nil
+}
+
+// Unknown implements journal.Visitor. It puts every queue in doubt, until the number of the queue's next record shows whether it has lost
+// any.
+func (r *recovery) Unknown(file uint32) {
+	r.gap = r.s.j.Path(file)
+	for _, rq := range r.queues {
+		rq.gap = r.gap
+	}
+}
+
+// follow checks that the next count records of the queue, numbered from number on, continue its earlier records. If they do, the queue lost
+// nothing in a gap of the journal. Otherwise the damage is noted.
+func (rq *recovering) follow(number, count uint64) {
+	q := rq.q
+	switch {
+	case number == 1, rq.begun && number == q.number+1:
+	case rq.begun && number <= q.number:
+		rq.note(fmt.Sprintf("record %d follows record %d", number, q.number), true)
+	case rq.begun:
+		rq.note(fmt.Sprintf("records %d to %d are missing", q.number+1, number-1), true)
+	case rq.gap != "":
+		rq.note("it is not known what was in "+rq.gap, true)
+	}
+	rq.begun, rq.gap, q.number = true, "", number+count-1
+}
+
+// end decides after the journal's last record whether the queue reports damage. It does if messages are known to be lost, or if unknown
+// records may be.
+func (rq *recovering) end() {
+	if !rq.stated {
+		rq.note("the journal does not hold the queue's state any more", true)
+	}
+	if rq.gap != "" {
+		rq.note("it is not known what was in "+rq.gap, true)
+	}
+	if rq.q.lost != nil && rq.r.packDamage != "" {
+		rq.note(rq.r.packDamage, rq.q.more)
+	}
+	lostMessages := rq.what != "" && rq.q.lost != nil
+	if rq.more || lostMessages {
+		rq.q.damaged, rq.q.more = rq.what, rq.more
+	}
+}
+
+// replay applies a record. The queue may already be ahead of it in parts: what the end of the log says wins.
+func (q *queue) replay(rec record.Record, pos journal.Pos) {
+	switch rec.Type {
+	case record.TypeAppend, record.TypeInsert:
+		if _, _, held := q.idx.at(rec.Entry.Seq); held {
+			q.release(rec.Entry.Seq, rec.Entry.Seq)
+		}
+		q.found(rec.Entry.Seq, rec.Entry.Seq)
+		q.st.j.Hold(pos.File, 1, int64(pos.Size))
+		q.hold(&rec.Entry, slot{file: pos.File, off: pos.Off, size: pos.Size}, false)
+		if rec.Type == record.TypeAppend {
+			q.nextSeq = max(q.nextSeq, rec.Entry.Seq+1)
+			q.raise(rec.Entry.Ref, rec.Entry.Number)
+		}
+	case record.TypePassed:
+		q.nextSeq = max(q.nextSeq, rec.At+1)
+		q.raise(rec.Origin.Ref, rec.Origin.Number)
+	case record.TypeRemove:
+		for _, r := range rec.Ranges {
+			q.release(r.First, r.Last)
+			q.found(r.First, r.Last)
+		}
+	case record.TypeDelivered:
+		for _, r := range rec.Ranges {
+			q.idx.markDelivered(r.First, r.Last, func(item) {})
+		}
+	case record.TypeTruncate:
+		q.release(rec.At, ^uint64(0))
+		q.found(rec.At, ^uint64(0))
+		q.nextSeq = rec.At
+	case record.TypeSkip:
+		q.nextSeq = max(q.nextSeq, rec.At)
+	case record.TypeOrigin:
+		q.origins[rec.Origin.Ref] = rec.Origin
+	case record.TypeCloseOrigin:
+		delete(q.origins, rec.At)
+	case record.TypeMeta:
+		q.meta, q.damaged, q.more = append([]byte(nil), rec.Meta...), "", false
+	case record.TypeState:
+		q.nextSeq = rec.State.NextSeq
+		clear(q.origins)
+		for _, o := range rec.State.Origins {
+			q.origins[o.Ref] = o
+		}
+		q.meta = append([]byte(nil), rec.State.Meta...)
+		q.damaged, q.more = rec.State.Damaged, rec.State.More
+		if rec.State.Stated {
+			q.holdOnly(rec.State.Held)
+		}
+		for _, r := range rec.State.Delivered {
+			q.idx.markDelivered(r.First, r.Last, func(item) {})
+		}
+		q.lose(rec.State.Lost)
+	}
+}

@@ -1,0 +1,179 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"warren/dataplane/base/files/vfs"
+)
+
+// The store keeps a file of reserved space for a disk that another program fills, and a second one for a start on such a disk. That
+// program may take whatever becomes free. So a write that has failed gets only what it lacks, or a small step, and is repeated at once.
+
+const (
+	// reserveShare is the share of the disk that the reserve gets, within the next two limits in bytes.
+	reserveShare = 64
+	reserveLeast = 2 << 20
+	reserveMost  = 16 << 20
+	reserveSteps = 128
+	reserveFile  = "RESERVED"
+	startFile    = "RESERVED.start"
+)
+
+// reserveOf returns the size of the reserve, which is also the floor, for a disk of total bytes.
+func reserveOf(total uint64) int64 {
+	return min(max(int64(total/reserveShare), reserveLeast), reserveMost)
+}
+
+// Release gives back half of the space that the store in dir has reserved, if the disk is full. That is for those writes of a start
+// that cannot ask for room. The store reserves it again once there is room. It is no error if there is no store.
+func Release(files vfs.FS, dir string) error {
+	for _, name := range []string{coverFile, workspaceFile, reserveFile, startFile} {
+		sp, err := files.Space(path.Dir(dir))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("measure free disk space: %w", err)
+		}
+		if int64(sp.Free) >= reserveOf(sp.Total)/4 {
+			return nil
+		}
+		file := path.Join(dir, name)
+		shrink(files, file, sizeOf(files, file)/2)
+	}
+	return nil
+}
+
+// UsingReserve returns a file system for the small files without which a node cannot start. On a full disk they get space that the
+// store in dir has reserved, whether it is open or not.
+func UsingReserve(files vfs.FS, dir string) vfs.FS {
+	const step = reserveLeast / reserveSteps
+	return vfs.MakingRoom(files, func() bool {
+		return shrink(files, path.Join(dir, startFile), step) || shrink(files, path.Join(dir, reserveFile), step)
+	})
+}
+
+// sizeOf returns the size of a file, or 0 if the file cannot be opened.
+func sizeOf(files vfs.FS, name string) int64 {
+	f, err := files.Open(name)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	size, _ := f.Size()
+	return size
+}
+
+// empty gives back the space of a file that is about to be removed, as far as it can. XFS frees the blocks of a removed file in the
+// background, but those of a truncated one at once, so that the next measurement finds them.
+func empty(files vfs.FS, name string) {
+	if f, err := files.Open(name); err == nil {
+		_ = errors.Join(f.Truncate(0), f.Close()) // the removal frees the space in any case
+	}
+}
+
+// shrink gives back up to so many bytes of a file, and reports whether it could. A disk that copies on write may be too full to
+// truncate a file; then all of it goes.
+func shrink(files vfs.FS, name string, bytes int64) bool {
+	f, err := files.Open(name)
+	if err != nil {
+		return false
+	}
+	size, err := f.Size()
+	truncated := err == nil && size > bytes && f.Truncate(size-bytes) == nil
+	_ = f.Close() // it has no content
+	return truncated || files.Remove(name) == nil
+}
+
+// reserve brings a file of reserved space to its size, and returns how many bytes that took. Where the file system cannot allocate
+// there is none, and that counts as done; space.mu is held.
+func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
+	f, err := s.fs.Create(s.dir(name))
+	if errors.Is(err, fs.ErrExist) {
+		f, err = s.fs.Open(s.dir(name))
+	}
+	if err != nil {
+		return 0, false
+	}
+	defer f.Close()
+	before, err := f.Size()
+	if err != nil {
+		return 0, false
+	}
+	err = f.Allocate(size) // also for a file that has its size: an older release did not check that it takes blocks
+	if vfs.NoRoom(err) {
+		err = writeFiller(f, before, size) // only a write proves that the disk has no room
+	}
+	switch {
+	case err == nil:
+		return max(0, size-before), true
+	case errors.Is(err, errors.ErrUnsupported):
+		s.noteUnreserved(errors.Join(err, f.Truncate(0)))
+		return 0, true
+	}
+	s.log.Debug("could not reserve disk space", "error", errors.Join(err, f.Truncate(before)))
+	if vfs.NoRoom(err) {
+		s.NoteNoRoom(size - before) // or messages would take the room that is meant for their removal
+	}
+	return 0, false
+}
+
+// noteUnreserved records that the file system cannot allocate space ahead, and warns once.
+func (s *Store) noteUnreserved(why error) {
+	if !s.space.unreserved {
+		s.space.unreserved = true
+		s.log.Warn("the file system cannot reserve disk space, so messages cannot be removed if another program fills the disk; "+
+			"give the data directory a volume of its own, or on ZFS a dataset with a reservation", "dir", s.o.Dir, "error", why)
+	}
+}
+
+// keepReserves refills the reserve and the reserve for a start, as far as the free bytes allow, and returns how many bytes that took. The
+// caller holds space.mu.
+func (s *Store) keepReserves(free int64) int64 {
+	d := &s.space
+	if free < d.floor { // UsingReserve may take from them
+		d.reserved, d.forStart = false, false
+	}
+	var first, second int64
+	if d.lent == 0 && !d.reserved && free >= 2*d.floor {
+		// No alarm ends below twice the floor, so messages never get the room of a reserve that has been used.
+		first, d.reserved = s.reserve(reserveFile, d.floor)
+		d.releasing = false
+	}
+	if !d.forStart && free-first > 4*d.floor {
+		second, d.forStart = s.reserve(startFile, d.floor/2)
+		d.startedFull = false
+	}
+	return first + second
+}
+
+// releaseReserve gives back one step of the reserved space; false: there is none.
+func (s *Store) releaseReserve() bool { return s.releaseReserveFor(0) }
+
+// releaseReserveFor gives back that many bytes of the reserved space, and at least one step; false: there is none.
+func (s *Store) releaseReserveFor(lacking int64) bool {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.reserved = false
+	step := max(lacking, d.floor/reserveSteps)
+	released := shrink(s.fs, s.dir(reserveFile), step) || (d.startedFull && shrink(s.fs, s.dir(startFile), step))
+	if released && !d.releasing {
+		d.releasing = true
+		s.log.Warn("disk full: releasing the reserved space, so that messages can still be removed", "bytes", d.floor)
+	}
+	return released
+}
+
+// MakeRoom gives back reserved space because a write has failed on the full disk; false: there is none left. The caller repeats
+// the write at once, and calls again if need be.
+func (s *Store) MakeRoom() bool { return s.makeRoomFor(0) }
+
+// makeRoomFor is MakeRoom for a write that is known to lack that many bytes.
+func (s *Store) makeRoomFor(lacking int64) bool {
+	s.NoteNoRoom(0)
+	s.kick(s.tendC)
+	return s.releaseCover() || s.releaseReserveFor(lacking)
+}

@@ -1,0 +1,270 @@
+package store
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
+	"warren/dataplane/storage/segment"
+)
+
+// Label describes a set with what only the store's caller knows: the queue's name, and why its messages were set aside.
+type Label struct {
+	VHost, Name string // of the queue; empty: not known
+	Why         string
+	// Owed is not nil if the messages are to go back to their queue without an operator.
+	Owed *Owed
+}
+
+// Owed describes messages that their queue may lack.
+type Owed struct {
+	// Since is the epoch with which the queue continued without the messages.
+	Since uint64 `json:"since"`
+	// Messages is how many there were when they were set aside. The set gets smaller if it is published on a full disk.
+	Messages int `json:"messages"`
+	// Epochs says which epoch gave out which positions, in ascending order.
+	Epochs []EpochStart `json:"epochs"`
+}
+
+// EpochStart says that an epoch gave out the positions from First on.
+type EpochStart struct {
+	Epoch uint64 `json:"epoch"`
+	First uint64 `json:"first"`
+}
+
+// EpochOf returns the epoch that gave out a position, or 0 if that is not known.
+func (o *Owed) EpochOf(position uint64) (epoch uint64) {
+	for _, e := range o.Epochs {
+		if e.First <= position {
+			epoch = e.Epoch
+		}
+	}
+	return epoch
+}
+
+// Files of a set besides its segments. Both are JSON with a field version, which is 1.
+const (
+	noteFile     = "NOTE"
+	progressFile = "PROGRESS"
+	asideVersion = 1
+)
+
+// asideNote is the content of a NOTE. It is written when the messages that it counts are durable: a set without one was left by a version
+// that wrote none, or was not finished, and then the queue still has what is in it.
+type asideNote struct {
+	Version  int    `json:"version"`
+	Queue    uint64 `json:"queue"`
+	VHost    string `json:"vhost,omitempty"`
+	Name     string `json:"name,omitempty"`
+	Why      string `json:"why,omitempty"`
+	Messages int    `json:"messages"`
+	Bytes    int64  `json:"bytes"`
+	Owed     *Owed  `json:"owed,omitempty"`
+}
+
+// asideProgress is the content of a PROGRESS: all up to position Last has been published again.
+type asideProgress struct {
+	Version  int    `json:"version"`
+	Last     uint64 `json:"last"`
+	Messages int    `json:"messages"`
+	Target   string `json:"target,omitempty"`
+}
+
+// AsideSet is what was set aside of one queue at one time.
+type AsideSet struct {
+	Name  string // unique on this node
+	Path  string
+	When  time.Time
+	Queue backingqueue.ID
+	Label
+	Noted     bool // false: Label is not known, and perhaps the queue still has the messages
+	Messages  int
+	Bytes     int64  // of bodies
+	Published int    // how many of Messages have been published again
+	Target    string // where the last of them went, as Aside.Mark found it; "": unknown
+	last      uint64 // position of the last of them
+	ignored   error  // why the set's NOTE or PROGRESS is treated as missing; nil if neither is damaged
+}
+
+// writeNote durably writes or replaces the NOTE of the set in dir.
+func writeNote(files vfs.FS, dir string, id backingqueue.ID, l Label, messages int, bytes int64) error {
+	b, err := json.Marshal(asideNote{asideVersion, uint64(id), l.VHost, l.Name, l.Why, messages, bytes, l.Owed})
+	if err != nil {
+		return fmt.Errorf("record set-aside messages: %w", err)
+	}
+	return vfs.ReplaceFile(files, dir+"/"+noteFile, b)
+}
+
+// Asides are the sets of messages that were set aside on this node, oldest first. It reads sets without a note as a whole.
+func (s *Store) Asides() ([]AsideSet, error) {
+	names, err := s.fs.ReadDir(s.dir("aside"))
+	if err != nil {
+		return nil, fmt.Errorf("list set-aside messages: %w", err)
+	}
+	var all []AsideSet
+	for _, name := range names {
+		set, ok, err := s.asideSet(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // it has just been removed
+		} else if err != nil {
+			return nil, fmt.Errorf("list set-aside messages: %s: %w", name, err)
+		}
+		if ok {
+			all = append(all, set)
+		}
+	}
+	slices.SortFunc(all, func(a, b AsideSet) int { return cmp.Or(a.When.Compare(b.When), cmp.Compare(a.Name, b.Name)) })
+	return all, nil
+}
+
+// parseAsideName reads the name of a set; ok is false for what is something else.
+func parseAsideName(name string) (when time.Time, queue backingqueue.ID, ok bool) {
+	stamp, rest, _ := strings.Cut(name, "-")
+	ns, err := strconv.ParseInt(stamp, 10, 64)
+	id, isQueue := strings.CutPrefix(rest, "queue-")
+	number, err2 := strconv.ParseUint(id, 10, 64)
+	return time.Unix(0, ns), backingqueue.ID(number), err == nil && err2 == nil && isQueue
+}
+
+// asideSet describes the set with a name in aside/. ok is false if the name is not that of a set, as with a damaged file that was moved
+// there. A set without a usable NOTE is read completely, to count its messages.
+func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
+	when, queue, ok := parseAsideName(name)
+	if !ok {
+		return set, false, nil
+	}
+	set = AsideSet{Name: name, Path: s.dir("aside", name), When: when, Queue: queue}
+	var n asideNote
+	if set.Noted, err = s.readJSON(&set, noteFile, &n, &n.Version); err != nil {
+		return set, false, err
+	}
+	var p asideProgress
+	if begun, err := s.readJSON(&set, progressFile, &p, &p.Version); err != nil {
+		return set, false, err
+	} else if begun {
+		set.Published, set.last, set.Target = p.Messages, p.Last, p.Target
+	}
+	if set.Noted {
+		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why, n.Owed}, n.Messages, n.Bytes
+		if whole, growing := s.growingSets.Load(name); growing {
+			set.Messages, set.Bytes = whole.(asideCount).messages, whole.(asideCount).bytes
+		}
+		return set, true, nil
+	}
+	places, _, err := s.scanAside(set.Path)
+	for _, p := range places {
+		set.Messages, set.Bytes = set.Messages+1, set.Bytes+p.body
+	}
+	return set, err == nil, err
+}
+
+// readJSON decodes the NOTE or PROGRESS of a set into v, whose version field is given, too. usable is false if the file is missing or
+// damaged. Damage is recorded in set.ignored and is no error, because the messages can be read without either file.
+func (s *Store) readJSON(set *AsideSet, name string, v any, version *int) (usable bool, err error) {
+	path := set.Path + "/" + name
+	b, err := vfs.ReadAround(s.fs, path, nil)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, fmt.Errorf("read %s: %w", path, err)
+	}
+	err = json.Unmarshal(b, v)
+	if *version > asideVersion {
+		return false, fmt.Errorf("read %s: version %d: %w", path, *version, record.ErrFormat)
+	}
+	if err == nil && *version != asideVersion {
+		err = errors.New("it has no valid version")
+	}
+	if err != nil {
+		set.ignored = errors.Join(set.ignored, fmt.Errorf("%s: %w", path, err))
+	}
+	return err == nil, nil
+}
+
+// asidePlace is where a message of a set is.
+type asidePlace struct {
+	seq       uint64
+	body, off int64
+	file      uint32
+	size      int
+}
+
+// scanAside finds the messages of a set, in order. damage says what of it cannot be read.
+func (s *Store) scanAside(dir string) (places []asidePlace, damage []string, err error) {
+	names, err := s.fs.ReadDir(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	held := map[uint64]asidePlace{}
+	for _, name := range names {
+		number, isSegment := strings.CutSuffix(name, ".segment")
+		n, err := strconv.ParseUint(number, 10, 30)
+		if err != nil || !isSegment {
+			continue
+		}
+		content, err := vfs.ReadAround(s.fs, dir+"/"+name, nil)
+		if err != nil {
+			return nil, nil, err
+		}
+		id := uint32(n) | segment.Bit
+		frames, err := record.ReadHeader(content, uint64(id))
+		if err != nil {
+			damage = append(damage, fmt.Sprintf("%s: %v", name, err))
+			continue
+		}
+		holes, _, err := frames.Scan(content, int64(len(content)), func(off int64, size int, p []byte) error {
+			return holdAside(held, id, off, size, p)
+		})
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", name, err)
+		}
+		for _, h := range holes {
+			damage = append(damage, fmt.Sprintf("%s from %d to %d", name, h.From, h.To))
+		}
+	}
+	for _, p := range held {
+		places = append(places, p)
+	}
+	slices.SortFunc(places, func(a, b asidePlace) int { return cmp.Compare(a.seq, b.seq) })
+	return places, damage, nil
+}
+
+// holdAside applies one record of a set's segments to held, which maps positions to places. An entry is added, and a removal deletes its
+// positions by walking the range or the map, whichever is smaller.
+func holdAside(held map[uint64]asidePlace, file uint32, off int64, size int, p []byte) error {
+	rec, err := record.Decode(p)
+	if err != nil {
+		return err
+	}
+	switch rec.Type {
+	case record.TypeAppend, record.TypeInsert:
+		held[rec.Entry.Seq] = asidePlace{rec.Entry.Seq, int64(len(rec.Entry.Message.Body)), off, file, size}
+	case record.TypeRemove:
+		for _, r := range rec.Ranges {
+			if r.Last-r.First >= uint64(len(held)) {
+				for seq := range held {
+					if r.First <= seq && seq <= r.Last {
+						delete(held, seq)
+					}
+				}
+				continue
+			}
+			for n := r.Last - r.First; ; n-- {
+				delete(held, r.First+n)
+				if n == 0 {
+					break
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,254 @@
+package store
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"slices"
+	"sort"
+	"strings"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/record"
+	"warren/dataplane/storage/segment"
+)
+
+// Aside is a set that is being read; nobody else reads it, and it is not swept meanwhile. It is for one goroutine. It keeps
+// 40 bytes in memory for each message of the set.
+type Aside struct {
+	Set AsideSet
+	// Damage says what of the set cannot be read, one line each; the rest can.
+	Damage []string
+
+	s      *Store
+	places []asidePlace
+	freed  int // how many of places FreePublished has deleted
+	file   vfs.File
+	frames record.Frames // of file
+	opened uint32
+}
+
+// OpenAside opens a set by its name. Errors: backingqueue.ErrNotFound; backingqueue.ErrOpen if somebody reads it, or it is not complete yet.
+func (s *Store) OpenAside(name string) (*Aside, error) {
+	if _, growing := s.growingSets.Load(name); growing {
+		return nil, fmt.Errorf("open set-aside messages %s: they are still being moved into quarantine, so try again later: %w", name, backingqueue.ErrOpen)
+	}
+	if !s.beginAside(name) {
+		return nil, fmt.Errorf("open set-aside messages %s: %w", name, backingqueue.ErrOpen)
+	}
+	a, err := s.openAside(name)
+	if err != nil {
+		s.endAside(name)
+		return nil, fmt.Errorf("open set-aside messages %s: %w", name, err)
+	}
+	return a, nil
+}
+
+// beginAside claims a set until endAside. It reports false if somebody else has it.
+func (s *Store) beginAside(name string) bool {
+	s.asideMu.Lock()
+	defer s.asideMu.Unlock()
+	if s.asideUsed[name] {
+		return false
+	}
+	if s.asideUsed == nil {
+		s.asideUsed = map[string]bool{}
+	}
+	s.asideUsed[name] = true
+	return true
+}
+
+func (s *Store) endAside(name string) {
+	s.asideMu.Lock()
+	defer s.asideMu.Unlock()
+	delete(s.asideUsed, name)
+}
+
+// openAside reads the description of a set, finds its messages, and lists what is damaged or missing. The caller has claimed the set with
+// beginAside.
+func (s *Store) openAside(name string) (*Aside, error) {
+	set, ok, err := s.asideSet(name)
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && !ok) {
+		return nil, backingqueue.ErrNotFound
+	} else if err != nil {
+		return nil, err
+	}
+	if set.ignored != nil {
+		s.log.Warn("ignoring a damaged file that describes set-aside messages; some of them may be published twice", "error", set.ignored)
+	}
+	a := &Aside{Set: set, s: s}
+	if a.places, a.Damage, err = s.scanAside(set.Path); errors.Is(err, fs.ErrNotExist) {
+		return nil, backingqueue.ErrNotFound
+	}
+	if missing := set.Messages - len(a.places); missing > 0 && len(a.Damage) == 0 { // a file is gone, or was cut between two records
+		a.Damage = []string{fmt.Sprintf("%d of the set's %d messages are not in its files", missing, set.Messages)}
+	}
+	return a, err
+}
+
+// unpublished returns the places of the messages that Mark has not recorded as published, in order.
+func (a *Aside) unpublished() []asidePlace {
+	if a.Set.Published == 0 {
+		return a.places
+	}
+	return a.places[sort.Search(len(a.places), func(i int) bool { return a.places[i].seq > a.Set.last }):]
+}
+
+// Restart forgets what was published again: Messages begins with the first. It is durable with the next Mark.
+func (a *Aside) Restart() { a.Set.last, a.Set.Published = 0, 0 }
+
+// Messages yields the messages that Mark has not recorded as published, in order. It ends after the first error.
+func (a *Aside) Messages() iter.Seq2[backingqueue.Entry, error] {
+	return func(yield func(backingqueue.Entry, error) bool) {
+		for _, place := range a.unpublished() {
+			e, err := a.read(place)
+			if !yield(e, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+func (a *Aside) segmentPath(file uint32) string {
+	return fmt.Sprintf("%s/%010d.segment", a.Set.Path, file&^segment.Bit)
+}
+
+// read reads and checks the message at a place. It keeps the segment open for the next call.
+func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
+	path := a.segmentPath(p.file)
+	if a.file == nil || a.opened != p.file {
+		if err := a.closeFile(); err != nil {
+			return backingqueue.Entry{}, err
+		}
+		f, err := a.s.fs.Open(path)
+		if err != nil {
+			return backingqueue.Entry{}, fmt.Errorf("read set-aside messages: %w", err)
+		}
+		header := make([]byte, record.MaxHeader)
+		n, err := f.ReadAt(header, 0)
+		if n < len(header) {
+			return backingqueue.Entry{}, errors.Join(fmt.Errorf("read set-aside messages, %s: %w", path, err), f.Close())
+		}
+		if a.frames, err = record.ReadHeader(header, uint64(p.file)); err != nil {
+			return backingqueue.Entry{}, errors.Join(fmt.Errorf("read set-aside messages, %s: %w", path, err), f.Close())
+		}
+		a.file, a.opened = f, p.file
+	}
+	b := make([]byte, p.size)
+	if _, err := a.file.ReadAt(b, p.off); err != nil {
+		return backingqueue.Entry{}, fmt.Errorf("read set-aside messages, %s at %d: %w", path, p.off, err)
+	}
+	payload, err := a.frames.Payload(b, p.off)
+	if err != nil {
+		return backingqueue.Entry{}, fmt.Errorf("read set-aside messages, %s at %d: %w", path, p.off, err)
+	}
+	rec, err := record.Decode(payload)
+	if err != nil {
+		return backingqueue.Entry{}, fmt.Errorf("read set-aside messages, %s at %d: %w", path, p.off, err)
+	}
+	return rec.Entry, nil
+}
+
+// Mark says that n more messages, up to position last, have been published again; it returns when that is durable.
+func (a *Aside) Mark(last uint64, n int) error {
+	a.Set.last, a.Set.Published = last, a.Set.Published+n
+	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published - a.freed, a.Set.Target})
+	if err != nil {
+		return fmt.Errorf("record the salvage progress: %w", err)
+	}
+	to := a.Set.Path + "/" + progressFile
+	if err = a.s.fs.Remove(to + ".new"); errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	if err == nil {
+		err = vfs.WriteFile(a.s.fs, to+".new", b)
+	}
+	if err == nil {
+		err = errors.Join(a.s.fs.Rename(to+".new", to), a.s.fs.SyncDir(a.Set.Path))
+	}
+	if err != nil {
+		return fmt.Errorf("record the salvage progress of %s: %w", a.Set.Path, err)
+	}
+	return nil
+}
+
+// FreePublished deletes the set's first segments if all their messages are published, and if the disk is near its alarm. The messages
+// then do not need room both in the set and in their new queue. Later segments stay, since they may record removals from earlier ones.
+//
+// On disk, the set becomes a smaller one, while Set goes on counting the deleted messages. The NOTE changes before the segments go, and
+// the PROGRESS afterwards, so that a crash makes no message seem missing or unpublished.
+func (a *Aside) FreePublished() error {
+	rest := a.unpublished()
+	if !a.s.space.tight.Load() || len(a.Damage) > 0 || len(rest) == 0 {
+		return nil
+	}
+	firstNeeded := slices.MinFunc(rest, func(p, q asidePlace) int { return cmp.Compare(p.file, q.file) }).file
+	var left asideCount
+	for _, p := range a.places {
+		if p.file >= firstNeeded {
+			left.messages, left.bytes = left.messages+1, left.bytes+p.body
+		}
+	}
+	freed := len(a.places) - left.messages
+	if freed == a.freed {
+		return nil
+	}
+	err := a.closeFile()
+	if err == nil && a.Set.Noted {
+		err = writeNote(a.s.fs, a.Set.Path, a.Set.Queue, a.Set.Label, left.messages, left.bytes)
+	}
+	if err == nil {
+		err = a.removeSegmentsBefore(firstNeeded)
+	}
+	if err != nil {
+		return fmt.Errorf("delete the published part of %s: %w", a.Set.Path, err)
+	}
+	a.freed = freed
+	return a.Mark(a.Set.last, 0)
+}
+
+// removeSegmentsBefore durably deletes the segments with lower numbers than file, the oldest first.
+func (a *Aside) removeSegmentsBefore(file uint32) error {
+	names, err := a.s.fs.ReadDir(a.Set.Path)
+	slices.Sort(names)
+	for _, name := range names {
+		if path := a.Set.Path + "/" + name; err == nil && strings.HasSuffix(name, ".segment") && path < a.segmentPath(file) {
+			err = cmp.Or(a.s.fs.Remove(path), a.s.fs.SyncDir(a.Set.Path))
+		}
+	}
+	return err
+}
+
+// Remove deletes the set; Close follows all the same.
+func (a *Aside) Remove() error {
+	err := a.closeFile()
+	if err == nil {
+		err = a.s.fs.RemoveAll(a.Set.Path)
+	}
+	if err == nil {
+		err = a.s.fs.SyncDir(a.s.dir("aside"))
+	}
+	if err != nil {
+		return fmt.Errorf("remove set-aside messages %s: %w", a.Set.Name, err)
+	}
+	return nil
+}
+
+func (a *Aside) closeFile() error {
+	f := a.file
+	a.file = nil
+	if f == nil {
+		return nil
+	}
+	return f.Close()
+}
+
+// Close ends use of the set.
+func (a *Aside) Close() error {
+	a.s.endAside(a.Set.Name)
+	return a.closeFile()
+}

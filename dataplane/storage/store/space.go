@@ -1,0 +1,205 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/journal"
+)
+
+// A disk must not run full: then nothing could be removed either, nor a node started. So the store refuses messages while less than a
+// floor is free, which is left for removals, for the janitor and for the metadata.
+//
+// A mirror cannot refuse what its queue has taken: the removals that would make room come behind it. Such messages may use three quarters of the floor.
+
+// space is what the store knows of the disk.
+type space struct {
+	total  atomic.Int64 // a disk may be enlarged while it is used
+	floor  int64        // messages are refused while less is free
+	left   atomic.Int64 // what they may take until the disk is measured again
+	free   atomic.Int64 // at the last measurement, less what waits to be written, and as if the janitor's move had not begun
+	moving atomic.Int64 // what the janitor was promised and may not have written yet
+	moved  atomic.Int64 // what the janitor has written of messages whose old files it has yet to delete
+	low    atomic.Int64 // Options.OnLow is called when less is free
+	told   atomic.Bool  // the disk is known to be below the alarm's limit, so admit need not call OnLow again
+	wanted atomic.Int64 // size of the largest message that was refused since the last look
+
+	missing     atomic.Int64 // how much more must be free to end the disk alarm; 0: there is none
+	restated    atomic.Int64 // Store.restatedSize, when the janitor last needed it
+	asideCopies atomic.Int64 // the sizes of the queues that are being copied into quarantine at once
+	quota       quota
+
+	mu          vfs.DiskLock // one measurement at a time
+	alarmState  diskAlarm    // as Usage has last reported it
+	reserved    bool         // the file of reserved space is known to be whole
+	forStart    bool         // so is the one for the next start
+	unreserved  bool         // the file system cannot reserve space, and the log says so
+	releasing   bool         // the log says that the reserve is being used
+	startedFull bool         // the disk has had no room since the start, whose reserve may therefore be used
+	workspace   int64        // size of that file
+	lent        int64        // bytes that the janitor has borrowed; see promiseGain
+	tight       atomic.Bool  // the disk is near its alarm, so the janitor frees space eagerly
+}
+
+// fileSize is the default size of a journal file: the files that are kept must leave most of a small disk to the messages.
+func fileSize(total uint64) int64 { return min(max(int64(total/64), 1<<20), journal.DefaultFileSize) }
+
+// openSpace measures the disk for the first time.
+func (s *Store) openSpace() error {
+	sp, err := s.fs.Space(s.o.Dir)
+	if err != nil {
+		return err
+	}
+	s.space.floor = reserveOf(sp.Total)
+	if s.o.JournalFileSize == 0 {
+		s.o.JournalFileSize = fileSize(sp.Total)
+	}
+	s.space.startedFull = true // until measure finds room
+	return s.measure()
+}
+
+// measure asks the file system for its free space, and recomputes from it the room for messages, the alarm, and whether the disk is tight.
+// It also refills the reserve and the workspace, and shrinks a cover that has not been needed since the last call.
+func (s *Store) measure() error {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !s.cover.used.Swap(false) {
+		s.shrinkCover(s.coverNeeded())
+	}
+	pending, moving, moved := s.unwritten(), d.moving.Load(), d.moved.Load()
+	sp, err := s.fs.Space(s.o.Dir)
+	if err != nil {
+		return fmt.Errorf("measure free disk space: %w", err)
+	}
+	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
+	usable := s.withinQuota(int64(sp.Free))
+	hidden := int64(sp.Free) - usable
+	free := usable + s.cover.size.Load()
+	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
+	if d.lent == 0 {
+		spare := free - max(0, pending) - moving - d.floor
+		if !d.reserved { // the reserve comes first
+			spare -= d.floor
+		}
+		free -= s.keepWorkspace(spare)
+	}
+	unspent := max(0, d.lent-moved) // a move spends the loan first
+	free -= s.keepReserves(free - unspent)
+	d.left.Store(free - d.floor - pending - max(moving, unspent))
+	free += moved - d.lent // a move gives back what it takes, so it neither raises nor ends an alarm
+	d.free.Store(max(0, free-max(0, pending)))
+	d.quota.hidden.Store(hidden)
+	d.told.Store(d.free.Load() < d.alarm())
+	s.noteMissing()
+	d.tight.Store(free < d.needed()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
+	return nil
+}
+
+// unwritten returns how many bytes the journal will take from the disk beyond what it has allocated. The result is negative if more is
+// allocated than waits. A batch that is being written may count although the disk has it, so the result errs on the high side.
+func (s *Store) unwritten() int64 {
+	if s.j == nil {
+		return 0
+	}
+	return s.j.Pending() - s.j.Ahead()
+}
+
+// alarm returns the free space below which publishers are blocked. It is at least twice the floor, because blocking takes the node some
+// time.
+func (d *space) alarm() int64 { return max(d.low.Load(), 2*d.floor) }
+
+// admit takes n bytes of disk space for a message, of which up to fromFloor may come from the floor. Before it refuses with ErrFull, it
+// measures the disk again. A message that could never fit gets ErrTooLarge. Options.OnLow is called when space runs low.
+func (s *Store) admit(n, fromFloor int64) error {
+	d := &s.space
+	if total := d.total.Load(); n > total-4*d.floor && total > 0 {
+		return fmt.Errorf("message of %d bytes, the disk has %d: %w", n, total, backingqueue.ErrTooLarge)
+	}
+	left := d.left.Add(-n)
+	if left < d.alarm()-d.floor && !d.told.Load() && !d.told.Swap(true) && s.o.OnLow != nil {
+		s.o.OnLow()
+	}
+	if left >= 0 {
+		return nil
+	}
+	d.left.Add(n)
+	if err := s.measure(); err != nil {
+		return err
+	}
+	left = d.left.Add(-n)
+	if left >= 0 {
+		return nil
+	}
+	d.wanted.Store(max(d.wanted.Load(), n))
+	if s.o.OnLow != nil {
+		s.o.OnLow()
+	}
+	if left >= -fromFloor {
+		return nil
+	}
+	d.left.Add(n)
+	return fmt.Errorf("message of %d bytes: %w", n, backingqueue.ErrFull)
+}
+
+// promise takes room for n bytes that the janitor is about to write, so that no message is admitted to it meanwhile. Up to fromFloor bytes
+// of the floor may be used, and so may a loan. The janitor lowers space.moving as it writes.
+func (s *Store) promise(n, fromFloor int64) error {
+	s.space.moving.Store(0) // the promise before has ended
+	if err := s.measure(); err != nil {
+		return err
+	}
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	loan := d.unspentLoan()
+	// What the journal has allocated ahead is room for messages, but not for other files.
+	if over := -d.left.Add(-n) + s.j.Ahead() - fromFloor - loan; over > 0 {
+		d.left.Add(n)
+		return fmt.Errorf("move %d bytes of messages, there is room for %d: %w", n, max(n-over, 0), backingqueue.ErrFull)
+	}
+	d.left.Add(min(n, loan))
+	d.moving.Store(n)
+	return nil
+}
+
+// wrote notes that the janitor has written so many of the bytes that it was promised, to a file that the store does not list.
+func (s *Store) wrote(bytes int64) {
+	d := &s.space
+	d.moving.Store(max(0, d.moving.Load()-bytes))
+	d.moved.Add(bytes)
+	d.quota.unlisted.Add(bytes)
+}
+
+// endMove ends a promise. From now on, what the janitor has written counts as used, whether the old files are gone or not.
+func (s *Store) endMove() {
+	s.space.moving.Store(0)
+	s.space.moved.Store(0)
+}
+
+// SetLow says at how much free space, in bytes, the node blocks publishers. The store calls Options.OnLow there, and gives back what it
+// can some time before.
+func (s *Store) SetLow(bytes uint64) { s.space.low.Store(int64(min(bytes, 1<<60))) }
+
+// noRoom says whether something failed because the disk is full. It may be tried again later.
+func noRoom(err error) bool {
+	return errors.Is(err, backingqueue.ErrFull) || vfs.NoRoom(err)
+}
+
+// Full is why what the store has accepted waits for room on the disk, or nil.
+func (s *Store) Full() error { return s.j.Full() }
+
+// Size divides the bytes of the journal and the packs into those that are wanted and those that are not. It does not
+// wait for the disk. known is false for a store without packs.
+func (s *Store) Size() (live, dead int64, known bool) {
+	for _, f := range s.j.Files() {
+		live, dead = live+f.Wanted, dead+f.Size-f.Wanted
+	}
+	for _, p := range s.packs.Files() {
+		live, dead = live+p.Live, dead+p.Size-p.Live
+	}
+	return live, dead, s.packing.Load()
+}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 )
 
 // forwarding runs a middle member of a ring of three: batch messages at a time come in, go out, are delivered, persisted,
@@ -31,7 +31,7 @@ func forwarding(tb testing.TB, batch, rounds int) (allocs float64, g *Group) {
 				tb.Fatal(err)
 			}
 		}
-		stable = wire.AppendUint(appendRef(wire.AppendArray(appendHead(stable[:0], frameStable, 1), 2), sender), n)
+		stable = fastmsgpack.AppendUint(appendRef(fastmsgpack.AppendArray(appendHead(stable[:0], frameStable, 1), 2), sender), n)
 		if err := g.Receive(r.members[0], stable); err != nil {
 			tb.Fatal(err)
 		}
@@ -73,7 +73,7 @@ func BenchmarkForward(b *testing.B) {
 					b.Fatal(err)
 				}
 				if i%batch == 0 {
-					stable = wire.AppendUint(appendRef(wire.AppendArray(appendHead(stable[:0], frameStable, 1), 2), sender), uint64(i))
+					stable = fastmsgpack.AppendUint(appendRef(fastmsgpack.AppendArray(appendHead(stable[:0], frameStable, 1), 2), sender), uint64(i))
 					if err := g.Receive(r.members[0], stable); err != nil {
 						b.Fatal(err)
 					}

@@ -1,7 +1,7 @@
 package gm
 
 import (
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/gm/internal/mutation"
 )
 
@@ -43,12 +43,12 @@ func (g *Group) sendTokens(which func(*sender) bool) {
 	var b []byte
 	for _, s := range g.senders {
 		if s.token && (s.state == stateClosing || s.state == stateRemembered) && which(s) {
-			b = wire.AppendUint(wire.AppendUint(appendMember(b, s.id), s.tokMin), s.tokMax)
+			b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(appendMember(b, s.id), s.tokMin), s.tokMax)
 			n++
 		}
 	}
 	if n > 0 {
-		f := wire.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameClosing, g.view.Version), 3*n)
+		f := fastmsgpack.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameClosing, g.view.Version), 3*n)
 		g.addMark(mark{pos: g.log.pos, frame: append(f, b...), token: true})
 	}
 }

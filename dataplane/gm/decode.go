@@ -4,13 +4,13 @@ import (
 	"math"
 	"strings"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 )
 
 // reader walks a frame, and checks the limits of what it names. It allocates nothing unless the frame is malformed.
-type reader struct{ wire.Reader }
+type reader struct{ fastmsgpack.Reader }
 
-func newReader(b []byte) reader { return reader{wire.NewReader(b)} }
+func newReader(b []byte) reader { return reader{fastmsgpack.NewReader(b)} }
 
 func (r *reader) node() string {
 	name := r.String()

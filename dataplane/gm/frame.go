@@ -1,6 +1,6 @@
 package gm
 
-import "warren/dataplane/base/wire"
+import "warren/dataplane/base/fastmsgpack"
 
 // Wire format, version 1: see the package documentation. Everything here appends; nothing allocates but the caller's
 // buffer.
@@ -37,20 +37,20 @@ const (
 )
 
 func appendHead(b []byte, t frameType, view uint64) []byte {
-	return wire.AppendUint(append(b, wireVersion, byte(t)), view)
+	return fastmsgpack.AppendUint(append(b, wireVersion, byte(t)), view)
 }
 
 func appendMember(b []byte, m Member) []byte {
-	b = wire.AppendArray(b, 3)
-	b = wire.AppendString(b, m.Node)
-	b = wire.AppendUint(b, m.Incarnation)
-	return wire.AppendUint(b, m.JoinIndex)
+	b = fastmsgpack.AppendArray(b, 3)
+	b = fastmsgpack.AppendString(b, m.Node)
+	b = fastmsgpack.AppendUint(b, m.Incarnation)
+	return fastmsgpack.AppendUint(b, m.JoinIndex)
 }
 
 // appendRef names a sender: by its place in the view if it is in it, else in full.
 func appendRef(b []byte, s *sender) []byte {
 	if s.index >= 0 {
-		return wire.AppendUint(b, uint64(s.index))
+		return fastmsgpack.AppendUint(b, uint64(s.index))
 	}
 	return appendMember(b, s.id)
 }
@@ -72,9 +72,9 @@ func encodeData(view uint64, s *sender, num uint64, c Class, body []byte) (frame
 func dataHead(view uint64, s *sender, num uint64, c Class, size, room int) []byte {
 	b := appendHead(make([]byte, 0, headBytes+refBytes(s)+room), frameData, view)
 	b = appendRef(b, s)
-	b = wire.AppendUint(b, num)
-	b = wire.AppendUint(b, uint64(c))
-	return wire.AppendBytesHeader(b, size)
+	b = fastmsgpack.AppendUint(b, num)
+	b = fastmsgpack.AppendUint(b, uint64(c))
+	return fastmsgpack.AppendBytesHeader(b, size)
 }
 
 // encodeBatch puts n messages of one sender, from e on along the log, into one frame: frame and then rest, which has bodies that are
@@ -94,14 +94,14 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 	}
 	b := appendHead(make([]byte, 0, size), frameBatch, view)
 	b = appendRef(b, e.s)
-	b = wire.AppendUint(b, e.num)
-	b = wire.AppendArray(b, 2*n)
+	b = fastmsgpack.AppendUint(b, e.num)
+	b = fastmsgpack.AppendArray(b, 2*n)
 	var parts [][]byte
 	if large > 0 {
 		parts = make([][]byte, 0, 2*large+1)
 	}
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
-		b = wire.AppendBytesHeader(append(b, byte(x.class)), x.len())
+		b = fastmsgpack.AppendBytesHeader(append(b, byte(x.class)), x.len())
 		if len(x.payload) < inPlace {
 			b = append(b, x.payload...)
 		} else {
@@ -126,14 +126,14 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 func fragmentHead(view uint64, e *entry, offset, size int) []byte {
 	b := appendHead(make([]byte, 0, headBytes+refBytes(e.s)), frameFragment, view)
 	b = appendRef(b, e.s)
-	b = wire.AppendUint(b, e.num)
-	b = wire.AppendUint(b, uint64(e.class))
-	b = wire.AppendUint(b, uint64(e.len()))
-	b = wire.AppendUint(b, uint64(offset))
-	return wire.AppendBytesHeader(b, size)
+	b = fastmsgpack.AppendUint(b, e.num)
+	b = fastmsgpack.AppendUint(b, uint64(e.class))
+	b = fastmsgpack.AppendUint(b, uint64(e.len()))
+	b = fastmsgpack.AppendUint(b, uint64(offset))
+	return fastmsgpack.AppendBytesHeader(b, size)
 }
 
 // encodeClosed is the payload of SenderClosed.
 func encodeClosed(m Member, last uint64) []byte {
-	return wire.AppendUint(appendMember(make([]byte, 0, 32+len(m.Node)), m), last)
+	return fastmsgpack.AppendUint(appendMember(make([]byte, 0, 32+len(m.Node)), m), last)
 }

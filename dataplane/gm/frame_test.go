@@ -9,7 +9,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 )
 
 var update = flag.Bool("update", false, "write the golden frames of the present version")
@@ -26,16 +26,16 @@ func goldens() map[string]struct {
 	far, _ := encodeData(1<<40, out, 1<<33, Barrier, []byte("far"))
 	closed, _ := encodeData(300, in, 8, classClosed, encodeClosed(out.id, 129))
 	frag := append(fragmentHead(300, &entry{s: in, num: 9, class: Control, payload: make([]byte, 1000)}, 600, 400), bytes.Repeat([]byte{7}, 400)...)
-	progress := wire.AppendUint(wire.AppendUint(appendRef(wire.AppendArray(head(frameProgress), 3), in), 255), 128)
-	stable := wire.AppendUint(appendRef(wire.AppendArray(head(frameStable), 4), in), 65535)
-	stable = wire.AppendUint(appendRef(stable, out), 65536)
-	credit := wire.AppendUint(wire.AppendUint(head(frameCredit), 4), 1<<20)
-	resume := wire.AppendUint(wire.AppendBool(wire.AppendUint(head(frameResume), 5), true), 4<<20)
-	resume = wire.AppendUint(appendMember(wire.AppendArray(resume, 2), in.id), 12)
-	start := wire.AppendArray(wire.AppendBool(wire.AppendUint(head(frameStart), 5), false), 4)
-	start = wire.AppendUint(appendMember(wire.AppendUint(appendMember(start, in.id), 12), out.id), 129)
-	again := wire.AppendUint(appendMember(wire.AppendArray(wire.AppendBool(wire.AppendUint(head(frameStart), 0), true), 2), in.id), 13)
-	closing := wire.AppendUint(wire.AppendUint(appendMember(wire.AppendArray(head(frameClosing), 3), out.id), 5), 9)
+	progress := fastmsgpack.AppendUint(fastmsgpack.AppendUint(appendRef(fastmsgpack.AppendArray(head(frameProgress), 3), in), 255), 128)
+	stable := fastmsgpack.AppendUint(appendRef(fastmsgpack.AppendArray(head(frameStable), 4), in), 65535)
+	stable = fastmsgpack.AppendUint(appendRef(stable, out), 65536)
+	credit := fastmsgpack.AppendUint(fastmsgpack.AppendUint(head(frameCredit), 4), 1<<20)
+	resume := fastmsgpack.AppendUint(fastmsgpack.AppendBool(fastmsgpack.AppendUint(head(frameResume), 5), true), 4<<20)
+	resume = fastmsgpack.AppendUint(appendMember(fastmsgpack.AppendArray(resume, 2), in.id), 12)
+	start := fastmsgpack.AppendArray(fastmsgpack.AppendBool(fastmsgpack.AppendUint(head(frameStart), 5), false), 4)
+	start = fastmsgpack.AppendUint(appendMember(fastmsgpack.AppendUint(appendMember(start, in.id), 12), out.id), 129)
+	again := fastmsgpack.AppendUint(appendMember(fastmsgpack.AppendArray(fastmsgpack.AppendBool(fastmsgpack.AppendUint(head(frameStart), 0), true), 2), in.id), 13)
+	closing := fastmsgpack.AppendUint(fastmsgpack.AppendUint(appendMember(fastmsgpack.AppendArray(head(frameClosing), 3), out.id), 5), 9)
 	second := &entry{s: in, num: 128, class: Control, payload: bytes.Repeat([]byte{8}, 256)}
 	batch, _ := encodeBatch(300, &entry{s: in, num: 127, payload: []byte("body"), next: second}, 2)
 	return map[string]struct {

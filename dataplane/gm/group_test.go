@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 )
 
 // deliveries records what each user of a ring got.
@@ -175,8 +175,8 @@ func TestR5KeepAsideIsBounded(t *testing.T) {
 	r := newRing(2, Config{KeepAside: 1000})
 	r.settle()
 	g := r.groups[1]
-	frame := wire.AppendUint(wire.AppendUint(appendHead(nil, frameResume, 99), 1), 0)
-	frame = wire.AppendArray(append(frame[:len(frame)-1], 0xc2, 0), 0)
+	frame := fastmsgpack.AppendUint(fastmsgpack.AppendUint(appendHead(nil, frameResume, 99), 1), 0)
+	frame = fastmsgpack.AppendArray(append(frame[:len(frame)-1], 0xc2, 0), 0)
 	for range 30 {
 		if err := g.Receive(r.members[0], frame); err != nil {
 			t.Fatal(err)

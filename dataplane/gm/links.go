@@ -3,7 +3,7 @@ package gm
 import (
 	"math"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/gm/internal/mutation"
 )
 
@@ -178,12 +178,12 @@ func (g *Group) sendResume() {
 	free := int64(g.cfg.Window) - g.held
 	g.in.returned, g.in.announced = min(0, free), 0 // what is above the window must be settled before any credit
 	b := appendHead(make([]byte, 0, 64+48*len(g.senders)), frameResume, g.view.Version)
-	b = wire.AppendUint(b, g.in.session)
-	b = wire.AppendBool(b, g.fresh)
-	b = wire.AppendUint(b, uint64(max(0, free)))
-	b = wire.AppendArray(b, 2*len(g.senders))
+	b = fastmsgpack.AppendUint(b, g.in.session)
+	b = fastmsgpack.AppendBool(b, g.fresh)
+	b = fastmsgpack.AppendUint(b, uint64(max(0, free)))
+	b = fastmsgpack.AppendArray(b, 2*len(g.senders))
 	for _, s := range g.senders {
-		b = wire.AppendUint(appendMember(b, s.id), s.recv)
+		b = fastmsgpack.AppendUint(appendMember(b, s.id), s.recv)
 	}
 	g.send(g.pred, b)
 }
@@ -249,11 +249,11 @@ func (g *Group) unorder() {
 
 func (g *Group) encodeStart(session uint64, again bool) []byte {
 	b := appendHead(make([]byte, 0, 64+48*len(g.senders)), frameStart, g.view.Version)
-	b = wire.AppendUint(b, session)
-	b = wire.AppendBool(b, again)
-	b = wire.AppendArray(b, 2*len(g.senders))
+	b = fastmsgpack.AppendUint(b, session)
+	b = fastmsgpack.AppendBool(b, again)
+	b = fastmsgpack.AppendArray(b, 2*len(g.senders))
 	for _, s := range g.senders {
-		b = wire.AppendUint(appendMember(b, s.id), s.stable)
+		b = fastmsgpack.AppendUint(appendMember(b, s.id), s.stable)
 	}
 	return b
 }

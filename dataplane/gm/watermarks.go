@@ -1,7 +1,7 @@
 package gm
 
 import (
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/gm/internal/mutation"
 )
 
@@ -99,12 +99,12 @@ func (g *Group) flushProgress() {
 			continue
 		}
 		s.told, s.toldRecv, s.toldPers = true, recv, pers
-		b = wire.AppendUint(wire.AppendUint(appendRef(b, s), recv), pers)
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(appendRef(b, s), recv), pers)
 		n++
 	}
 	g.scratch = b
 	if n > 0 {
-		f := wire.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameProgress, g.view.Version), 3*n)
+		f := fastmsgpack.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameProgress, g.view.Version), 3*n)
 		g.send(g.succ, append(f, b...))
 	}
 }
@@ -180,12 +180,12 @@ func (g *Group) flushStable() {
 			continue
 		}
 		s.stableSent = to
-		b = wire.AppendUint(appendRef(b, s), to)
+		b = fastmsgpack.AppendUint(appendRef(b, s), to)
 		n++
 	}
 	g.scratch = b
 	if n > 0 {
-		f := wire.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameStable, g.view.Version), 2*n)
+		f := fastmsgpack.AppendArray(appendHead(make([]byte, 0, 16+len(b)), frameStable, g.view.Version), 2*n)
 		g.emit(Output{Kind: Send, To: g.succ.id, Frame: append(f, b...), Lazy: true})
 	}
 }
@@ -242,8 +242,8 @@ func (g *Group) flushCredit() {
 	}
 	g.in.announced = g.in.returned
 	b := appendHead(make([]byte, 0, 24), frameCredit, g.view.Version)
-	b = wire.AppendUint(b, g.in.session)
-	g.send(g.pred, wire.AppendUint(b, uint64(g.in.returned)))
+	b = fastmsgpack.AppendUint(b, g.in.session)
+	g.send(g.pred, fastmsgpack.AppendUint(b, uint64(g.in.returned)))
 }
 
 // onCredit is R10 at the sending end. Credit of an earlier session says nothing.

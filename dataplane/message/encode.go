@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/base/memory/large"
-	"warren/dataplane/base/wire"
 	"warren/metadata/base/clock"
 )
 
@@ -34,19 +34,19 @@ const InPlace = 512
 
 // AppendHead is Append without the bytes of the body, which are the end of the encoding.
 func AppendHead(b []byte, m *Message) []byte {
-	b = wire.AppendArray(b, fields)
-	b = wire.AppendUint(b, Version)
+	b = fastmsgpack.AppendArray(b, fields)
+	b = fastmsgpack.AppendUint(b, Version)
 	flags := uint64(m.Hops) << hopsShift
 	if m.Persistent {
 		flags |= flagPersistent
 	}
-	b = wire.AppendUint(b, flags)
-	b = wire.AppendUint(b, uint64(m.Priority))
-	b = wire.AppendInt(b, int64(m.Expiry))
-	b = wire.AppendString(b, m.Exchange)
-	b = wire.AppendString(b, m.RoutingKey)
-	b = wire.AppendBytes(b, m.Properties)
-	return wire.AppendBytesHeader(b, len(m.Body))
+	b = fastmsgpack.AppendUint(b, flags)
+	b = fastmsgpack.AppendUint(b, uint64(m.Priority))
+	b = fastmsgpack.AppendInt(b, int64(m.Expiry))
+	b = fastmsgpack.AppendString(b, m.Exchange)
+	b = fastmsgpack.AppendString(b, m.RoutingKey)
+	b = fastmsgpack.AppendBytes(b, m.Properties)
+	return fastmsgpack.AppendBytesHeader(b, len(m.Body))
 }
 
 // Size is at least what Append adds for m, for a buffer of the right size.
@@ -64,7 +64,7 @@ func Split(m *Message) (inPlace []byte, size int) {
 
 // Decode reads a message from r. Its slices and strings alias the input of r, which must not change while the message is
 // in use. Fields of a newer version are skipped.
-func Decode(r *wire.Reader) (Message, error) {
+func Decode(r *fastmsgpack.Reader) (Message, error) {
 	n := r.Array()
 	v := r.Uint()
 	if r.Err() == nil && (v != Version || n < fields) {
@@ -90,10 +90,10 @@ func Decode(r *wire.Reader) (Message, error) {
 
 // Parse reads a message that is all of b (see Decode).
 func Parse(b []byte) (Message, error) {
-	r := wire.NewReader(b)
+	r := fastmsgpack.NewReader(b)
 	m, err := Decode(&r)
 	if err == nil && r.Len() != 0 {
-		err = fmt.Errorf("decode message: %w: %d trailing bytes", wire.ErrMalformed, r.Len())
+		err = fmt.Errorf("decode message: %w: %d trailing bytes", fastmsgpack.ErrMalformed, r.Len())
 	}
 	return m, err
 }

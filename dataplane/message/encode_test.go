@@ -12,7 +12,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/metadata/base/clock"
 )
 
@@ -70,8 +70,8 @@ func TestNewer(t *testing.T) {
 	m := sample()
 	b := Append(nil, &m)
 	newer := append([]byte{b[0] + 2}, b[1:]...)
-	newer = wire.AppendArray(wire.AppendString(newer, "more"), 1)
-	newer = wire.AppendInt(newer, -5)
+	newer = fastmsgpack.AppendArray(fastmsgpack.AppendString(newer, "more"), 1)
+	newer = fastmsgpack.AppendInt(newer, -5)
 	if got, err := Parse(newer); err != nil || !reflect.DeepEqual(got, m) {
 		t.Fatalf("read %+v, %v", got, err)
 	}
@@ -97,7 +97,7 @@ func TestCut(t *testing.T) {
 			}
 		}
 	}
-	if _, err := Parse(append(b, 0)); !errors.Is(err, wire.ErrMalformed) {
+	if _, err := Parse(append(b, 0)); !errors.Is(err, fastmsgpack.ErrMalformed) {
 		t.Fatalf("a byte behind it: %v", err)
 	}
 }

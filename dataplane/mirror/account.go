@@ -1,7 +1,7 @@
 package mirror
 
 import (
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -34,13 +34,13 @@ func (l *lostMessages) append(b []byte, fields int) []byte {
 		b = appendShortfall(b, l.shortfall)
 	}
 	if fields >= 4 {
-		b = appendRanges(wire.AppendUint(b, l.found), l.wanted)
+		b = appendRanges(fastmsgpack.AppendUint(b, l.found), l.wanted)
 	}
 	return b
 }
 
 // readLost decodes an account from an array that has the given number of fields left. known is how many of them it has read.
-func readLost(r *wire.Reader, fields int) (l lostMessages, known int) {
+func readLost(r *fastmsgpack.Reader, fields int) (l lostMessages, known int) {
 	if fields >= 2 {
 		l.shortfall, known = readShortfall(r), 2
 	}

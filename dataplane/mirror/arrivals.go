@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/queue/ages"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/clock"
@@ -121,14 +121,14 @@ func (r *Replica) tellArrivals() error {
 		return nil
 	}
 	table := r.arrivals.table
-	b := wire.AppendArray(head(start(27*len(table)), 1, opArrivals), 3*len(table))
+	b := fastmsgpack.AppendArray(head(start(27*len(table)), 1, opArrivals), 3*len(table))
 	for _, m := range table {
-		b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, m.Seq), uint64(m.From)), uint64(m.To))
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.Seq), uint64(m.From)), uint64(m.To))
 	}
 	return r.tell(b)
 }
 
-func readArrivals(r *wire.Reader) (table ages.Table) {
+func readArrivals(r *fastmsgpack.Reader) (table ages.Table) {
 	for n := r.Array() / 3; n > 0 && r.Err() == nil; n-- {
 		table = append(table, ages.Mark{Seq: r.Uint(), Arrival: ages.Arrival{From: clock.Even(r.Uint()), To: clock.Even(r.Uint())}})
 	}

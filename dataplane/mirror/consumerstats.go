@@ -1,7 +1,7 @@
 package mirror
 
 import (
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/queue"
 )
 
@@ -46,12 +46,12 @@ func (r *Replica) tellConsumerStats() error {
 
 func encodeConsumerStats(stats queue.ConsumerStats) []byte {
 	b := head(start(32), 3, opConsumerStats)
-	b = wire.AppendUint(b, servedFlag(stats))
-	b = wire.AppendInt(b, stats.Usual)
-	return wire.AppendInt(b, stats.Longest)
+	b = fastmsgpack.AppendUint(b, servedFlag(stats))
+	b = fastmsgpack.AppendInt(b, stats.Usual)
+	return fastmsgpack.AppendInt(b, stats.Longest)
 }
 
-func readConsumerStats(r *wire.Reader) queue.ConsumerStats {
+func readConsumerStats(r *fastmsgpack.Reader) queue.ConsumerStats {
 	return queue.ConsumerStats{Served: r.Uint() != 0, Usual: r.Int(), Longest: r.Int()}
 }
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -202,23 +202,23 @@ func (m *meta) encode(l *Limits) []byte {
 	if m.lacking != nil {
 		fields++
 	}
-	b := wire.AppendArray(make([]byte, 0, 128), fields)
-	b = appendFloor(appendEpochs(wire.AppendUint(b, metaVersion), m.epochs), m.floor)
-	b = wire.AppendBool(wire.AppendUint(wire.AppendBool(b, m.unreconciled), m.baseline), m.baselineKnown)
-	b = wire.AppendUint(b, m.nextRef)
+	b := fastmsgpack.AppendArray(make([]byte, 0, 128), fields)
+	b = appendFloor(appendEpochs(fastmsgpack.AppendUint(b, metaVersion), m.epochs), m.floor)
+	b = fastmsgpack.AppendBool(fastmsgpack.AppendUint(fastmsgpack.AppendBool(b, m.unreconciled), m.baseline), m.baselineKnown)
+	b = fastmsgpack.AppendUint(b, m.nextRef)
 	refs := slices.Sorted(maps.Keys(m.losses))
 	if l.Hit("LossOrigins", len(refs) > l.LossOrigins) {
 		refs = refs[len(refs)-l.LossOrigins:]
 	}
-	b = wire.AppendArray(b, 2*len(refs))
+	b = fastmsgpack.AppendArray(b, 2*len(refs))
 	for _, ref := range refs {
-		b = wire.AppendUint(wire.AppendUint(b, ref), m.losses[ref])
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, ref), m.losses[ref])
 	}
 	refs = slices.Sorted(maps.Keys(m.refused))
 	refs = refs[max(0, len(refs)-l.RefusedRanges):]
-	b = wire.AppendArray(b, 2*len(refs))
+	b = fastmsgpack.AppendArray(b, 2*len(refs))
 	for _, ref := range refs {
-		b = appendRanges(wire.AppendUint(b, ref), m.refused[ref])
+		b = appendRanges(fastmsgpack.AppendUint(b, ref), m.refused[ref])
 	}
 	lost := m.lost.coarse(l.WantedRanges)
 	b = lost.append(appendShortfall(b, m.lacks), 4)
@@ -234,7 +234,7 @@ func decodeMeta(b []byte) (meta, error) {
 	if len(b) == 0 {
 		return m, nil
 	}
-	r := wire.NewReader(b)
+	r := fastmsgpack.NewReader(b)
 	n := r.Array()
 	if v := r.Uint(); r.Err() == nil && (v != metaVersion || n < 9) {
 		return m, fmt.Errorf("meta of version %d with %d fields: %w", v, n, ErrDefect)
@@ -271,14 +271,14 @@ func decodeMeta(b []byte) (meta, error) {
 }
 
 func appendEpochs(b []byte, es []epochStart) []byte {
-	b = wire.AppendArray(b, 2*len(es))
+	b = fastmsgpack.AppendArray(b, 2*len(es))
 	for _, e := range es {
-		b = wire.AppendUint(wire.AppendUint(b, e.epoch), e.first)
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, e.epoch), e.first)
 	}
 	return b
 }
 
-func readEpochs(r *wire.Reader) []epochStart {
+func readEpochs(r *fastmsgpack.Reader) []epochStart {
 	var es []epochStart
 	for n := r.Array(); n > 1 && r.Err() == nil; n -= 2 {
 		es = append(es, epochStart{r.Uint(), r.Uint()})
@@ -288,18 +288,20 @@ func readEpochs(r *wire.Reader) []epochStart {
 
 // appendShortfall adds two fields; readShortfall reads them.
 func appendShortfall(b []byte, s shortfall) []byte {
-	return wire.AppendBool(wire.AppendUint(b, s.messages), s.more)
+	return fastmsgpack.AppendBool(fastmsgpack.AppendUint(b, s.messages), s.more)
 }
 
-func readShortfall(r *wire.Reader) shortfall { return shortfall{messages: r.Uint(), more: r.Bool()} }
+func readShortfall(r *fastmsgpack.Reader) shortfall {
+	return shortfall{messages: r.Uint(), more: r.Bool()}
+}
 
 // appendFloor adds one array of three; readFloor reads it.
 func appendFloor(b []byte, f floor) []byte {
-	b = wire.AppendUint(wire.AppendUint(wire.AppendArray(b, 3), f.epoch), f.seq)
-	return wire.AppendBool(b, f.known)
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendArray(b, 3), f.epoch), f.seq)
+	return fastmsgpack.AppendBool(b, f.known)
 }
 
-func readFloor(r *wire.Reader) floor {
+func readFloor(r *fastmsgpack.Reader) floor {
 	n := r.Array()
 	f := floor{epoch: r.Uint(), seq: r.Uint(), known: r.Bool()}
 	r.SkipN(n - 3)

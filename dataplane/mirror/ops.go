@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
@@ -82,7 +82,7 @@ type originLine struct {
 // start returns a new payload that holds the version, with room for about n more bytes.
 func start(n int) []byte {
 	b := make([]byte, 0, n+32)
-	b = wire.AppendUint(b, opsVersion)
+	b = fastmsgpack.AppendUint(b, opsVersion)
 	return b
 }
 
@@ -91,14 +91,14 @@ func joinOps(b, payload []byte) []byte {
 	if b == nil {
 		return payload
 	}
-	r := wire.NewReader(payload)
+	r := fastmsgpack.NewReader(payload)
 	r.Uint() // the version
 	return append(b, payload[r.Offset():]...)
 }
 
 // head appends the beginning of an operation: an array with the code and room for that many fields.
 func head(b []byte, fields int, code opCode) []byte {
-	return wire.AppendUint(wire.AppendArray(b, fields+1), uint64(code))
+	return fastmsgpack.AppendUint(fastmsgpack.AppendArray(b, fields+1), uint64(code))
 }
 
 // flagLossy of NewMaster: promoted without being synchronised.
@@ -107,17 +107,17 @@ const flagLossy = 1
 func encodeNewMaster(epoch, first, flags uint64, lost lostMessages) []byte {
 	more := lost.fields()
 	b := head(start(32), 3+more, opNewMaster)
-	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, epoch), first), flags)
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, epoch), first), flags)
 	return lost.append(b, more)
 }
 
 func encodeMasterEnds(epoch uint64) []byte {
-	return wire.AppendUint(head(start(12), 1, opMasterEnds), epoch)
+	return fastmsgpack.AppendUint(head(start(12), 1, opMasterEnds), epoch)
 }
 
 // encodePositionOp encodes an operation whose only field is a position: Safe or Skip.
 func encodePositionOp(code opCode, seq uint64) []byte {
-	return wire.AppendUint(head(start(12), 1, code), seq)
+	return fastmsgpack.AppendUint(head(start(12), 1, code), seq)
 }
 
 // publishParts encodes a publish. A body that is not small is not copied: it is the second part.
@@ -127,7 +127,7 @@ func publishParts(e *backingqueue.Entry) (first, body []byte) { return entryPart
 func entryParts(code opCode, e *backingqueue.Entry) (first, body []byte) {
 	body, size := message.Split(&e.Message)
 	b := head(start(size), 4, code)
-	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, e.Seq), e.Ref), e.Number)
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, e.Seq), e.Ref), e.Number)
 	if body == nil {
 		return message.Append(b, &e.Message), nil
 	}
@@ -135,12 +135,12 @@ func entryParts(code opCode, e *backingqueue.Entry) (first, body []byte) {
 }
 
 func encodeRefused(ref, number uint64) []byte {
-	return wire.AppendUint(wire.AppendUint(head(start(24), 2, opRefused), ref), number)
+	return fastmsgpack.AppendUint(fastmsgpack.AppendUint(head(start(24), 2, opRefused), ref), number)
 }
 
 func encodeRemove(rs []backingqueue.Range, reason uint8, count int) []byte {
 	b := head(start(16+10*len(rs)), 3, opRemove)
-	b = wire.AppendUint(wire.AppendUint(b, uint64(reason)), uint64(count))
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, uint64(reason)), uint64(count))
 	return appendRanges(b, rs)
 }
 
@@ -155,25 +155,25 @@ func encodeReturns(counts []returnCount) []byte {
 		fields++
 	}
 	b := appendRanges(head(start(16+4*fields*len(counts)), fields, opDelivered), nil)
-	b = wire.AppendArray(b, len(counts))
+	b = fastmsgpack.AppendArray(b, len(counts))
 	for _, c := range counts {
-		b = wire.AppendUint(b, c.seq)
+		b = fastmsgpack.AppendUint(b, c.seq)
 	}
-	b = wire.AppendArray(b, len(counts))
+	b = fastmsgpack.AppendArray(b, len(counts))
 	for _, c := range counts {
-		b = wire.AppendUint(b, uint64(c.count))
+		b = fastmsgpack.AppendUint(b, uint64(c.count))
 	}
 	if fields > 3 {
-		b = wire.AppendArray(b, len(counts))
+		b = fastmsgpack.AppendArray(b, len(counts))
 		for _, c := range counts {
-			b = wire.AppendInt(b, int64(c.due))
+			b = fastmsgpack.AppendInt(b, int64(c.due))
 		}
 	}
 	return b
 }
 
 // readDues reads the retry times of a Delivered into the counts that were read before.
-func readDues(r *wire.Reader, counts []returnCount) {
+func readDues(r *fastmsgpack.Reader, counts []returnCount) {
 	if r.Array() != len(counts) {
 		r.Fail("times and positions differ in number")
 	}
@@ -182,7 +182,7 @@ func readDues(r *wire.Reader, counts []returnCount) {
 	}
 }
 
-func readReturns(r *wire.Reader) (counts []returnCount) {
+func readReturns(r *fastmsgpack.Reader) (counts []returnCount) {
 	for n := r.Array(); n > 0 && r.Err() == nil; n-- {
 		counts = append(counts, returnCount{seq: r.Uint()})
 	}
@@ -197,23 +197,23 @@ func readReturns(r *wire.Reader) (counts []returnCount) {
 
 func encodeOriginOpened(ref, number uint64, id backingqueue.OriginID) []byte {
 	b := head(start(64), 6, opOriginOpened)
-	return appendOriginID(wire.AppendUint(wire.AppendUint(b, ref), number), id)
+	return appendOriginID(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, ref), number), id)
 }
 
 func encodeOriginClosed(ref uint64) []byte {
-	return wire.AppendUint(head(start(12), 1, opOriginClosed), ref)
+	return fastmsgpack.AppendUint(head(start(12), 1, opOriginClosed), ref)
 }
 
 func encodeNeedPosition() []byte { return head(start(4), 0, opNeedPosition) }
 
 func encodeOrigins(first bool, lines []originLine) []byte {
 	b := head(start(64*len(lines)), 2, opOrigins)
-	b = wire.AppendArray(wire.AppendBool(b, first), len(lines))
+	b = fastmsgpack.AppendArray(fastmsgpack.AppendBool(b, first), len(lines))
 	for _, l := range lines {
-		b = wire.AppendArray(b, 8)
-		b = wire.AppendUint(wire.AppendUint(b, l.origin.Ref), l.origin.Number)
+		b = fastmsgpack.AppendArray(b, 8)
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, l.origin.Ref), l.origin.Number)
 		b = appendOriginID(b, l.origin.ID)
-		b = appendRanges(wire.AppendUint(b, l.loss), l.refused)
+		b = appendRanges(fastmsgpack.AppendUint(b, l.loss), l.refused)
 	}
 	return b
 }
@@ -229,7 +229,7 @@ func encodePosition(o *op) []byte {
 	}
 	b := head(start(256+16*len(o.epochs)), fields, opPosition)
 	for _, v := range []uint64{o.epoch, o.seq, o.oldest, uint64(o.count), o.ref} {
-		b = wire.AppendUint(b, v)
+		b = fastmsgpack.AppendUint(b, v)
 	}
 	b = appendFloor(appendEpochs(appendMembers(b, o.members), o.epochs), o.floor)
 	b = o.lost.append(b, more)
@@ -256,24 +256,24 @@ const (
 )
 
 func encodeSyncStart(id uint64, to []gm.Member) []byte {
-	return appendMembers(wire.AppendUint(head(start(64*len(to)), 2, opSyncStart), id), to)
+	return appendMembers(fastmsgpack.AppendUint(head(start(64*len(to)), 2, opSyncStart), id), to)
 }
 
 func encodeSyncEnd(id, flags uint64, done []gm.Member) []byte {
 	b := head(start(64*len(done)), 3, opSyncEnd)
-	return appendMembers(wire.AppendUint(wire.AppendUint(b, id), flags), done)
+	return appendMembers(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, id), flags), done)
 }
 
 func appendMembers(b []byte, ms []gm.Member) []byte {
-	b = wire.AppendArray(b, len(ms))
+	b = fastmsgpack.AppendArray(b, len(ms))
 	for _, m := range ms {
-		b = wire.AppendString(wire.AppendArray(b, 3), m.Node)
-		b = wire.AppendUint(wire.AppendUint(b, m.Incarnation), m.JoinIndex)
+		b = fastmsgpack.AppendString(fastmsgpack.AppendArray(b, 3), m.Node)
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.Incarnation), m.JoinIndex)
 	}
 	return b
 }
 
-func readMembers(r *wire.Reader) (ms []gm.Member) {
+func readMembers(r *fastmsgpack.Reader) (ms []gm.Member) {
 	for n := r.Array(); n > 0 && r.Err() == nil; n-- {
 		k := r.Array()
 		ms = append(ms, gm.Member{Node: cloneString(r.String()), Incarnation: r.Uint(), JoinIndex: r.Uint()})
@@ -283,14 +283,14 @@ func readMembers(r *wire.Reader) (ms []gm.Member) {
 }
 
 func appendRanges(b []byte, rs []backingqueue.Range) []byte {
-	b = wire.AppendArray(b, 2*len(rs))
+	b = fastmsgpack.AppendArray(b, 2*len(rs))
 	for _, r := range rs {
-		b = wire.AppendUint(wire.AppendUint(b, r.First), r.Last-r.First)
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, r.First), r.Last-r.First)
 	}
 	return b
 }
 
-func readRanges(r *wire.Reader) []backingqueue.Range {
+func readRanges(r *fastmsgpack.Reader) []backingqueue.Range {
 	n := r.Array() / 2
 	if n == 0 {
 		return nil
@@ -305,11 +305,11 @@ func readRanges(r *wire.Reader) []backingqueue.Range {
 
 // appendOriginID adds the four fields of id, readOriginID reads them.
 func appendOriginID(b []byte, id backingqueue.OriginID) []byte {
-	b = wire.AppendUint(wire.AppendString(b, id.Node), id.Incarnation)
-	return wire.AppendUint(wire.AppendUint(b, id.Connection), id.Channel)
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendString(b, id.Node), id.Incarnation)
+	return fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, id.Connection), id.Channel)
 }
 
-func readOriginID(r *wire.Reader) backingqueue.OriginID {
+func readOriginID(r *fastmsgpack.Reader) backingqueue.OriginID {
 	return backingqueue.OriginID{Node: cloneString(r.String()), Incarnation: r.Uint(), Connection: r.Uint(), Channel: r.Uint()}
 }
 
@@ -318,14 +318,14 @@ func cloneString(s string) string { return string([]byte(s)) }
 
 // decodeOps calls f for each operation of a payload, decoded into o; messages alias the payload. The first error ends it.
 func decodeOps(payload []byte, o *op, f func(*op) error) error {
-	r := wire.NewReader(payload)
+	r := fastmsgpack.NewReader(payload)
 	if v := r.Uint(); r.Err() == nil && v != opsVersion {
 		return fmt.Errorf("%w: ring message of version %d", ErrDefect, v)
 	}
 	for r.Len() > 0 && r.Err() == nil {
 		n := r.Array()
 		if n == 0 {
-			return fmt.Errorf("%w: empty operation at byte %d: %w", ErrDefect, r.Offset(), wire.ErrMalformed)
+			return fmt.Errorf("%w: empty operation at byte %d: %w", ErrDefect, r.Offset(), fastmsgpack.ErrMalformed)
 		}
 		*o = op{code: opCode(r.Uint())}
 		known, err := o.decode(&r, n-1)
@@ -349,7 +349,7 @@ func decodeOps(payload []byte, o *op, f func(*op) error) error {
 }
 
 // decode reads the fields of o's code from an operation that has n fields. It returns how many fields this version knows.
-func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
+func (o *op) decode(r *fastmsgpack.Reader, n int) (fields int, err error) {
 	switch o.code {
 	case opNewMaster:
 		o.epoch, o.seq, o.flags = r.Uint(), r.Uint(), r.Uint()
@@ -419,14 +419,14 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 	return 0, fmt.Errorf("unknown operation")
 }
 
-func (o *op) decodePosition(r *wire.Reader) error {
+func (o *op) decodePosition(r *fastmsgpack.Reader) error {
 	o.epoch, o.seq, o.oldest, o.count, o.ref = r.Uint(), r.Uint(), r.Uint(), int(r.Uint()), r.Uint()
 	o.members = readMembers(r)
 	o.epochs, o.floor = readEpochs(r), readFloor(r)
 	return r.Err()
 }
 
-func (o *op) decodeOrigins(r *wire.Reader) error {
+func (o *op) decodeOrigins(r *fastmsgpack.Reader) error {
 	o.first = r.Bool()
 	for n := r.Array(); n > 0 && r.Err() == nil; n-- {
 		k := r.Array()

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
@@ -58,9 +58,9 @@ func TestOps(t *testing.T) {
 		newer := append([]byte{b[0], b[1] + 1}, b[2:]...)
 		if name == "returns" { // a further field would come behind the times
 			newer[1]++
-			newer = wire.AppendInt(wire.AppendInt(wire.AppendArray(newer, 2), 0), 0)
+			newer = fastmsgpack.AppendInt(fastmsgpack.AppendInt(fastmsgpack.AppendArray(newer, 2), 0), 0)
 		}
-		newer = wire.AppendString(newer, "more")
+		newer = fastmsgpack.AppendString(newer, "more")
 		if err := decodeOps(append(newer, b[1:]...), &op{}, collect); err != nil || len(ops) != 3 {
 			t.Fatalf("%s with a field more: %v", name, err)
 		}
@@ -116,8 +116,8 @@ func TestMeta(t *testing.T) {
 	if len(b) > backingqueue.MaxMeta {
 		t.Fatalf("%d bytes", len(b))
 	}
-	b = append(wire.AppendArray(nil, metaFields+2), b[len(wire.AppendArray(nil, metaFields+1)):]...)
-	got, err := decodeMeta(wire.AppendInt(b, -1))
+	b = append(fastmsgpack.AppendArray(nil, metaFields+2), b[len(fastmsgpack.AppendArray(nil, metaFields+1)):]...)
+	got, err := decodeMeta(fastmsgpack.AppendInt(b, -1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +128,7 @@ func TestMeta(t *testing.T) {
 	if !reflect.DeepEqual(got, m) {
 		t.Fatalf("read %+v", got)
 	}
-	if _, err := decodeMeta(b[:len(b)/2]); !errors.Is(err, wire.ErrMalformed) {
+	if _, err := decodeMeta(b[:len(b)/2]); !errors.Is(err, fastmsgpack.ErrMalformed) {
 		t.Fatalf("half of it: %v", err)
 	}
 }

@@ -3,7 +3,7 @@ package mirror
 import (
 	"fmt"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/ages"
 	"warren/dataplane/storage/backingqueue"
@@ -74,9 +74,9 @@ func pageRecord(number uint64, page []tally) countRecord {
 	b := make([]byte, 0, 8*pageSize)
 	var previousDue clock.Even
 	for _, c := range page {
-		b = wire.AppendUint(b, uint64(c.slot))
-		b = wire.AppendUint(b, uint64(c.count))
-		b = wire.AppendInt(b, c.due.Sub(previousDue))
+		b = fastmsgpack.AppendUint(b, uint64(c.slot))
+		b = fastmsgpack.AppendUint(b, uint64(c.count))
+		b = fastmsgpack.AppendInt(b, c.due.Sub(previousDue))
 		previousDue = c.due
 	}
 	return countRecord{key: pageKey(number), page: string(b)}
@@ -90,7 +90,7 @@ func (rec countRecord) decode(visit func(returnCount)) error {
 	}
 	first := uint64(rec.key-pageRef) * pageSize
 	var due clock.Even
-	for r := wire.NewReader([]byte(rec.page)); r.Len() > 0; {
+	for r := fastmsgpack.NewReader([]byte(rec.page)); r.Len() > 0; {
 		slot := r.Uint()
 		count := r.Uint()
 		due = due.Add(r.Int())

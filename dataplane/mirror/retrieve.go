@@ -4,7 +4,7 @@ import (
 	"errors"
 	"maps"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/gm"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
@@ -284,5 +284,5 @@ func (m *syncMessage) encodeRetrieval(b []byte) []byte {
 	if m.kind == syncWant {
 		return appendRanges(b, m.gone)
 	}
-	return wire.AppendUint(b, m.to)
+	return fastmsgpack.AppendUint(b, m.to)
 }

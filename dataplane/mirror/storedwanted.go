@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -83,7 +83,7 @@ func (w *wantedRecords) refine(lost *lostMessages) error {
 	}
 	lost.wanted, lost.more = nil, w.head.more
 	for _, list := range w.lists {
-		r := wire.NewReader([]byte(list))
+		r := fastmsgpack.NewReader([]byte(list))
 		lost.wanted = backingqueue.JoinRanges(lost.wanted, readRanges(&r)...)
 		if err := r.Err(); err != nil {
 			return fmt.Errorf("read lost positions: %w", err)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -78,37 +78,37 @@ type syncMessage struct {
 func (m *syncMessage) encode() []byte {
 	b := make([]byte, 0, 64+20*len(m.gone))
 	fields := map[syncKind]int{syncOffer: 9, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count, syncNoRoom: 4, syncComplete: 4}[m.kind]
-	b = wire.AppendUint(wire.AppendArray(b, fields), syncVersion)
-	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, uint64(m.kind)), m.epoch), m.id)
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendArray(b, fields), syncVersion)
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, uint64(m.kind)), m.epoch), m.id)
 	switch m.kind {
 	case syncOffer:
-		b = wire.AppendUint(wire.AppendUint(wire.AppendBool(b, m.returner), m.from), m.to)
+		b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendBool(b, m.returner), m.from), m.to)
 		m.held.RunOptimize()
 		held, err := m.held.ToBytes()
 		if err != nil {
 			panic(fmt.Sprintf("mirror: a bitmap cannot be written to memory: %v", err))
 		}
-		return wire.AppendBool(wire.AppendBytes(b, held), true) // a master of 0.7.0 sends Want only to a mirror that says this
+		return fastmsgpack.AppendBool(fastmsgpack.AppendBytes(b, held), true) // a master of 0.7.0 sends Want only to a mirror that says this
 	case syncBatch:
-		return appendRanges(wire.AppendUint(wire.AppendUint(b, m.number), m.to), m.gone)
+		return appendRanges(fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.number), m.to), m.gone)
 	case syncWant, syncFound:
 		return m.encodeRetrieval(b)
 	case syncNoRoom, syncComplete:
 		return b
 	}
-	return wire.AppendUint(wire.AppendUint(b, m.number), m.stored)
+	return fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.number), m.stored)
 }
 
 // appendEntry adds one entry of a batch, an array [seq, ref, number, delivered, message].
 func appendEntry(b []byte, e *backingqueue.Entry) []byte {
-	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(wire.AppendArray(b, 5), e.Seq), e.Ref), e.Number)
-	return message.Append(wire.AppendBool(b, e.Delivered), &e.Message)
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendUint(fastmsgpack.AppendArray(b, 5), e.Seq), e.Ref), e.Number)
+	return message.Append(fastmsgpack.AppendBool(b, e.Delivered), &e.Message)
 }
 
 // decodeSync decodes a message of a synchronisation, and passes it to head. If head returns true, entry is then called for each
 // message that a Batch or a Found carries. The entries alias b.
 func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*backingqueue.Entry) error) error {
-	r := wire.NewReader(b)
+	r := fastmsgpack.NewReader(b)
 	n := r.Array()
 	if v := r.Uint(); r.Err() == nil && (v != syncVersion || n < 4) {
 		return fmt.Errorf("%w: synchronisation message of version %d with %d fields", ErrDefect, v, n)

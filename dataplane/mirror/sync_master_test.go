@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/queue"
 )
 
@@ -23,8 +23,8 @@ func TestBatchOfAnUnknownVersionIsRefused(t *testing.T) {
 	p := newPair(t, 3, SyncPolicy{Automatic: true}, nil)
 	p.offers()
 	batch := steps(p.a)[0].payload
-	reader := wire.NewReader(batch)
-	header := wire.AppendUint(wire.AppendArray(nil, reader.Array()), syncVersion+1)
+	reader := fastmsgpack.NewReader(batch)
+	header := fastmsgpack.AppendUint(fastmsgpack.AppendArray(nil, reader.Array()), syncVersion+1)
 	copy(batch, header)
 	if err := p.b.rep.SyncMessage(mA.Node, mA.Incarnation, batch); !errors.Is(err, ErrDefect) {
 		t.Errorf("the error is %v", err)

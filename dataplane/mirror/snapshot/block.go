@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -122,7 +122,7 @@ func (b *Block) Encode() {
 // has added to a record are skipped.
 func Decode(data []byte, wanted Set, each func(position uint64, m message.Message)) error {
 	found := uint64(0)
-	for r, last := wire.NewReader(data), uint64(0); r.Len() > 0; {
+	for r, last := fastmsgpack.NewReader(data), uint64(0); r.Len() > 0; {
 		fields, position := r.Array(), r.Uint()
 		m, err := message.Decode(&r)
 		if err != nil {
@@ -130,7 +130,7 @@ func Decode(data []byte, wanted Set, each func(position uint64, m message.Messag
 		}
 		r.SkipN(fields - recordFields)
 		if r.Err() != nil || fields < recordFields || position <= last {
-			return fmt.Errorf("read a block: record at position %d: %w", position, wire.ErrMalformed)
+			return fmt.Errorf("read a block: record at position %d: %w", position, fastmsgpack.ErrMalformed)
 		}
 		last = position
 		if wanted.Has(position) {
@@ -139,7 +139,7 @@ func Decode(data []byte, wanted Set, each func(position uint64, m message.Messag
 		}
 	}
 	if n := wanted.Count(); found != n {
-		return fmt.Errorf("read a block: it has %d of %d messages: %w", found, n, wire.ErrMalformed)
+		return fmt.Errorf("read a block: it has %d of %d messages: %w", found, n, fastmsgpack.ErrMalformed)
 	}
 	return nil
 }

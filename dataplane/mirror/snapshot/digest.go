@@ -4,13 +4,13 @@ import (
 	"crypto/sha256"
 	"hash"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/message"
 )
 
 // AppendRecord adds a message to the data of a block. A record is the msgpack array [position, message].
 func AppendRecord(data []byte, position uint64, m *message.Message) []byte {
-	return message.Append(wire.AppendUint(wire.AppendArray(data, recordFields), position), m)
+	return message.Append(fastmsgpack.AppendUint(fastmsgpack.AppendArray(data, recordFields), position), m)
 }
 
 // Digest tells whether a copy and a backup have the same messages at the same positions, wherever their blocks end.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unique"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -23,7 +23,7 @@ var (
 // Decode reads one message, which is all of b. Messages of publishers alias b, which must not change any more; everything
 // else is copied. Elements of a later version are skipped.
 func Decode(b []byte) (Message, error) {
-	d := decoder{Reader: wire.NewReader(b)}
+	d := decoder{Reader: fastmsgpack.NewReader(b)}
 	n := d.Array()
 	version, kind := d.Uint(), Kind(min(d.Uint(), 255))
 	h := Header{Epoch: d.Uint(), Session: d.Uint()}
@@ -69,7 +69,7 @@ func Decode(b []byte) (Message, error) {
 
 // decoder reads the elements of one message. It remembers its first error, so that callers check only at the end.
 type decoder struct {
-	wire.Reader
+	fastmsgpack.Reader
 	err error // beyond those of the Reader
 	// more is how many fields the element has that is being read, beyond those that every version writes.
 	more int

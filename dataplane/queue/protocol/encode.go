@@ -1,7 +1,7 @@
 package protocol
 
 import (
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -47,11 +47,11 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 	if ack, is := m.(*Ack); is {
 		n += ack.optionalFields()
 	}
-	b = wire.AppendArray(b, n+bodyFields[m.Kind()]+laterFields[m.Kind()])
-	b = wire.AppendUint(b, Version)
-	b = wire.AppendUint(b, uint64(m.Kind()))
-	b = wire.AppendUint(b, h.Epoch)
-	b = wire.AppendUint(b, h.Session)
+	b = fastmsgpack.AppendArray(b, n+bodyFields[m.Kind()]+laterFields[m.Kind()])
+	b = fastmsgpack.AppendUint(b, Version)
+	b = fastmsgpack.AppendUint(b, uint64(m.Kind()))
+	b = fastmsgpack.AppendUint(b, h.Epoch)
+	b = fastmsgpack.AppendUint(b, h.Session)
 	switch m := m.(type) {
 	case *Publish:
 		return appendPublish(b, m, p)
@@ -68,18 +68,18 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 	case *Call:
 		return appendCall(b, m)
 	case *CloseOrigin:
-		return wire.AppendUint(b, m.Ref)
+		return fastmsgpack.AppendUint(b, m.Ref)
 	case *Pause:
-		return wire.AppendUint(b, m.Returns)
+		return fastmsgpack.AppendUint(b, m.Returns)
 	case *Ready:
-		return wire.AppendBool(b, m.Wait)
+		return fastmsgpack.AppendBool(b, m.Wait)
 	case *Welcome:
 		return appendCredit(appendCredit(b, m.Publish), m.Consumer)
 	case *Reply:
 		b = appendReply(b, m, p)
-		return appendTurn(wire.AppendUint(b, m.Consumer), m.Turn)
+		return appendTurn(fastmsgpack.AppendUint(b, m.Consumer), m.Turn)
 	case *Cancelled:
-		return wire.AppendUint(wire.AppendUint(b, m.Consumer), uint64(m.Code))
+		return fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.Consumer), uint64(m.Code))
 	}
 	return b // the other messages have no fields
 }
@@ -124,70 +124,70 @@ func measure(m Message) (size, bodies int) {
 }
 
 func appendPublish(b []byte, m *Publish, p *parts) []byte {
-	b = wire.AppendArray(b, len(m.Items))
+	b = fastmsgpack.AppendArray(b, len(m.Items))
 	for i := range m.Items {
 		it := &m.Items[i]
-		b = wire.AppendArray(b, 4)
-		b = wire.AppendUint(b, it.Ref)
-		b = wire.AppendUint(b, it.Number)
-		b = wire.AppendBool(b, it.Void)
+		b = fastmsgpack.AppendArray(b, 4)
+		b = fastmsgpack.AppendUint(b, it.Ref)
+		b = fastmsgpack.AppendUint(b, it.Number)
+		b = fastmsgpack.AppendBool(b, it.Void)
 		b = p.message(b, &it.Message)
 	}
 	return b
 }
 
 func appendDeliver(b []byte, m *Deliver, p *parts) []byte {
-	b = wire.AppendArray(b, len(m.Origins))
+	b = fastmsgpack.AppendArray(b, len(m.Origins))
 	for i := range m.Origins {
 		b = appendOrigin(b, &m.Origins[i])
 	}
-	b = wire.AppendArray(b, len(m.Items))
+	b = fastmsgpack.AppendArray(b, len(m.Items))
 	for i := range m.Items {
 		it := &m.Items[i]
-		b = wire.AppendArray(b, 7)
-		b = wire.AppendUint(b, it.Consumer)
-		b = wire.AppendUint(b, it.Position.Epoch)
-		b = wire.AppendUint(b, it.Position.Seq)
-		b = wire.AppendUint(b, uint64(it.Origin))
-		b = wire.AppendUint(b, it.Number)
-		b = wire.AppendBool(b, it.Redelivered)
+		b = fastmsgpack.AppendArray(b, 7)
+		b = fastmsgpack.AppendUint(b, it.Consumer)
+		b = fastmsgpack.AppendUint(b, it.Position.Epoch)
+		b = fastmsgpack.AppendUint(b, it.Position.Seq)
+		b = fastmsgpack.AppendUint(b, uint64(it.Origin))
+		b = fastmsgpack.AppendUint(b, it.Number)
+		b = fastmsgpack.AppendBool(b, it.Redelivered)
 		b = p.message(b, &it.Message)
 	}
 	return b
 }
 
 func appendConfirm(b []byte, m *Confirm) []byte {
-	b = wire.AppendArray(b, len(m.Results))
+	b = fastmsgpack.AppendArray(b, len(m.Results))
 	for _, r := range m.Results {
-		b = wire.AppendArray(b, 4)
-		b = wire.AppendUint(b, r.Ref)
-		b = wire.AppendUint(b, r.First)
-		b = wire.AppendUint(b, r.Last)
-		b = wire.AppendBool(b, r.Nack)
+		b = fastmsgpack.AppendArray(b, 4)
+		b = fastmsgpack.AppendUint(b, r.Ref)
+		b = fastmsgpack.AppendUint(b, r.First)
+		b = fastmsgpack.AppendUint(b, r.Last)
+		b = fastmsgpack.AppendBool(b, r.Nack)
 	}
-	b = wire.AppendUint(b, m.AckStable)
+	b = fastmsgpack.AppendUint(b, m.AckStable)
 	return appendCredit(b, m.Credit)
 }
 
 func appendAck(b []byte, m *Ack) []byte {
-	b = wire.AppendUint(b, m.Number)
-	b = wire.AppendUint(b, uint64(m.Outcome))
+	b = fastmsgpack.AppendUint(b, m.Number)
+	b = fastmsgpack.AppendUint(b, uint64(m.Outcome))
 	b = appendRanges(b, m.Seqs)
-	b = wire.AppendArray(b, len(m.Named))
+	b = fastmsgpack.AppendArray(b, len(m.Named))
 	for i := range m.Named {
-		b = wire.AppendArray(b, namedFields)
+		b = fastmsgpack.AppendArray(b, namedFields)
 		b = appendNamed(b, &m.Named[i])
 	}
-	b = wire.AppendBool(b, m.Asked)
+	b = fastmsgpack.AppendBool(b, m.Asked)
 	n := m.optionalFields()
 	if n > 0 {
-		b = wire.AppendBool(b, m.Unseen)
+		b = fastmsgpack.AppendBool(b, m.Unseen)
 	}
 	if n > 1 {
-		b = wire.AppendBytes(b, m.Note)
+		b = fastmsgpack.AppendBytes(b, m.Note)
 	}
 	if n > 2 {
-		b = wire.AppendUint(b, uint64(m.Cause))
+		b = fastmsgpack.AppendUint(b, uint64(m.Cause))
 	}
 	return b
 }
@@ -206,19 +206,19 @@ func (m *Ack) optionalFields() int {
 }
 
 func appendAttach(b []byte, m *Attach) []byte {
-	b = wire.AppendArray(b, len(m.Origins))
+	b = fastmsgpack.AppendArray(b, len(m.Origins))
 	for i := range m.Origins {
 		b = appendAttachOrigin(b, &m.Origins[i])
 	}
-	b = wire.AppendArray(b, len(m.Consumers))
+	b = fastmsgpack.AppendArray(b, len(m.Consumers))
 	for i := range m.Consumers {
 		b = appendConsumer(b, &m.Consumers[i])
 	}
-	b = wire.AppendArray(b, len(m.Outstanding))
+	b = fastmsgpack.AppendArray(b, len(m.Outstanding))
 	for i := range m.Outstanding {
 		b = appendOutstanding(b, &m.Outstanding[i])
 	}
-	return wire.AppendBool(b, m.Last)
+	return fastmsgpack.AppendBool(b, m.Last)
 }
 
 // appendAttachOrigin writes the optional fields Kept and Spares only up to the last that is set.
@@ -229,16 +229,16 @@ func appendAttachOrigin(b []byte, o *AttachOrigin) []byte {
 	} else if o.Kept {
 		fields++
 	}
-	b = wire.AppendArray(b, fields)
-	b = wire.AppendUint(b, o.Ref)
+	b = fastmsgpack.AppendArray(b, fields)
+	b = fastmsgpack.AppendUint(b, o.Ref)
 	b = appendOrigin(b, &o.ID)
-	b = wire.AppendUint(b, o.Lowest)
-	b = wire.AppendUint(b, o.Tried)
+	b = fastmsgpack.AppendUint(b, o.Lowest)
+	b = fastmsgpack.AppendUint(b, o.Tried)
 	if o.Kept || o.Spares {
-		b = wire.AppendBool(b, o.Kept)
+		b = fastmsgpack.AppendBool(b, o.Kept)
 	}
 	if o.Spares {
-		b = wire.AppendBool(b, true)
+		b = fastmsgpack.AppendBool(b, true)
 	}
 	return b
 }
@@ -248,78 +248,78 @@ func appendOutstanding(b []byte, o *Outstanding) []byte {
 	if o.Carried {
 		fields++
 	}
-	b = wire.AppendArray(b, fields)
-	b = wire.AppendUint(b, o.Consumer)
+	b = fastmsgpack.AppendArray(b, fields)
+	b = fastmsgpack.AppendUint(b, o.Consumer)
 	b = appendNamed(b, &o.Named)
 	if o.Carried {
-		b = wire.AppendBool(b, true)
+		b = fastmsgpack.AppendBool(b, true)
 	}
 	return b
 }
 
 func appendGrant(b []byte, m *CreditGrant) []byte {
-	b = wire.AppendArray(b, len(m.Items))
+	b = fastmsgpack.AppendArray(b, len(m.Items))
 	for _, it := range m.Items {
-		b = wire.AppendArray(b, 3)
-		b = wire.AppendUint(b, it.Consumer)
+		b = fastmsgpack.AppendArray(b, 3)
+		b = fastmsgpack.AppendUint(b, it.Consumer)
 		b = appendCredit(b, it.Credit)
 	}
 	return b
 }
 
 func appendCall(b []byte, m *Call) []byte {
-	b = wire.AppendUint(b, m.ID)
-	b = wire.AppendUint(b, uint64(m.Op))
+	b = fastmsgpack.AppendUint(b, m.ID)
+	b = fastmsgpack.AppendUint(b, uint64(m.Op))
 	b = appendConsumer(b, &m.Consumer)
-	b = wire.AppendBool(b, m.NoAck)
-	b = wire.AppendBool(b, m.IfUnused)
-	b = wire.AppendBool(b, m.IfEmpty)
-	return wire.AppendUint(wire.AppendUint(b, m.After.Ref), m.After.Number)
+	b = fastmsgpack.AppendBool(b, m.NoAck)
+	b = fastmsgpack.AppendBool(b, m.IfUnused)
+	b = fastmsgpack.AppendBool(b, m.IfEmpty)
+	return fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, m.After.Ref), m.After.Number)
 }
 
 // appendReply writes the fields of a Reply that every version knows. Without a message, Get is an empty array.
 func appendReply(b []byte, m *Reply, p *parts) []byte {
-	b = wire.AppendUint(b, m.ID)
-	b = wire.AppendUint(b, uint64(m.Code))
-	b = wire.AppendUint(b, m.Messages)
-	b = wire.AppendUint(b, m.Consumers)
+	b = fastmsgpack.AppendUint(b, m.ID)
+	b = fastmsgpack.AppendUint(b, uint64(m.Code))
+	b = fastmsgpack.AppendUint(b, m.Messages)
+	b = fastmsgpack.AppendUint(b, m.Consumers)
 	if m.Get == nil {
-		return wire.AppendArray(b, 0)
+		return fastmsgpack.AppendArray(b, 0)
 	}
-	b = wire.AppendArray(b, bodyFields[KindDeliver])
+	b = fastmsgpack.AppendArray(b, bodyFields[KindDeliver])
 	return appendDeliver(b, m.Get, p)
 }
 
 func appendCredit(b []byte, c Credit) []byte {
-	return wire.AppendInt(wire.AppendInt(b, c.Count), c.Bytes)
+	return fastmsgpack.AppendInt(fastmsgpack.AppendInt(b, c.Count), c.Bytes)
 }
 
 func appendRanges(b []byte, rs []backingqueue.Range) []byte {
-	b = wire.AppendArray(b, len(rs))
+	b = fastmsgpack.AppendArray(b, len(rs))
 	for _, r := range rs {
-		b = wire.AppendArray(b, 2)
-		b = wire.AppendUint(b, r.First)
-		b = wire.AppendUint(b, r.Last)
+		b = fastmsgpack.AppendArray(b, 2)
+		b = fastmsgpack.AppendUint(b, r.First)
+		b = fastmsgpack.AppendUint(b, r.Last)
 	}
 	return b
 }
 
 func appendOrigin(b []byte, id *backingqueue.OriginID) []byte {
-	b = wire.AppendArray(b, 4)
-	b = wire.AppendString(b, id.Node)
-	b = wire.AppendUint(b, id.Incarnation)
-	b = wire.AppendUint(b, id.Connection)
-	return wire.AppendUint(b, id.Channel)
+	b = fastmsgpack.AppendArray(b, 4)
+	b = fastmsgpack.AppendString(b, id.Node)
+	b = fastmsgpack.AppendUint(b, id.Incarnation)
+	b = fastmsgpack.AppendUint(b, id.Connection)
+	return fastmsgpack.AppendUint(b, id.Channel)
 }
 
 // namedFields is the number of elements that appendNamed writes.
 const namedFields = 4
 
 func appendNamed(b []byte, n *Named) []byte {
-	b = wire.AppendUint(b, n.Epoch)
-	b = wire.AppendUint(b, n.Seq)
+	b = fastmsgpack.AppendUint(b, n.Epoch)
+	b = fastmsgpack.AppendUint(b, n.Seq)
 	b = appendOrigin(b, &n.Origin)
-	return wire.AppendUint(b, n.Number)
+	return fastmsgpack.AppendUint(b, n.Number)
 }
 
 func appendConsumer(b []byte, c *Consumer) []byte {
@@ -327,20 +327,20 @@ func appendConsumer(b []byte, c *Consumer) []byte {
 	if c.Credited {
 		fields++
 	}
-	b = wire.AppendArray(b, fields)
-	b = wire.AppendUint(b, c.ID)
-	b = wire.AppendUint(b, c.Call)
-	b = wire.AppendString(b, c.Tag)
-	b = wire.AppendUint(b, uint64(c.Prefetch))
-	b = wire.AppendBool(b, c.NoAck)
-	b = wire.AppendBool(b, c.Exclusive)
-	b = wire.AppendInt(b, int64(c.Priority))
-	b = wire.AppendBytes(b, c.Args)
-	b = wire.AppendUint(b, c.Connection)
-	b = wire.AppendUint(b, c.Channel)
+	b = fastmsgpack.AppendArray(b, fields)
+	b = fastmsgpack.AppendUint(b, c.ID)
+	b = fastmsgpack.AppendUint(b, c.Call)
+	b = fastmsgpack.AppendString(b, c.Tag)
+	b = fastmsgpack.AppendUint(b, uint64(c.Prefetch))
+	b = fastmsgpack.AppendBool(b, c.NoAck)
+	b = fastmsgpack.AppendBool(b, c.Exclusive)
+	b = fastmsgpack.AppendInt(b, int64(c.Priority))
+	b = fastmsgpack.AppendBytes(b, c.Args)
+	b = fastmsgpack.AppendUint(b, c.Connection)
+	b = fastmsgpack.AppendUint(b, c.Channel)
 	b = appendTurn(b, c.Turn)
 	if c.Credited {
-		b = wire.AppendUint(b, c.Quota)
+		b = fastmsgpack.AppendUint(b, c.Quota)
 	}
 	return b
 }
@@ -349,6 +349,6 @@ func appendConsumer(b []byte, c *Consumer) []byte {
 const turnFields = 4
 
 func appendTurn(b []byte, t Turn) []byte {
-	b = wire.AppendUint(wire.AppendUint(b, t.Came.Epoch), t.Came.Count)
-	return wire.AppendUint(wire.AppendUint(b, t.Active.Epoch), t.Active.Count)
+	b = fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, t.Came.Epoch), t.Came.Count)
+	return fastmsgpack.AppendUint(fastmsgpack.AppendUint(b, t.Active.Epoch), t.Active.Count)
 }

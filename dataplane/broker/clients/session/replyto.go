@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"warren/dataplane/base/wire"
+	"warren/dataplane/base/fastmsgpack"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
@@ -51,8 +51,8 @@ type mailbox struct {
 func (r *replyConsumer) init(c *channel) {
 	self := c.service.cfg.Self
 	r.service, r.sink, r.vhost = c.service, c.sink, c.vhost
-	r.origin = wire.AppendUint(wire.AppendString(wire.AppendArray(nil, 5), self.Name), self.Incarnation)
-	r.origin = wire.AppendUint(wire.AppendUint(r.origin, c.sess.number), c.info.ID)
+	r.origin = fastmsgpack.AppendUint(fastmsgpack.AppendString(fastmsgpack.AppendArray(nil, 5), self.Name), self.Incarnation)
+	r.origin = fastmsgpack.AppendUint(fastmsgpack.AppendUint(r.origin, c.sess.number), c.info.ID)
 }
 
 // consume opens a mailbox under a name that cannot be guessed, and registers that name with the node. A channel of AMQP 0-9-1 may
@@ -70,7 +70,7 @@ func (r *replyConsumer) consume(from door.Consume) error {
 	if _, err := rand.Read(secret[:]); err != nil {
 		return err
 	}
-	name := replyToPrefix + base64.RawURLEncoding.EncodeToString(wire.AppendBytes(bytes.Clone(r.origin), secret[:]))
+	name := replyToPrefix + base64.RawURLEncoding.EncodeToString(fastmsgpack.AppendBytes(bytes.Clone(r.origin), secret[:]))
 	if from.Credited {
 		name += vhostSuffix(r.vhost)
 	}
@@ -224,7 +224,7 @@ func (s *Service) replyNode(name string) (id protocol.NodeID, ok bool) {
 	if err != nil {
 		return id, false
 	}
-	r := wire.NewReader(b)
+	r := fastmsgpack.NewReader(b)
 	if r.Array() < 5 {
 		return id, false
 	}

@@ -15,7 +15,7 @@ import (
 
 	"warren/dataplane/door/mqtt/mqtttest"
 	"warren/dataplane/door/mqtt/packet"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // bindTopic declares a queue for the topic t. With room above 0, the queue refuses messages beyond that many.
@@ -188,14 +188,14 @@ func TestAMQP10FlowAmidAMessage(t *testing.T) {
 		n[0].client().declare("q", nil)
 		c := n[0].frames(10)
 		c.say(senderToQ())
-		hear[*wire.Flow](c)
+		hear[*amqp10wire.Flow](c)
 		message := []byte("\x00\x53\x75\xa0\x02ab")
-		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](0), More: true}, message[:6])
-		c.say(&wire.Flow{IncomingWindow: 10, NextOutgoingID: 1, Handle: wire.Some[uint32](0), DeliveryCount: wire.Some[uint32](1)})
-		c.transfer(wire.Transfer{}, message[6:])
-		hear[*wire.Disposition](c)
-		c.say(&wire.Flow{IncomingWindow: 10, NextOutgoingID: 2, Handle: wire.Some[uint32](0), Echo: true})
-		if f := hear[*wire.Flow](c); f.DeliveryCount.Value != 1 {
+		c.transfer(amqp10wire.Transfer{DeliveryID: amqp10wire.Some[uint32](0), More: true}, message[:6])
+		c.say(&amqp10wire.Flow{IncomingWindow: 10, NextOutgoingID: 1, Handle: amqp10wire.Some[uint32](0), DeliveryCount: amqp10wire.Some[uint32](1)})
+		c.transfer(amqp10wire.Transfer{}, message[6:])
+		hear[*amqp10wire.Disposition](c)
+		c.say(&amqp10wire.Flow{IncomingWindow: 10, NextOutgoingID: 2, Handle: amqp10wire.Some[uint32](0), Echo: true})
+		if f := hear[*amqp10wire.Flow](c); f.DeliveryCount.Value != 1 {
 			t.Errorf("one message is counted as %d", f.DeliveryCount.Value)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/brokertest/crowdtest"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // frameClient speaks AMQP 1.0 frame by frame, for what libraries do not do.
@@ -31,10 +31,10 @@ func (m *member) frames(window uint32) *frameClient {
 	nc, err := m.dialAMQP()
 	check(m.t, err)
 	c := &frameClient{Conn: nc, t: m.t}
-	c.raw(wire.HeaderAMQP)
-	c.say(&wire.Open{MaxFrameSize: wire.MinFrameSize}, &wire.Begin{IncomingWindow: window})
-	c.take(len(wire.HeaderAMQP))
-	hear[*wire.Begin](c)
+	c.raw(amqp10wire.HeaderAMQP)
+	c.say(&amqp10wire.Open{MaxFrameSize: amqp10wire.MinFrameSize}, &amqp10wire.Begin{IncomingWindow: window})
+	c.take(len(amqp10wire.HeaderAMQP))
+	hear[*amqp10wire.Begin](c)
 	return c
 }
 
@@ -43,14 +43,14 @@ func (c *frameClient) raw(b string) {
 	check(c.t, err)
 }
 
-func (c *frameClient) say(ps ...wire.Performative) {
+func (c *frameClient) say(ps ...amqp10wire.Performative) {
 	for _, p := range ps {
-		c.raw(string(wire.AppendFrame(nil, 0, p, 0)))
+		c.raw(string(amqp10wire.AppendFrame(nil, 0, p, 0)))
 	}
 }
 
-func (c *frameClient) transfer(t wire.Transfer, payload []byte) {
-	c.raw(string(append(wire.AppendFrame(nil, 0, &t, len(payload)), payload...)))
+func (c *frameClient) transfer(t amqp10wire.Transfer, payload []byte) {
+	c.raw(string(append(amqp10wire.AppendFrame(nil, 0, &t, len(payload)), payload...)))
 }
 
 func (c *frameClient) take(n int) []byte {
@@ -63,12 +63,12 @@ func (c *frameClient) take(n int) []byte {
 }
 
 // hear reads up to the next frame of a type.
-func hear[P wire.Performative](c *frameClient) P {
+func hear[P amqp10wire.Performative](c *frameClient) P {
 	c.t.Helper()
 	for {
-		head, err := wire.ParseFrameHead(c.take(wire.FrameHeadSize), wire.MinFrameSize)
+		head, err := amqp10wire.ParseFrameHead(c.take(amqp10wire.FrameHeadSize), amqp10wire.MinFrameSize)
 		check(c.t, err)
-		p, payload, err := wire.ParseFrame(c.take(head.Size))
+		p, payload, err := amqp10wire.ParseFrame(c.take(head.Size))
 		check(c.t, err)
 		if len(payload) > 0 {
 			c.transfers, c.payload = c.transfers+1, append(c.payload, payload...)
@@ -79,16 +79,16 @@ func hear[P wire.Performative](c *frameClient) P {
 	}
 }
 
-func receiverOfQ() *wire.Attach {
-	return &wire.Attach{Receiver: true, Source: &wire.Terminus{Kind: wire.KindSource, Address: "/queues/q"}}
+func receiverOfQ() *amqp10wire.Attach {
+	return &amqp10wire.Attach{Receiver: true, Source: &amqp10wire.Terminus{Kind: amqp10wire.KindSource, Address: "/queues/q"}}
 }
 
-func senderToQ() *wire.Attach {
-	return &wire.Attach{SendMode: wire.SendMixed, Target: &wire.Terminus{Kind: wire.KindTarget, Address: "/queues/q"}}
+func senderToQ() *amqp10wire.Attach {
+	return &amqp10wire.Attach{SendMode: amqp10wire.SendMixed, Target: &amqp10wire.Terminus{Kind: amqp10wire.KindTarget, Address: "/queues/q"}}
 }
 
-func linkCredit(window, credit uint32) *wire.Flow {
-	return &wire.Flow{IncomingWindow: window, Handle: wire.Some[uint32](0), LinkCredit: wire.Some(credit)}
+func linkCredit(window, credit uint32) *amqp10wire.Flow {
+	return &amqp10wire.Flow{IncomingWindow: window, Handle: amqp10wire.Some[uint32](0), LinkCredit: amqp10wire.Some(credit)}
 }
 
 func TestAMQP10SessionWindow(t *testing.T) {
@@ -98,22 +98,22 @@ func TestAMQP10SessionWindow(t *testing.T) {
 		c := n[0].frames(2)
 		c.say(receiverOfQ(), linkCredit(2, 3))
 		time.Sleep(time.Second)
-		c.say(&wire.Flow{IncomingWindow: 2, Echo: true})
-		hear[*wire.Flow](c)
+		c.say(&amqp10wire.Flow{IncomingWindow: 2, Echo: true})
+		hear[*amqp10wire.Flow](c)
 		if c.transfers != 2 {
 			t.Fatalf("%d frames come through a window of 2", c.transfers)
 		}
 		c.say(linkCredit(2, 2)) // what the client no longer wants is free for others, and has lost no attempt
 		time.Sleep(time.Second)
 		n[0].client().empties("q", "c")
-		for more := true; more; more = hear[*wire.Transfer](c).More {
-			c.say(&wire.Flow{NextIncomingID: c.transfers, IncomingWindow: 1})
+		for more := true; more; more = hear[*amqp10wire.Transfer](c).More {
+			c.say(&amqp10wire.Flow{NextIncomingID: c.transfers, IncomingWindow: 1})
 		}
-		if m, err := wire.ParseMessage(c.payload); err != nil || string(m.Data[0].Content) != long {
+		if m, err := amqp10wire.ParseMessage(c.payload); err != nil || string(m.Data[0].Content) != long {
 			t.Errorf("got %q, %v", c.payload, err)
 		}
-		c.say(&wire.End{})
-		hear[*wire.End](c)
+		c.say(&amqp10wire.End{})
+		hear[*amqp10wire.End](c)
 		n[0].client().empties("q", "b")
 		until(t, "no memory is held", func() bool { return n[0].Alarms.Pools.Small.Used() == 0 })
 	})
@@ -124,14 +124,14 @@ func TestAMQP10DrainGetsAllThatWaits(t *testing.T) {
 		inCluster(t, 2, anonymousGuests, func(t *testing.T, n []*member) {
 			publisher, c := n[0].client().declare("q", rabbit.Table{"x-queue-type": kind}), n[1].frames(1000)
 			c.say(receiverOfQ())
-			hear[*wire.Attach](c)
+			hear[*amqp10wire.Attach](c)
 			publisher.publish("q", slices.Repeat([]string{"x"}, 600)...)
 			time.Sleep(time.Second)
 			drain := linkCredit(1000, 700)
 			drain.Drain = true
 			c.say(drain)
-			if f := hear[*wire.Flow](c); c.transfers != 600 || f.DeliveryCount.Value != 700 || f.LinkCredit.Value != 0 ||
-				f.Available != wire.Some[uint32](0) {
+			if f := hear[*amqp10wire.Flow](c); c.transfers != 600 || f.DeliveryCount.Value != 700 || f.LinkCredit.Value != 0 ||
+				f.Available != amqp10wire.Some[uint32](0) {
 				t.Errorf("%s: after %d messages comes %+v", kind, c.transfers, f)
 			}
 		})
@@ -141,47 +141,51 @@ func TestAMQP10DrainGetsAllThatWaits(t *testing.T) {
 func TestAMQP10Refusals(t *testing.T) {
 	inCluster(t, 1, anonymousGuests+"max_message_size = 100\nheartbeat = 10", func(t *testing.T, n []*member) {
 		bystander := n[0].client().declare("q", nil)
-		for want, change := range map[string]func(*wire.Attach){
-			"Transactions":  func(a *wire.Attach) { a.Receiver, a.Target = false, &wire.Terminus{Kind: wire.KindCoordinator} },
-			"Link recovery": func(a *wire.Attach) { a.Recovers = true },
-			"rcv-settle":    func(a *wire.Attach) { a.SettleSecond = true },
-			"Browsing":      func(a *wire.Attach) { a.Source.DistributionMode = "copy" },
-			"The filter":    func(a *wire.Attach) { a.Source.Filter = wire.Map{{Key: wire.Symbol("jms-selector"), Value: "a"}} },
+		for want, change := range map[string]func(*amqp10wire.Attach){
+			"Transactions": func(a *amqp10wire.Attach) {
+				a.Receiver, a.Target = false, &amqp10wire.Terminus{Kind: amqp10wire.KindCoordinator}
+			},
+			"Link recovery": func(a *amqp10wire.Attach) { a.Recovers = true },
+			"rcv-settle":    func(a *amqp10wire.Attach) { a.SettleSecond = true },
+			"Browsing":      func(a *amqp10wire.Attach) { a.Source.DistributionMode = "copy" },
+			"The filter": func(a *amqp10wire.Attach) {
+				a.Source.Filter = amqp10wire.Map{{Key: amqp10wire.Symbol("jms-selector"), Value: "a"}}
+			},
 		} {
 			c, a := n[0].frames(1), receiverOfQ()
 			change(a)
 			c.say(a)
-			fails(t, hear[*wire.Detach](c).Error, "amqp:not-implemented: "+want)
+			fails(t, hear[*amqp10wire.Detach](c).Error, "amqp:not-implemented: "+want)
 		}
-		first := wire.Transfer{DeliveryID: wire.Some[uint32](0), More: true}
+		first := amqp10wire.Transfer{DeliveryID: amqp10wire.Some[uint32](0), More: true}
 		for want, payload := range map[string][]byte{
-			"message size 101 is larger":    wire.Append(nil, wire.KindData.Of(make([]byte, 101))),
+			"message size 101 is larger":    amqp10wire.Append(nil, amqp10wire.KindData.Of(make([]byte, 101))),
 			"message size 130000 is larger": make([]byte, 130000),
 			"amqp:decode-error":             []byte("junk"),
 		} {
 			c := n[0].frames(1)
 			c.say(senderToQ())
 			c.transfer(first, payload)
-			c.transfer(wire.Transfer{}, nil)
-			fails(t, hear[*wire.Detach](c).Error, want)
+			c.transfer(amqp10wire.Transfer{}, nil)
+			fails(t, hear[*amqp10wire.Detach](c).Error, want)
 		}
 		for want, input := range map[string]string{
 			"framing-error: a frame has 4294967295 bytes": "\xff\xff\xff\xff\x02\x00\x00\x00",
 			"decode-error: cannot read a frame":           "\x00\x00\x00\x09\x02\x00\x00\x00\x01",
-			"channel 5, which has no session":             string(wire.AppendFrame(nil, 5, &wire.End{}, 0)),
-			"has sent nothing for 30s":                    wire.EmptyFrame,
+			"channel 5, which has no session":             string(amqp10wire.AppendFrame(nil, 5, &amqp10wire.End{}, 0)),
+			"has sent nothing for 30s":                    amqp10wire.EmptyFrame,
 		} {
 			c := n[0].frames(1)
 			c.raw(input)
-			fails(t, hear[*wire.Close](c).Error, want)
+			fails(t, hear[*amqp10wire.Close](c).Error, want)
 		}
 		c := n[0].frames(1)
 		c.say(senderToQ())
-		c.transfer(first, wire.Append(nil, wire.KindData.Of([]byte("aborted"))))
-		c.transfer(wire.Transfer{Aborted: true}, nil)
-		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](1), Settled: true}, wire.Append(nil, wire.KindData.Of([]byte("last"))))
-		c.say(&wire.Close{})
-		hear[*wire.Close](c)
+		c.transfer(first, amqp10wire.Append(nil, amqp10wire.KindData.Of([]byte("aborted"))))
+		c.transfer(amqp10wire.Transfer{Aborted: true}, nil)
+		c.transfer(amqp10wire.Transfer{DeliveryID: amqp10wire.Some[uint32](1), Settled: true}, amqp10wire.Append(nil, amqp10wire.KindData.Of([]byte("last"))))
+		c.say(&amqp10wire.Close{})
+		hear[*amqp10wire.Close](c)
 		time.Sleep(time.Second)
 		bystander.empties("q", "last")
 		if held := n[0].Alarms.Pools.Incoming.Used(); held != 0 {
@@ -213,13 +217,13 @@ func TestAMQP10SessionEndsDuringAnAlarm(t *testing.T) {
 		n[0].client().declare("q", nil)
 		c := n[0].frames(1)
 		c.say(senderToQ())
-		hear[*wire.Flow](c)
+		hear[*amqp10wire.Flow](c)
 		n[0].memory.Store(2 << 30)
 		until(t, "there is an alarm", func() bool { return n[0].Alarms.All() != 0 })
 		time.Sleep(time.Second)
-		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](0)}, wire.Append(nil, wire.KindValue.Of("x")))
-		c.say(&wire.End{})
-		fails(t, hear[*wire.End](c).Error, "were not published")
+		c.transfer(amqp10wire.Transfer{DeliveryID: amqp10wire.Some[uint32](0)}, amqp10wire.Append(nil, amqp10wire.KindValue.Of("x")))
+		c.say(&amqp10wire.End{})
+		fails(t, hear[*amqp10wire.End](c).Error, "were not published")
 	})
 }
 
@@ -231,15 +235,15 @@ func TestAMQP10WindowGetsItsPartFromTheSpool(t *testing.T) {
 		c := n[0].frames(1)
 		c.say(receiverOfQ(), linkCredit(1, 1))
 		until(t, "the rest is spooled", func() bool { return n[0].Alarms.Pager.Spooled() > 0 && large.Used() == 0 })
-		for hear[*wire.Transfer](c).More {
+		for hear[*amqp10wire.Transfer](c).More {
 			if large.Full() {
 				t.Fatalf("%d bytes were read for a small window", large.Used())
 			}
 			if c.transfers%50 == 1 {
-				c.say(&wire.Flow{NextIncomingID: c.transfers, IncomingWindow: 50})
+				c.say(&amqp10wire.Flow{NextIncomingID: c.transfers, IncomingWindow: 50})
 			}
 		}
-		if m, err := wire.ParseMessage(c.payload); err != nil || string(m.Data[0].Content) != long {
+		if m, err := amqp10wire.ParseMessage(c.payload); err != nil || string(m.Data[0].Content) != long {
 			t.Errorf("the message has changed: %v", err)
 		}
 		n[0].holdsNothing()
@@ -255,7 +259,7 @@ func TestAMQP10SessionHoldsNoRoomWhileItWaitsForRoom(t *testing.T) {
 		until(t, "the message waits", func() bool { return pools.Large.Used() > 0 })
 		pools.Large.Add(pools.Large.Limit())
 		until(t, "it is spooled", func() bool { return pools.Large.Used() == pools.Large.Limit() })
-		c.say(&wire.Flow{IncomingWindow: 1000})
+		c.say(&amqp10wire.Flow{IncomingWindow: 1000})
 		until(t, "the session waits", func() bool { return pools.Large.Usage().Waiting > 0 })
 		pools.Small.SetLimit(100)
 		publisher.publish("q", "small")
@@ -265,7 +269,7 @@ func TestAMQP10SessionHoldsNoRoomWhileItWaitsForRoom(t *testing.T) {
 		}
 		pools.Large.Give(pools.Large.Limit())
 		for !strings.HasSuffix(string(c.payload), "small") {
-			hear[*wire.Transfer](c)
+			hear[*amqp10wire.Transfer](c)
 		}
 	})
 }
@@ -285,7 +289,7 @@ func TestAMQP10DrainWaitsForMemory(t *testing.T) {
 				check(t, err)
 			}
 			pool.Give(pool.Limit())
-			hear[*wire.Flow](c)
+			hear[*amqp10wire.Flow](c)
 			if (c.transfers == 0) != purged {
 				t.Errorf("purged: %v; the drain ends after %d frames", purged, c.transfers)
 			}
@@ -297,23 +301,23 @@ func TestAMQP10PublishesDoNotKeepUpTheirAlarm(t *testing.T) {
 	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
 		reader, c, pool := n[0].client().declare("q", nil), n[0].frames(1), n[0].Alarms.Pools.Incoming
 		body := strings.Repeat("x", 5000)
-		payload := wire.Append(nil, wire.KindData.Of([]byte(body)))
+		payload := amqp10wire.Append(nil, amqp10wire.KindData.Of([]byte(body)))
 		pool.SetLimit(2000)
 		n[0].withoutSpool()
 		c.say(senderToQ())
-		hear[*wire.Flow](c)
-		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](0), More: true}, payload[:10])
+		hear[*amqp10wire.Flow](c)
+		c.transfer(amqp10wire.Transfer{DeliveryID: amqp10wire.Some[uint32](0), More: true}, payload[:10])
 		until(t, "the message has begun", func() bool { return pool.Used() > 0 })
 		n[0].memory.Store(2 << 30)
 		time.Sleep(2 * time.Second)
-		c.transfer(wire.Transfer{}, payload[10:])
-		hear[*wire.Disposition](c)
-		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](1)}, payload)
+		c.transfer(amqp10wire.Transfer{}, payload[10:])
+		hear[*amqp10wire.Disposition](c)
+		c.transfer(amqp10wire.Transfer{DeliveryID: amqp10wire.Some[uint32](1)}, payload)
 		until(t, "the second message waits", pool.Full)
 		n[0].disk.Limit(1 << 40)
 		until(t, "it has gone to the disk", func() bool { return !pool.Full() && n[0].Alarms.Pager.Spooled() > 0 })
 		n[0].memory.Store(0)
-		hear[*wire.Disposition](c)
+		hear[*amqp10wire.Disposition](c)
 		reader.empties("q", body, body)
 	})
 }

@@ -11,7 +11,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/door/mqtt/packet"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/state"
 )
 
@@ -164,19 +164,19 @@ func TestAMQP10QueueThatIsDownIsNotDeleted(t *testing.T) {
 		in, out := n[1].frames(10), n[1].frames(10)
 		in.say(receiverOfQ())
 		out.say(senderToQ())
-		hear[*wire.Attach](in)
+		hear[*amqp10wire.Attach](in)
 		stopAll(n[0])
-		fails(t, hear[*wire.Detach](in).Error, "amqp:illegal-state: queue 'q' is down")
-		in.say(&wire.Detach{}, receiverOfQ())
-		fails(t, hear[*wire.Detach](in).Error, "amqp:internal-error: home node")
-		out.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](0)}, wire.Append(nil, wire.KindValue.Of("x")))
-		if d := hear[*wire.Disposition](out); d.State != wire.KindRejected {
+		fails(t, hear[*amqp10wire.Detach](in).Error, "amqp:illegal-state: queue 'q' is down")
+		in.say(&amqp10wire.Detach{}, receiverOfQ())
+		fails(t, hear[*amqp10wire.Detach](in).Error, "amqp:internal-error: home node")
+		out.transfer(amqp10wire.Transfer{DeliveryID: amqp10wire.Some[uint32](0)}, amqp10wire.Append(nil, amqp10wire.KindValue.Of("x")))
+		if d := hear[*amqp10wire.Disposition](out); d.State != amqp10wire.KindRejected {
 			t.Errorf("the outcome is %v", d.State)
 		}
 		startAll(n[0])
 		time.Sleep(5 * time.Second)
 		n[0].client().publish("q", "back")
-		in.say(&wire.Detach{}, receiverOfQ(), linkCredit(10, 1))
-		hear[*wire.Transfer](in)
+		in.say(&amqp10wire.Detach{}, receiverOfQ(), linkCredit(10, 1))
+		hear[*amqp10wire.Transfer](in)
 	})
 }

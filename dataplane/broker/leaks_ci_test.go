@@ -25,7 +25,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // dialogue is what a client of one protocol sends, as bytes: the state of a client library would count as the node's memory.
@@ -43,10 +43,10 @@ func amqpMethod(channel, class, method byte, arguments string) string {
 	return string([]byte{1, 0, channel, 0, 0, 0, byte(4 + len(arguments)), 0, class, 0, method}) + arguments + "\xce"
 }
 
-func linkFrames(all ...wire.Performative) string {
+func linkFrames(all ...amqp10wire.Performative) string {
 	var b []byte
 	for _, p := range all {
-		b = wire.AppendFrame(b, 0, p, 0)
+		b = amqp10wire.AppendFrame(b, 0, p, 0)
 	}
 	return string(b)
 }
@@ -64,9 +64,9 @@ var dialogues = []dialogue{{
 	hello: func(int) string {
 		attach := receiverOfQ()
 		attach.Name = "welcome"
-		return wire.HeaderAMQP + linkFrames(&wire.Open{MaxFrameSize: wire.MinFrameSize}, &wire.Begin{IncomingWindow: 10}, attach, linkCredit(10, 1))
+		return amqp10wire.HeaderAMQP + linkFrames(&amqp10wire.Open{MaxFrameSize: amqp10wire.MinFrameSize}, &amqp10wire.Begin{IncomingWindow: 10}, attach, linkCredit(10, 1))
 	},
-	welcome: "welcome", question: linkFrames(&wire.Flow{IncomingWindow: 10, Echo: true}), goodbye: linkFrames(&wire.Close{}),
+	welcome: "welcome", question: linkFrames(&amqp10wire.Flow{IncomingWindow: 10, Echo: true}), goodbye: linkFrames(&amqp10wire.Close{}),
 }, {
 	name: "STOMP", plain: 61613, secure: 61614, web: 15674, wss: 15673, subprotocol: "v12.stomp",
 	hello: func(int) string {

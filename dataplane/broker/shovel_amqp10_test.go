@@ -11,7 +11,7 @@ import (
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -31,11 +31,11 @@ func (m *member) checkedShovel(settings string) *state.SetParameter {
 }
 
 func TestShovel10KeepsTheBareMessage(t *testing.T) {
-	head := wire.Append(wire.Append(nil, wire.KindProperties.With(uint64(7))), wire.KindApplicationProperties.Of(wire.Map{
-		{Key: "z", Value: wire.Symbol("s")}, {Key: "a", Value: int64(1)}, {Key: "c", Value: wire.Raw("\x73\x00\x00\x00c")},
+	head := amqp10wire.Append(amqp10wire.Append(nil, amqp10wire.KindProperties.With(uint64(7))), amqp10wire.KindApplicationProperties.Of(amqp10wire.Map{
+		{Key: "z", Value: amqp10wire.Symbol("s")}, {Key: "a", Value: int64(1)}, {Key: "c", Value: amqp10wire.Raw("\x73\x00\x00\x00c")},
 	}))
-	data := wire.Append(nil, wire.KindData.Of(bytes.Repeat([]byte("0123456789"), 9000)))
-	bare := [][]byte{slices.Concat(head, data, data), slices.Concat(head, wire.Append(nil, wire.KindValue.Of(nil))), head}
+	data := amqp10wire.Append(nil, amqp10wire.KindData.Of(bytes.Repeat([]byte("0123456789"), 9000)))
+	bare := [][]byte{slices.Concat(head, data, data), slices.Concat(head, amqp10wire.Append(nil, amqp10wire.KindValue.Of(nil))), head}
 	for _, ends := range []string{from091 + to091, from091 + to10, from10 + to091, from10 + to10} {
 		inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
 			n[0].client().declare("from", nil).declare("q", nil)
@@ -45,10 +45,10 @@ func TestShovel10KeepsTheBareMessage(t *testing.T) {
 			in.say(attach)
 			out.say(receiverOfQ(), linkCredit(1000, 3))
 			for i, m := range bare {
-				in.transfer(wire.Transfer{DeliveryID: wire.Some(uint32(i)), More: true}, m[:len(m)/2])
-				in.transfer(wire.Transfer{}, m[len(m)/2:])
-				hear[*wire.Disposition](in)
-				for out.payload = nil; hear[*wire.Transfer](out).More; {
+				in.transfer(amqp10wire.Transfer{DeliveryID: amqp10wire.Some(uint32(i)), More: true}, m[:len(m)/2])
+				in.transfer(amqp10wire.Transfer{}, m[len(m)/2:])
+				hear[*amqp10wire.Disposition](in)
+				for out.payload = nil; hear[*amqp10wire.Transfer](out).More; {
 				}
 				if !bytes.HasSuffix(out.payload, m) {
 					t.Errorf("%s: message %d arrives as %.600q", ends, i, out.payload)
@@ -65,11 +65,11 @@ func TestShovel10KeepsReplyTo(t *testing.T) {
 		n[0].do(n[0].checkedShovel(from091 + to10))
 		out := n[0].frames(1000)
 		out.say(receiverOfQ(), linkCredit(1000, 1))
-		hear[*wire.Transfer](out)
-		m, err := wire.ParseMessage(out.payload)
+		hear[*amqp10wire.Transfer](out)
+		m, err := amqp10wire.ParseMessage(out.payload)
 		check(t, err)
-		if m.Properties[wire.ReplyTo] != "replies" {
-			t.Errorf("reply-to is %v", m.Properties[wire.ReplyTo])
+		if m.Properties[amqp10wire.ReplyTo] != "replies" {
+			t.Errorf("reply-to is %v", m.Properties[amqp10wire.ReplyTo])
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"warren/dataplane/broker/cluster/events"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 func TestSilentClientIsAnEvent(t *testing.T) {
@@ -19,7 +19,7 @@ func TestSilentClientIsAnEvent(t *testing.T) {
 			}
 			return nil
 		})
-		fails(t, hear[*wire.Close](n[0].frames(1)).Error, "has sent nothing")
+		fails(t, hear[*amqp10wire.Close](n[0].frames(1)).Error, "has sent nothing")
 		synctest.Wait()
 		if got.Load() != 1 {
 			t.Errorf("there are %d events, want 1", got.Load())

@@ -9,15 +9,15 @@ import (
 
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/queue/selection"
 )
 
 func order(t *testing.T, o convert.Options) *selection.Content {
-	b := wire.Append(nil, wire.KindMessageAnnotations.Of(wire.Map{{Key: wire.Symbol("x-note"), Value: "kept"}}))
-	b = wire.Append(b, wire.KindProperties.With(uint64(41), nil, nil, "invoice"))
-	b = wire.Append(b, wire.KindApplicationProperties.Of(wire.Map{{Key: "tenant", Value: wire.Symbol("acme")}}))
-	m, err := wire.ParseMessage(wire.Append(b, wire.Described{Descriptor: uint64(wire.KindValue), Value: "one"}))
+	b := amqp10wire.Append(nil, amqp10wire.KindMessageAnnotations.Of(amqp10wire.Map{{Key: amqp10wire.Symbol("x-note"), Value: "kept"}}))
+	b = amqp10wire.Append(b, amqp10wire.KindProperties.With(uint64(41), nil, nil, "invoice"))
+	b = amqp10wire.Append(b, amqp10wire.KindApplicationProperties.Of(amqp10wire.Map{{Key: "tenant", Value: amqp10wire.Symbol("acme")}}))
+	m, err := amqp10wire.ParseMessage(amqp10wire.Append(b, amqp10wire.Described{Descriptor: uint64(amqp10wire.KindValue), Value: "one"}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,13 +42,13 @@ func TestReceiversOfAMQP10GetTheEdits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := wire.ParseMessage(slices.Concat(convert.Options{}.Render(&message.Message{Properties: c.Properties, Body: c.Body}, false).Parts...))
+		m, err := amqp10wire.ParseMessage(slices.Concat(convert.Options{}.Render(&message.Message{Properties: c.Properties, Body: c.Body}, false).Parts...))
 		if err != nil {
 			t.Fatal(err)
 		}
-		v, _, _ := wire.Decode(m.Encoded(wire.KindValue))
-		body, _ := v.(wire.Described)
-		got := fmt.Sprintf("%d %v %v %v %v", m.Properties[wire.MessageID], m.Properties[wire.Subject], m.ApplicationProperties, m.Annotations.Get("x-note"), body.Value)
+		v, _, _ := amqp10wire.Decode(m.Encoded(amqp10wire.KindValue))
+		body, _ := v.(amqp10wire.Described)
+		got := fmt.Sprintf("%d %v %v %v %v", m.Properties[amqp10wire.MessageID], m.Properties[amqp10wire.Subject], m.ApplicationProperties, m.Annotations.Get("x-note"), body.Value)
 		if got != tc[2] {
 			t.Errorf("with %s for %s, the receiver gets %s, want %s", tc[1], tc[0], got, tc[2])
 		}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"warren/dataplane/door/amqp/outbound"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/parameter"
 )
 
@@ -31,16 +31,16 @@ const (
 	replyPace = 50 * time.Millisecond
 )
 
-var errUnexplained = wire.Errorf("closed", "the broker gave no reason")
+var errUnexplained = amqp10wire.Errorf("closed", "the broker gave no reason")
 
 // role is what a Sender and a Receiver do differently. Its methods are called with the link's lock held, and an error
 // ends the connection.
 type role interface {
-	attached(*wire.Attach) error
-	flow(*wire.Flow)
+	attached(*amqp10wire.Attach) error
+	flow(*amqp10wire.Flow)
 	// transfer's payload is valid during the call.
-	transfer(t *wire.Transfer, payload []byte) error
-	disposition(*wire.Disposition) error
+	transfer(t *amqp10wire.Transfer, payload []byte) error
+	disposition(*amqp10wire.Disposition) error
 	// report sends the state of the link.
 	report()
 }
@@ -61,8 +61,8 @@ type link10 struct {
 	// Of whoever reads: first the handshake, then the reader.
 	in      *bufio.Reader
 	frame   []byte
-	channel uint16                // the broker's number of the session
-	handle  wire.Optional[uint32] // and of the link
+	channel uint16                      // the broker's number of the session
+	handle  amqp10wire.Optional[uint32] // and of the link
 
 	mu                         sync.Mutex
 	changed                    *sync.Cond // a frame has come, out has shrunk, or the link has ended
@@ -99,7 +99,7 @@ func (l *link10) cut(cause error) {
 // mu.
 func (l *link10) endSession(cause error) {
 	l.End(cause)
-	l.send(&wire.End{})
+	l.send(&amqp10wire.End{})
 	l.endSent = true
 	l.changed.Broadcast()
 }
@@ -109,25 +109,25 @@ func (l *link10) endConnection(cause error) {
 	l.endSent = true
 	l.endSession(cause)
 	if !l.closeSent {
-		l.out, l.closeSent = wire.AppendFrame(l.out, 0, &wire.Close{}, 0), true
+		l.out, l.closeSent = amqp10wire.AppendFrame(l.out, 0, &amqp10wire.Close{}, 0), true
 		wake(l.pending)
 	}
 }
 
 // send queues a frame for the writer, unless the session has ended. The caller holds mu.
-func (l *link10) send(p wire.Performative) {
+func (l *link10) send(p amqp10wire.Performative) {
 	if !l.endSent {
-		l.out = wire.AppendFrame(l.out, 0, p, 0)
+		l.out = amqp10wire.AppendFrame(l.out, 0, p, 0)
 		wake(l.pending)
 	}
 }
 
 // sendFlow queues a frame "flow" with the session's windows and the link's delivery count and credit. The caller holds mu.
-func (l *link10) sendFlow(count, credit uint32, drain bool, available wire.Optional[uint32]) {
-	l.send(&wire.Flow{
+func (l *link10) sendFlow(count, credit uint32, drain bool, available amqp10wire.Optional[uint32]) {
+	l.send(&amqp10wire.Flow{
 		NextIncomingID: l.nextIncoming, IncomingWindow: sessionWindow,
 		NextOutgoingID: l.nextOutgoing, OutgoingWindow: sessionWindow,
-		Handle: wire.Some[uint32](0), DeliveryCount: wire.Some(count), LinkCredit: wire.Some(credit),
+		Handle: amqp10wire.Some[uint32](0), DeliveryCount: amqp10wire.Some(count), LinkCredit: amqp10wire.Some(credit),
 		Available: available, Drain: drain,
 	})
 }
@@ -167,7 +167,7 @@ func (l *link10) write() {
 		}
 		batch, l.out, last = l.out, batch[:0], l.closeSent
 		if beats && len(batch) == 0 {
-			batch = append(batch, wire.EmptyFrame...)
+			batch = append(batch, amqp10wire.EmptyFrame...)
 		}
 		keepAlive := cmp.Or(l.keepAlive, forever)
 		l.changed.Broadcast()
@@ -208,7 +208,7 @@ func (s watchedSocket) Read(b []byte) (int, error) {
 
 // frame10 is a decoded frame of AMQP 1.0. Its payload is valid until the next frame is read.
 type frame10 struct {
-	wire.Performative
+	amqp10wire.Performative
 	channel uint16
 	payload []byte
 }
@@ -223,17 +223,17 @@ func (l *link10) take(n int) ([]byte, error) {
 // next reads and decodes the broker's next frame. It skips empty frames, which are heartbeats.
 func (l *link10) next() (f frame10, _ error) {
 	for f.Performative == nil {
-		b, err := l.take(wire.FrameHeadSize)
+		b, err := l.take(amqp10wire.FrameHeadSize)
 		if err != nil {
 			return f, err
 		}
-		head, err := wire.ParseFrameHead(b, largestFrame)
+		head, err := amqp10wire.ParseFrameHead(b, largestFrame)
 		if err == nil {
 			b, err = l.take(head.Size)
 		}
 		if err == nil && head.Size > head.Extension {
 			f.channel = head.Channel
-			f.Performative, f.payload, err = wire.ParseFrame(b[head.Extension:])
+			f.Performative, f.payload, err = amqp10wire.ParseFrame(b[head.Extension:])
 		}
 		if err != nil {
 			return f, fmt.Errorf("read a frame of the broker: %w", err)
@@ -249,20 +249,20 @@ func (l *link10) read() error {
 		if err == nil {
 			err = l.dispatch(f)
 		}
-		if _, closed := f.Performative.(*wire.Close); closed || err != nil {
+		if _, closed := f.Performative.(*amqp10wire.Close); closed || err != nil {
 			return err
 		}
 	}
 }
 
 // closeReason is the reason of a frame that ends the link; nil for any other frame.
-func closeReason(p wire.Performative) error {
+func closeReason(p amqp10wire.Performative) error {
 	switch p := p.(type) {
-	case *wire.Detach:
+	case *amqp10wire.Detach:
 		return cmp.Or(p.Error, errUnexplained)
-	case *wire.End:
+	case *amqp10wire.End:
 		return cmp.Or(p.Error, errUnexplained)
-	case *wire.Close:
+	case *amqp10wire.Close:
 		return cmp.Or(p.Error, errUnexplained)
 	}
 	return nil
@@ -275,13 +275,13 @@ func (l *link10) dispatch(f frame10) error {
 	defer l.mu.Unlock()
 	defer l.changed.Broadcast()
 	switch reason := closeReason(f.Performative); f.Performative.(type) {
-	case *wire.Detach:
-		l.send(&wire.Detach{Closed: true})
+	case *amqp10wire.Detach:
+		l.send(&amqp10wire.Detach{Closed: true})
 		l.endSession(reason)
-	case *wire.End:
+	case *amqp10wire.End:
 		l.endSession(reason)
 		l.endConnection(reason)
-	case *wire.Close:
+	case *amqp10wire.Close:
 		l.endConnection(reason)
 	}
 	switch {
@@ -290,7 +290,7 @@ func (l *link10) dispatch(f frame10) error {
 	case len(l.out) > maxUnwritten:
 		return outbound.ErrUnread
 	case f.channel != l.channel:
-		return fmt.Errorf("the broker sent %s on channel %d, which has no session", wire.Name(f.Performative), f.channel)
+		return fmt.Errorf("the broker sent %s on channel %d, which has no session", amqp10wire.Name(f.Performative), f.channel)
 	}
 	return l.handOver(f)
 }
@@ -298,13 +298,13 @@ func (l *link10) dispatch(f frame10) error {
 // handOver gives a frame of the session to the link.
 func (l *link10) handOver(f frame10) error {
 	switch p := f.Performative.(type) {
-	case *wire.Attach:
+	case *amqp10wire.Attach:
 		if !l.handle.Set {
-			l.handle = wire.Some(p.Handle)
+			l.handle = amqp10wire.Some(p.Handle)
 			return l.role.attached(p)
 		}
-	case *wire.Flow:
-		l.remoteWindow = wire.Remaining(p.IncomingWindow, l.nextOutgoing-p.NextIncomingID)
+	case *amqp10wire.Flow:
+		l.remoteWindow = amqp10wire.Remaining(p.IncomingWindow, l.nextOutgoing-p.NextIncomingID)
 		if p.Echo && l.handle.Set {
 			wake(l.reportDue)
 		}
@@ -316,13 +316,13 @@ func (l *link10) handOver(f frame10) error {
 			l.role.flow(p)
 			return nil
 		}
-	case *wire.Transfer:
+	case *amqp10wire.Transfer:
 		l.nextIncoming++
-		if wire.Some(p.Handle) == l.handle {
+		if amqp10wire.Some(p.Handle) == l.handle {
 			return l.role.transfer(p, f.payload)
 		}
-	case *wire.Disposition:
+	case *amqp10wire.Disposition:
 		return l.role.disposition(p)
 	}
-	return fmt.Errorf("the broker sent %s out of turn, or for an unknown link", wire.Name(f.Performative))
+	return fmt.Errorf("the broker sent %s out of turn, or for an unknown link", amqp10wire.Name(f.Performative))
 }

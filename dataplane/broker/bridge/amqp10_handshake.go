@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"warren/dataplane/door/amqp/outbound"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 )
 
 // open connects as Dialer.Dial does, and attaches the link.
-func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *wire.Attach) (err error) {
+func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *amqp10wire.Attach) (err error) {
 	l.Mailbox, l.role, l.changed = outbound.NewMailbox(d.Budget), r, sync.NewCond(&l.mu)
 	l.pending, l.reportDue, l.readerDone = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
 	if l.socket, err = d.Network.Connect(ctx, l.URI.Secret()); err == nil {
@@ -39,7 +39,7 @@ func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *wir
 
 // handshake starts the writer, logs in, attaches the link a, and starts the reader. After a failure the connection is
 // closed.
-func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *wire.Attach) error {
+func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *amqp10wire.Attach) error {
 	o := l.URI.Options()
 	l.in = bufio.NewReader(watchedSocket{l.socket, o.IdleTimeout})
 	l.cutter.cutAfter(ctx, l.socket)
@@ -74,17 +74,17 @@ func (l *link10) step(what string, limit time.Duration, do func() error) error {
 }
 
 // say is send for a caller that does not hold mu.
-func (l *link10) say(p wire.Performative) {
+func (l *link10) say(p amqp10wire.Performative) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.send(p)
 }
 
 // expect reads a frame of one kind.
-func (l *link10) expect(kind wire.Kind) (frame10, error) {
+func (l *link10) expect(kind amqp10wire.Kind) (frame10, error) {
 	f, err := l.next()
-	if err == nil && wire.Name(f.Performative) != kind.String() {
-		err = cmp.Or(closeReason(f.Performative), fmt.Errorf("the broker sent %s instead of %v", wire.Name(f.Performative), kind))
+	if err == nil && amqp10wire.Name(f.Performative) != kind.String() {
+		err = cmp.Or(closeReason(f.Performative), fmt.Errorf("the broker sent %s instead of %v", amqp10wire.Name(f.Performative), kind))
 	}
 	return f, err
 }
@@ -98,9 +98,9 @@ func (l *link10) exchangeHeaders(header string) error {
 	switch answer, err := l.take(len(header)); {
 	case err != nil || string(answer) == header:
 		return err
-	case string(answer) == wire.HeaderSASL:
+	case string(answer) == amqp10wire.HeaderSASL:
 		return errors.New("the broker demands SASL: set the URI's option sasl to plain, anon or external")
-	case string(answer) == wire.HeaderAMQP:
+	case string(answer) == amqp10wire.HeaderAMQP:
 		return errors.New("the broker does not use SASL: add the option sasl=none to the URI")
 	default:
 		return fmt.Errorf("the broker does not speak AMQP 1.0 on this port, or only with TLS: it answers %q", answer)
@@ -108,12 +108,12 @@ func (l *link10) exchangeHeaders(header string) error {
 }
 
 // expectSASL returns the first field of a frame of SASL.
-func (l *link10) expectSASL(kind wire.Kind) (any, error) {
+func (l *link10) expectSASL(kind amqp10wire.Kind) (any, error) {
 	f, err := l.expect(kind)
 	if err != nil {
 		return nil, err
 	}
-	fields := wire.Items(f.Described().Value)
+	fields := amqp10wire.Items(f.Described().Value)
 	if len(fields) == 0 {
 		return nil, fmt.Errorf("the broker's %v is empty", kind)
 	}
@@ -123,7 +123,7 @@ func (l *link10) expectSASL(kind wire.Kind) (any, error) {
 // authenticate performs the SASL exchange that the URI's option sasl chooses. With sasl=none it does nothing.
 func (l *link10) authenticate() error {
 	user, password := l.URI.Credentials()
-	init := map[string]*wire.SASLInit{
+	init := map[string]*amqp10wire.SASLInit{
 		"plain":    {Mechanism: "PLAIN", Response: []byte("\x00" + user + "\x00" + password)},
 		"anon":     {Mechanism: "ANONYMOUS", Response: []byte("anonymous")},
 		"external": {Mechanism: "EXTERNAL"},
@@ -131,22 +131,22 @@ func (l *link10) authenticate() error {
 	if init == nil {
 		return nil
 	}
-	if err := l.exchangeHeaders(wire.HeaderSASL); err != nil {
+	if err := l.exchangeHeaders(amqp10wire.HeaderSASL); err != nil {
 		return err
 	}
-	offered, err := l.expectSASL(wire.KindSASLMechanisms)
+	offered, err := l.expectSASL(amqp10wire.KindSASLMechanisms)
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(wire.Items(offered), any(init.Mechanism)) {
+	if !slices.Contains(amqp10wire.Items(offered), any(init.Mechanism)) {
 		return fmt.Errorf("the broker offers the mechanisms %.200q, and not %s: change the URI's user, or its option sasl",
-			fmt.Sprint(wire.Items(offered)), init.Mechanism)
+			fmt.Sprint(amqp10wire.Items(offered)), init.Mechanism)
 	}
 	l.say(init)
-	switch outcome, err := l.expectSASL(wire.KindSASLOutcome); {
-	case err != nil || outcome == wire.SASLOK:
+	switch outcome, err := l.expectSASL(amqp10wire.KindSASLOutcome); {
+	case err != nil || outcome == amqp10wire.SASLOK:
 		return err
-	case outcome == wire.SASLRefused:
+	case outcome == amqp10wire.SASLRefused:
 		return errors.New("the user or the password in the URI is refused")
 	default:
 		return fmt.Errorf("the broker cannot check the login: the outcome of SASL is %.20q", fmt.Sprint(outcome))
@@ -161,35 +161,35 @@ func (l *link10) logIn(d Dialer, name string) error {
 	if err := l.authenticate(); err != nil {
 		return err
 	}
-	if err := l.exchangeHeaders(wire.HeaderAMQP); err != nil {
+	if err := l.exchangeHeaders(amqp10wire.HeaderAMQP); err != nil {
 		return err
 	}
 	o := l.URI.Options()
-	l.say(&wire.Open{
+	l.say(&amqp10wire.Open{
 		ContainerID: cmp.Or(o.ContainerID, uniqueName()), Hostname: o.Hostname, ChannelMax: 1<<16 - 1,
 		MaxFrameSize: uint32(min(cmp.Or(o.FrameMax, usualFrame), largestFrame)),
 		IdleTimeout:  uint32(o.IdleTimeout.Milliseconds() / 2), // as section 2.4.5 advises
-		Properties: wire.Map{
-			{Key: wire.Symbol("product"), Value: d.Product}, {Key: wire.Symbol("version"), Value: d.Version},
-			{Key: wire.Symbol("connection_name"), Value: name},
+		Properties: amqp10wire.Map{
+			{Key: amqp10wire.Symbol("product"), Value: d.Product}, {Key: amqp10wire.Symbol("version"), Value: d.Version},
+			{Key: amqp10wire.Symbol("connection_name"), Value: name},
 		},
 	})
-	f, err := l.expect(wire.KindOpen)
+	f, err := l.expect(amqp10wire.KindOpen)
 	if errors.Is(err, io.EOF) {
 		return errors.New("the broker has hung up, and its log says why: " +
 			"the virtual host may not exist or be full, or the user may have no access to it")
 	} else if err != nil {
 		return err
 	}
-	open := f.Performative.(*wire.Open)
-	if open.MaxFrameSize < wire.MinFrameSize {
-		return fmt.Errorf("the broker's max-frame-size is %d, and must be at least %d", open.MaxFrameSize, wire.MinFrameSize)
+	open := f.Performative.(*amqp10wire.Open)
+	if open.MaxFrameSize < amqp10wire.MinFrameSize {
+		return fmt.Errorf("the broker's max-frame-size is %d, and must be at least %d", open.MaxFrameSize, amqp10wire.MinFrameSize)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	platform, _ := wire.Text(open.Properties.Get("platform")) // Warren names the same product
+	platform, _ := amqp10wire.Text(open.Properties.Get("platform")) // Warren names the same product
 	l.needsBody = strings.HasPrefix(platform, "Erlang")
-	l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - wire.MaxTransferHead
+	l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - amqp10wire.MaxTransferHead
 	if open.IdleTimeout > 0 {
 		l.keepAlive = max(time.Duration(open.IdleTimeout)*time.Millisecond/2, replyPace)
 	}
@@ -198,13 +198,13 @@ func (l *link10) logIn(d Dialer, name string) error {
 
 // attach begins the session and attaches the link. If the broker refuses the link with a detach, attach returns nil, and
 // Err has the broker's reason.
-func (l *link10) attach(a *wire.Attach) error {
-	l.say(&wire.Begin{IncomingWindow: sessionWindow, OutgoingWindow: sessionWindow, HandleMax: 1<<32 - 1})
-	f, err := l.expect(wire.KindBegin)
+func (l *link10) attach(a *amqp10wire.Attach) error {
+	l.say(&amqp10wire.Begin{IncomingWindow: sessionWindow, OutgoingWindow: sessionWindow, HandleMax: 1<<32 - 1})
+	f, err := l.expect(amqp10wire.KindBegin)
 	if err != nil {
 		return err
 	}
-	begin := f.Performative.(*wire.Begin)
+	begin := f.Performative.(*amqp10wire.Begin)
 	l.channel, l.nextIncoming, l.remoteWindow = f.channel, begin.NextOutgoingID, begin.IncomingWindow
 	a.Name = uniqueName()
 	l.say(a)
@@ -212,11 +212,11 @@ func (l *link10) attach(a *wire.Attach) error {
 		if f, err = l.next(); err != nil {
 			return err
 		}
-		if answer, ok := f.Performative.(*wire.Attach); ok {
+		if answer, ok := f.Performative.(*amqp10wire.Attach); ok {
 			hasSource, hasTarget := a.Receiver && answer.Source != nil, !a.Receiver && answer.Target != nil
 			attached = hasSource || hasTarget
 			if !attached {
-				l.handle = wire.Some(answer.Handle)
+				l.handle = amqp10wire.Some(answer.Handle)
 				continue // a detach follows with the reason
 			}
 			if answer.Receiver == a.Receiver {

@@ -12,12 +12,12 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/door/amqp10/convert"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/parameter"
 )
 
 // largestReceived bounds a message. AMQP 1.0 does not announce its size, so a window counts it only when it is whole.
-const largestReceived = 128<<20 + wire.MaxMetadata
+const largestReceived = 128<<20 + amqp10wire.MaxMetadata
 
 var errNoCredit = errors.New("the broker has sent a message without credit")
 
@@ -34,9 +34,9 @@ type Receiver struct {
 	draining              bool
 	arriving              *arrival
 	// unacked are the broker's IDs of the deliveries from the tag acked+1 on. One that it has settled itself has none.
-	unacked deque.Deque[wire.Optional[uint32]]
+	unacked deque.Deque[amqp10wire.Optional[uint32]]
 	// kept are the IDs of the deliveries that passOver has left unsettled, by their tags, which acked includes.
-	kept map[uint64]wire.Optional[uint32]
+	kept map[uint64]amqp10wire.Optional[uint32]
 	// withheld is how many deliveries were passed over since the last Consume. As in AMQP 0-9-1, they use up the prefetch.
 	withheld uint64
 }
@@ -52,16 +52,16 @@ type arrival struct {
 // Receive attaches to an address.
 func (d Dialer) Receive(ctx context.Context, from parameter.URI, address, name string, mode transfer.Mode) (*Receiver, error) {
 	r := &Receiver{link10: link10{URI: from}, mode: mode}
-	return r, r.open(ctx, d, name, r, &wire.Attach{
-		Receiver: true, SendMode: wire.SendUnsettled, Target: &wire.Terminus{Kind: wire.KindTarget},
-		Source: &wire.Terminus{Kind: wire.KindSource, Address: address, Durable: durableTerminus},
+	return r, r.open(ctx, d, name, r, &amqp10wire.Attach{
+		Receiver: true, SendMode: amqp10wire.SendUnsettled, Target: &amqp10wire.Terminus{Kind: amqp10wire.KindTarget},
+		Source: &amqp10wire.Terminus{Kind: amqp10wire.KindSource, Address: address, Durable: durableTerminus},
 	})
 }
 
 // attached implements role. It refuses a broker that settles on sending if the run is to acknowledge only after confirms.
-func (r *Receiver) attached(a *wire.Attach) error {
+func (r *Receiver) attached(a *amqp10wire.Attach) error {
 	r.count = a.InitialDeliveryCount
-	if a.SendMode == wire.SendSettled && r.mode == transfer.OnConfirm {
+	if a.SendMode == amqp10wire.SendSettled && r.mode == transfer.OnConfirm {
 		return errors.New("the broker forgets each message when it sends it (snd-settle-mode settled): " +
 			"if messages may be lost, set the ack-mode on-publish")
 	}
@@ -72,11 +72,13 @@ func (r *Receiver) attached(a *wire.Attach) error {
 func (r *Receiver) credit() uint32 { return uint32(r.granted - min(r.granted, r.begun)) }
 
 // report implements role. It tells the broker how much credit it has.
-func (r *Receiver) report() { r.sendFlow(r.count, r.credit(), r.draining, wire.Optional[uint32]{}) }
+func (r *Receiver) report() {
+	r.sendFlow(r.count, r.credit(), r.draining, amqp10wire.Optional[uint32]{})
+}
 
 // flow implements role. It notes the credit that the broker has given up by advancing its delivery count. Unless the
 // receiver has asked for that with a drain, the credit is granted again.
-func (r *Receiver) flow(f *wire.Flow) {
+func (r *Receiver) flow(f *amqp10wire.Flow) {
 	if f.LinkCredit.Value > 0 {
 		return
 	}
@@ -91,11 +93,11 @@ func (r *Receiver) flow(f *wire.Flow) {
 }
 
 // disposition has nothing to learn, because the receiver settles first.
-func (r *Receiver) disposition(*wire.Disposition) error { return nil }
+func (r *Receiver) disposition(*amqp10wire.Disposition) error { return nil }
 
 // transfer implements role. It adds a frame to the arriving message, and delivers the message after its last frame. A
 // message that is too large or of an unknown format is delivered as unreadable.
-func (r *Receiver) transfer(t *wire.Transfer, payload []byte) error {
+func (r *Receiver) transfer(t *amqp10wire.Transfer, payload []byte) error {
 	switch {
 	case r.arriving != nil && t.DeliveryID.Or(r.arriving.id) != r.arriving.id:
 		return errors.New("the broker has begun a message before the last one has ended")
@@ -122,7 +124,7 @@ func (r *Receiver) transfer(t *wire.Transfer, payload []byte) error {
 		a.encoded = append(a.encoded, payload...)
 	}
 	if !t.More {
-		r.unacked.Push(wire.Optional[uint32]{Value: a.id, Set: !a.settled})
+		r.unacked.Push(amqp10wire.Optional[uint32]{Value: a.id, Set: !a.settled})
 		r.deliver(outbound.Received{Tag: r.begun, Unreadable: a.unreadable}, a.encoded)
 		r.arriving = nil
 	}
@@ -142,14 +144,14 @@ func (r *Receiver) deliver(d outbound.Received, encoded []byte) {
 
 // contentOf converts a message of AMQP 1.0 to the form in which Warren stores messages.
 func contentOf(encoded []byte) (c outbound.Content, _ error) {
-	m, err := wire.ParseMessage(encoded)
+	m, err := amqp10wire.ParseMessage(encoded)
 	if err != nil {
 		return c, err
 	}
 	stored, _, err := convert.Options{}.Store(m)
 	c.Properties, c.Body = stored.Properties, stored.Body
-	c.Exchange, _ = wire.Text(m.Annotations.Get("x-exchange"))
-	c.RoutingKey, _ = wire.Text(m.Annotations.Get("x-routing-key"))
+	c.Exchange, _ = amqp10wire.Text(m.Annotations.Get("x-exchange"))
+	c.RoutingKey, _ = amqp10wire.Text(m.Annotations.Get("x-routing-key"))
 	return c, err
 }
 
@@ -196,7 +198,7 @@ func (r *Receiver) passOver(tag uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.kept == nil {
-		r.kept = map[uint64]wire.Optional[uint32]{}
+		r.kept = map[uint64]amqp10wire.Optional[uint32]{}
 	}
 	r.kept[tag] = r.unacked.Pop()
 	r.acked++
@@ -205,7 +207,7 @@ func (r *Receiver) passOver(tag uint64) {
 
 // accept settles a range of deliveries. The caller holds mu.
 func (r *Receiver) accept(first, last uint32) {
-	r.send(&wire.Disposition{Receiver: true, First: first, Last: last, Settled: true, Outcome: wire.Outcome{State: wire.KindAccepted}})
+	r.send(&amqp10wire.Disposition{Receiver: true, First: first, Last: last, Settled: true, Outcome: amqp10wire.Outcome{State: amqp10wire.KindAccepted}})
 }
 
 // Ack implements Source. It accepts one delivery that was passed over, or else all others up to tag, since a run acknowledges
@@ -225,7 +227,7 @@ func (r *Receiver) Ack(tag uint64, _ bool) error {
 		}
 		last := first.Value
 		// No range wraps round, since not every broker could read that.
-		for ; r.acked < tag && last+1 != 0 && *r.unacked.At(0) == wire.Some(last+1); r.acked++ {
+		for ; r.acked < tag && last+1 != 0 && *r.unacked.At(0) == amqp10wire.Some(last+1); r.acked++ {
 			last = r.unacked.Pop().Value
 		}
 		r.accept(first.Value, last)

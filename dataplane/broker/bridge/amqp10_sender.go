@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/field"
 	"warren/metadata/parameter"
 )
@@ -34,22 +34,22 @@ type Sender struct {
 // Send attaches to an address.
 func (d Dialer) Send(ctx context.Context, to parameter.URI, address, name string) (*Sender, error) {
 	s := &Sender{link10: link10{URI: to}}
-	return s, s.open(ctx, d, name, s, &wire.Attach{
-		SendMode: wire.SendUnsettled, Source: &wire.Terminus{Kind: wire.KindSource},
-		Target: &wire.Terminus{Kind: wire.KindTarget, Address: address, Durable: durableTerminus},
+	return s, s.open(ctx, d, name, s, &amqp10wire.Attach{
+		SendMode: amqp10wire.SendUnsettled, Source: &amqp10wire.Terminus{Kind: amqp10wire.KindSource},
+		Target: &amqp10wire.Terminus{Kind: amqp10wire.KindTarget, Address: address, Durable: durableTerminus},
 	})
 }
 
 // attached implements role. It accepts any settle mode, since the mode that a receiver names is only a wish.
-func (s *Sender) attached(a *wire.Attach) error {
+func (s *Sender) attached(a *amqp10wire.Attach) error {
 	s.maxSize = a.MaxMessageSize
 	return nil
 }
 
 // flow implements role. It takes the credit that the broker grants, and schedules the answer to a drain.
-func (s *Sender) flow(f *wire.Flow) {
+func (s *Sender) flow(f *amqp10wire.Flow) {
 	if f.LinkCredit.Set {
-		s.credit = wire.Remaining(f.LinkCredit.Value, s.count-f.DeliveryCount.Value)
+		s.credit = amqp10wire.Remaining(f.LinkCredit.Value, s.count-f.DeliveryCount.Value)
 	}
 	s.drain = f.Drain
 	if s.drain {
@@ -62,11 +62,11 @@ func (s *Sender) report() {
 	if s.drain {
 		s.count, s.credit = s.count+s.credit, 0
 	}
-	s.sendFlow(s.count, s.credit, s.drain, wire.Some[uint32](0))
+	s.sendFlow(s.count, s.credit, s.drain, amqp10wire.Some[uint32](0))
 }
 
 // transfer implements role. A broker must send no message on a link that receives ours.
-func (s *Sender) transfer(*wire.Transfer, []byte) error { return errNoCredit }
+func (s *Sender) transfer(*amqp10wire.Transfer, []byte) error { return errNoCredit }
 
 // lacksCredit reports whether Publish would have to wait for link credit or for the session's window. News signals when
 // that may have changed.
@@ -87,7 +87,7 @@ func (s *Sender) Publish(c outbound.Content, _ bool) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for t := (wire.Transfer{More: true}); t.More; {
+	for t := (amqp10wire.Transfer{More: true}); t.More; {
 		for !s.endSent && (s.credit == 0 && !t.DeliveryID.Set || s.remoteWindow == 0 || len(s.out) > sendBuffer) {
 			s.changed.Wait()
 		}
@@ -95,12 +95,12 @@ func (s *Sender) Publish(c outbound.Content, _ bool) error {
 			return s.Err()
 		}
 		if !t.DeliveryID.Set {
-			t.DeliveryID, s.count, s.credit = wire.Some(s.oldest+uint32(s.verdicts.Len())), s.count+1, s.credit-1
+			t.DeliveryID, s.count, s.credit = amqp10wire.Some(s.oldest+uint32(s.verdicts.Len())), s.count+1, s.credit-1
 			s.verdicts.Push(0)
 		}
 		size := min(len(rest), s.maxPayload)
 		t.More = size < len(rest)
-		s.out, rest = append(wire.AppendFrame(s.out, 0, &t, size), rest[:size]...), rest[size:]
+		s.out, rest = append(amqp10wire.AppendFrame(s.out, 0, &t, size), rest[:size]...), rest[size:]
 		wake(s.pending)
 		s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1
 		if s.nextOutgoing%(sessionWindow/2) == 0 {
@@ -128,7 +128,7 @@ func (s *Sender) encode(c outbound.Content) ([]byte, error) {
 		}
 	}
 	if s.needsBody {
-		encoded = wire.WithBody(encoded)
+		encoded = amqp10wire.WithBody(encoded)
 	}
 	return encoded, s.checkSize(len(encoded))
 }
@@ -143,17 +143,17 @@ func (s *Sender) checkSize(size int) error {
 
 // verdictOf translates the broker's disposition to a verdict; only the outcome accepted counts as a confirm. It returns 0
 // while the outcome is open. The error is the broker's reason for a refusal, if it has given one.
-func verdictOf(d *wire.Disposition) (outbound.Verdict, error) {
+func verdictOf(d *amqp10wire.Disposition) (outbound.Verdict, error) {
 	switch {
-	case d.State == wire.KindAccepted:
+	case d.State == amqp10wire.KindAccepted:
 		return outbound.Confirmed, nil
-	case d.State == wire.KindReleased:
+	case d.State == amqp10wire.KindReleased:
 		return outbound.Returned, nil
-	case d.State == wire.KindRejected && d.Error != nil:
+	case d.State == amqp10wire.KindRejected && d.Error != nil:
 		return outbound.Nacked, refusal(d.Error.Error())
-	case d.State == wire.KindRejected:
+	case d.State == amqp10wire.KindRejected:
 		return outbound.Nacked, nil
-	case d.State == wire.KindModified:
+	case d.State == amqp10wire.KindModified:
 		return outbound.Nacked, refusal("the outcome is modified")
 	case d.Settled:
 		return outbound.Nacked, refusal("it was settled without an outcome")
@@ -163,7 +163,7 @@ func verdictOf(d *wire.Disposition) (outbound.Verdict, error) {
 
 // disposition implements role. It records the verdict for a range of deliveries, and passes verdicts on to the run in the
 // order of the publishes.
-func (s *Sender) disposition(d *wire.Disposition) error {
+func (s *Sender) disposition(d *amqp10wire.Disposition) error {
 	verdict, reason := verdictOf(d)
 	if !d.Receiver || verdict == 0 {
 		return nil
@@ -182,7 +182,7 @@ func (s *Sender) disposition(d *wire.Disposition) error {
 			s.reason = reason
 		}
 		if !d.Settled { // the broker settles second
-			s.send(&wire.Disposition{First: id, Last: id, Settled: true, Outcome: wire.Outcome{State: d.State}})
+			s.send(&amqp10wire.Disposition{First: id, Last: id, Settled: true, Outcome: amqp10wire.Outcome{State: d.State}})
 		}
 	}
 	for ; s.verdicts.Len() > 0 && *s.verdicts.At(0) != 0; s.oldest++ {

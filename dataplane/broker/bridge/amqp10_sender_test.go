@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"warren/dataplane/door/amqp/outbound"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 func TestSenderGivesRabbitMQABody(t *testing.T) {
-	head, footer := wire.Append(nil, wire.KindProperties.With("id")), []byte{0, 0x53, 0x78, 0xc1, 1, 0}
+	head, footer := amqp10wire.Append(nil, amqp10wire.KindProperties.With("id")), []byte{0, 0x53, 0x78, 0xc1, 1, 0}
 	null, yes := []byte{0, 0x53, 0x77, 0x40}, []byte{0, 0x53, 0x77, 0x41}
 	for _, bodies := range [][2][]byte{{nil, null}, {yes, yes}} {
 		s := &Sender{Edit: func([]byte) ([]byte, error) { return slices.Concat(head, bodies[0], footer), nil }}

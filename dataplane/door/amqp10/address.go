@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"warren/dataplane/door/amqp10/convert"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // address is where a link leads. A queue is the default exchange with the queue's name as the key.
@@ -28,7 +28,7 @@ func parseAddress(text string) (address, error) {
 		a, ok = parseFirstFormat(text)
 	}
 	if !ok || a.isQueue() && a.key == "" {
-		return a, wire.Errorf(wire.InvalidField,
+		return a, amqp10wire.Errorf(amqp10wire.InvalidField,
 			"bad address %.200q: use /queues/NAME or /exchanges/NAME/KEY, with percent-encoded names", text)
 	}
 	return a, checkNames(a.exchange, a.key)
@@ -37,7 +37,7 @@ func parseAddress(text string) (address, error) {
 func checkNames(names ...string) error {
 	for _, name := range names {
 		if len(name) > math.MaxUint8 || !utf8.ValidString(name) {
-			return wire.Errorf(wire.InvalidField, "names and routing keys have at most 255 bytes of UTF-8: %.80q", name)
+			return amqp10wire.Errorf(amqp10wire.InvalidField, "names and routing keys have at most 255 bytes of UTF-8: %.80q", name)
 		}
 	}
 	return nil
@@ -89,7 +89,7 @@ func parseFirstFormat(text string) (a address, ok bool) {
 }
 
 // nameDynamic tells the client the queue that it has asked for.
-func nameDynamic(t *wire.Terminus, queue string) {
+func nameDynamic(t *amqp10wire.Terminus, queue string) {
 	t.Address, t.Durable, t.ExpiryPolicy = convert.QueueAddress(queue), 0, expiresWithLink
-	t.NodeProperties = wire.Map{{Key: wire.Symbol("lifetime-policy"), Value: wire.KindDeleteOnClose.With()}}
+	t.NodeProperties = amqp10wire.Map{{Key: amqp10wire.Symbol("lifetime-policy"), Value: amqp10wire.KindDeleteOnClose.With()}}
 }

@@ -10,7 +10,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp10/convert"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 func (m management) bind(body any) error {
@@ -58,7 +58,7 @@ func argumentsHash(args door.Table) string {
 	if len(args) == 0 {
 		return ""
 	}
-	sum := sha256.Sum256(wire.Append(nil, convert.Map[string](args)))
+	sum := sha256.Sum256(amqp10wire.Append(nil, convert.Map[string](args)))
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 

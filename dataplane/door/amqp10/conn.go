@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp10/convert"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // Config is how a node serves AMQP 1.0.
@@ -33,7 +33,7 @@ type Config struct {
 // TakeOver serves a connection on another protocol's port, of which that one has read the first bytes. It returns nil
 // unless they begin with a header of AMQP 1.0.
 func (cfg *Config) TakeOver(client *door.Client, read []byte) door.Conn {
-	if header := string(read[:len(wire.HeaderSASL)]); header != wire.HeaderSASL && header != wire.HeaderAMQP {
+	if header := string(read[:len(amqp10wire.HeaderSASL)]); header != amqp10wire.HeaderSASL && header != amqp10wire.HeaderAMQP {
 		return nil
 	}
 	client.Info.Protocol = info.ProtocolAMQP10
@@ -93,9 +93,9 @@ func (c *conn) read() error {
 			return err
 		}
 		switch p := f.Performative.(type) {
-		case *wire.Close:
+		case *amqp10wire.Close:
 			return errClosed
-		case *wire.Begin:
+		case *amqp10wire.Begin:
 			err = c.begin(f.channel, p)
 		default:
 			err = c.in.route(c.sessions[f.channel], f)
@@ -106,13 +106,13 @@ func (c *conn) read() error {
 	}
 }
 
-func (c *conn) begin(number uint16, b *wire.Begin) error {
+func (c *conn) begin(number uint16, b *amqp10wire.Begin) error {
 	old := c.sessions[number]
 	switch {
 	case number >= c.client.Info.ChannelMax:
-		return wire.Errorf(wire.FramingError, "channel %d is beyond channel_max, %d", number, c.client.Info.ChannelMax)
+		return amqp10wire.Errorf(amqp10wire.FramingError, "channel %d is beyond channel_max, %d", number, c.client.Info.ChannelMax)
 	case b.RemoteChannel.Set || old != nil && !old.inbox.ended():
-		return wire.Errorf(wire.IllegalState, "no session can begin on channel %d now", number)
+		return amqp10wire.Errorf(amqp10wire.IllegalState, "no session can begin on channel %d now", number)
 	case old != nil:
 		<-old.done
 	}
@@ -128,7 +128,7 @@ func (c *conn) release(cause error) {
 	late := time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cancel)
 	defer late.Stop()
 	for _, s := range c.sessions {
-		s.inbox.push(frame{Performative: &wire.Close{}})
+		s.inbox.push(frame{Performative: &amqp10wire.Close{}})
 	}
 	for _, s := range c.sessions {
 		<-s.done
@@ -163,7 +163,7 @@ func (c *conn) fail(err error) {
 }
 
 // hangUp has the writer end with a close. Only the first call counts.
-func (c *conn) hangUp(logged *door.Error, told *wire.Error) {
+func (c *conn) hangUp(logged *door.Error, told *amqp10wire.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.linger != nil {
@@ -172,7 +172,7 @@ func (c *conn) hangUp(logged *door.Error, told *wire.Error) {
 	c.failure, c.linger = logged, time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cut)
 	last := batch{last: true}
 	if c.opened {
-		last.control(0, &wire.Close{Error: told})
+		last.control(0, &amqp10wire.Close{Error: told})
 	}
 	c.out.push(&last)
 }

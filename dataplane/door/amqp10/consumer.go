@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/door/outgoing"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // consumer is a link on which the client receives. It passes the client's credit on to the queue, so that it takes no
@@ -50,12 +50,12 @@ type delivery struct {
 }
 
 func (l *consumer) transfer(*frame) {
-	l.session.refuse(l, wire.Errorf(wire.IllegalState, "a receiver cannot send"))
+	l.session.refuse(l, amqp10wire.Errorf(amqp10wire.IllegalState, "a receiver cannot send"))
 }
 
-func (l *consumer) flow(f *wire.Flow) {
+func (l *consumer) flow(f *amqp10wire.Flow) {
 	if f.LinkCredit.Set {
-		l.credit = wire.Remaining(f.LinkCredit.Value, l.count-f.DeliveryCount.Value)
+		l.credit = amqp10wire.Remaining(f.LinkCredit.Value, l.count-f.DeliveryCount.Value)
 	}
 	l.draining.Store(f.Drain)
 	l.echo = l.echo || f.Echo
@@ -238,7 +238,7 @@ func (l *consumer) render(m *message.Message, redelivered bool) convert.Rendered
 func (l *consumer) begin(d *delivery, m *message.Message) (complete bool) {
 	s, r := l.session, l.render(m, d.redelivered)
 	if l.maxSize > 0 && uint64(r.Size) > l.maxSize {
-		s.refuse(l, wire.Errorf(wire.MessageSizeExceeded,
+		s.refuse(l, amqp10wire.Errorf(amqp10wire.MessageSizeExceeded,
 			"a message has %d bytes, and the link's max-message-size is %d", r.Size, l.maxSize))
 		return false
 	}
@@ -271,7 +271,7 @@ func (l *consumer) sendFrames(d *delivery, parts [][]byte, left int) ([][]byte, 
 	for ; left > 0 && s.remoteWindow > 0; s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1 {
 		size := min(left, s.conn.maxPayload)
 		left -= size
-		t := wire.Transfer{Handle: l.handle, DeliveryID: wire.Some(d.id), Settled: l.settled, More: left > 0}
+		t := amqp10wire.Transfer{Handle: l.handle, DeliveryID: amqp10wire.Some(d.id), Settled: l.settled, More: left > 0}
 		s.out.frame(s.number, &t, size)
 		s.out.parts, parts = moveBytes(s.out.parts, parts, size)
 	}

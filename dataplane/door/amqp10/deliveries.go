@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/door/outgoing"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/property"
 )
 
@@ -161,26 +161,26 @@ func (d *delivering) find(wanted func(id uint32, r receipt) bool) (ids []uint32)
 // requeueAll counts a failed attempt if the whole session ends, as RabbitMQ does.
 func (d *delivering) requeueAll(l *consumer) {
 	d.session.channel.WaivePenaltyIfLeaving()
-	o := wire.Outcome{State: wire.KindModified, Failed: d.session.last != nil || d.session.ctx.Err() != nil}
+	o := amqp10wire.Outcome{State: amqp10wire.KindModified, Failed: d.session.last != nil || d.session.ctx.Err() != nil}
 	for _, id := range d.find(func(_ uint32, r receipt) bool { return r.link == l }) {
 		d.settleOne(id, &o)
 	}
 }
 
 // settle carries out a client's disposition.
-func (d *delivering) settle(p *wire.Disposition) {
+func (d *delivering) settle(p *amqp10wire.Disposition) {
 	s := d.session
 	switch p.State {
-	case wire.KindAccepted, wire.KindRejected, wire.KindReleased, wire.KindModified:
-	case 0, wire.KindReceived:
+	case amqp10wire.KindAccepted, amqp10wire.KindRejected, amqp10wire.KindReleased, amqp10wire.KindModified:
+	case 0, amqp10wire.KindReceived:
 		if !p.Settled {
 			return
 		}
-	case wire.KindTransactional:
+	case amqp10wire.KindTransactional:
 		s.inbox.fail(errTransactions)
 		return
 	default:
-		s.inbox.fail(wire.Errorf(wire.InvalidField, "%v is no outcome", p.State))
+		s.inbox.fail(amqp10wire.Errorf(amqp10wire.InvalidField, "%v is no outcome", p.State))
 		return
 	}
 	if span := p.Last - p.First; int64(span) < int64(len(d.unsettled)) {
@@ -192,7 +192,7 @@ func (d *delivering) settle(p *wire.Disposition) {
 			d.settleOne(id, &p.Outcome)
 		}
 	} else {
-		s.inbox.fail(wire.Errorf(wire.InvalidField, "a disposition ends at %d, before it begins at %d", p.Last, p.First))
+		s.inbox.fail(amqp10wire.Errorf(amqp10wire.InvalidField, "a disposition ends at %d, before it begins at %d", p.Last, p.First))
 	}
 	if !p.Settled && s.ctx.Err() == nil {
 		p.Receiver, p.Settled = false, true
@@ -200,15 +200,15 @@ func (d *delivering) settle(p *wire.Disposition) {
 	}
 }
 
-func (d *delivering) settleOne(id uint32, o *wire.Outcome) {
+func (d *delivering) settleOne(id uint32, o *amqp10wire.Outcome) {
 	r, open := d.unsettled[id]
 	if !open {
 		return
 	}
 	outcome := door.Released
-	if o.State == wire.KindAccepted {
+	if o.State == amqp10wire.KindAccepted {
 		outcome = door.Acked
-	} else if o.State == wire.KindRejected || o.Undeliverable {
+	} else if o.State == amqp10wire.KindRejected || o.Undeliverable {
 		outcome = door.Rejected
 	} else if o.Failed {
 		outcome = door.Abandoned
@@ -224,7 +224,7 @@ func (d *delivering) settleOne(id uint32, o *wire.Outcome) {
 }
 
 // annotate tells a quorum queue what it is to keep of an outcome. released: the return is no failed attempt.
-func (d *delivering) annotate(r receipt, annotations wire.Map, released bool) error {
+func (d *delivering) annotate(r receipt, annotations amqp10wire.Map, released bool) error {
 	headers, links := door.Table{}, d.session.channel.Links()
 	convert.AddAnnotations(headers, annotations)
 	if released {

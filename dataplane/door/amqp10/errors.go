@@ -4,39 +4,39 @@ import (
 	"errors"
 
 	"warren/dataplane/door"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
-var conditions = map[uint16]wire.Symbol{
-	door.AccessRefused: wire.UnauthorizedAccess, door.NotFound: wire.NotFound, door.ResourceLocked: wire.ResourceLocked,
-	door.PreconditionFailed: wire.PreconditionFailed, door.NotAllowed: wire.NotAllowed,
-	door.NotImplemented: wire.NotImplemented, door.ResourceError: wire.ResourceLimitExceeded,
-	door.SyntaxError: wire.InvalidField, door.CommandInvalid: wire.InvalidField,
+var conditions = map[uint16]amqp10wire.Symbol{
+	door.AccessRefused: amqp10wire.UnauthorizedAccess, door.NotFound: amqp10wire.NotFound, door.ResourceLocked: amqp10wire.ResourceLocked,
+	door.PreconditionFailed: amqp10wire.PreconditionFailed, door.NotAllowed: amqp10wire.NotAllowed,
+	door.NotImplemented: amqp10wire.NotImplemented, door.ResourceError: amqp10wire.ResourceLimitExceeded,
+	door.SyntaxError: amqp10wire.InvalidField, door.CommandInvalid: amqp10wire.InvalidField,
 }
 
 // errorOf is what a client is told of an error.
-func errorOf(err error) *wire.Error {
-	if own, ok := errors.AsType[*wire.Error](err); ok {
+func errorOf(err error) *amqp10wire.Error {
+	if own, ok := errors.AsType[*amqp10wire.Error](err); ok {
 		return own
 	}
 	e, _ := door.AsError(err)
 	condition, known := conditions[e.Code]
 	switch {
 	case e.Code == door.ConnectionForced:
-		return wire.Errorf(wire.ConnectionForced, "Connection forced: %s", e.Text)
+		return amqp10wire.Errorf(amqp10wire.ConnectionForced, "Connection forced: %s", e.Text)
 	case e.Kind == door.LimitReached || e.Kind == door.Overloaded:
-		condition = wire.ResourceLimitExceeded
+		condition = amqp10wire.ResourceLimitExceeded
 	case e.Kind == door.QueueDown: // as in RabbitMQ, whose clients take not-found as final
-		return wire.Errorf(wire.InternalError, "%s", e.Text)
+		return amqp10wire.Errorf(amqp10wire.InternalError, "%s", e.Text)
 	case !known:
-		return wire.Errorf(wire.InternalError, "%v; the node's log has the cause", e)
+		return amqp10wire.Errorf(amqp10wire.InternalError, "%v; the node's log has the cause", e)
 	}
-	return wire.Errorf(condition, "%v", e)
+	return amqp10wire.Errorf(condition, "%v", e)
 }
 
 // isRefusal tells the errors that a client can be told from those of its socket.
 func isRefusal(err error) bool {
-	_, own := errors.AsType[*wire.Error](err)
+	_, own := errors.AsType[*amqp10wire.Error](err)
 	_, common := errors.AsType[*door.Error](err)
 	return own || common
 }
@@ -54,7 +54,7 @@ func hasKind(err error, kind door.ErrorKind) bool {
 // endsConnection reports whether the node is at fault, so that the client should try another one.
 func endsConnection(err error) bool {
 	told := errorOf(err).Condition
-	return told == wire.ConnectionForced || told == wire.InternalError && !hasKind(err, door.QueueDown)
+	return told == amqp10wire.ConnectionForced || told == amqp10wire.InternalError && !hasKind(err, door.QueueDown)
 }
 
 // endsSession reports whether an error of one link reaches beyond it. A refused right does, as in RabbitMQ.
@@ -63,8 +63,8 @@ func endsSession(err error) bool {
 	return ok && e.Code == door.AccessRefused && e.Kind != door.ReservedName || endsConnection(err)
 }
 
-func unsupported(what, remedy string) *wire.Error {
-	return wire.Errorf(wire.NotImplemented, "%s not supported: %s", what, remedy)
+func unsupported(what, remedy string) *amqp10wire.Error {
+	return amqp10wire.Errorf(amqp10wire.NotImplemented, "%s not supported: %s", what, remedy)
 }
 
 var (

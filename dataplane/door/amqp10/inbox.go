@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/outgoing"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // maxInbox is how many bytes of frames may wait for a session before the reader does.
@@ -48,7 +48,7 @@ type news struct {
 func (in *inbox) push(f frame) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if _, ends := f.Performative.(*wire.End); ends {
+	if _, ends := f.Performative.(*amqp10wire.End); ends {
 		in.last = true
 	}
 	if !in.closed {

@@ -7,16 +7,16 @@ import (
 	"slices"
 
 	"warren/dataplane/door"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // link is a publisher or a consumer. Its methods are called on its session's goroutine.
 type link interface {
 	state() *linkState
 	// attach completes the broker's answer to the client's attach.
-	attach(request, answer *wire.Attach) error
+	attach(request, answer *amqp10wire.Attach) error
 	transfer(*frame)
-	flow(*wire.Flow)
+	flow(*amqp10wire.Flow)
 	// end is called once, also after a failed attach.
 	end()
 }
@@ -28,9 +28,9 @@ type linkState struct {
 	handle  uint32
 	// count and credit are the standard's delivery-count and link-credit.
 	count, credit uint32
-	available     wire.Optional[uint32] // messages that a consumer's queue had ready when it was last asked
-	queue         string                // "" if its address names none
-	temporary     bool                  // the queue ends with the link
+	available     amqp10wire.Optional[uint32] // messages that a consumer's queue had ready when it was last asked
+	queue         string                      // "" if its address names none
+	temporary     bool                        // the queue ends with the link
 	management    bool
 	// ended is set when either side has detached.
 	ended bool
@@ -42,8 +42,8 @@ func (l *linkState) state() *linkState { return l }
 func (l *linkState) shortName() string { return fmt.Sprintf("%.200s", l.name) }
 
 func (l *linkState) sendFlow(drain bool) {
-	l.session.sendFlow(&wire.Flow{
-		Handle: wire.Some(l.handle), DeliveryCount: wire.Some(l.count), LinkCredit: wire.Some(l.credit),
+	l.session.sendFlow(&amqp10wire.Flow{
+		Handle: amqp10wire.Some(l.handle), DeliveryCount: amqp10wire.Some(l.count), LinkCredit: amqp10wire.Some(l.credit),
 		Available: l.available, Drain: drain,
 	})
 }
@@ -89,7 +89,7 @@ func (h *handles) remove(handle uint32) {
 func (s *session) link(handle uint32) link {
 	l := s.links[handle]
 	if l == nil && !s.detached.has(handle) {
-		s.inbox.fail(wire.Errorf(wire.UnattachedHandle, "no link has the handle %d", handle))
+		s.inbox.fail(amqp10wire.Errorf(amqp10wire.UnattachedHandle, "no link has the handle %d", handle))
 	}
 	return l
 }
@@ -97,9 +97,9 @@ func (s *session) link(handle uint32) link {
 // maxLinkName bounds what a session remembers of a link.
 const maxLinkName = 2048
 
-func (s *session) attach(a *wire.Attach) {
+func (s *session) attach(a *amqp10wire.Attach) {
 	if a.Handle > maxHandle || s.links[a.Handle] != nil || s.detached.has(a.Handle) {
-		s.inbox.fail(wire.Errorf(wire.HandleInUse, "the handle %d is in use, or above %d", a.Handle, maxHandle))
+		s.inbox.fail(amqp10wire.Errorf(amqp10wire.HandleInUse, "the handle %d is in use, or above %d", a.Handle, maxHandle))
 		return
 	}
 	state := linkState{session: s, handle: a.Handle}
@@ -109,7 +109,7 @@ func (s *session) attach(a *wire.Attach) {
 		l = &consumer{linkState: state}
 	}
 	s.links[a.Handle] = l
-	answer := &wire.Attach{
+	answer := &amqp10wire.Attach{
 		Name: a.Name, Handle: a.Handle, Receiver: !a.Receiver, SendMode: a.SendMode, Source: a.Source, Target: a.Target,
 	}
 	err := checkAttach(a)
@@ -132,18 +132,18 @@ func (s *session) attach(a *wire.Attach) {
 	s.refuse(l, err)
 }
 
-func checkAttach(a *wire.Attach) error {
+func checkAttach(a *amqp10wire.Attach) error {
 	switch {
-	case a.Target != nil && a.Target.Kind == wire.KindCoordinator:
+	case a.Target != nil && a.Target.Kind == amqp10wire.KindCoordinator:
 		return errTransactions
 	case a.Recovers:
 		return errRecovery
-	case a.SettleSecond && a.SendMode != wire.SendSettled:
+	case a.SettleSecond && a.SendMode != amqp10wire.SendSettled:
 		return errSettleSecond
 	case len(a.Name) > maxLinkName:
-		return wire.Errorf(wire.InvalidField, "the name of a link has at most %d bytes", maxLinkName)
+		return amqp10wire.Errorf(amqp10wire.InvalidField, "the name of a link has at most %d bytes", maxLinkName)
 	case !a.Receiver && a.Target == nil:
-		return wire.Errorf(wire.InvalidField, "a sender needs a target")
+		return amqp10wire.Errorf(amqp10wire.InvalidField, "a sender needs a target")
 	}
 	return nil
 }
@@ -155,11 +155,11 @@ func (s *session) refuse(l link, err error) {
 		s.inbox.fail(err)
 	case !l.state().ended:
 		s.client.Log.Warn("link detached by the server", "link", l.state().shortName(), "error", err)
-		s.detach(l, &wire.Detach{Handle: l.state().handle, Closed: true, Error: told})
+		s.detach(l, &amqp10wire.Detach{Handle: l.state().handle, Closed: true, Error: told})
 	}
 }
 
-func (s *session) detach(l link, d *wire.Detach) {
+func (s *session) detach(l link, d *amqp10wire.Detach) {
 	s.endLink(l)
 	delete(s.links, d.Handle)
 	s.detached.add(d.Handle)

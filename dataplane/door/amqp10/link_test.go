@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 func liveHeap() int64 {
@@ -23,7 +23,7 @@ func TestRefusedLinksTakeNoMemory(t *testing.T) {
 		before := liveHeap()
 		for a.Handle = range 4096 {
 			c.Say(a)
-			bt.Hear[*wire.Detach](c)
+			bt.Hear[*amqp10wire.Detach](c)
 		}
 		bt.Settle()
 		if liveHeap()-before > 1<<20 {
@@ -35,14 +35,14 @@ func TestRefusedLinksTakeNoMemory(t *testing.T) {
 func TestHandleIsInUseUntilTheClientDetaches(t *testing.T) {
 	withBroker(t, func(t *testing.T, b rig) {
 		b.Publish("", "q", "a")
-		b.gets(b.session(from("/queues/none"), bt.Credit(0, 1), &wire.Detach{}, from("/queues/q"), bt.Credit(0, 1)), "a")
-		for want, frames := range map[string][]wire.Performative{
+		b.gets(b.session(from("/queues/none"), bt.Credit(0, 1), &amqp10wire.Detach{}, from("/queues/q"), bt.Credit(0, 1)), "a")
+		for want, frames := range map[string][]amqp10wire.Performative{
 			"handle-in-use":  {from("/queues/none"), from("/queues/q")},
-			"the handle 0":   {to("/queues/q"), &wire.Detach{}, bt.Credit(0, 1)},
-			"handle 1000000": {&wire.Detach{Handle: 1e6}},
-			"or above 4095":  {&wire.Attach{Handle: 4096}},
+			"the handle 0":   {to("/queues/q"), &amqp10wire.Detach{}, bt.Credit(0, 1)},
+			"handle 1000000": {&amqp10wire.Detach{Handle: 1e6}},
+			"or above 4095":  {&amqp10wire.Attach{Handle: 4096}},
 		} {
-			bt.Says(t, bt.Hear[*wire.End](b.session(frames...)).Error, want)
+			bt.Says(t, bt.Hear[*amqp10wire.End](b.session(frames...)).Error, want)
 		}
 	})
 }

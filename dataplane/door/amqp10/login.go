@@ -10,7 +10,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp10/convert"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/base/bounds"
 )
 
@@ -25,12 +25,12 @@ func (c *conn) logIn() error {
 	header, err := c.in.header()
 	switch {
 	case err != nil:
-	case header == wire.HeaderSASL:
+	case header == amqp10wire.HeaderSASL:
 		if err = c.negotiate(); err == nil {
 			header, err = c.in.header()
 		}
 	case c.cfg.Anonymous.Username == "":
-		c.out.sendHeader(wire.HeaderSASL)
+		c.out.sendHeader(amqp10wire.HeaderSASL)
 		err = errors.New("the client does not use SASL: give it a user and a password")
 	default:
 		err = c.client.LogIn(c.cfg.Anonymous)
@@ -38,11 +38,11 @@ func (c *conn) logIn() error {
 	if err != nil {
 		return err
 	}
-	c.out.sendHeader(wire.HeaderAMQP)
-	if header != wire.HeaderAMQP {
+	c.out.sendHeader(amqp10wire.HeaderAMQP)
+	if header != amqp10wire.HeaderAMQP {
 		return fmt.Errorf("not AMQP 1.0: the client went on with %q", header)
 	}
-	open, err := expect[*wire.Open](c)
+	open, err := expect[*amqp10wire.Open](c)
 	if err == nil {
 		err = c.open(open)
 	}
@@ -52,19 +52,19 @@ func (c *conn) logIn() error {
 	return err
 }
 
-func expect[P wire.Performative](c *conn) (P, error) {
+func expect[P amqp10wire.Performative](c *conn) (P, error) {
 	f, err := c.in.next()
 	p, ok := f.Performative.(P)
 	if err == nil && !ok {
-		err = wire.Errorf(wire.IllegalState, "%s is out of place during the login", wire.Name(f.Performative))
+		err = amqp10wire.Errorf(amqp10wire.IllegalState, "%s is out of place during the login", amqp10wire.Name(f.Performative))
 	}
 	return p, err
 }
 
-func (c *conn) mechanisms() (offered []wire.Symbol) {
+func (c *conn) mechanisms() (offered []amqp10wire.Symbol) {
 	for _, m := range c.cfg.Mechanisms {
 		if m == "PLAIN" || m == door.MechanismExternal && c.client.Info.TLS != nil {
-			offered = append(offered, wire.Symbol(m))
+			offered = append(offered, amqp10wire.Symbol(m))
 		}
 	}
 	if c.cfg.Anonymous.Username != "" {
@@ -75,9 +75,9 @@ func (c *conn) mechanisms() (offered []wire.Symbol) {
 
 // negotiate is the exchange of SASL.
 func (c *conn) negotiate() error {
-	c.out.sendHeader(wire.HeaderSASL)
-	c.out.send(wire.KindSASLMechanisms.With(wire.ArrayOf(c.mechanisms()...)))
-	init, err := expect[*wire.SASLInit](c)
+	c.out.sendHeader(amqp10wire.HeaderSASL)
+	c.out.send(amqp10wire.KindSASLMechanisms.With(amqp10wire.ArrayOf(c.mechanisms()...)))
+	init, err := expect[*amqp10wire.SASLInit](c)
 	if err != nil {
 		return fmt.Errorf("the client has chosen none of the mechanisms %v: %w", c.mechanisms(), err)
 	}
@@ -85,20 +85,20 @@ func (c *conn) negotiate() error {
 	if err == nil {
 		err = c.client.LogIn(cred)
 	}
-	outcome := wire.SASLOK
+	outcome := amqp10wire.SASLOK
 	if err != nil {
 		c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism,
 			"error", err)
-		outcome = wire.SASLRefused
+		outcome = amqp10wire.SASLRefused
 		if endsConnection(err) {
-			outcome = wire.SASLTransient
+			outcome = amqp10wire.SASLTransient
 		}
 	}
-	c.out.send(wire.KindSASLOutcome.With(outcome))
+	c.out.send(amqp10wire.KindSASLOutcome.With(outcome))
 	return err
 }
 
-func (c *conn) credentials(init *wire.SASLInit) (cred door.Credentials, err error) {
+func (c *conn) credentials(init *amqp10wire.SASLInit) (cred door.Credentials, err error) {
 	if !slices.Contains(c.mechanisms(), init.Mechanism) {
 		return cred, door.Errorf(door.AccessRefused, "the mechanism %.40q is not offered", init.Mechanism)
 	}
@@ -111,8 +111,8 @@ func (c *conn) credentials(init *wire.SASLInit) (cred door.Credentials, err erro
 		return cred, err
 	}
 	if len(init.Response) == 0 {
-		c.out.send(wire.KindSASLChallenge.With([]byte{}))
-		if init, err = expect[*wire.SASLInit](c); err != nil {
+		c.out.send(amqp10wire.KindSASLChallenge.With([]byte{}))
+		if init, err = expect[*amqp10wire.SASLInit](c); err != nil {
 			return cred, err
 		}
 	}
@@ -120,17 +120,17 @@ func (c *conn) credentials(init *wire.SASLInit) (cred door.Credentials, err erro
 	return cred, err
 }
 
-func (c *conn) open(o *wire.Open) error {
+func (c *conn) open(o *amqp10wire.Open) error {
 	idle := time.Duration(o.IdleTimeout) * time.Millisecond
 	switch {
-	case o.MaxFrameSize < wire.MinFrameSize:
-		return wire.Errorf(wire.InvalidField, "max-frame-size must be at least %d", wire.MinFrameSize)
+	case o.MaxFrameSize < amqp10wire.MinFrameSize:
+		return amqp10wire.Errorf(amqp10wire.InvalidField, "max-frame-size must be at least %d", amqp10wire.MinFrameSize)
 	case idle > 0 && idle < shortestIdleTimeout:
-		return wire.Errorf(wire.NotAllowed, "idle-time-out must be at least %v", shortestIdleTimeout)
+		return amqp10wire.Errorf(amqp10wire.NotAllowed, "idle-time-out must be at least %v", shortestIdleTimeout)
 	}
 	properties, err := argumentsOf(o.Properties)
 	if err != nil {
-		return wire.Errorf(wire.InvalidField, "the properties of the connection: %v", err)
+		return amqp10wire.Errorf(amqp10wire.InvalidField, "the properties of the connection: %v", err)
 	}
 	delete(properties, door.Resends) // it changes what refusals mean, and only the node's own client obeys that
 	about := &c.client.Info
@@ -145,7 +145,7 @@ func (c *conn) open(o *wire.Open) error {
 	if refusal := c.client.Open(vhost, nil); refusal != nil {
 		return refusal
 	}
-	c.maxPayload = int(about.FrameMax) - wire.MaxTransferHead
+	c.maxPayload = int(about.FrameMax) - amqp10wire.MaxTransferHead
 	c.in.maxFrame, c.in.timeout = c.cfg.FrameMax, door.MissedHeartbeats*c.cfg.Heartbeat
 	c.out.keepAlive(idle / 2)
 	c.client.Established()
@@ -162,10 +162,10 @@ func (c *conn) sendOpen() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.opened = true
-	c.out.send(&wire.Open{
+	c.out.send(&amqp10wire.Open{
 		ContainerID: c.cfg.Node, MaxFrameSize: c.cfg.FrameMax, ChannelMax: c.client.Info.ChannelMax - 1,
 		IdleTimeout:         1000 * uint32(c.client.Info.HeartbeatSeconds),
-		OfferedCapabilities: wire.ArrayOf[wire.Symbol]("LINK_PAIR_V1_0", "ANONYMOUS-RELAY"),
-		Properties:          convert.Map[wire.Symbol](properties),
+		OfferedCapabilities: amqp10wire.ArrayOf[amqp10wire.Symbol]("LINK_PAIR_V1_0", "ANONYMOUS-RELAY"),
+		Properties:          convert.Map[amqp10wire.Symbol](properties),
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // managementAddress is that of a pair of links with one name, on which RabbitMQ's clients make requests in the manner
@@ -34,11 +34,11 @@ type response struct {
 var noContent = response{status: "204"}
 
 func badRequest(format string, args ...any) error {
-	return wire.Errorf(wire.InvalidField, format, args...)
+	return amqp10wire.Errorf(amqp10wire.InvalidField, format, args...)
 }
 
 // serve answers a request on the link that is paired with the named one.
-func (m management) serve(pair string, request *wire.Message) error {
+func (m management) serve(pair string, request *amqp10wire.Message) error {
 	var to *consumer
 	for _, l := range m.links {
 		if l, ok := l.(*consumer); ok && l.management && l.name == pair {
@@ -46,21 +46,21 @@ func (m management) serve(pair string, request *wire.Message) error {
 		}
 	}
 	if to == nil || int64(to.pending.Len())+to.unwritten.Load() >= maxUnreadAnswers {
-		return wire.Errorf(wire.PreconditionFailed,
+		return amqp10wire.Errorf(amqp10wire.PreconditionFailed,
 			"nobody reads the answers: attach a receiver with the same name to %s, and give it credit", managementAddress)
 	}
 	m.flush()
-	method := request.Properties.Text(wire.Subject)
-	r, err := m.carryOut(method, request.Properties.Text(wire.To), request.Encoded(wire.KindValue))
+	method := request.Properties.Text(amqp10wire.Subject)
+	r, err := m.carryOut(method, request.Properties.Text(amqp10wire.To), request.Encoded(amqp10wire.KindValue))
 	if err != nil {
 		if r, err = refusal(method, err); err != nil {
 			return err
 		}
 	}
-	properties := wire.Properties{wire.Subject: r.status, wire.CorrelationID: request.Properties[wire.MessageID]}
-	b := wire.Append(nil, wire.KindProperties.With(properties[:]...))
-	b = wire.Append(b, wire.KindApplicationProperties.Of(wire.Map{{Key: "http:response", Value: "1.1"}}))
-	answer := message.Message{Body: wire.Append(b, wire.KindValue.Of(withLongBools(r.body)))}
+	properties := amqp10wire.Properties{amqp10wire.Subject: r.status, amqp10wire.CorrelationID: request.Properties[amqp10wire.MessageID]}
+	b := amqp10wire.Append(nil, amqp10wire.KindProperties.With(properties[:]...))
+	b = amqp10wire.Append(b, amqp10wire.KindApplicationProperties.Of(amqp10wire.Map{{Key: "http:response", Value: "1.1"}}))
+	answer := message.Message{Body: amqp10wire.Append(b, amqp10wire.KindValue.Of(withLongBools(r.body)))}
 	m.delivering.hold(&answer)
 	to.pending.Push(delivery{receipt: receipt{link: to}, message: answer})
 	m.delivering.activate(to)
@@ -71,8 +71,8 @@ func (m management) serve(pair string, request *wire.Message) error {
 func withLongBools(v any) any {
 	switch v := v.(type) {
 	case bool:
-		return wire.LongBool(v)
-	case wire.Map:
+		return amqp10wire.LongBool(v)
+	case amqp10wire.Map:
 		for i := range v {
 			v[i].Value = withLongBools(v[i].Value)
 		}
@@ -97,9 +97,9 @@ func refusal(method string, err error) (response, error) {
 		r.status = "403"
 	case endsSession(err):
 		return r, err
-	case told.Condition == wire.NotFound && method != "POST":
+	case told.Condition == amqp10wire.NotFound && method != "POST":
 		r.status = "404"
-	case told.Condition == wire.PreconditionFailed && method == "PUT":
+	case told.Condition == amqp10wire.PreconditionFailed && method == "PUT":
 		r.status = "409"
 	}
 	return r, nil
@@ -153,29 +153,29 @@ func bodyOf(section []byte) (any, error) {
 	if len(section) > maxRequest {
 		return nil, badRequest("a request has at most %d bytes", maxRequest)
 	}
-	v, _, err := wire.Decode(section)
+	v, _, err := amqp10wire.Decode(section)
 	if err != nil {
 		return nil, badRequest("cannot read the request: %v", err)
 	}
-	return v.(wire.Described).Value, nil
+	return v.(amqp10wire.Described).Value, nil
 }
 
 // readFields stores the entries of a request's map in the *bool, *string or *door.Table of their names.
 func readFields(body any, fields map[string]any) (err error) {
-	entries, ok := body.(wire.Map)
+	entries, ok := body.(amqp10wire.Map)
 	if !ok {
 		return badRequest("the body of the request must be a map")
 	}
 	for _, e := range entries {
-		name, _ := wire.Text(e.Key)
+		name, _ := amqp10wire.Text(e.Key)
 		switch to := fields[name].(type) {
 		case *bool:
 			*to, ok = e.Value.(bool)
 		case *string:
-			*to, ok = wire.Text(e.Value)
+			*to, ok = amqp10wire.Text(e.Value)
 			err = checkNames(*to)
 		case *door.Table:
-			args, isMap := e.Value.(wire.Map)
+			args, isMap := e.Value.(amqp10wire.Map)
 			ok = isMap || e.Value == nil
 			*to, err = argumentsOf(args)
 		default:
@@ -189,7 +189,7 @@ func readFields(body any, fields map[string]any) (err error) {
 }
 
 func counted(messages uint32, err error) (response, error) {
-	return response{"200", wire.Map{{Key: "message_count", Value: uint64(messages)}}}, err
+	return response{"200", amqp10wire.Map{{Key: "message_count", Value: uint64(messages)}}}, err
 }
 
 func (m management) describeQueue(status, name string) (response, error) {
@@ -197,7 +197,7 @@ func (m management) describeQueue(status, name string) (response, error) {
 	return response{status, convert.Map[string](door.Table{
 		"name": name, "vhost": m.client.Info.VHost, "type": q.Type, "arguments": convert.Map[string](q.Arguments),
 		"durable": q.Durable, "auto_delete": q.AutoDelete, "exclusive": q.Exclusive,
-		"leader": q.Master, "replicas": wire.ArrayOf(q.Members...),
+		"leader": q.Master, "replicas": amqp10wire.ArrayOf(q.Members...),
 		"message_count": q.Messages, "consumer_count": uint32(q.Consumers),
 	})}, err
 }
@@ -240,7 +240,7 @@ func (m management) renewToken(body any) error {
 	}
 	err := m.client.Session.UpdateSecret(m.ctx, string(token), "management link")
 	if err != nil {
-		m.conn.fail(wire.Errorf(wire.UnauthorizedAccess, "%v", err))
+		m.conn.fail(amqp10wire.Errorf(amqp10wire.UnauthorizedAccess, "%v", err))
 	}
 	return err
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 func TestRequestsAsRabbitMQsClientsMakeThem(t *testing.T) {
@@ -15,10 +15,10 @@ func TestRequestsAsRabbitMQsClientsMakeThem(t *testing.T) {
 		c := b.session(requests, from("/management"), bt.Credit(0, 10))
 		ask := func(method, status string) {
 			t.Helper()
-			p := wire.Properties{wire.To: "/queues/q", wire.Subject: method}
-			c.Transfer(wire.Transfer{Handle: 1, DeliveryID: wire.Some[uint32](0), Settled: true},
-				wire.KindValue.Of(nil), wire.KindProperties.With(p[:]...)) // the order of the Python client
-			bt.Says(t, b.next(c).Properties[wire.Subject], status)
+			p := amqp10wire.Properties{amqp10wire.To: "/queues/q", amqp10wire.Subject: method}
+			c.Transfer(amqp10wire.Transfer{Handle: 1, DeliveryID: amqp10wire.Some[uint32](0), Settled: true},
+				amqp10wire.KindValue.Of(nil), amqp10wire.KindProperties.With(p[:]...)) // the order of the Python client
+			bt.Says(t, b.next(c).Properties[amqp10wire.Subject], status)
 		}
 		ask("GET", "200")
 		if !bytes.Contains(c.Payload, []byte("durable\x56\x01")) {

@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/door/incoming"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // A sender's credit is what fits into creditBytes by the size of its last message, since the node has to keep that much
@@ -42,7 +42,7 @@ type unconfirmed struct {
 }
 
 // answer settles publishes, with one frame for each run of one link.
-func (p *publishing) answer(sequences []uint64, o wire.Outcome) {
+func (p *publishing) answer(sequences []uint64, o amqp10wire.Outcome) {
 	var run unconfirmed
 	var length uint32
 	for _, seq := range sequences {
@@ -69,7 +69,7 @@ func (p *publishing) reject(sequences []uint64) {
 				"reason", "a queue is full or down, or too few of its mirrors are in sync")
 		}
 	}
-	p.answer(sequences, wire.Outcome{State: wire.KindRejected})
+	p.answer(sequences, amqp10wire.Outcome{State: amqp10wire.KindRejected})
 }
 
 // resume has the blocked links go on as far as they can.
@@ -107,7 +107,7 @@ type publisher struct {
 	waiting   atomic.Bool // for a queue or for the end of an alarm
 }
 
-func (l *publisher) attach(a, answer *wire.Attach) (err error) {
+func (l *publisher) attach(a, answer *amqp10wire.Attach) (err error) {
 	s, target := l.session, a.Target
 	l.count, l.window = a.InitialDeliveryCount, firstCredit
 	answer.MaxMessageSize = uint64(s.client.Limits().MaxMessageSize)
@@ -140,7 +140,7 @@ func (l *publisher) attach(a, answer *wire.Attach) (err error) {
 // end leaves the backlog to be published: a sender that settles in advance may detach right after its last message.
 func (l *publisher) end() {}
 
-func (l *publisher) flow(f *wire.Flow) {
+func (l *publisher) flow(f *amqp10wire.Flow) {
 	if used := f.DeliveryCount.Or(l.count) - l.count; used <= l.credit { // a sender may give up credit
 		l.count, l.credit = l.count+used, l.credit-used
 	}
@@ -158,7 +158,7 @@ func (l *publisher) grant() {
 }
 
 func (l *publisher) transfer(f *frame) {
-	s, t := l.session, f.Performative.(*wire.Transfer)
+	s, t := l.session, f.Performative.(*amqp10wire.Transfer)
 	if err := l.checkTransfer(t); err != nil {
 		s.refuse(l, err)
 		return
@@ -195,13 +195,13 @@ func (l *publisher) postpone(f *frame) {
 	f.body = nil
 }
 
-func (l *publisher) checkTransfer(t *wire.Transfer) error {
+func (l *publisher) checkTransfer(t *amqp10wire.Transfer) error {
 	switch {
 	case l.credit == 0:
-		return wire.Errorf(wire.TransferLimitExceeded, "the link has no credit")
+		return amqp10wire.Errorf(amqp10wire.TransferLimitExceeded, "the link has no credit")
 	case !t.DeliveryID.Set:
-		return wire.Errorf(wire.InvalidField, "the first transfer of a message needs a delivery-id")
-	case t.State == wire.KindTransactional:
+		return amqp10wire.Errorf(amqp10wire.InvalidField, "the first transfer of a message needs a delivery-id")
+	case t.State == amqp10wire.KindTransactional:
 		return errTransactions
 	case t.Resume:
 		return errRecovery
@@ -258,13 +258,13 @@ func (l *publisher) waitFor(wait func()) {
 
 // publish hands a message to the broker. A fault ends the link, except that an anonymous one only rejects the message.
 func (l *publisher) publish(f *frame) {
-	s, t := l.session, f.Performative.(*wire.Transfer)
+	s, t := l.session, f.Performative.(*amqp10wire.Transfer)
 	m, err := l.parse(f)
 	switch {
 	case err != nil:
 	case l.management:
 		if err = (management{s}).serve(l.name, m); err == nil && !t.Settled {
-			l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindAccepted})
+			l.answer(t.DeliveryID.Value, 1, amqp10wire.Outcome{State: amqp10wire.KindAccepted})
 		}
 	default:
 		err = l.route(t, m)
@@ -274,57 +274,57 @@ func (l *publisher) publish(f *frame) {
 	}
 	if told := errorOf(err); !t.Settled && !endsSession(err) {
 		if l.anonymous {
-			l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindRejected, Error: told})
+			l.answer(t.DeliveryID.Value, 1, amqp10wire.Outcome{State: amqp10wire.KindRejected, Error: told})
 			return
 		}
-		if told.Condition == wire.NotFound {
-			l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindReleased})
+		if told.Condition == amqp10wire.NotFound {
+			l.answer(t.DeliveryID.Value, 1, amqp10wire.Outcome{State: amqp10wire.KindReleased})
 		}
 	}
 	l.dropBacklog()
 	s.refuse(l, err)
 }
 
-func (l *publisher) parse(f *frame) (*wire.Message, error) {
+func (l *publisher) parse(f *frame) (*amqp10wire.Message, error) {
 	if f.payload == nil && f.size > 0 {
 		return nil, l.checkSize(f.size)
 	}
-	parse := wire.ParseMessage
+	parse := amqp10wire.ParseMessage
 	if l.management {
-		parse = wire.ParseRequest
+		parse = amqp10wire.ParseRequest
 	}
 	m, err := parse(f.payload)
 	if err != nil {
-		return nil, wire.Errorf(wire.DecodeError, "%v", err)
+		return nil, amqp10wire.Errorf(amqp10wire.DecodeError, "%v", err)
 	}
 	return m, nil
 }
 
 func (l *publisher) checkSize(size int64) error {
 	if err := l.session.client.CheckSize(uint64(size)); err != nil {
-		return wire.Errorf(wire.MessageSizeExceeded, "%v", err)
+		return amqp10wire.Errorf(amqp10wire.MessageSizeExceeded, "%v", err)
 	}
 	return nil
 }
 
 // addressed gives a message its exchange and its routing key.
-func (l *publisher) addressed(m *message.Message, p *wire.Properties) (err error) {
+func (l *publisher) addressed(m *message.Message, p *amqp10wire.Properties) (err error) {
 	to := l.to
 	if l.anonymous {
-		if to, err = parseAddress(p.Text(wire.To)); err != nil {
-			return wire.Errorf(wire.PreconditionFailed, "a link without a target needs the property 'to': %s",
+		if to, err = parseAddress(p.Text(amqp10wire.To)); err != nil {
+			return amqp10wire.Errorf(amqp10wire.PreconditionFailed, "a link without a target needs the property 'to': %s",
 				errorOf(err).Description)
 		}
 	}
 	m.Exchange, m.RoutingKey = to.exchange, to.key
 	if to.bySubject {
-		m.RoutingKey = p.Text(wire.Subject)
+		m.RoutingKey = p.Text(amqp10wire.Subject)
 		return checkNames(m.RoutingKey)
 	}
 	return nil
 }
 
-func (l *publisher) route(t *wire.Transfer, m *wire.Message) error {
+func (l *publisher) route(t *amqp10wire.Transfer, m *amqp10wire.Message) error {
 	s, p := l.session, &l.session.publishing
 	stored, claims, err := s.conn.cfg.Convert.Store(m)
 	if err = cmp.Or(err, l.checkSize(int64(len(stored.Body))), l.addressed(&stored, &m.Properties)); err != nil {
@@ -332,7 +332,7 @@ func (l *publisher) route(t *wire.Transfer, m *wire.Message) error {
 	}
 	accepted, err := s.channel.Accept(door.Publish{Mandatory: !t.Settled, Message: stored}, claims)
 	if hasCode(err, door.PreconditionFailed) { // size and time to live are right, so it is the user
-		return wire.Errorf(wire.UnauthorizedAccess, "%v", err)
+		return amqp10wire.Errorf(amqp10wire.UnauthorizedAccess, "%v", err)
 	} else if err != nil {
 		return err
 	}
@@ -356,16 +356,16 @@ func (l *publisher) route(t *wire.Transfer, m *wire.Message) error {
 	case !s.inbox.returned:
 		p.unconfirmed[seq] = unconfirmed{l, t.DeliveryID.Value}
 	case l.queue != "" && !strings.HasPrefix(l.queue, door.DirectReplyTo):
-		return wire.Errorf(wire.ResourceDeleted, "queue '%s' was deleted", l.queue)
+		return amqp10wire.Errorf(amqp10wire.ResourceDeleted, "queue '%s' was deleted", l.queue)
 	default:
-		l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindReleased})
+		l.answer(t.DeliveryID.Value, 1, amqp10wire.Outcome{State: amqp10wire.KindReleased})
 	}
 	return err
 }
 
 // answer settles a run of deliveries. l may be nil if that is empty.
-func (l *publisher) answer(first, length uint32, o wire.Outcome) {
+func (l *publisher) answer(first, length uint32, o amqp10wire.Outcome) {
 	if length > 0 && !l.ended {
-		l.session.send(&wire.Disposition{Receiver: true, First: first, Last: first + length - 1, Settled: true, Outcome: o})
+		l.session.send(&amqp10wire.Disposition{Receiver: true, First: first, Last: first + length - 1, Settled: true, Outcome: o})
 	}
 }

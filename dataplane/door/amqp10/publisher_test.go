@@ -6,16 +6,16 @@ import (
 	"testing"
 
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 func TestRejectionHasItsCauseOnlyInTheLog(t *testing.T) {
 	withBroker(t, func(t *testing.T, b rig) {
 		b.Declare("small", bt.Full(1))
 		c := b.session(to("/queues/small"))
-		for id, want := range []wire.Kind{wire.KindAccepted, wire.KindRejected, wire.KindRejected} {
+		for id, want := range []amqp10wire.Kind{amqp10wire.KindAccepted, amqp10wire.KindRejected, amqp10wire.KindRejected} {
 			c.Transfer(bt.Delivery(uint32(id)), bt.Data("a"))
-			if d := bt.Hear[*wire.Disposition](c); d.State != want || d.Error != nil {
+			if d := bt.Hear[*amqp10wire.Disposition](c); d.State != want || d.Error != nil {
 				t.Errorf("message %d: %+v", id, d)
 			}
 		}
@@ -29,25 +29,25 @@ func TestMessageIsAcceptedWhenItIsSafe(t *testing.T) {
 	withBroker(t, func(t *testing.T, b rig) {
 		b.Queues.Hold(b.ID("q"))
 		c := b.session(to("/queues/q"))
-		c.Transfer(bt.Delivery(7), wire.Header{Durable: true}.Section(), bt.Data("a"))
-		bt.HearNo[*wire.Disposition](c)
+		c.Transfer(bt.Delivery(7), amqp10wire.Header{Durable: true}.Section(), bt.Data("a"))
+		bt.HearNo[*amqp10wire.Disposition](c)
 		b.Queues.Release(b.ID("q"))
-		if d := bt.Hear[*wire.Disposition](c); d.State != wire.KindAccepted || d.First != 7 {
+		if d := bt.Hear[*amqp10wire.Disposition](c); d.State != amqp10wire.KindAccepted || d.First != 7 {
 			t.Errorf("got %+v", d)
 		}
-		c.Transfer(bt.Delivery(8), bt.Data("b"), wire.KindProperties.With())
-		bt.Says(t, bt.Hear[*wire.Detach](c).Error, "properties cannot follow data")
+		c.Transfer(bt.Delivery(8), bt.Data("b"), amqp10wire.KindProperties.With())
+		bt.Says(t, bt.Hear[*amqp10wire.Detach](c).Error, "properties cannot follow data")
 	})
 }
 
 func TestOnlyFiniteNumbersBecomeHeaders(t *testing.T) {
 	withBroker(t, func(t *testing.T, b rig) {
-		c, numbers := b.session(to("/queues/q")), wire.KindApplicationProperties.Of(wire.Map{
+		c, numbers := b.session(to("/queues/q")), amqp10wire.KindApplicationProperties.Of(amqp10wire.Map{
 			{Key: "nan", Value: math.NaN()}, {Key: "inf", Value: float32(math.Inf(-1))}, {Key: "half", Value: 0.5},
 		})
 		for id := range uint32(2) {
 			c.Transfer(bt.Delivery(id), numbers, bt.Data("a"))
-			bt.Hear[*wire.Disposition](c)
+			bt.Hear[*amqp10wire.Disposition](c)
 		}
 		if h := b.Get("q").Headers; len(h) != 1 || h["half"] != 0.5 {
 			t.Errorf("a consumer of AMQP 0-9-1 sees %v", h)

@@ -10,7 +10,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/door/incoming"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 
 // frame is what a client has sent. A transfer reaches its session only as a whole message.
 type frame struct {
-	wire.Performative
+	amqp10wire.Performative
 	channel uint16
 	// A message is in payload or in body, unless it was too large to keep.
 	payload []byte
@@ -76,7 +76,7 @@ func (r *reader) Read(b []byte) (int, error) {
 		return 0, door.ErrGone
 	case r.timeout > 0 && errors.Is(err, os.ErrDeadlineExceeded):
 		client.NoteSilence(r.timeout)
-		return 0, wire.Errorf(wire.ResourceLimitExceeded, "idle timeout: the client has sent nothing for %v", r.timeout)
+		return 0, amqp10wire.Errorf(amqp10wire.ResourceLimitExceeded, "idle timeout: the client has sent nothing for %v", r.timeout)
 	}
 	return n, err
 }
@@ -92,20 +92,20 @@ func (r *reader) take(n int) ([]byte, error) {
 }
 
 func (r *reader) header() (string, error) {
-	b, err := r.take(len(wire.HeaderAMQP))
+	b, err := r.take(len(amqp10wire.HeaderAMQP))
 	return string(b), err
 }
 
 // next passes over empty frames. The result has memory of its own.
 func (r *reader) next() (frame, error) {
 	for {
-		b, err := r.take(wire.FrameHeadSize)
+		b, err := r.take(amqp10wire.FrameHeadSize)
 		if err != nil {
 			return frame{}, err
 		}
-		head, err := wire.ParseFrameHead(b, r.maxFrame)
+		head, err := amqp10wire.ParseFrameHead(b, r.maxFrame)
 		if err != nil {
-			return frame{}, wire.Errorf(wire.FramingError, "%v", err)
+			return frame{}, amqp10wire.Errorf(amqp10wire.FramingError, "%v", err)
 		}
 		if b, err = r.take(head.Size); err != nil {
 			return frame{}, err
@@ -114,8 +114,8 @@ func (r *reader) next() (frame, error) {
 			continue
 		}
 		f := frame{channel: head.Channel, size: int64(head.Size)}
-		if f.Performative, f.payload, err = wire.ParseFrame(b[head.Extension:]); err != nil {
-			return frame{}, wire.Errorf(wire.DecodeError, "cannot read a frame: %v", err)
+		if f.Performative, f.payload, err = amqp10wire.ParseFrame(b[head.Extension:]); err != nil {
+			return frame{}, amqp10wire.Errorf(amqp10wire.DecodeError, "cannot read a frame: %v", err)
 		}
 		return f, nil
 	}
@@ -124,22 +124,22 @@ func (r *reader) next() (frame, error) {
 // route hands a frame to its session, which may be nil, and waits until the next one may be read.
 func (r *reader) route(s *session, f frame) error {
 	if s == nil || s.inbox.ended() {
-		return wire.Errorf(wire.IllegalState, "%s on channel %d, which has no session", wire.Name(f.Performative), f.channel)
+		return amqp10wire.Errorf(amqp10wire.IllegalState, "%s on channel %d, which has no session", amqp10wire.Name(f.Performative), f.channel)
 	}
 	switch p := f.Performative.(type) {
-	case *wire.Transfer:
+	case *amqp10wire.Transfer:
 		s.nextIncoming.Add(1)
 		if complete, err := r.join(&f, p); !complete {
 			return err
 		}
-	case *wire.Flow:
+	case *amqp10wire.Flow:
 		// The sender may have counted an unfinished message, which its link counts only when it is complete.
 		if p.Handle.Set && r.unfinished[linkID{f.channel, p.Handle.Value}] != nil {
 			p.DeliveryCount.Value--
 		}
-	case *wire.Detach:
+	case *amqp10wire.Detach:
 		r.abandon(linkID{f.channel, p.Handle})
-	case *wire.End:
+	case *amqp10wire.End:
 		for id := range r.unfinished {
 			if id.channel == f.channel {
 				r.abandon(id)
@@ -161,7 +161,7 @@ func (r *reader) route(s *session, f frame) error {
 }
 
 // join adds a transfer to its message, and puts that into f once it is complete.
-func (r *reader) join(f *frame, t *wire.Transfer) (complete bool, _ error) {
+func (r *reader) join(f *frame, t *amqp10wire.Transfer) (complete bool, _ error) {
 	id, client := linkID{f.channel, t.Handle}, r.conn.client
 	u := r.unfinished[id]
 	if u == nil && (!t.More || t.Aborted) {
@@ -171,13 +171,13 @@ func (r *reader) join(f *frame, t *wire.Transfer) (complete bool, _ error) {
 		u = &frame{Performative: t, channel: f.channel, body: client.Bodies.Begin(incoming.Unknown)}
 		r.unfinished[id], u.admitted = u, !client.Alarmed()
 	}
-	first := u.Performative.(*wire.Transfer)
+	first := u.Performative.(*amqp10wire.Transfer)
 	if t.DeliveryID.Set && t.DeliveryID != first.DeliveryID {
-		return false, wire.Errorf(wire.InvalidField, "delivery %d begins before the last one has ended", t.DeliveryID.Value)
+		return false, amqp10wire.Errorf(amqp10wire.InvalidField, "delivery %d begins before the last one has ended", t.DeliveryID.Value)
 	}
 	first.Settled, first.Aborted = first.Settled || t.Settled, t.Aborted
 	u.size += int64(len(f.payload))
-	fits := u.size <= client.Limits().MaxMessageSize+wire.MaxMetadata
+	fits := u.size <= client.Limits().MaxMessageSize+amqp10wire.MaxMetadata
 	if fits && u.body.Append(f.payload) != nil {
 		return false, door.ErrGone
 	}

@@ -5,7 +5,7 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // rig is a broker in memory with the queue q.
@@ -23,18 +23,18 @@ func withBroker(t *testing.T, test func(*testing.T, rig)) {
 }
 
 // session begins one, and sends frames in it.
-func (b rig) session(frames ...wire.Performative) *bt.Frames {
+func (b rig) session(frames ...amqp10wire.Performative) *bt.Frames {
 	c := bt.Speak(b.t, b.Connect())
-	c.Say(append([]wire.Performative{&wire.Open{MaxFrameSize: 1 << 16}, &wire.Begin{IncomingWindow: 1000}}, frames...)...)
-	bt.Hear[*wire.Begin](c)
+	c.Say(append([]amqp10wire.Performative{&amqp10wire.Open{MaxFrameSize: 1 << 16}, &amqp10wire.Begin{IncomingWindow: 1000}}, frames...)...)
+	bt.Hear[*amqp10wire.Begin](c)
 	return c
 }
 
 // next reads a message of one frame.
-func (b rig) next(c *bt.Frames) *wire.Message {
+func (b rig) next(c *bt.Frames) *amqp10wire.Message {
 	b.t.Helper()
-	bt.Hear[*wire.Transfer](c)
-	m, err := wire.ParseMessage(c.Payload)
+	bt.Hear[*amqp10wire.Transfer](c)
+	m, err := amqp10wire.ParseMessage(c.Payload)
 	bt.Check(b.t, err)
 	return m
 }
@@ -48,12 +48,12 @@ func (b rig) gets(c *bt.Frames, bodies string) {
 	}
 }
 
-func from(address string, capabilities ...wire.Symbol) *wire.Attach {
-	return &wire.Attach{
-		Receiver: true, Source: &wire.Terminus{Kind: wire.KindSource, Address: address, Capabilities: wire.ArrayOf(capabilities...)},
+func from(address string, capabilities ...amqp10wire.Symbol) *amqp10wire.Attach {
+	return &amqp10wire.Attach{
+		Receiver: true, Source: &amqp10wire.Terminus{Kind: amqp10wire.KindSource, Address: address, Capabilities: amqp10wire.ArrayOf(capabilities...)},
 	}
 }
 
-func to(address string) *wire.Attach {
-	return &wire.Attach{SendMode: wire.SendMixed, Target: &wire.Terminus{Kind: wire.KindTarget, Address: address}}
+func to(address string) *amqp10wire.Attach {
+	return &amqp10wire.Attach{SendMode: amqp10wire.SendMixed, Target: &amqp10wire.Terminus{Kind: amqp10wire.KindTarget, Address: address}}
 }

@@ -10,7 +10,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 const (
@@ -43,10 +43,10 @@ type session struct {
 	remoteWindow uint32 // frames that the client still takes
 	waits        sync.WaitGroup
 	// last is the client's end or close. Blocked links then get a moment to hand over their messages.
-	last wire.Performative
+	last amqp10wire.Performative
 }
 
-func newSession(c *conn, number uint16, b *wire.Begin) *session {
+func newSession(c *conn, number uint16, b *amqp10wire.Begin) *session {
 	s := &session{
 		conn: c, client: c.client, number: number, done: make(chan struct{}), links: map[uint32]link{},
 		inbox: inbox{wake: make(chan struct{}, 1), room: c.room, held: c.client.Held}, remoteWindow: b.IncomingWindow,
@@ -66,29 +66,29 @@ func (s *session) run(about door.ChannelInfo) {
 	if s.channel, err = s.client.OpenChannel(s.ctx, about, &s.inbox); hasCode(err, door.NotAllowed) {
 		s.conn.fail(err)
 	}
-	s.send(&wire.Begin{
-		RemoteChannel: wire.Some(s.number), IncomingWindow: window, OutgoingWindow: window, HandleMax: maxHandle,
+	s.send(&amqp10wire.Begin{
+		RemoteChannel: amqp10wire.Some(s.number), IncomingWindow: window, OutgoingWindow: window, HandleMax: maxHandle,
 	})
 	if err == nil {
 		err = s.serve()
 	}
 	s.close()
-	switch _, ended := s.last.(*wire.End); {
+	switch _, ended := s.last.(*amqp10wire.End); {
 	case s.client.Context.Err() != nil:
 	case err != nil && endsConnection(err):
 		s.conn.fail(err)
 	case err != nil:
 		s.client.Log.Warn("session ended by the server", "channel", about.Number, "error", err)
-		s.send(&wire.End{Error: errorOf(err)})
+		s.send(&amqp10wire.End{Error: errorOf(err)})
 	case ended:
-		s.send(&wire.End{})
+		s.send(&amqp10wire.End{})
 	}
 	s.conn.out.push(&s.out)
 }
 
 const recheckInterval = 500 * time.Millisecond
 
-var errStillBlocked = wire.Errorf(wire.ResourceLimitExceeded,
+var errStillBlocked = amqp10wire.Errorf(amqp10wire.ResourceLimitExceeded,
 	"the last messages were not published, because an alarm or a slow queue still blocks their link")
 
 func (s *session) serve() error {
@@ -135,60 +135,60 @@ func (s *session) flush() {
 // hear takes the broker's news.
 func (s *session) hear() {
 	n := s.inbox.takeNews()
-	s.publishing.answer(n.taken, wire.Outcome{State: wire.KindAccepted})
+	s.publishing.answer(n.taken, amqp10wire.Outcome{State: amqp10wire.KindAccepted})
 	s.publishing.reject(n.refused)
 	for i := range n.deliveries {
 		s.delivering.arrive(&n.deliveries[i])
 	}
 	for _, tag := range n.cancelled {
 		if l := s.delivering.byTag[tag]; l != nil {
-			s.refuse(l, wire.Errorf(wire.ResourceDeleted, "queue '%s' was deleted", l.queue))
+			s.refuse(l, amqp10wire.Errorf(amqp10wire.ResourceDeleted, "queue '%s' was deleted", l.queue))
 		}
 	}
 	for _, tag := range n.down {
 		if l := s.delivering.byTag[tag]; l != nil {
-			s.refuse(l, wire.Errorf(wire.IllegalState, "queue '%s' is down; attach again when its node is back", l.queue))
+			s.refuse(l, amqp10wire.Errorf(amqp10wire.IllegalState, "queue '%s' is down; attach again when its node is back", l.queue))
 		}
 	}
 }
 
 func (s *session) handle(f *frame) {
 	switch p := f.Performative.(type) {
-	case *wire.Transfer:
+	case *amqp10wire.Transfer:
 		if l := s.link(p.Handle); l != nil {
 			l.transfer(f)
 		}
-	case *wire.Disposition:
+	case *amqp10wire.Disposition:
 		if p.Receiver { // a sender's tells nothing, because the broker settles first
 			s.delivering.settle(p)
 		}
-	case *wire.Flow:
-		s.remoteWindow = wire.Remaining(p.IncomingWindow, s.nextOutgoing-p.NextIncomingID)
+	case *amqp10wire.Flow:
+		s.remoteWindow = amqp10wire.Remaining(p.IncomingWindow, s.nextOutgoing-p.NextIncomingID)
 		if p.Handle.Set {
 			if l := s.link(p.Handle.Value); l != nil {
 				l.flow(p)
 			}
 		} else if p.Echo {
-			s.sendFlow(&wire.Flow{})
+			s.sendFlow(&amqp10wire.Flow{})
 		}
-	case *wire.Attach:
+	case *amqp10wire.Attach:
 		s.attach(p)
-	case *wire.Detach:
+	case *amqp10wire.Detach:
 		if l := s.link(p.Handle); l != nil {
 			s.answerDetach(l, p)
 		}
 		s.detached.remove(p.Handle)
-	case *wire.End, *wire.Close:
+	case *amqp10wire.End, *amqp10wire.Close:
 		s.last = p
 		s.endLinks()
 	default:
-		s.inbox.fail(wire.Errorf(wire.IllegalState, "%s is out of place in a session", wire.Name(p)))
+		s.inbox.fail(amqp10wire.Errorf(amqp10wire.IllegalState, "%s is out of place in a session", amqp10wire.Name(p)))
 	}
 }
 
-func (s *session) send(p wire.Performative) { s.out.control(s.number, p) }
+func (s *session) send(p amqp10wire.Performative) { s.out.control(s.number, p) }
 
-func (s *session) sendFlow(f *wire.Flow) {
+func (s *session) sendFlow(f *amqp10wire.Flow) {
 	f.NextIncomingID, f.IncomingWindow = s.nextIncoming.Load(), window
 	f.NextOutgoingID, f.OutgoingWindow = s.nextOutgoing, window
 	s.send(f)

@@ -6,17 +6,17 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp10/convert"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/field"
 )
 
 // Capabilities of a source.
 const (
 	// volatileQueue makes a dynamic one direct reply-to.
-	volatileQueue wire.Symbol = "rabbitmq:volatile-queue"
+	volatileQueue amqp10wire.Symbol = "rabbitmq:volatile-queue"
 	// With these, JMS says that it subscribes, and does not browse.
-	topic          wire.Symbol = "topic"
-	temporaryTopic wire.Symbol = "temporary-topic"
+	topic          amqp10wire.Symbol = "topic"
+	temporaryTopic amqp10wire.Symbol = "temporary-topic"
 )
 
 // streamFilters are the arguments of a consumer that RabbitMQ's filters stand for.
@@ -27,10 +27,10 @@ var streamFilters = map[string]string{
 
 var errFilters = unsupported("Filters on queues are", "read a stream instead")
 
-var outcomes = wire.ArrayOf[wire.Symbol](
+var outcomes = amqp10wire.ArrayOf[amqp10wire.Symbol](
 	"amqp:accepted:list", "amqp:rejected:list", "amqp:released:list", "amqp:modified:list")
 
-func (l *consumer) attach(a, answer *wire.Attach) (err error) {
+func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 	if a.Source == nil {
 		if a.Source, err = l.recallSource(); err != nil {
 			return err
@@ -40,14 +40,14 @@ func (l *consumer) attach(a, answer *wire.Attach) (err error) {
 	s, d, source := l.session, &l.session.delivering, a.Source
 	l.convert, l.maxSize = s.conn.cfg.Convert, a.MaxMessageSize
 	l.management = source.Address == managementAddress && !source.Dynamic
-	l.settled = a.SendMode == wire.SendSettled || l.management
+	l.settled = a.SendMode == amqp10wire.SendSettled || l.management
 	if l.settled {
-		answer.SendMode = wire.SendSettled
+		answer.SendMode = amqp10wire.SendSettled
 	} else {
-		answer.SendMode = wire.SendUnsettled
+		answer.SendMode = amqp10wire.SendUnsettled
 	}
 	answer.SettleSecond, answer.MaxMessageSize = a.SettleSecond, a.MaxMessageSize
-	source.DefaultOutcome, source.Outcomes = wire.KindReleased.With(), outcomes
+	source.DefaultOutcome, source.Outcomes = amqp10wire.KindReleased.With(), outcomes
 	if l.management {
 		answer.Properties = a.Properties
 		return s.channel.AdmitLink()
@@ -79,7 +79,7 @@ func (l *consumer) attach(a, answer *wire.Attach) (err error) {
 }
 
 // findQueue finds or makes the queue of a source, and fits the request to its type.
-func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error {
+func (l *consumer) findQueue(source *amqp10wire.Terminus, request *door.Consume) error {
 	var q door.QueueDetails
 	from, err := parseAddress(source.Address)
 	l.convert.KeyAsSubject = err == nil && from.first
@@ -96,7 +96,7 @@ func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error
 	case from.isQueue():
 		q, err = l.provideQueue(from)
 	case !from.first || from.exchange == "":
-		err = wire.Errorf(wire.InvalidField, "bad address %.200q: a source is /queues/NAME", source.Address)
+		err = amqp10wire.Errorf(amqp10wire.InvalidField, "bad address %.200q: a source is /queues/NAME", source.Address)
 	case len(source.Filter) > 0:
 		return errFilters
 	default:
@@ -115,15 +115,15 @@ func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error
 	return err
 }
 
-func consumerArguments(a *wire.Attach) (door.Table, error) {
-	var args wire.Map
+func consumerArguments(a *amqp10wire.Attach) (door.Table, error) {
+	var args amqp10wire.Map
 	if priority := a.Properties.Get("rabbitmq:priority"); priority != nil {
-		args = append(args, wire.Entry{Key: "x-priority", Value: priority})
+		args = append(args, amqp10wire.Entry{Key: "x-priority", Value: priority})
 	}
 	for _, filter := range a.Source.Filter {
-		name, _ := wire.Text(filter.Key)
-		if d, described := filter.Value.(wire.Described); described {
-			if descriptor, named := wire.Text(d.Descriptor); named {
+		name, _ := amqp10wire.Text(filter.Key)
+		if d, described := filter.Value.(amqp10wire.Described); described {
+			if descriptor, named := amqp10wire.Text(d.Descriptor); named {
 				name = descriptor
 			}
 			filter.Value = d.Value
@@ -132,23 +132,23 @@ func consumerArguments(a *wire.Attach) (door.Table, error) {
 			return nil, unsupported(fmt.Sprintf("The filter %.80q, like all selectors and filter expressions, is", name),
 				"route with an exchange, or use rabbitmq:stream-filter")
 		}
-		args = append(args, wire.Entry{Key: streamFilters[name], Value: filter.Value})
+		args = append(args, amqp10wire.Entry{Key: streamFilters[name], Value: filter.Value})
 	}
 	return argumentsOf(args)
 }
 
 // argumentsOf refuses what AMQP 0-9-1 would refuse in a method.
-func argumentsOf(m wire.Map) (door.Table, error) {
+func argumentsOf(m amqp10wire.Map) (door.Table, error) {
 	t := convert.Table(m)
 	if len(t) < len(m) {
-		return nil, wire.Errorf(wire.InvalidField, "a key occurs twice, is no short text, or has a value of a rare type")
+		return nil, amqp10wire.Errorf(amqp10wire.InvalidField, "a key occurs twice, is no short text, or has a value of a rare type")
 	}
 	encoded, err := field.AppendTable(nil, t)
 	if err == nil {
 		err = field.CheckArguments(encoded)
 	}
 	if err != nil {
-		return nil, wire.Errorf(wire.InvalidField, "%v", err)
+		return nil, amqp10wire.Errorf(amqp10wire.InvalidField, "%v", err)
 	}
 	return t, nil
 }

@@ -7,7 +7,7 @@ import (
 	"net/url"
 
 	"warren/dataplane/door"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // A receiver whose address names an exchange gets a bound queue. That of a durable subscription is found again by the
@@ -18,8 +18,8 @@ const (
 	// argumentAddress is the address with which the queue of a durable subscription was made.
 	argumentAddress = "x-amqp10-address"
 
-	expiresNever    wire.Symbol = "never"
-	expiresWithLink wire.Symbol = "link-detach"
+	expiresNever    amqp10wire.Symbol = "never"
+	expiresWithLink amqp10wire.Symbol = "link-detach"
 )
 
 // subscriptionQueue shows operators the beginnings of both names. The hash tells apart what those do not.
@@ -30,7 +30,7 @@ func (l *consumer) subscriptionQueue() string {
 }
 
 // subscribe binds a queue, and notes in the source how long that lasts.
-func (l *consumer) subscribe(source *wire.Terminus, from address) (q door.QueueDetails, err error) {
+func (l *consumer) subscribe(source *amqp10wire.Terminus, from address) (q door.QueueDetails, err error) {
 	reason := "only a durable source with the expiry policy 'never' outlasts its link"
 	if source.Durable > 0 && source.ExpiryPolicy == expiresNever {
 		q, err = l.subscribeDurably(source.Address, from)
@@ -101,13 +101,13 @@ func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetail
 }
 
 // recallSource answers an attach without a source. JMS sends one to find the subscription that it wants to end.
-func (l *consumer) recallSource() (*wire.Terminus, error) {
+func (l *consumer) recallSource() (*amqp10wire.Terminus, error) {
 	q, err := l.session.channel.Links().FindQueue(l.session.ctx, l.subscriptionQueue(), false)
 	if hasCode(err, door.NotFound) {
-		return nil, wire.Errorf(wire.NotFound, "a receiver needs a source, and this container has no durable subscription %q", l.shortName())
+		return nil, amqp10wire.Errorf(amqp10wire.NotFound, "a receiver needs a source, and this container has no durable subscription %q", l.shortName())
 	}
 	text, _ := q.Arguments[argumentAddress].(string)
-	return &wire.Terminus{Kind: wire.KindSource, Address: text, Durable: 1, ExpiryPolicy: expiresNever}, err
+	return &amqp10wire.Terminus{Kind: amqp10wire.KindSource, Address: text, Durable: 1, ExpiryPolicy: expiresNever}, err
 }
 
 // unsubscribe deletes the subscription's queue, unless another link receives from it.
@@ -118,8 +118,8 @@ func (l *consumer) unsubscribe() error {
 }
 
 // answerDetach ends a link at its client's wish. Closing it ends a durable subscription, too.
-func (s *session) answerDetach(l link, request *wire.Detach) {
-	answer := &wire.Detach{Handle: request.Handle, Closed: request.Closed}
+func (s *session) answerDetach(l link, request *amqp10wire.Detach) {
+	answer := &amqp10wire.Detach{Handle: request.Handle, Closed: request.Closed}
 	if c, receives := l.(*consumer); receives && c.durable && request.Closed && request.Error == nil {
 		s.endLink(l)
 		if err := c.unsubscribe(); err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/door/outgoing"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // maxUnread is how much of other frames than transfers a client may leave unread before its own frames wait.
@@ -29,12 +29,12 @@ type finished struct {
 	messages int
 }
 
-func (b *batch) frame(channel uint16, p wire.Performative, payload int) {
-	b.parts = append(b.parts, wire.AppendFrame(make([]byte, 0, wire.MaxTransferHead), channel, p, payload))
+func (b *batch) frame(channel uint16, p amqp10wire.Performative, payload int) {
+	b.parts = append(b.parts, amqp10wire.AppendFrame(make([]byte, 0, amqp10wire.MaxTransferHead), channel, p, payload))
 	b.payload += payload
 }
 
-func (b *batch) control(channel uint16, p wire.Performative) {
+func (b *batch) control(channel uint16, p amqp10wire.Performative) {
 	b.frame(channel, p, 0)
 	b.weight += frameWeight + int64(len(b.parts[len(b.parts)-1]))
 }
@@ -78,7 +78,7 @@ func (w *writer) push(b *batch) {
 	*b = batch{}
 }
 
-func (w *writer) send(p wire.Performative) {
+func (w *writer) send(p amqp10wire.Performative) {
 	var b batch
 	b.control(0, p)
 	w.push(&b)
@@ -103,7 +103,7 @@ func (w *writer) run() {
 	for closed := false; !closed && err == nil; {
 		select {
 		case <-timer.C:
-			w.sendHeader(wire.EmptyFrame)
+			w.sendHeader(amqp10wire.EmptyFrame)
 		case <-w.wake:
 		}
 		w.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/property"
 )
 
@@ -113,7 +113,7 @@ func (w *writer) code() byte {
 func (w *writer) value(code byte, depth int) {
 	switch {
 	case w.cut:
-	case depth > wire.MaxDepth:
+	case depth > amqp10wire.MaxDepth:
 		w.odd = true
 	case code >= list:
 		w.compound(code, depth)
@@ -164,7 +164,7 @@ func (w *writer) text(b []byte, depth int) {
 }
 
 func (w *writer) scalar(code byte, content []byte) {
-	v, _, err := wire.Decode(append([]byte{code}, content...))
+	v, _, err := amqp10wire.Decode(append([]byte{code}, content...))
 	w.odd = err != nil && !w.cut
 	w.write(Scalar(v))
 }
@@ -174,13 +174,13 @@ func Scalar(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return "null"
-	case string, wire.Symbol, []byte:
+	case string, amqp10wire.Symbol, []byte:
 		return quote(fmt.Sprintf("%s", v))
-	case wire.Timestamp:
+	case amqp10wire.Timestamp:
 		return quote(time.UnixMilli(int64(v)).UTC().Format(time.RFC3339Nano))
-	case wire.UUID:
+	case amqp10wire.UUID:
 		return fmt.Sprintf(`"%x-%x-%x-%x-%x"`, v[:4], v[4:6], v[6:8], v[8:10], v[10:])
-	case wire.Raw:
+	case amqp10wire.Raw:
 		if v[0] == character {
 			return quote(string(rune(binary.BigEndian.Uint32(v[1:]))))
 		}

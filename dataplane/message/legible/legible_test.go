@@ -4,23 +4,23 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/property"
 )
 
 var encoded, _ = property.Append(nil, property.List{Present: property.Type, Type: EncodedBody})
 
-func section(kind wire.Kind, v any) []byte {
-	return wire.Append(nil, wire.Described{Descriptor: uint64(kind), Value: v})
+func section(kind amqp10wire.Kind, v any) []byte {
+	return amqp10wire.Append(nil, amqp10wire.Described{Descriptor: uint64(kind), Value: v})
 }
 
 func TestBodiesAndTheirBeginnings(t *testing.T) {
-	order := wire.Map{{Key: "to", Value: "Zürich"}, {Key: wire.Symbol("n"), Value: []any{int64(4711), 1.5, true, nil, wire.ArrayOf("a", "b")}}}
+	order := amqp10wire.Map{{Key: "to", Value: "Zürich"}, {Key: amqp10wire.Symbol("n"), Value: []any{int64(4711), 1.5, true, nil, amqp10wire.ArrayOf("a", "b")}}}
 	for want, body := range map[string][]byte{
-		`"Zürich" <`: section(wire.KindValue, `"Zürich" <`),
-		"text":       section(wire.KindValue, []byte("text")),
-		`{"to":"Zürich","n":[4711,1.5,true,null,["a","b"]]}`: section(wire.KindValue, order),
-		"[\"1970-01-01T00:00:01.5Z\"]\n[]":                   append(section(wire.KindSequence, []any{wire.Timestamp(1500)}), section(wire.KindSequence, []any{})...),
+		`"Zürich" <`: section(amqp10wire.KindValue, `"Zürich" <`),
+		"text":       section(amqp10wire.KindValue, []byte("text")),
+		`{"to":"Zürich","n":[4711,1.5,true,null,["a","b"]]}`: section(amqp10wire.KindValue, order),
+		"[\"1970-01-01T00:00:01.5Z\"]\n[]":                   append(section(amqp10wire.KindSequence, []any{amqp10wire.Timestamp(1500)}), section(amqp10wire.KindSequence, []any{})...),
 	} {
 		for n := 1; n <= len(body); n++ {
 			if got, ok := Body(encoded, body[:n]); !ok || !strings.HasPrefix(want, got) || n == len(body) && got != want {
@@ -39,7 +39,7 @@ func TestWhatHasNoTextStaysBinary(t *testing.T) {
 			t.Errorf("%q reads as %.80q", body, got)
 		}
 	}
-	if got, ok := Body(nil, section(wire.KindValue, "data")); ok {
+	if got, ok := Body(nil, section(amqp10wire.KindValue, "data")); ok {
 		t.Errorf("a body of data reads as %q", got)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/transfer"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/parameter"
 )
 
@@ -59,7 +59,7 @@ func (s *shovel) uris() (from, to string) {
 
 // editSections keeps the bytes of the sections for which the shovel has no settings.
 func (s *shovel) editSections(encoded []byte) ([]byte, error) {
-	m, err := wire.ParseMessage(encoded)
+	m, err := amqp10wire.ParseMessage(encoded)
 	if err != nil {
 		return nil, err
 	}
@@ -73,42 +73,42 @@ func (s *shovel) editSections(encoded []byte) ([]byte, error) {
 		annotations["x-opt-shovelled-timestamp"] = int64(s.now())
 	}
 	return slices.Concat(
-		m.Encoded(wire.KindHeader),
-		withEntries[wire.Symbol](m, wire.KindMessageAnnotations, m.Annotations, annotations),
+		m.Encoded(amqp10wire.KindHeader),
+		withEntries[amqp10wire.Symbol](m, amqp10wire.KindMessageAnnotations, m.Annotations, annotations),
 		withProperties(m, s.Sections.Properties),
-		withEntries[string](m, wire.KindApplicationProperties, m.ApplicationProperties, s.Sections.Application),
-		m.Encoded(m.BodyKind), m.Encoded(wire.KindFooter),
+		withEntries[string](m, amqp10wire.KindApplicationProperties, m.ApplicationProperties, s.Sections.Application),
+		m.Encoded(m.BodyKind), m.Encoded(amqp10wire.KindFooter),
 	), nil
 }
 
-func withEntries[Key string | wire.Symbol](m *wire.Message, kind wire.Kind, all wire.Map, set map[string]any) []byte {
+func withEntries[Key string | amqp10wire.Symbol](m *amqp10wire.Message, kind amqp10wire.Kind, all amqp10wire.Map, set map[string]any) []byte {
 	if len(set) == 0 {
 		return m.Encoded(kind)
 	}
-	all = slices.DeleteFunc(all, func(e wire.Entry) bool {
-		name, _ := wire.Text(e.Key)
+	all = slices.DeleteFunc(all, func(e amqp10wire.Entry) bool {
+		name, _ := amqp10wire.Text(e.Key)
 		return set[name] != nil
 	})
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		all = append(all, wire.Entry{Key: Key(name), Value: set[name]})
+		all = append(all, amqp10wire.Entry{Key: Key(name), Value: set[name]})
 	}
-	return wire.Append(nil, kind.Of(all))
+	return amqp10wire.Append(nil, kind.Of(all))
 }
 
-func withProperties(m *wire.Message, set map[string]any) []byte {
+func withProperties(m *amqp10wire.Message, set map[string]any) []byte {
 	if len(set) == 0 {
-		return m.Encoded(wire.KindProperties)
+		return m.Encoded(amqp10wire.KindProperties)
 	}
 	for position, name := range parameter.TextProperties() {
 		switch text, given := set[name].(string); {
 		case !given || name == "":
-		case position == wire.UserID:
+		case position == amqp10wire.UserID:
 			m.Properties[position] = []byte(text)
-		case position == wire.ContentType || position == wire.ContentEncoding:
-			m.Properties[position] = wire.Symbol(text)
+		case position == amqp10wire.ContentType || position == amqp10wire.ContentEncoding:
+			m.Properties[position] = amqp10wire.Symbol(text)
 		default:
 			m.Properties[position] = text
 		}
 	}
-	return wire.Append(nil, wire.KindProperties.With(m.Properties[:]...))
+	return amqp10wire.Append(nil, amqp10wire.KindProperties.With(m.Properties[:]...))
 }

@@ -18,7 +18,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door/amqp/codec"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/parameter"
 )
 
@@ -32,7 +32,7 @@ type dialect struct {
 
 var (
 	dialect091 = dialect{readFrame091, codec.HeartbeatPayload, alter091}
-	dialect10  = dialect{bt.ReadFrame10, wire.EmptyFrame, alter10}
+	dialect10  = dialect{bt.ReadFrame10, amqp10wire.EmptyFrame, alter10}
 )
 
 func pick[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
@@ -61,24 +61,24 @@ func alter091(r *rand.Rand, frame []byte) []byte {
 }
 
 func alter10(r *rand.Rand, frame []byte) []byte {
-	v, payload, err := wire.Decode(frame[wire.FrameHeadSize:])
+	v, payload, err := amqp10wire.Decode(frame[amqp10wire.FrameHeadSize:])
 	if err != nil {
-		return []byte(pick(r, wire.HeaderAMQP, wire.HeaderSASL))
+		return []byte(pick(r, amqp10wire.HeaderAMQP, amqp10wire.HeaderSASL))
 	}
-	p, before := v.(wire.Described), []byte(nil)
+	p, before := v.(amqp10wire.Described), []byte(nil)
 	if r.IntN(3) == 0 {
-		before, p = frame, pick[wire.Performative](r, bt.Credit(0, 1), bt.Outcome(wire.KindRejected, 0, 1),
-			new(bt.Delivery(0)), &wire.Attach{}, &wire.Detach{}, &wire.Begin{}).Described()
+		before, p = frame, pick[amqp10wire.Performative](r, bt.Credit(0, 1), bt.Outcome(amqp10wire.KindRejected, 0, 1),
+			new(bt.Delivery(0)), &amqp10wire.Attach{}, &amqp10wire.Detach{}, &amqp10wire.Begin{}).Described()
 	}
 	fields := append(p.Value.([]any), nil, nil, nil, nil)
 	i := r.IntN(len(fields))
 	if _, number := fields[i].(uint32); number {
 		fields[i] = pick[any](r, nil, uint32(0), uint32(1), uint32(math.MaxInt32), uint32(1<<31), uint32(math.MaxUint32))
 	} else {
-		fields[i] = pick[any](r, nil, nil, true, true, false, uint8(1), uint32(1), uint64(1), "", wire.KindReceived.With())
+		fields[i] = pick[any](r, nil, nil, true, true, false, uint8(1), uint32(1), uint64(1), "", amqp10wire.KindReceived.With())
 	}
 	p.Value = fields
-	return append(wire.AppendFrame(before, 0, p, len(payload)), payload...)
+	return append(amqp10wire.AppendFrame(before, 0, p, len(payload)), payload...)
 }
 
 // oddBroker changes what a real one sends.

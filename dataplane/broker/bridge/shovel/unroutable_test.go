@@ -13,7 +13,7 @@ import (
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door/amqp/outbound"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 )
@@ -250,13 +250,13 @@ func TestReleasedMessageHoldsNothingUp(t *testing.T) {
 			f := s.meet(toFar + settings)
 			f.Say(bt.Credit(0, 5))
 			hearTransfers(f, 5)
-			f.Say(bt.Outcome(wire.KindReleased, 0, 0))
-			f.Say(bt.Outcome(wire.KindAccepted, 1, 4))
+			f.Say(bt.Outcome(amqp10wire.KindReleased, 0, 0))
+			f.Say(bt.Outcome(amqp10wire.KindAccepted, 1, 4))
 			s.old.Holds("q", stays)
 			f.Say(bt.Credit(5, 5))
 			bt.Settle()
 			hearTransfers(f, len(stays))
-			f.Say(bt.Outcome(wire.KindAccepted, 5, 5))
+			f.Say(bt.Outcome(amqp10wire.KindAccepted, 5, 5))
 			s.old.Holds("q", "")
 			s.is(bridge.Running, "")
 		})

@@ -10,7 +10,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp10"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 func amqp10Config(name string) *amqp10.Config {
@@ -62,14 +62,14 @@ type Frames struct {
 
 // ReadFrame10 reads a protocol header or a whole frame of AMQP 1.0.
 func ReadFrame10(r io.Reader) ([]byte, error) {
-	b := make([]byte, wire.FrameHeadSize)
+	b := make([]byte, amqp10wire.FrameHeadSize)
 	if _, err := io.ReadFull(r, b); err != nil || string(b[:4]) == "AMQP" {
 		return b, err
 	}
-	head, err := wire.ParseFrameHead(b, 1<<20)
+	head, err := amqp10wire.ParseFrameHead(b, 1<<20)
 	if err == nil {
 		b = append(b, make([]byte, head.Size)...)
-		_, err = io.ReadFull(r, b[wire.FrameHeadSize:])
+		_, err = io.ReadFull(r, b[amqp10wire.FrameHeadSize:])
 	}
 	return b, err
 }
@@ -80,8 +80,8 @@ func Speak(t *testing.T, nc net.Conn) *Frames {
 	go func() {
 		defer close(f.heard)
 		for b, err := ReadFrame10(nc); err == nil; b, err = ReadFrame10(nc) {
-			if len(b) > wire.FrameHeadSize {
-				f.heard <- b[wire.FrameHeadSize:]
+			if len(b) > amqp10wire.FrameHeadSize {
+				f.heard <- b[amqp10wire.FrameHeadSize:]
 			}
 		}
 	}()
@@ -90,7 +90,7 @@ func Speak(t *testing.T, nc net.Conn) *Frames {
 		for range f.heard {
 		}
 	})
-	f.write([]byte(wire.HeaderAMQP))
+	f.write([]byte(amqp10wire.HeaderAMQP))
 	return f
 }
 
@@ -100,25 +100,25 @@ func (f *Frames) write(b []byte) {
 }
 
 // Say sends frames on channel 0.
-func (f *Frames) Say(all ...wire.Performative) {
+func (f *Frames) Say(all ...amqp10wire.Performative) {
 	var b []byte
 	for _, p := range all {
-		b = wire.AppendFrame(b, 0, p, 0)
+		b = amqp10wire.AppendFrame(b, 0, p, 0)
 	}
 	f.write(b)
 }
 
 // Transfer sends sections of a message in one frame.
-func (f *Frames) Transfer(t wire.Transfer, sections ...wire.Described) {
+func (f *Frames) Transfer(t amqp10wire.Transfer, sections ...amqp10wire.Described) {
 	var payload []byte
 	for _, s := range sections {
-		payload = wire.Append(payload, s)
+		payload = amqp10wire.Append(payload, s)
 	}
-	f.write(append(wire.AppendFrame(nil, 0, &t, len(payload)), payload...))
+	f.write(append(amqp10wire.AppendFrame(nil, 0, &t, len(payload)), payload...))
 }
 
 // Listen passes over frames of other types. It reports false if the connection ends, or is quiet for a second.
-func Listen[P wire.Performative](f *Frames) (wanted P, ok bool) {
+func Listen[P amqp10wire.Performative](f *Frames) (wanted P, ok bool) {
 	for !ok {
 		var b []byte
 		select {
@@ -128,7 +128,7 @@ func Listen[P wire.Performative](f *Frames) (wanted P, ok bool) {
 		if b == nil {
 			break
 		}
-		p, payload, err := wire.ParseFrame(b)
+		p, payload, err := amqp10wire.ParseFrame(b)
 		Check(f.t, err)
 		wanted, ok = p.(P)
 		f.Payload = payload
@@ -137,7 +137,7 @@ func Listen[P wire.Performative](f *Frames) (wanted P, ok bool) {
 }
 
 // Hear is Listen for a frame that must come.
-func Hear[P wire.Performative](f *Frames) P {
+func Hear[P amqp10wire.Performative](f *Frames) P {
 	f.t.Helper()
 	p, ok := Listen[P](f)
 	if !ok {
@@ -147,27 +147,29 @@ func Hear[P wire.Performative](f *Frames) P {
 }
 
 // HearNo is Listen for a frame that must not come.
-func HearNo[P wire.Performative](f *Frames) {
+func HearNo[P amqp10wire.Performative](f *Frames) {
 	f.t.Helper()
 	if p, ok := Listen[P](f); ok {
-		f.t.Fatalf("%s has come: %+v", wire.Name(p), p)
+		f.t.Fatalf("%s has come: %+v", amqp10wire.Name(p), p)
 	}
 }
 
 // Credit is a flow for the link with the handle 0, with a wide window.
-func Credit(count, credit uint32) *wire.Flow {
-	return &wire.Flow{
-		IncomingWindow: 1 << 20, Handle: wire.Some[uint32](0), DeliveryCount: wire.Some(count), LinkCredit: wire.Some(credit),
+func Credit(count, credit uint32) *amqp10wire.Flow {
+	return &amqp10wire.Flow{
+		IncomingWindow: 1 << 20, Handle: amqp10wire.Some[uint32](0), DeliveryCount: amqp10wire.Some(count), LinkCredit: amqp10wire.Some(credit),
 	}
 }
 
 // Outcome is a receiver's disposition that settles deliveries.
-func Outcome(state wire.Kind, first, last uint32) *wire.Disposition {
-	return &wire.Disposition{Receiver: true, First: first, Last: last, Settled: true, Outcome: wire.Outcome{State: state}}
+func Outcome(state amqp10wire.Kind, first, last uint32) *amqp10wire.Disposition {
+	return &amqp10wire.Disposition{Receiver: true, First: first, Last: last, Settled: true, Outcome: amqp10wire.Outcome{State: state}}
 }
 
 // Delivery is the transfer of a whole, unsettled message.
-func Delivery(id uint32) wire.Transfer { return wire.Transfer{DeliveryID: wire.Some(id)} }
+func Delivery(id uint32) amqp10wire.Transfer {
+	return amqp10wire.Transfer{DeliveryID: amqp10wire.Some(id)}
+}
 
 // Data is a body.
-func Data(text string) wire.Described { return wire.KindData.Of([]byte(text)) }
+func Data(text string) amqp10wire.Described { return amqp10wire.KindData.Of([]byte(text)) }

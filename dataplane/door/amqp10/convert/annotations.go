@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"warren/dataplane/door"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 )
@@ -25,16 +25,16 @@ const (
 
 // AddAnnotations sets the headers that stand for message annotations. It passes over those that tell of one delivery,
 // so that a client may send on what it has received.
-func AddAnnotations(headers door.Table, annotations wire.Map) {
+func AddAnnotations(headers door.Table, annotations amqp10wire.Map) {
 	for _, e := range annotations {
-		name, _ := wire.Text(e.Key)
+		name, _ := amqp10wire.Text(e.Key)
 		v, ok := Field(e.Value)
 		switch {
 		case !ok:
 		case name == extraKeys:
 			headers["CC"] = v
 		case name == receivedTime:
-			if at, isTime := e.Value.(wire.Timestamp); isTime {
+			if at, isTime := e.Value.(amqp10wire.Timestamp); isTime {
 				headers[property.HeaderTimestamp] = int64(at)
 			}
 		case isOrdinary(name):
@@ -54,13 +54,13 @@ func isOrdinary(name string) bool {
 }
 
 // KeepTypes follows AddAnnotations where no section keeps the annotations; see [property.AnnotationPrefix].
-func KeepTypes(headers door.Table, annotations wire.Map) {
+func KeepTypes(headers door.Table, annotations amqp10wire.Map) {
 	for _, e := range annotations {
-		name, _ := wire.Text(e.Key)
+		name, _ := amqp10wire.Text(e.Key)
 		if key := property.AnnotationPrefix + name; isOrdinary(name) && len(key) <= maxShort {
 			headers[key] = ""
 			if !reflect.DeepEqual(Value(headers[name]), e.Value) {
-				headers[key] = string(wire.Append(nil, e.Value))
+				headers[key] = string(amqp10wire.Append(nil, e.Value))
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func restoreTypes(headers door.Table, set map[string]any) {
 	for key, kept := range headers {
 		name, typed := strings.CutPrefix(key, property.AnnotationPrefix)
 		if encoded, _ := kept.(string); typed && encoded != "" && isOrdinary(name) {
-			v, _, err := wire.Decode([]byte(encoded))
+			v, _, err := amqp10wire.Decode([]byte(encoded))
 			if header, has := Field(v); err == nil && (!has || reflect.DeepEqual(header, headers[name])) {
 				set[text(name)] = v
 			}
@@ -81,7 +81,7 @@ func restoreTypes(headers door.Table, set map[string]any) {
 
 // annotate adds to a message's own annotations the headers that differ from them, and so have come or changed since it
 // was published. The others keep their types.
-func annotate(own, applicationProperties wire.Map, headers door.Table, set map[string]any) wire.Map {
+func annotate(own, applicationProperties amqp10wire.Map, headers door.Table, set map[string]any) amqp10wire.Map {
 	var published door.Table
 	if len(own)+len(applicationProperties) > 0 {
 		published = Table(applicationProperties)
@@ -96,31 +96,31 @@ func annotate(own, applicationProperties wire.Map, headers door.Table, set map[s
 			set[deaths] = deathsOf(v)
 		case name == property.HeaderTimestamp:
 			if at, ok := field.Integer(v); ok {
-				set[receivedTime] = wire.Timestamp(at)
+				set[receivedTime] = amqp10wire.Timestamp(at)
 			}
 		case strings.HasPrefix(name, "x-"):
 			set[text(name)] = Value(v)
 		}
 	}
 	restoreTypes(headers, set)
-	all := slices.DeleteFunc(own, func(e wire.Entry) bool {
-		name, _ := wire.Text(e.Key)
+	all := slices.DeleteFunc(own, func(e amqp10wire.Entry) bool {
+		name, _ := amqp10wire.Text(e.Key)
 		_, replaced := set[name]
 		return replaced
 	})
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		all = append(all, wire.Entry{Key: wire.Symbol(name), Value: set[name]})
+		all = append(all, amqp10wire.Entry{Key: amqp10wire.Symbol(name), Value: set[name]})
 	}
 	return all
 }
 
 // deathsOf converts the header x-death. That knows only the first time of each kind of death.
-func deathsOf(header any) wire.Array {
-	var all []wire.Map
-	for _, item := range wire.Items(header) {
+func deathsOf(header any) amqp10wire.Array {
+	var all []amqp10wire.Map
+	for _, item := range amqp10wire.Items(header) {
 		t, _ := item.(door.Table)
-		var death wire.Map
-		add := func(name wire.Symbol, v any) { death = append(death, wire.Entry{Key: name, Value: v}) }
+		var death amqp10wire.Map
+		add := func(name amqp10wire.Symbol, v any) { death = append(death, amqp10wire.Entry{Key: name, Value: v}) }
 		textOf := func(v any) string {
 			s, _ := v.(string)
 			return text(s)
@@ -130,17 +130,17 @@ func deathsOf(header any) wire.Array {
 		}
 		count, _ := field.Integer(t["count"])
 		var keys []string
-		for _, key := range wire.Items(t["routing-keys"]) {
+		for _, key := range amqp10wire.Items(t["routing-keys"]) {
 			keys = append(keys, textOf(key))
 		}
 		add("queue", textOf(t["queue"]))
-		add("reason", wire.Symbol(textOf(t["reason"])))
+		add("reason", amqp10wire.Symbol(textOf(t["reason"])))
 		add("count", uint64(count))
 		add("first-time", Value(t["time"]))
 		add("last-time", Value(t["time"]))
 		add("exchange", textOf(t["exchange"]))
-		add("routing-keys", wire.ArrayOf(keys...))
+		add("routing-keys", amqp10wire.ArrayOf(keys...))
 		all = append(all, death)
 	}
-	return wire.ArrayOf(all...)
+	return amqp10wire.ArrayOf(all...)
 }

@@ -8,7 +8,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/property"
 )
 
@@ -21,44 +21,44 @@ func must[T any](v T, err error) T {
 
 func encode(sections ...any) (b []byte) {
 	for _, s := range sections {
-		b = wire.Append(b, s)
+		b = amqp10wire.Append(b, s)
 	}
 	return b
 }
 
 func (o Options) store(b []byte) message.Message {
-	stored, _, err := o.Store(must(wire.ParseMessage(b)))
+	stored, _, err := o.Store(must(amqp10wire.ParseMessage(b)))
 	return must(stored, err)
 }
 
-func (o Options) receive(m message.Message) *wire.Message {
-	return must(wire.ParseMessage(slices.Concat(o.Render(&m, false).Parts...)))
+func (o Options) receive(m message.Message) *amqp10wire.Message {
+	return must(amqp10wire.ParseMessage(slices.Concat(o.Render(&m, false).Parts...)))
 }
 
-func bare(m *wire.Message) (b []byte) {
-	for k := wire.KindProperties; k <= wire.KindFooter; k++ {
+func bare(m *amqp10wire.Message) (b []byte) {
+	for k := amqp10wire.KindProperties; k <= amqp10wire.KindFooter; k++ {
 		b = append(b, m.Encoded(k)...)
 	}
 	return b
 }
 
 var rich = encode(
-	wire.Header{Durable: true, Priority: wire.Some[uint8](7), TTL: wire.Some[uint32](500)}.Section(),
-	wire.KindMessageAnnotations.Of(Map[wire.Symbol](door.Table{"x-note": uint64(1), "x-cc": []any{"k"}, "x-basic-type": "t"})),
-	wire.KindProperties.With(wire.UUID{15: 1}, []byte("ann"), "to", "subject", "/queues/a%2Fb", []byte{0},
-		wire.Symbol("text/plain"), nil, nil, wire.Timestamp(1500), "group"),
-	wire.KindApplicationProperties.Of(Map[string](door.Table{"n": uint8(5), "BCC": "no key", property.FormatTag: "forged"})),
-	wire.KindData.Of([]byte("one")), wire.KindData.Of([]byte("two")), wire.KindFooter.Of(wire.Map{}),
+	amqp10wire.Header{Durable: true, Priority: amqp10wire.Some[uint8](7), TTL: amqp10wire.Some[uint32](500)}.Section(),
+	amqp10wire.KindMessageAnnotations.Of(Map[amqp10wire.Symbol](door.Table{"x-note": uint64(1), "x-cc": []any{"k"}, "x-basic-type": "t"})),
+	amqp10wire.KindProperties.With(amqp10wire.UUID{15: 1}, []byte("ann"), "to", "subject", "/queues/a%2Fb", []byte{0},
+		amqp10wire.Symbol("text/plain"), nil, nil, amqp10wire.Timestamp(1500), "group"),
+	amqp10wire.KindApplicationProperties.Of(Map[string](door.Table{"n": uint8(5), "BCC": "no key", property.FormatTag: "forged"})),
+	amqp10wire.KindData.Of([]byte("one")), amqp10wire.KindData.Of([]byte("two")), amqp10wire.KindFooter.Of(amqp10wire.Map{}),
 )
 
 func FuzzBareMessageStays(f *testing.F) {
 	f.Add(rich)
-	f.Add(encode(wire.KindValue.Of("text")))
-	f.Add(encode(wire.KindSequence.With(true), wire.KindSequence.With()))
-	f.Add(encode(wire.KindProperties.With("no body")))
+	f.Add(encode(amqp10wire.KindValue.Of("text")))
+	f.Add(encode(amqp10wire.KindSequence.With(true), amqp10wire.KindSequence.With()))
+	f.Add(encode(amqp10wire.KindProperties.With("no body")))
 	f.Add([]byte("\x00\xa3\x10amqp:data:binary\xb0\x00\x00\x00\x01x"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		sent, err := wire.ParseMessage(b)
+		sent, err := amqp10wire.ParseMessage(b)
 		if err != nil || len(userOf(&sent.Properties)) > maxShort {
 			return
 		}
@@ -111,23 +111,23 @@ func TestWhatOtherProtocolsSee(t *testing.T) {
 
 func TestMessageOfAnotherProtocol(t *testing.T) {
 	p := must(property.FromNamed(door.Table{
-		"delivery_mode": int8(2), "message_id": urn(wire.UUID{1}), "reply_to": "a b", "type": "t", "timestamp": int8(2),
+		"delivery_mode": int8(2), "message_id": urn(amqp10wire.UUID{1}), "reply_to": "a b", "type": "t", "timestamp": int8(2),
 		"headers": door.Table{"k": "v", "raw": "\xff", "list": []any{}, "x-note": "n", "BCC": []any{"secret"}},
 	}))
 	m := message.Message{Exchange: "x", RoutingKey: "key", Properties: must(property.Append(nil, p)), Body: []byte("b")}
 	got := Options{}.receive(m)
-	if want := (wire.Properties{wire.UUID{1}, wire.ReplyTo: "/queues/a%20b", wire.CreationTime: wire.Timestamp(2000)}); got.Properties != want {
+	if want := (amqp10wire.Properties{amqp10wire.UUID{1}, amqp10wire.ReplyTo: "/queues/a%20b", amqp10wire.CreationTime: amqp10wire.Timestamp(2000)}); got.Properties != want {
 		t.Errorf("the properties are %v", got.Properties)
 	}
 	want := []any{
-		wire.Header{Durable: true, FirstAcquirer: true}, door.Table{"k": "v", "raw": []byte{0xff}},
+		amqp10wire.Header{Durable: true, FirstAcquirer: true}, door.Table{"k": "v", "raw": []byte{0xff}},
 		door.Table{"x-exchange": "x", "x-routing-key": "key", "x-note": "n", "x-basic-type": "t"},
 	}
 	if have := []any{got.Header, Table(got.ApplicationProperties), Table(got.Annotations)}; !reflect.DeepEqual(have, want) {
 		t.Errorf("got %v", have)
 	}
 	got = Options{KeyAsSubject: true, NoApplicationProperties: true}.receive(m)
-	if got.Properties[wire.Subject] != "key" || got.ApplicationProperties != nil {
+	if got.Properties[amqp10wire.Subject] != "key" || got.ApplicationProperties != nil {
 		t.Errorf("as in RabbitMQ 3.13, the message is %+v", got)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/legible"
 	"warren/dataplane/message/property"
@@ -18,8 +18,8 @@ import (
 
 // sharedProperties are the positions of the properties that both protocols have, by their names in AMQP 0-9-1.
 var sharedProperties = map[string]int{
-	"message_id": wire.MessageID, "correlation_id": wire.CorrelationID, "reply_to": wire.ReplyTo, "content_type": wire.ContentType,
-	"content_encoding": wire.ContentEncoding, "app_id": wire.GroupID, "timestamp": wire.CreationTime, "user_id": wire.UserID,
+	"message_id": amqp10wire.MessageID, "correlation_id": amqp10wire.CorrelationID, "reply_to": amqp10wire.ReplyTo, "content_type": amqp10wire.ContentType,
+	"content_encoding": amqp10wire.ContentEncoding, "app_id": amqp10wire.GroupID, "timestamp": amqp10wire.CreationTime, "user_id": amqp10wire.UserID,
 }
 
 // headerPrefix tells the name of a header from that of a property.
@@ -47,7 +47,7 @@ func Differences(properties []byte) (names []string) {
 // Headerless names the application properties of a message, if no header stands for any of them.
 func Headerless(properties []byte) (names []string) {
 	p, _ := withSections(properties)
-	for name := range Table(kept(&p, wire.KindApplicationProperties).ApplicationProperties) {
+	for name := range Table(kept(&p, amqp10wire.KindApplicationProperties).ApplicationProperties) {
 		if _, has := p.Headers[name]; has {
 			return nil
 		}
@@ -68,7 +68,7 @@ func EditedBody(properties, body []byte) []byte {
 	if p.Headers[property.FormatTag] == nil || p.Type != encodedBody || len(body) == 0 || body[0] == 0 || !utf8.Valid(body) {
 		return body
 	}
-	return wire.Append(nil, wire.Described{Descriptor: uint64(wire.KindValue), Value: string(body)})
+	return amqp10wire.Append(nil, amqp10wire.Described{Descriptor: uint64(amqp10wire.KindValue), Value: string(body)})
 }
 
 // Unshared returns the properties and application properties that only receivers of AMQP 1.0 see, in the notation of JSON.
@@ -77,17 +77,17 @@ func Unshared(properties []byte) map[string]string {
 	if !ok {
 		return nil
 	}
-	all, section := map[string]string{}, kept(&p, wire.KindProperties).Properties
+	all, section := map[string]string{}, kept(&p, amqp10wire.KindProperties).Properties
 	for name, position := range map[string]int{
-		"to": wire.To, "subject": wire.Subject, "absolute_expiry_time": wire.AbsoluteExpiryTime, "group_sequence": wire.GroupSequence,
-		"reply_to_group_id": wire.ReplyToGroupID,
+		"to": amqp10wire.To, "subject": amqp10wire.Subject, "absolute_expiry_time": amqp10wire.AbsoluteExpiryTime, "group_sequence": amqp10wire.GroupSequence,
+		"reply_to_group_id": amqp10wire.ReplyToGroupID,
 	} {
 		if section[position] != nil {
 			all[name] = legible.Scalar(section[position])
 		}
 	}
-	for _, e := range kept(&p, wire.KindApplicationProperties).ApplicationProperties {
-		name, _ := wire.Text(e.Key)
+	for _, e := range kept(&p, amqp10wire.KindApplicationProperties).ApplicationProperties {
+		name, _ := amqp10wire.Text(e.Key)
 		if v, ok := Field(e.Value); !ok || !sameField(v, p.Headers[name]) {
 			all["property "+name] = legible.Scalar(e.Value)
 		}
@@ -111,24 +111,24 @@ func edit(properties []byte, follows func(string) bool) ([]byte, error) {
 	e := edits{stored: p, follows: follows, out: property.Edit(properties)}
 	// As in Render, a message without the tag has only those sections of its own that it keeps.
 	tag, _ := p.Headers[property.FormatTag].(string)
-	if m := kept(&p, wire.KindProperties); tag != "" || m != noSections {
+	if m := kept(&p, amqp10wire.KindProperties); tag != "" || m != noSections {
 		e.properties(m.Properties)
 	}
-	annotations := kept(&p, wire.KindMessageAnnotations).Annotations
-	if m := kept(&p, wire.KindApplicationProperties); tag != "" || m != noSections {
+	annotations := kept(&p, amqp10wire.KindMessageAnnotations).Annotations
+	if m := kept(&p, amqp10wire.KindApplicationProperties); tag != "" || m != noSections {
 		e.applicationProperties(m.ApplicationProperties, annotations)
 	}
 	if now, changed := e.entries(annotations, isOrdinary); changed {
-		e.keep(wire.KindMessageAnnotations, wire.KindMessageAnnotations.Of(now))
+		e.keep(amqp10wire.KindMessageAnnotations, amqp10wire.KindMessageAnnotations.Of(now))
 	}
 	return e.out.Bytes()
 }
 
-func (e *edits) keep(kind wire.Kind, section wire.Described) {
-	e.out.SetHeader(keptSections[kind], string(wire.Append(nil, section)))
+func (e *edits) keep(kind amqp10wire.Kind, section amqp10wire.Described) {
+	e.out.SetHeader(keptSections[kind], string(amqp10wire.Append(nil, section)))
 }
 
-func (e *edits) properties(section wire.Properties) {
+func (e *edits) properties(section amqp10wire.Properties) {
 	published := property.List{Headers: field.Table{}}
 	storeProperties(&published, &section)
 	was, now, changed := withOddIDs(&published, &published), withOddIDs(&e.stored, &published), false
@@ -138,7 +138,7 @@ func (e *edits) properties(section wire.Properties) {
 		}
 	}
 	if changed {
-		e.keep(wire.KindProperties, wire.KindProperties.With(section[:]...))
+		e.keep(amqp10wire.KindProperties, amqp10wire.KindProperties.With(section[:]...))
 	}
 }
 
@@ -158,17 +158,17 @@ func editedProperty(position int, was, now any) any {
 	address, _ := was.(string)
 	switch {
 	case !isText:
-	case position == wire.UserID:
+	case position == amqp10wire.UserID:
 		return []byte(s)
-	case position == wire.ContentType, position == wire.ContentEncoding:
-		return wire.Symbol(text(s))
-	case position == wire.ReplyTo && !strings.HasPrefix(s, "/") && (address == "" || replyQueue(address) != address):
+	case position == amqp10wire.ContentType, position == amqp10wire.ContentEncoding:
+		return amqp10wire.Symbol(text(s))
+	case position == amqp10wire.ReplyTo && !strings.HasPrefix(s, "/") && (address == "" || replyQueue(address) != address):
 		return QueueAddress(s)
 	}
 	return retyped(was, now)
 }
 
-func (e *edits) applicationProperties(section, annotations wire.Map) {
+func (e *edits) applicationProperties(section, annotations amqp10wire.Map) {
 	shared := func(name string) bool {
 		hidden := isOrdinary(name) && annotations.Get(name) != nil
 		return name != "CC" && name != "BCC" && !property.IsInternal(name) && len(name) <= maxShort && !hidden
@@ -176,24 +176,24 @@ func (e *edits) applicationProperties(section, annotations wire.Map) {
 	now, changed := e.entries(section, shared)
 	had := map[any]bool{property.HeaderTimestamp: true} // that one is an annotation
 	for _, entry := range section {
-		name, _ := wire.Text(entry.Key)
+		name, _ := amqp10wire.Text(entry.Key)
 		had[name] = true
 	}
 	for _, entry := range Map[string](simpleHeaders(e.stored.Headers)) {
-		if name, _ := wire.Text(entry.Key); !had[name] && e.follows(headerPrefix+name) {
+		if name, _ := amqp10wire.Text(entry.Key); !had[name] && e.follows(headerPrefix+name) {
 			now, changed = append(now, entry), true
 		}
 	}
 	if changed {
-		e.keep(wire.KindApplicationProperties, wire.KindApplicationProperties.Of(now))
+		e.keep(amqp10wire.KindApplicationProperties, amqp10wire.KindApplicationProperties.Of(now))
 	}
 }
 
 // entries changes and removes those of a section's entries that headers stand for.
-func (e *edits) entries(section wire.Map, shared func(name string) bool) (now wire.Map, changed bool) {
-	now = wire.Map{}
+func (e *edits) entries(section amqp10wire.Map, shared func(name string) bool) (now amqp10wire.Map, changed bool) {
+	now = amqp10wire.Map{}
 	for _, entry := range section {
-		name, named := wire.Text(entry.Key)
+		name, named := amqp10wire.Text(entry.Key)
 		was, hasForm := Field(entry.Value)
 		header, present := e.stored.Headers[name]
 		same := present == hasForm && (!present || sameField(was, header))
@@ -201,7 +201,7 @@ func (e *edits) entries(section wire.Map, shared func(name string) bool) (now wi
 		case !named || !shared(name) || same || !e.follows(headerPrefix+name):
 			now = append(now, entry)
 		case present:
-			now, changed = append(now, wire.Entry{Key: entry.Key, Value: retyped(entry.Value, header)}), true
+			now, changed = append(now, amqp10wire.Entry{Key: entry.Key, Value: retyped(entry.Value, header)}), true
 		default:
 			changed = true
 		}
@@ -219,11 +219,11 @@ func sameField(a, b any) bool {
 func retyped(was, now any) any {
 	s, isText := now.(string)
 	switch was.(type) {
-	case wire.Symbol:
+	case amqp10wire.Symbol:
 		if isText {
-			return wire.Symbol(text(s))
+			return amqp10wire.Symbol(text(s))
 		}
-	case wire.UUID:
+	case amqp10wire.UUID:
 		if isText {
 			return identifier(s)
 		}

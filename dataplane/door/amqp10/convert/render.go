@@ -6,7 +6,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 )
@@ -39,7 +39,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	r := Rendered{Parts: make([][]byte, 0, 4)}
 	r.Releases, _ = field.Integer(p.Headers[property.Releases])
 
-	properties, application := kept(&p, wire.KindProperties), kept(&p, wire.KindApplicationProperties)
+	properties, application := kept(&p, amqp10wire.KindProperties), kept(&p, amqp10wire.KindApplicationProperties)
 	native := tag != "" || properties != noSections
 	set := map[string]any{exchangeName: text(m.Exchange), routingKey: text(m.RoutingKey)}
 	delete(p.Headers, "x-mqtt") // only that protocol can read it
@@ -49,50 +49,50 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	} else if p.Present&property.Type != 0 {
 		set[basicType] = text(p.Type)
 	}
-	b := wire.Append(make([]byte, 0, 128+len(m.Properties)), headerOf(&p, redelivered, r.Releases).Section())
-	own := kept(&p, wire.KindMessageAnnotations).Annotations
-	b = wire.Append(b, wire.KindMessageAnnotations.Of(annotate(own, application.ApplicationProperties, p.Headers, set)))
+	b := amqp10wire.Append(make([]byte, 0, 128+len(m.Properties)), headerOf(&p, redelivered, r.Releases).Section())
+	own := kept(&p, amqp10wire.KindMessageAnnotations).Annotations
+	b = amqp10wire.Append(b, amqp10wire.KindMessageAnnotations.Of(annotate(own, application.ApplicationProperties, p.Headers, set)))
 
 	switch user := userOf(&properties.Properties); {
 	case !native:
 		b = o.appendProperties(b, &p, m.RoutingKey)
 	case user != "" && user != p.UserID: // the broker has checked only the stored name
-		properties.Properties[wire.UserID] = nil
-		b = wire.Append(b, wire.KindProperties.With(properties.Properties[:]...))
+		properties.Properties[amqp10wire.UserID] = nil
+		b = amqp10wire.Append(b, amqp10wire.KindProperties.With(properties.Properties[:]...))
 	default:
-		b = append(b, properties.Encoded(wire.KindProperties)...)
+		b = append(b, properties.Encoded(amqp10wire.KindProperties)...)
 	}
 	if tag != "" || application != noSections {
-		b = append(b, application.Encoded(wire.KindApplicationProperties)...)
+		b = append(b, application.Encoded(amqp10wire.KindApplicationProperties)...)
 	} else if !o.NoApplicationProperties {
 		b = appendApplicationProperties(b, p.Headers)
 	}
 	r.add(b)
 	r.addBody(m.Body, p.Type, tag)
-	r.add(kept(&p, wire.KindFooter).Encoded(wire.KindFooter))
+	r.add(kept(&p, amqp10wire.KindFooter).Encoded(amqp10wire.KindFooter))
 	return r
 }
 
-var noSections = &wire.Message{}
+var noSections = &amqp10wire.Message{}
 
 // kept parses the header that keeps a section.
-func kept(p *property.List, kind wire.Kind) *wire.Message {
+func kept(p *property.List, kind amqp10wire.Kind) *amqp10wire.Message {
 	if section, _ := p.Headers[keptSections[kind]].(string); section != "" {
-		if m, err := wire.ParseMessage([]byte(section)); err == nil {
+		if m, err := amqp10wire.ParseMessage([]byte(section)); err == nil {
 			return m
 		}
 	}
 	return noSections
 }
 
-func headerOf(p *property.List, redelivered bool, releases int64) wire.Header {
-	h := wire.Header{Durable: p.DeliveryMode == 2, FirstAcquirer: !redelivered && p.Headers["x-death"] == nil}
+func headerOf(p *property.List, redelivered bool, releases int64) amqp10wire.Header {
+	h := amqp10wire.Header{Durable: p.DeliveryMode == 2, FirstAcquirer: !redelivered && p.Headers["x-death"] == nil}
 	if p.Present&property.Priority != 0 {
-		h.Priority = wire.Some(p.Priority)
+		h.Priority = amqp10wire.Some(p.Priority)
 	}
 	if p.Present&property.Expiration != 0 {
 		ttl, _ := door.ParseExpiration([]byte(p.Expiration)) // checked when the message was published
-		h.TTL = wire.Some(uint32(min(ttl, math.MaxUint32)))
+		h.TTL = amqp10wire.Some(uint32(min(ttl, math.MaxUint32)))
 	}
 	if returns, _ := field.Integer(p.Headers[deliveryCount]); returns == 0 {
 		delete(p.Headers, deliveryCount)
@@ -103,39 +103,39 @@ func headerOf(p *property.List, redelivered bool, releases int64) wire.Header {
 }
 
 func (o Options) appendProperties(b []byte, p *property.List, key string) []byte {
-	var to wire.Properties
+	var to amqp10wire.Properties
 	empty := !o.KeyAsSubject
 	set := func(flag uint16, position int, v any) {
 		if p.Present&flag != 0 {
 			to[position], empty = v, false
 		}
 	}
-	set(property.MessageID, wire.MessageID, identifier(p.MessageID))
-	set(property.UserID, wire.UserID, []byte(p.UserID))
+	set(property.MessageID, amqp10wire.MessageID, identifier(p.MessageID))
+	set(property.UserID, amqp10wire.UserID, []byte(p.UserID))
 	if o.PlainReplyTo {
-		set(property.ReplyTo, wire.ReplyTo, text(p.ReplyTo))
+		set(property.ReplyTo, amqp10wire.ReplyTo, text(p.ReplyTo))
 	} else {
-		set(property.ReplyTo, wire.ReplyTo, QueueAddress(p.ReplyTo))
+		set(property.ReplyTo, amqp10wire.ReplyTo, QueueAddress(p.ReplyTo))
 	}
-	set(property.CorrelationID, wire.CorrelationID, identifier(p.CorrelationID))
-	set(property.ContentType, wire.ContentType, wire.Symbol(text(p.ContentType)))
-	set(property.ContentEncoding, wire.ContentEncoding, wire.Symbol(text(p.ContentEncoding)))
-	set(property.Timestamp, wire.CreationTime, Value(p.Timestamp))
-	set(property.AppID, wire.GroupID, text(p.AppID))
+	set(property.CorrelationID, amqp10wire.CorrelationID, identifier(p.CorrelationID))
+	set(property.ContentType, amqp10wire.ContentType, amqp10wire.Symbol(text(p.ContentType)))
+	set(property.ContentEncoding, amqp10wire.ContentEncoding, amqp10wire.Symbol(text(p.ContentEncoding)))
+	set(property.Timestamp, amqp10wire.CreationTime, Value(p.Timestamp))
+	set(property.AppID, amqp10wire.GroupID, text(p.AppID))
 	if o.KeyAsSubject {
-		to[wire.Subject] = text(key)
+		to[amqp10wire.Subject] = text(key)
 	}
 	// These two headers are MQTT's response topic and correlation data.
-	if topic, ok := p.Headers["x-reply-to-topic"].(string); ok && to[wire.ReplyTo] == nil {
-		to[wire.ReplyTo], empty = "/exchanges/"+Escape(o.TopicExchange)+"/"+Escape(topic), false
+	if topic, ok := p.Headers["x-reply-to-topic"].(string); ok && to[amqp10wire.ReplyTo] == nil {
+		to[amqp10wire.ReplyTo], empty = "/exchanges/"+Escape(o.TopicExchange)+"/"+Escape(topic), false
 	}
-	if id, ok := p.Headers["x-correlation-id"].(string); ok && to[wire.CorrelationID] == nil {
-		to[wire.CorrelationID], empty = []byte(id), false
+	if id, ok := p.Headers["x-correlation-id"].(string); ok && to[amqp10wire.CorrelationID] == nil {
+		to[amqp10wire.CorrelationID], empty = []byte(id), false
 	}
 	if empty {
 		return b
 	}
-	return wire.Append(b, wire.KindProperties.With(to[:]...))
+	return amqp10wire.Append(b, amqp10wire.KindProperties.With(to[:]...))
 }
 
 // simpleHeaders are those that become application properties.
@@ -158,24 +158,24 @@ func appendApplicationProperties(b []byte, headers door.Table) []byte {
 	if len(simple) == 0 {
 		return b
 	}
-	return wire.Append(b, wire.KindApplicationProperties.Of(Map[string](simple)))
+	return amqp10wire.Append(b, amqp10wire.KindApplicationProperties.Of(Map[string](simple)))
 }
 
 func (r *Rendered) addBody(body []byte, kind, tag string) {
 	if kind == encodedBody {
-		m, err := wire.ParseMessage(body)
-		if err == nil && len(m.Encoded(m.BodyKind))+len(m.Encoded(wire.KindFooter)) == len(body) {
+		m, err := amqp10wire.ParseMessage(body)
+		if err == nil && len(m.Encoded(m.BodyKind))+len(m.Encoded(amqp10wire.KindFooter)) == len(body) {
 			r.add(body)
 			return
 		}
 	}
 	if len(tag) > 1 {
-		if sections, ok := wire.SplitData([]byte(tag[1:]), body); ok {
+		if sections, ok := amqp10wire.SplitData([]byte(tag[1:]), body); ok {
 			for _, d := range sections {
 				r.add(d.Head, d.Content)
 			}
 			return
 		}
 	}
-	r.add(wire.DataHead(len(body)), body)
+	r.add(amqp10wire.DataHead(len(body)), body)
 }

@@ -8,20 +8,20 @@ import (
 	"warren/dataplane/base/memory/large"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/property"
 )
 
 // keptSections are the headers that keep sections as they were sent. Their names are those of RabbitMQ 3.13.
-var keptSections = map[wire.Kind]string{
-	wire.KindMessageAnnotations:    property.SectionPrefix + "message-annotations",
-	wire.KindProperties:            property.SectionPrefix + "properties",
-	wire.KindApplicationProperties: property.SectionPrefix + "app-properties",
-	wire.KindFooter:                property.SectionPrefix + "footer",
+var keptSections = map[amqp10wire.Kind]string{
+	amqp10wire.KindMessageAnnotations:    property.SectionPrefix + "message-annotations",
+	amqp10wire.KindProperties:            property.SectionPrefix + "properties",
+	amqp10wire.KindApplicationProperties: property.SectionPrefix + "app-properties",
+	amqp10wire.KindFooter:                property.SectionPrefix + "footer",
 }
 
 // Store returns the stored form of a message, without its exchange and routing key. Its body may alias m.
-func (o Options) Store(m *wire.Message) (message.Message, door.Claims, error) {
+func (o Options) Store(m *amqp10wire.Message) (message.Message, door.Claims, error) {
 	p := property.List{Present: property.Headers, Headers: door.Table{}}
 	if !o.NoHeaders && len(m.ApplicationProperties) > 0 {
 		p.Headers = Table(m.ApplicationProperties)
@@ -39,7 +39,7 @@ func (o Options) Store(m *wire.Message) (message.Message, door.Claims, error) {
 	}
 	claims := storeHeader(&p, m.Header)
 	claims.UserID = storeProperties(&p, &m.Properties)
-	if name, ok := wire.Text(m.Annotations.Get(basicType)); ok && name != encodedBody {
+	if name, ok := amqp10wire.Text(m.Annotations.Get(basicType)); ok && name != encodedBody {
 		setText(&p, property.Type, &p.Type, name)
 	}
 	stored := message.Message{Persistent: m.Header.Durable, Priority: p.Priority, Body: o.storeBody(&p, m)}
@@ -50,7 +50,7 @@ func (o Options) Store(m *wire.Message) (message.Message, door.Claims, error) {
 	return stored, claims, nil
 }
 
-func storeHeader(p *property.List, h wire.Header) (claims door.Claims) {
+func storeHeader(p *property.List, h amqp10wire.Header) (claims door.Claims) {
 	if h.Durable {
 		p.Present, p.DeliveryMode = p.Present|property.DeliveryMode, 2
 	}
@@ -70,14 +70,14 @@ func setText(p *property.List, flag uint16, field *string, value string) {
 	}
 }
 
-func storeProperties(p *property.List, from *wire.Properties) (user []byte) {
-	setText(p, property.MessageID, &p.MessageID, storeID(p, "x-message-id", from[wire.MessageID]))
-	setText(p, property.CorrelationID, &p.CorrelationID, storeID(p, "x-correlation-id", from[wire.CorrelationID]))
-	setText(p, property.ReplyTo, &p.ReplyTo, replyQueue(from.Text(wire.ReplyTo)))
-	setText(p, property.ContentType, &p.ContentType, from.Text(wire.ContentType))
-	setText(p, property.ContentEncoding, &p.ContentEncoding, from.Text(wire.ContentEncoding))
-	setText(p, property.AppID, &p.AppID, from.Text(wire.GroupID))
-	if created, ok := from[wire.CreationTime].(wire.Timestamp); ok {
+func storeProperties(p *property.List, from *amqp10wire.Properties) (user []byte) {
+	setText(p, property.MessageID, &p.MessageID, storeID(p, "x-message-id", from[amqp10wire.MessageID]))
+	setText(p, property.CorrelationID, &p.CorrelationID, storeID(p, "x-correlation-id", from[amqp10wire.CorrelationID]))
+	setText(p, property.ReplyTo, &p.ReplyTo, replyQueue(from.Text(amqp10wire.ReplyTo)))
+	setText(p, property.ContentType, &p.ContentType, from.Text(amqp10wire.ContentType))
+	setText(p, property.ContentEncoding, &p.ContentEncoding, from.Text(amqp10wire.ContentEncoding))
+	setText(p, property.AppID, &p.AppID, from.Text(amqp10wire.GroupID))
+	if created, ok := from[amqp10wire.CreationTime].(amqp10wire.Timestamp); ok {
 		p.Present, p.Timestamp = p.Present|property.Timestamp, door.Timestamp(created/1000)
 	}
 	name := userOf(from)
@@ -88,17 +88,17 @@ func storeProperties(p *property.List, from *wire.Properties) (user []byte) {
 	return []byte(name)
 }
 
-func userOf(p *wire.Properties) string {
-	if name, ok := p[wire.UserID].([]byte); ok {
+func userOf(p *amqp10wire.Properties) string {
+	if name, ok := p[amqp10wire.UserID].([]byte); ok {
 		return string(name)
 	}
-	return p.Text(wire.UserID)
+	return p.Text(amqp10wire.UserID)
 }
 
 // storeID returns an ID as a short string. One that has no such form becomes a header.
 func storeID(p *property.List, header string, id any) string {
 	switch id := id.(type) {
-	case wire.UUID:
+	case amqp10wire.UUID:
 		return urn(id)
 	case uint64:
 		return strconv.FormatUint(id, 10)
@@ -114,22 +114,22 @@ func storeID(p *property.List, header string, id any) string {
 }
 
 // storeBody also sets the format tag, which tells how data was cut into sections unless that is the usual way.
-func (o Options) storeBody(p *property.List, m *wire.Message) (body []byte) {
+func (o Options) storeBody(p *property.List, m *amqp10wire.Message) (body []byte) {
 	tag := []byte{property.SectionsHidden}
 	if o.ShowSections {
 		tag[0] = property.SectionsShown
 	}
 	switch {
-	case m.BodyKind != wire.KindData:
+	case m.BodyKind != amqp10wire.KindData:
 		setText(p, property.Type, &p.Type, encodedBody)
 		body = m.Encoded(m.BodyKind)
 	case len(m.Data) == 1:
 		body = m.Data[0].Content
-		if !bytes.Equal(m.Data[0].Head, wire.DataHead(len(body))) {
+		if !bytes.Equal(m.Data[0].Head, amqp10wire.DataHead(len(body))) {
 			tag = append(tag, m.Data[0].Head...)
 		}
 	default:
-		body = make([]byte, 0, len(m.Encoded(wire.KindData)))
+		body = make([]byte, 0, len(m.Encoded(amqp10wire.KindData)))
 		for _, d := range m.Data {
 			tag, body = append(tag, d.Head...), large.Append(body, d.Content)
 		}

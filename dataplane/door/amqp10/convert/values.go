@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"warren/dataplane/door"
-	"warren/dataplane/message/amqp10/wire"
+	"warren/dataplane/message/amqp10wire"
 )
 
 // maxShort is the length of AMQP 0-9-1's names and of most of its properties.
@@ -20,7 +20,7 @@ const maxShort = math.MaxUint8
 // Field returns a value as one of a field table. It reports false for a type that has no form there.
 func Field(v any) (any, bool) {
 	switch v := v.(type) {
-	case wire.Symbol:
+	case amqp10wire.Symbol:
 		return string(v), true
 	case float32:
 		return v, isFinite(float64(v))
@@ -28,21 +28,21 @@ func Field(v any) (any, bool) {
 		return v, isFinite(v)
 	case uint64:
 		return int64(v), true
-	case wire.Timestamp:
+	case amqp10wire.Timestamp:
 		return door.Timestamp(v / 1000), true
-	case wire.UUID:
+	case amqp10wire.UUID:
 		return urn(v), true
-	case wire.Map:
+	case amqp10wire.Map:
 		return Table(v), true
-	case []any, wire.Array:
+	case []any, amqp10wire.Array:
 		list := []any{}
-		for _, item := range wire.Items(v) {
+		for _, item := range amqp10wire.Items(v) {
 			if f, ok := Field(item); ok {
 				list = append(list, f)
 			}
 		}
 		return list, true
-	case wire.Raw, wire.Described:
+	case amqp10wire.Raw, amqp10wire.Described:
 		return nil, false
 	}
 	return v, true
@@ -52,10 +52,10 @@ func Field(v any) (any, bool) {
 func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 
 // Table leaves out the entries that have no form in a field table.
-func Table(m wire.Map) door.Table {
+func Table(m amqp10wire.Map) door.Table {
 	t := make(door.Table, len(m))
 	for _, e := range m {
-		name, named := wire.Text(e.Key)
+		name, named := amqp10wire.Text(e.Key)
 		if v, ok := Field(e.Value); ok && named && len(name) <= maxShort {
 			t[name] = v
 		}
@@ -71,11 +71,11 @@ func Value(field any) any {
 			return []byte(v)
 		}
 	case door.Timestamp:
-		return wire.Timestamp(v * 1000)
+		return amqp10wire.Timestamp(v * 1000)
 	case door.Decimal:
 		return float64(int32(v.Value)) / math.Pow10(int(v.Scale))
 	case door.Table:
-		return Map[wire.Symbol](v)
+		return Map[amqp10wire.Symbol](v)
 	case []any:
 		list := make([]any, len(v))
 		for i := range v {
@@ -87,10 +87,10 @@ func Value(field any) any {
 }
 
 // Map is the opposite of Table, with sorted keys of a type.
-func Map[Key string | wire.Symbol](t door.Table) wire.Map {
-	m := make(wire.Map, 0, len(t))
+func Map[Key string | amqp10wire.Symbol](t door.Table) amqp10wire.Map {
+	m := make(amqp10wire.Map, 0, len(t))
 	for _, name := range slices.Sorted(maps.Keys(t)) {
-		m = append(m, wire.Entry{Key: Key(text(name)), Value: Value(t[name])})
+		m = append(m, amqp10wire.Entry{Key: Key(text(name)), Value: Value(t[name])})
 	}
 	return m
 }
@@ -100,7 +100,7 @@ func text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 const urnPrefix = "urn:uuid:"
 
-func urn(u wire.UUID) string {
+func urn(u amqp10wire.UUID) string {
 	return fmt.Sprintf("%s%x-%x-%x-%x-%x", urnPrefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }
 
@@ -108,8 +108,8 @@ func urn(u wire.UUID) string {
 func identifier(id string) any {
 	if digits, isURN := strings.CutPrefix(id, urnPrefix); isURN {
 		b, _ := hex.DecodeString(strings.ReplaceAll(digits, "-", "")) // the comparison finds any fault
-		if len(b) == len(wire.UUID{}) && strings.EqualFold(urn(wire.UUID(b)), id) {
-			return wire.UUID(b)
+		if len(b) == len(amqp10wire.UUID{}) && strings.EqualFold(urn(amqp10wire.UUID(b)), id) {
+			return amqp10wire.UUID(b)
 		}
 	}
 	return Value(id)

@@ -1,4 +1,4 @@
-package wire
+package amqp10wire
 
 import (
 	"math"

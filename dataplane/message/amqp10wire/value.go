@@ -1,4 +1,4 @@
-package wire
+package amqp10wire
 
 // A value is nil, a bool, a sized integer, a float, a string, a []byte (binary), a []any (list), or one of these.
 type (

@@ -11,8 +11,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"warren/bench/load/fastclient"
 	"warren/bench/load/ledger"
-	"warren/bench/load/wire"
 )
 
 const (
@@ -105,24 +105,24 @@ func (c *amqp091Connection) Ack(tag uint64, multiple bool) {
 	}
 }
 
-func (c *amqp091Connection) Next() (wire.Event, error) {
+func (c *amqp091Connection) Next() (fastclient.Event, error) {
 	if c.confirms == nil {
 		if d, ok := <-c.deliveries; ok {
-			return wire.Event{Kind: wire.Delivery, Tag: d.DeliveryTag, Redelivered: d.Redelivered, Body: d.Body}, nil
+			return fastclient.Event{Kind: fastclient.Delivery, Tag: d.DeliveryTag, Redelivered: d.Redelivered, Body: d.Body}, nil
 		}
 	} else if confirm, ok := <-c.confirms; ok && confirm.Ack {
-		return wire.Event{Kind: wire.Ack, Tag: confirm.DeliveryTag}, nil
+		return fastclient.Event{Kind: fastclient.Ack, Tag: confirm.DeliveryTag}, nil
 	} else if ok {
-		return wire.Event{Kind: wire.Nack, Tag: confirm.DeliveryTag}, nil
+		return fastclient.Event{Kind: fastclient.Nack, Tag: confirm.DeliveryTag}, nil
 	}
 	select {
 	case cause := <-c.ended:
 		if cause != nil {
-			return wire.Event{}, fmt.Errorf("read: %w", cause)
+			return fastclient.Event{}, fmt.Errorf("read: %w", cause)
 		}
 	default:
 	}
-	return wire.Event{}, errChannelEnded
+	return fastclient.Event{}, errChannelEnded
 }
 
 func (c *amqp091Connection) Buffered() bool { return len(c.confirms) > 0 }

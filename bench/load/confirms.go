@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"warren/bench/load/fastclient"
 	"warren/bench/load/hist"
 	"warren/bench/load/ledger"
-	"warren/bench/load/wire"
 )
 
 // readConfirms reads until the connection ends. base is how many messages were sent before this connection: its delivery
@@ -27,7 +27,7 @@ func (p *Publisher) readConfirms(conn connection, base uint64) error {
 			return err
 		}
 		written := p.written.Load() // makes the times in p.due visible here
-		if e.Kind != wire.Ack && e.Kind != wire.Nack {
+		if e.Kind != fastclient.Ack && e.Kind != fastclient.Nack {
 			return fmt.Errorf("the broker returned a message of queue %q as unroutable", p.cfg.Queue)
 		}
 		if base+e.Tag > written {
@@ -35,7 +35,7 @@ func (p *Publisher) readConfirms(conn connection, base uint64) error {
 		}
 		p.mu.Lock()
 		p.now = time.Now()
-		err = p.book.Settle(base+e.Tag, e.Multiple, e.Kind == wire.Ack, each)
+		err = p.book.Settle(base+e.Tag, e.Multiple, e.Kind == fastclient.Ack, each)
 		p.mu.Unlock()
 		if err != nil {
 			return err

@@ -3,7 +3,7 @@ package load
 import (
 	"context"
 
-	"warren/bench/load/wire"
+	"warren/bench/load/fastclient"
 )
 
 // Library is the AMQP client that a publisher or consumer uses.
@@ -17,7 +17,7 @@ const (
 	AMQP091 Library = "amqp091"
 )
 
-// connection is a connection with one channel, which either publishes or consumes. The methods are those of [wire.Conn].
+// connection is a connection with one channel, which either publishes or consumes. The methods are those of [fastclient.Conn].
 type connection interface {
 	// startPublishing asks for confirms, and says what Publish sends.
 	startPublishing(cfg PublisherConfig) error
@@ -27,7 +27,7 @@ type connection interface {
 	Ack(tag uint64, multiple bool)
 	Full() bool
 	Flush() error
-	Next() (wire.Event, error)
+	Next() (fastclient.Event, error)
 	Buffered() bool
 	Close() error
 	Closed() bool
@@ -37,7 +37,7 @@ func (l Library) dial(ctx context.Context, uri string) (connection, error) {
 	if l == AMQP091 {
 		return dialAMQP091(ctx, uri)
 	}
-	conn, err := wire.Dial(ctx, uri)
+	conn, err := fastclient.Dial(ctx, uri)
 	if err != nil {
 		return nil, err
 	}
@@ -45,8 +45,8 @@ func (l Library) dial(ctx context.Context, uri string) (connection, error) {
 }
 
 type wireConnection struct {
-	*wire.Conn
-	template *wire.Template
+	*fastclient.Conn
+	template *fastclient.Template
 }
 
 func (c *wireConnection) startPublishing(cfg PublisherConfig) error {

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/bench/load/fastclient"
 	"warren/bench/load/hist"
 	"warren/bench/load/ledger"
-	"warren/bench/load/wire"
 )
 
 // ConsumerConfig says what a consumer does.
@@ -115,7 +115,7 @@ func (c *Consumer) read(conn connection, acks *ackPacer) error {
 		if err != nil {
 			return err
 		}
-		if e.Kind != wire.Delivery {
+		if e.Kind != fastclient.Delivery {
 			return fmt.Errorf("the broker cancelled the consumer (event %d)", e.Kind)
 		}
 		if err := c.deliver(e, acks); err != nil {
@@ -137,7 +137,7 @@ func (c *Consumer) read(conn connection, acks *ackPacer) error {
 	}
 }
 
-func (c *Consumer) deliver(e wire.Event, acks *ackPacer) error {
+func (c *Consumer) deliver(e fastclient.Event, acks *ackPacer) error {
 	h, err := ledger.ParseHead(e.Body)
 	if err != nil {
 		return err

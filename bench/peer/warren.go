@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"warren/bench/load/wire"
+	"warren/bench/load/fastclient"
 	"warren/ctl/command/localcluster"
 )
 
@@ -256,6 +256,6 @@ func (w *warren) Shutdown(ctx context.Context) error {
 
 // serves says whether a node takes clients, which it does a moment after it counts as running.
 func serves(ctx context.Context, uri string) bool {
-	conn, err := wire.Dial(ctx, uri)
+	conn, err := fastclient.Dial(ctx, uri)
 	return err == nil && conn.Close() == nil
 }

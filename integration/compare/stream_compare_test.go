@@ -15,7 +15,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/bench/load/wire"
+	"warren/bench/load/fastclient"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )
@@ -98,14 +98,14 @@ func perSecond(t *testing.T, messages int, do func() error) float64 {
 }
 
 func readStream(ctx context.Context, uri string, offset int64, messages int) error {
-	conn, err := wire.Dial(ctx, uri)
+	conn, err := fastclient.Dial(ctx, uri)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	err = conn.ConsumeStream("log", streamPrefetch, offset)
 	for read := 1; err == nil && read <= messages; read++ {
-		var e wire.Event
+		var e fastclient.Event
 		if e, err = conn.Next(); err == nil && read%(streamPrefetch/4) == 0 {
 			conn.Ack(e.Tag, true)
 			err = conn.Flush()

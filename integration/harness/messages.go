@@ -10,14 +10,14 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/bench/load/wire"
+	"warren/bench/load/fastclient"
 	"warren/integration/cluster"
 )
 
 // FillFast publishes persistent messages of size bytes with a client that costs little processor time.
 func FillFast(ctx context.Context, uri, queue string, size, messages int) error {
 	const window = 5000 // unconfirmed publishes
-	conn, err := wire.Dial(ctx, uri)
+	conn, err := fastclient.Dial(ctx, uri)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func FillFast(ctx context.Context, uri, queue string, size, messages int) error 
 			err = conn.Flush()
 		}
 		e, readErr := conn.Next()
-		if err = errors.Join(err, readErr); err == nil && e.Kind != wire.Ack {
+		if err = errors.Join(err, readErr); err == nil && e.Kind != fastclient.Ack {
 			err = fmt.Errorf("publish %d was not confirmed", e.Tag)
 		}
 		confirmed = max(confirmed, int(e.Tag)) // one queue confirms in order

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"warren/dataplane/base/company"
+	"warren/dataplane/base/coalesce"
 	"warren/dataplane/base/network/socket"
 	"warren/dataplane/link/fair"
 )
@@ -43,7 +43,7 @@ type session struct {
 	// turn is held by whoever writes: the writer, or a sender that has found it idle (writeNow).
 	turn       sync.Mutex
 	onTheWay   *flight
-	coalescing company.Predictor
+	coalescing coalesce.Predictor
 	unsent     []byte // what such a sender has left for the writer, as it goes on the wire
 	// spoke is true if something was written since the last keepalive was due.
 	spoke bool

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/base/company"
+	"warren/dataplane/base/coalesce"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
@@ -173,7 +173,7 @@ type Journal struct {
 	latest     []news // the digest items of the batch that is being written
 	writing    *File  // the file that was created last
 	digest     digest
-	coalescing company.Predictor
+	coalescing coalesce.Predictor
 	history    writeHistory
 	zeroes     []byte        // see zeroBuffer
 	retry      chan struct{} // a signal that the disk may have room again

@@ -1,9 +1,9 @@
-// Package company batches writes: it decides whether a writer yields for a moment, so that the writes of other goroutines are coalesced
+// Package coalesce batches writes: it decides whether a writer yields for a moment, so that the writes of other goroutines are coalesced
 // with its own.
 //
 // Go runs a goroutine that was just woken before all others. On a busy node a writer does better to let those run first, since they add to
 // its write. On a quiet one nobody does, and yielding only wakes another thread. A Predictor learns which of the two holds.
-package company
+package coalesce
 
 const (
 	// reward is how many yields may be in vain for each that has brought something, and most bounds their sum.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 )
 
 // lineTimeout is how long a line waits for whoever reads the console, or for the disk of a file.
@@ -18,7 +18,7 @@ const lineTimeout = time.Second
 type Outlet struct {
 	out    io.Writer
 	notice func(dropped int) []byte
-	guard  stall.Guard
+	guard  watchdog.Guard
 	fault  atomic.Pointer[error] // of the last line
 
 	mu      sync.Mutex // keeps the lines in order
@@ -58,7 +58,7 @@ func (o *Outlet) Write(line []byte) (int, error) {
 // Fault says why lines are lost; nil if the last one was written.
 func (o *Outlet) Fault() error {
 	if o.guard.Stuck("") {
-		return stall.ErrNoAnswer
+		return watchdog.ErrNoAnswer
 	}
 	if err := o.fault.Load(); err != nil {
 		return *err

@@ -11,7 +11,7 @@ import (
 	"warren/ctl/node/internal/web"
 	"warren/ctl/node/launch"
 	"warren/dataplane/base/info"
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/host/alarms"
 )
@@ -28,7 +28,7 @@ type Prober struct {
 	peer    func(name string) admin.Node
 	restart *startup.RestartCheck
 	trend   alarms.Trend
-	stalled stall.Guard // by node and section
+	stalled watchdog.Guard // by node and section
 }
 
 // Jobs describe what the node does with other brokers.

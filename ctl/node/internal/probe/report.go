@@ -12,7 +12,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/monitor/health"
 	"warren/ctl/node/internal/startup"
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
 )
@@ -42,7 +42,7 @@ func into[T any](field *T, get func(context.Context, admin.None) (T, error)) pro
 
 // run runs the probes of a node concurrently, for the sections that have a timeout.
 func (all probes) run(
-	ctx context.Context, stalled *stall.Guard, node string, timeouts map[admin.ReportSection]time.Duration,
+	ctx context.Context, stalled *watchdog.Guard, node string, timeouts map[admin.ReportSection]time.Duration,
 ) map[admin.ReportSection]admin.Outcome {
 	return concurrently(slices.Sorted(maps.Keys(timeouts)), func(s admin.ReportSection) admin.Outcome {
 		if all[s] == nil { // a later release asks
@@ -51,12 +51,12 @@ func (all probes) run(
 		ctx, cancel := context.WithTimeout(ctx, timeouts[s])
 		defer cancel()
 		examine := func() (func(), error) { return all[s](ctx) }
-		store, err := stall.Get(stalled, node+" "+string(s), timeouts[s]+slack, examine)
+		store, err := watchdog.Get(stalled, node+" "+string(s), timeouts[s]+slack, examine)
 		switch {
 		case err == nil:
 			store()
 			return admin.Outcome{State: admin.OutcomeFine}
-		case ctx.Err() != nil, errors.Is(err, stall.ErrNoAnswer), admin.CodeOf(err) == admin.CodeUnreachable:
+		case ctx.Err() != nil, errors.Is(err, watchdog.ErrNoAnswer), admin.CodeOf(err) == admin.CodeUnreachable:
 			return admin.Outcome{Reason: admin.TextOf(err)}
 		}
 		return admin.Outcome{State: admin.OutcomeFailed, Reason: admin.TextOf(err)}

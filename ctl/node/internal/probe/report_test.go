@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 )
 
 func TestSectionThatHangsHidesNoOther(t *testing.T) {
@@ -26,14 +26,14 @@ func TestSectionThatHangsHidesNoOther(t *testing.T) {
 			admin.ReportTLS:    func(context.Context) (func(), error) { panic("nobody has asked for it") },
 		}
 		began := time.Now()
-		r.Sections = all.run(t.Context(), new(stall.Guard), "a", map[admin.ReportSection]time.Duration{
+		r.Sections = all.run(t.Context(), new(watchdog.Guard), "a", map[admin.ReportSection]time.Duration{
 			admin.ReportDisk: time.Second, admin.ReportProtocols: time.Second, admin.ReportStatus: time.Second,
 			"new": 0,
 		})
 		disk <- "late"
 		synctest.Wait()
 		want := admin.NodeReport{Protocols: []string{"amqp"}, Sections: map[admin.ReportSection]admin.Outcome{
-			admin.ReportDisk:      {Reason: stall.ErrNoAnswer.Error()},
+			admin.ReportDisk:      {Reason: watchdog.ErrNoAnswer.Error()},
 			admin.ReportProtocols: {State: admin.OutcomeFine},
 			admin.ReportStatus:    {State: admin.OutcomeFailed, Reason: "broken"},
 			"new":                 {Unsupported: true},

@@ -20,7 +20,7 @@ import (
 	"warren/ctl/monitor/redact"
 	"warren/ctl/node/internal/web"
 	"warren/ctl/node/launch"
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker"
 	"warren/dataplane/link"
 	"warren/metadata/state"
@@ -31,7 +31,7 @@ type RestartCheck struct {
 	cfg         launch.Config
 	n           *broker.Node
 	peer        func(name string) admin.Node
-	files       stall.Guard
+	files       watchdog.Guard
 	definitions verdicts
 }
 
@@ -49,7 +49,7 @@ func Longest(timeout time.Duration) time.Duration { return 2*timeout + 3*time.Se
 // Faults reads the files with the code of check-config, and asks the running nodes whether they would let
 // this one in. timeout is for each of the two.
 func (r *RestartCheck) Faults(ctx context.Context, timeout time.Duration) []admin.TLSFault {
-	all, err := stall.Get(&r.files, "", Longest(timeout), func() ([]admin.TLSFault, error) {
+	all, err := watchdog.Get(&r.files, "", Longest(timeout), func() ([]admin.TLSFault, error) {
 		return r.try(ctx, timeout), nil
 	})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 )
 
 // directory holds what the files of a directory say, and reads them again when they change.
@@ -99,7 +99,7 @@ func (d *directory[T]) reload(from disk) error {
 	for name := range seen {
 		var items []T
 		content, err := from.readFile(name)
-		if errors.Is(err, stall.ErrNoAnswer) { // the file may be good, and need not change again
+		if errors.Is(err, watchdog.ErrNoAnswer) { // the file may be good, and need not change again
 			seen[name] = stamp{}
 		}
 		if err == nil {

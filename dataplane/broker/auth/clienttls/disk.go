@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/textfile"
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 )
 
 // disk reads certificates and lists, and waits that long for each answer; 0: without end.
@@ -24,14 +24,14 @@ const (
 )
 
 // hanging has the directories that do not answer. Like file systems, it belongs to the process.
-var hanging stall.Guard
+var hanging watchdog.Guard
 
 func ask[T any](d disk, directory, name string, call func(string) (T, error)) (T, error) {
 	if d == atStart {
 		return call(name)
 	}
-	answer, err := stall.Get(&hanging, filepath.Clean(directory), time.Duration(d), func() (T, error) { return call(name) })
-	if errors.Is(err, stall.ErrNoAnswer) {
+	answer, err := watchdog.Get(&hanging, filepath.Clean(directory), time.Duration(d), func() (T, error) { return call(name) })
+	if errors.Is(err, watchdog.ErrNoAnswer) {
 		err = &fs.PathError{Op: "read", Path: name, Err: err}
 	}
 	return answer, err

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker/config"
 )
 
@@ -33,10 +33,10 @@ func TestFilesThatHangHoldUpNoHandshake(t *testing.T) {
 	if !uses(first) {
 		t.Error("the certificate does not stay in use")
 	}
-	if _, err := LoadKeyPair(o.CertFile, o.KeyFile, ""); !errors.Is(err, stall.ErrNoAnswer) {
+	if _, err := LoadKeyPair(o.CertFile, o.KeyFile, ""); !errors.Is(err, watchdog.ErrNoAnswer) {
 		t.Errorf("a shovel's look at the files gives %v", err)
 	}
-	if lists := StoredLists([]string{dir}); len(lists) != 1 || !errors.Is(lists[0].Err, stall.ErrNoAnswer) {
+	if lists := StoredLists([]string{dir}); len(lists) != 1 || !errors.Is(lists[0].Err, watchdog.ErrNoAnswer) {
 		t.Errorf("the survey of the directory gives %+v", lists)
 	}
 	must(t, os.Rename(o.CertFile, filepath.Join(dir, "pipe")))

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker/config"
 )
 
@@ -48,7 +48,7 @@ func (f *reloading) newest(now time.Time) *tls.Config {
 	}
 	f.seen = seen
 	changed, err := f.read(inService)
-	if errors.Is(err, stall.ErrNoAnswer) { // the files may be good, and need not change again
+	if errors.Is(err, watchdog.ErrNoAnswer) { // the files may be good, and need not change again
 		f.seen = [3]stamp{}
 	}
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/base/files/spool"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/base/memory"
-	"warren/dataplane/base/stall"
+	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/host/machine"
 	"warren/dataplane/door/outgoing"
@@ -93,7 +93,7 @@ type Alarms struct {
 	memory, diskFree config.Limit
 
 	diskUnwatched atomic.Bool
-	diskReports   stall.Guard
+	diskReports   watchdog.Guard
 
 	measuring vfs.DiskLock // one at a time; before mu
 	telling   sync.Mutex   // so that the newest Set is sent last; before mu
@@ -339,8 +339,8 @@ func (a *Alarms) Resources() (Resources, error) {
 	if err != nil {
 		return Resources{}, fmt.Errorf("measure the memory in use: %w", err)
 	}
-	u, unmeasured := stall.Get(&a.diskReports, "", diskTimeout, a.cfg.Store.Usage)
-	if errors.Is(unmeasured, stall.ErrNoAnswer) {
+	u, unmeasured := watchdog.Get(&a.diskReports, "", diskTimeout, a.cfg.Store.Usage)
+	if errors.Is(unmeasured, watchdog.ErrNoAnswer) {
 		unmeasured = errDiskHangs
 	}
 	_, diskFree := a.Limits()

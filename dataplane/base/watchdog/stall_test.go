@@ -1,4 +1,4 @@
-package stall
+package watchdog
 
 import (
 	"errors"

@@ -1,6 +1,6 @@
-// Package stall bounds the wait for calls that nothing can interrupt, such as those to a file system that hangs or to a
+// Package watchdog bounds the wait for calls that nothing can interrupt, such as those to a file system that hangs or to a
 // pipe that nobody reads.
-package stall
+package watchdog
 
 import (
 	"errors"

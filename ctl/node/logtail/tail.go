@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/base/logs/feed"
+	"warren/dataplane/base/logs/broadcast"
 )
 
 // Limits of what is kept.
@@ -29,7 +29,7 @@ type Tail struct {
 	mu    sync.Mutex
 	lines []string // oldest first
 	bytes int
-	feed  feed.Feed[string]
+	feed  broadcast.Feed[string]
 }
 
 // New makes a tail of what is written to out.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"warren/dataplane/base/logs/feed"
+	"warren/dataplane/base/logs/broadcast"
 )
 
 func TestLast(t *testing.T) {
@@ -86,7 +86,7 @@ func TestSlowFollower(t *testing.T) {
 			})
 		}()
 		synctest.Wait()
-		for range feed.MaxQueue + 51 { // one is in the follower's hands
+		for range broadcast.MaxQueue + 51 { // one is in the follower's hands
 			fmt.Fprintln(tail, "line")
 			synctest.Wait()
 		}

@@ -10,7 +10,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/base/info/traffic"
-	"warren/dataplane/base/logs/feed"
+	"warren/dataplane/base/logs/broadcast"
 	"warren/metadata/base/clock"
 	"warren/metadata/state"
 )
@@ -33,7 +33,7 @@ type Field struct {
 type Stream struct {
 	self    string
 	traffic *traffic.Register
-	feed    feed.Feed[Event]
+	feed    broadcast.Feed[Event]
 
 	exchange atomic.Pointer[Exchange]
 }

@@ -1,3 +1,0 @@
-// Package feed broadcasts values to live subscribers, such as the lines of a log and events to operators. Who sends never waits: a follower
-// that is too slow misses values, and is told how many.
-package feed

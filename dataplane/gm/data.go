@@ -3,7 +3,7 @@ package gm
 import (
 	"fmt"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 )
 
 // Broadcast sends payload to every member of the group, this one included, and returns the message's number (R1). Numbers of
@@ -238,9 +238,9 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 	if need := len(f.body) + len(p.body); need > cap(f.body) {
 		room := int64(f.total)
 		if need <= finalBufferFrom {
-			room = large.Room(int64(max(need, partialBuffer)), room)
+			room = bigcopy.Room(int64(max(need, partialBuffer)), room)
 		}
-		f.body = large.Append(make([]byte, 0, room), f.body)
+		f.body = bigcopy.Append(make([]byte, 0, room), f.body)
 	}
 	f.body = append(f.body, p.body...)
 	if uint64(len(f.body)) < f.total {
@@ -250,7 +250,7 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 }
 
 // partialBuffer is the least memory for a larger message of which the first fragment is here. A message of up to eight times as much
-// (large.Room) gets its final buffer at once.
+// (bigcopy.Room) gets its final buffer at once.
 const partialBuffer = 256 << 10
 
 // finalBufferFrom is how much of a message must have arrived for it to get its final buffer: more steps would add an eighth to its memory.

@@ -3,11 +3,11 @@ package link
 import (
 	"sync"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 )
 
 const (
-	// pieceBuffer is the least memory for a frame of which the first piece is here; it grows with what arrives (large.Room).
+	// pieceBuffer is the least memory for a frame of which the first piece is here; it grows with what arrives (bigcopy.Room).
 	pieceBuffer = 256 << 10
 	// growUpTo is the largest buffer that a link's reader makes itself. Heartbeats are not read while it clears or copies memory.
 	growUpTo = 4 << 20
@@ -35,7 +35,7 @@ func (o *openFrame) room(n int, makers *sync.WaitGroup) []byte {
 	switch {
 	case o.final != nil || o.got <= len(o.body):
 	case o.got <= growUpTo:
-		grown := make([]byte, min(growUpTo, large.Room(int64(max(o.got, pieceBuffer)), int64(o.size))))
+		grown := make([]byte, min(growUpTo, bigcopy.Room(int64(max(o.got, pieceBuffer)), int64(o.size))))
 		copy(grown, o.body)
 		o.body = grown
 	default:
@@ -62,7 +62,7 @@ func (o *openFrame) move(pieces int) {
 }
 
 // moveOne copies the oldest early piece into the final buffer. It is not inlined, so that the scheduler can interrupt a long series of copies
-// (package large).
+// (package bigcopy).
 //
 //go:noinline
 func (o *openFrame) moveOne() {

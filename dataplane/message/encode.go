@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"warren/dataplane/base/fastmsgpack"
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/metadata/base/clock"
 )
 
@@ -27,7 +27,7 @@ const (
 //	[version, flags (1: persistent; from 4 on: hops), priority, expiry, exchange, routing key, properties, body]
 //
 // of which all but properties and body take 8 bytes and the two names for most messages. Decode reads it.
-func Append(b []byte, m *Message) []byte { return large.Append(AppendHead(b, m), m.Body) }
+func Append(b []byte, m *Message) []byte { return bigcopy.Append(AppendHead(b, m), m.Body) }
 
 // InPlace is the size from which on a body is sent from where it is, behind what AppendHead has made: a copy would cost more.
 const InPlace = 512

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 )
 
 // AppendUint adds v in its shortest form.
@@ -75,7 +75,7 @@ func AppendString(b []byte, s string) []byte {
 
 // AppendBytes adds p, which must be shorter than 4 GiB.
 func AppendBytes(b, p []byte) []byte {
-	return large.Append(AppendBytesHeader(b, len(p)), p)
+	return bigcopy.Append(AppendBytesHeader(b, len(p)), p)
 }
 
 // AppendBytesHeader adds the header of a byte string of n bytes, for a caller that sends the bytes themselves apart.

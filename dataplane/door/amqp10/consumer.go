@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/deque"
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/door/outgoing"
@@ -251,7 +251,7 @@ func (l *consumer) begin(d *delivery, m *message.Message) (complete bool) {
 	}
 	rest := make([]byte, 0, left)
 	for _, part := range parts {
-		rest = large.Append(rest, part)
+		rest = bigcopy.Append(rest, part)
 	}
 	s.delivering.park(d, message.Message{Body: rest})
 	l.parked = max(l.parked, 1)

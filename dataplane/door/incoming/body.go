@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"warren/dataplane/base/files/spool"
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 )
 
 const (
@@ -72,7 +72,7 @@ func (b *Body) Append(p []byte) error {
 	if !b.makeRoom(len(p), allowance) {
 		return b.overflow(p)
 	}
-	b.tail = large.Append(b.tail, p)
+	b.tail = bigcopy.Append(b.tail, p)
 	return nil
 }
 
@@ -112,11 +112,13 @@ func (b *Body) growth(n int) int64 {
 	if b.size == Unknown {
 		return max(need, min(2*need, b.account.intake.cfg.Largest-b.onDisk)) - int64(cap(b.tail))
 	}
-	return large.Room(need, b.size-b.onDisk) - int64(cap(b.tail))
+	return bigcopy.Room(need, b.size-b.onDisk) - int64(cap(b.tail))
 }
 
 // grow enlarges the tail's capacity by bytes that the account has counted already.
-func (b *Body) grow(by int64) { b.tail = large.Append(make([]byte, 0, int64(cap(b.tail))+by), b.tail) }
+func (b *Body) grow(by int64) {
+	b.tail = bigcopy.Append(make([]byte, 0, int64(cap(b.tail))+by), b.tail)
+}
 
 // makeRoom reports whether n more bytes fit into the tail, and grows the tail if the account gets the memory without waiting. See
 // Account.take for allowed.
@@ -146,7 +148,7 @@ func (b *Body) overflow(p []byte) error {
 		}
 		b.grow(by)
 	}
-	b.tail = large.Append(b.tail, p)
+	b.tail = bigcopy.Append(b.tail, p)
 	return nil
 }
 
@@ -208,7 +210,7 @@ func (b *Body) TryTake() (whole []byte, err error) {
 	if b.onDisk > 0 {
 		whole, err = b.load()
 	} else if cap(whole) > len(whole)+len(whole)/8 { // queues count only the length
-		whole = large.Append(nil, whole)
+		whole = bigcopy.Append(nil, whole)
 	}
 	if err == nil {
 		b.Free()
@@ -241,7 +243,7 @@ func (b *Body) load() ([]byte, error) {
 		}
 		rest = rest[e.Size():]
 	}
-	return large.Append(whole, b.tail), nil
+	return bigcopy.Append(whole, b.tail), nil
 }
 
 // Free gives the body's memory and disk space back. b may be nil, or have ended already.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -161,7 +161,7 @@ func (f Frames) AppendFrame(b []byte, off int64, length int, sum uint32) []byte 
 // Append appends a whole record.
 func (f Frames) Append(b []byte, off int64, head, body []byte) []byte {
 	b = f.AppendFrame(b, off, len(head)+len(body), Checksum(head, body))
-	return large.Append(large.Append(b, head), body)
+	return bigcopy.Append(bigcopy.Append(b, head), body)
 }
 
 // AppendMark appends a mark that stands at off: everything before it is on disk.
@@ -192,8 +192,8 @@ func Checksum(head, body []byte) uint32 {
 // AddToSum continues a Checksum with more bytes. It works in pieces, because the runtime cannot preempt a goroutine during one long
 // checksum.
 func AddToSum(sum uint32, b []byte) uint32 {
-	for ; len(b) > large.Piece; b = b[large.Piece:] {
-		sum = crc32.Update(sum, castagnoli, b[:large.Piece])
+	for ; len(b) > bigcopy.Piece; b = b[bigcopy.Piece:] {
+		sum = crc32.Update(sum, castagnoli, b[:bigcopy.Piece])
 	}
 	return crc32.Update(sum, castagnoli, b)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -50,6 +50,6 @@ func detached(e *backingqueue.Entry) *backingqueue.Entry {
 	c := *e
 	m := &c.Message
 	m.Exchange, m.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
-	m.Properties, m.Body = bytes.Clone(m.Properties), large.Append(nil, m.Body)
+	m.Properties, m.Body = bytes.Clone(m.Properties), bigcopy.Append(nil, m.Body)
 	return &c
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/journal"
 	"warren/dataplane/storage/pack"
@@ -179,7 +179,7 @@ func marked(payload []byte) ([]byte, error) {
 		return nil, err
 	}
 	rec.Entry.Delivered = true
-	return large.Append(entryHead(rec.Queue, &rec.Entry), rec.Entry.Message.Body), nil
+	return bigcopy.Append(entryHead(rec.Queue, &rec.Entry), rec.Entry.Message.Body), nil
 }
 
 // entryHead is the payload of an entry for a segment, without the body.

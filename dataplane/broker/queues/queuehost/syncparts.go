@@ -5,7 +5,7 @@ import (
 	"maps"
 	"sync"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -37,7 +37,7 @@ func (p *syncParts) add(from syncSender, part []byte, more bool) (whole []byte, 
 	case len(whole)+len(part) > maxSyncMessage:
 		return nil, fmt.Errorf("synchronisation message from %s is larger than %d bytes", from.node.Name, maxSyncMessage)
 	}
-	whole = large.Append(whole, part)
+	whole = bigcopy.Append(whole, part)
 	if !more {
 		return whole, nil
 	}

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/codec"
 )
@@ -345,7 +345,7 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 			in.dropped = in.dropped || !ch.window.write(s, at, p.Body)
 		} else if !in.dropped {
 			if body := in.message.Body; in.got > uint64(cap(body)) {
-				in.message.Body = large.Append(make([]byte, 0, large.Room(int64(in.got), int64(in.size))), body)
+				in.message.Body = bigcopy.Append(make([]byte, 0, bigcopy.Room(int64(in.got), int64(in.size))), body)
 			}
 			in.message.Body = append(in.message.Body, p.Body...)
 		}

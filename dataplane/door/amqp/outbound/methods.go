@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/door"
 	"warren/dataplane/door/amqp/codec"
 	"warren/dataplane/message/field"
@@ -201,7 +201,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 		}
 	}
 	if size := len(m.Body); size > maxOutboundBuffer { // growing frame by frame would take five times the memory
-		c.out = large.Append(make([]byte, 0, len(c.out)+size+(size/room+1)*codec.FrameOverhead), c.out)
+		c.out = bigcopy.Append(make([]byte, 0, len(c.out)+size+(size/room+1)*codec.FrameOverhead), c.out)
 	}
 	for rest := m.Body; len(rest) > 0; rest = rest[min(room, len(rest)):] {
 		start := len(c.out)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"warren/dataplane/base/memory/large"
+	"warren/dataplane/base/memory/bigcopy"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/message/amqp10wire"
@@ -131,7 +131,7 @@ func (o Options) storeBody(p *property.List, m *amqp10wire.Message) (body []byte
 	default:
 		body = make([]byte, 0, len(m.Encoded(amqp10wire.KindData)))
 		for _, d := range m.Data {
-			tag, body = append(tag, d.Head...), large.Append(body, d.Content)
+			tag, body = append(tag, d.Head...), bigcopy.Append(body, d.Content)
 		}
 	}
 	p.Headers[property.FormatTag] = string(tag)

@@ -21,7 +21,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 	"warren/dataplane/broker/bridge"
 	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
@@ -150,7 +150,7 @@ func (o old) request(ctx context.Context, method, path string, body []byte, answ
 		}}
 		response, err := web.Do(r)
 		if err != nil {
-			return fmt.Errorf("ask the old cluster's HTTP API (--management): %w", reissue.Explain(err))
+			return fmt.Errorf("ask the old cluster's HTTP API (--management): %w", certhint.Explain(err))
 		}
 		defer response.Body.Close() // it was only read
 		if err := readAnswer(response, answer); err != nil {

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 	"warren/dataplane/door/incoming"
 	"warren/dataplane/door/outgoing"
 	"warren/metadata/base/clock"
@@ -156,7 +156,7 @@ func (c *Client) handshakeTLS() error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("TLS handshake: timed out after %v", c.door.cfg.TLSTimeout)
 	case err != nil:
-		return fmt.Errorf("TLS handshake: %w", reissue.Explain(err))
+		return fmt.Errorf("TLS handshake: %w", certhint.Explain(err))
 	}
 	state := tc.ConnectionState()
 	c.Info.TLS = &state

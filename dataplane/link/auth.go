@@ -19,7 +19,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 )
 
 const (
@@ -139,7 +139,7 @@ func binding(conn net.Conn) ([]byte, error) {
 		return make([]byte, bindingSize), nil
 	}
 	if err := secure.Handshake(); err != nil {
-		return nil, fmt.Errorf("link: secure the connection: %w", reissue.Explain(err))
+		return nil, fmt.Errorf("link: secure the connection: %w", certhint.Explain(err))
 	}
 	state := secure.ConnectionState()
 	b, err := state.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, bindingSize)

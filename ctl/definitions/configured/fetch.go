@@ -12,7 +12,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
 	"warren/dataplane/base/files/textfile"
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/broker/config"
 )
@@ -62,7 +62,7 @@ func download(ctx context.Context, from config.DefinitionsServer) ([]byte, error
 	}
 	answer, err := client.Do(request)
 	if err != nil {
-		return nil, reissue.Explain(err)
+		return nil, certhint.Explain(err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode/100 != 2 {

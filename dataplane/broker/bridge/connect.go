@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 	"warren/dataplane/broker/auth/clienttls"
 	"warren/metadata/parameter"
 )
@@ -47,7 +47,7 @@ func (n Network) Connect(ctx context.Context, uri string) (net.Conn, error) {
 	}
 	if err != nil {
 		_ = nc.Close() // the cause is known
-		return nil, reissue.Explain(err)
+		return nil, certhint.Explain(err)
 	}
 	return secure, nil
 }

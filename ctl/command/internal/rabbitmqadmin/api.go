@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"warren/dataplane/base/files/textfile"
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 )
 
 // api sends requests to a node.
@@ -90,7 +90,7 @@ func (a *api) call(verb, path, body string) (string, error) {
 		if inner := (*url.Error)(nil); errors.As(err, &inner) {
 			err = inner.Err
 		}
-		return "", fmt.Errorf("*** Could not connect: %w", reissue.Explain(err))
+		return "", fmt.Errorf("*** Could not connect: %w", certhint.Explain(err))
 	}
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)

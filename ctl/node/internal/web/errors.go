@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 )
 
 // serverErrors logs the lines that net/http writes about its connections. Anybody can cause most of them, so they are for debugging.
@@ -13,7 +13,7 @@ type serverErrors struct{ log *slog.Logger }
 
 func (s serverErrors) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
-	if remedy := reissue.Remedy(text, ""); remedy != "" {
+	if remedy := certhint.Remedy(text, ""); remedy != "" {
 		s.log.Warn("refused the certificate of an HTTP client", "error", text, "remedy", remedy)
 	} else {
 		s.log.Debug(text)

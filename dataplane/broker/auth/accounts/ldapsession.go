@@ -12,7 +12,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 	"warren/dataplane/broker/config"
 	"warren/metadata/base/bounds"
 )
@@ -140,7 +140,7 @@ func (s *ldapSession) connect(server string) error {
 		encrypted := tls.Client(raw, secure)
 		if err := encrypted.Handshake(); err != nil {
 			hangUp()
-			return reissue.Explain(err)
+			return certhint.Explain(err)
 		}
 		nc = encrypted
 	}
@@ -148,7 +148,7 @@ func (s *ldapSession) connect(server string) error {
 	s.conn.Start()
 	s.conn.SetTimeout(s.cfg.Timeout)
 	if s.cfg.StartTLS {
-		return reissue.ExplainFor(s.conn.StartTLS(secure), secure.ServerName)
+		return certhint.ExplainFor(s.conn.StartTLS(secure), secure.ServerName)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/base/network/reissue"
+	"warren/dataplane/base/network/certhint"
 	"warren/dataplane/broker/config"
 )
 
@@ -59,7 +59,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	current := t.current
 	t.mu.Unlock()
 	answer, err := current.RoundTrip(r)
-	return answer, reissue.Explain(err)
+	return answer, certhint.Explain(err)
 }
 
 func (d disk) serviceConfig(group string, o config.ServiceTLS, revoked *revocation, log *slog.Logger) (*tls.Config, error) {

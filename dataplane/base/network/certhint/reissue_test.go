@@ -1,4 +1,4 @@
-package reissue
+package certhint
 
 import (
 	"crypto/ed25519"

@@ -1,5 +1,5 @@
-// Package reissue explains the refusal of certificates that RabbitMQ accepts, and says how to issue them again.
-package reissue
+// Package certhint explains the refusal of certificates that RabbitMQ accepts, and says how to issue them again.
+package certhint
 
 import (
 	"crypto/x509"

@@ -13,7 +13,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
-	"warren/dataplane/base/network/places"
+	"warren/dataplane/base/network/connlimit"
 	"warren/metadata/base/bounds"
 )
 
@@ -38,23 +38,23 @@ const (
 
 // admission shares a node's capacity for requests among users.
 type admission struct {
-	running places.Shares // requests, until their answers are sent
-	memory  places.Shares // bytes of large bodies
-	imports places.Shares // of definitions; each may take as much memory as the watermark
-	fetches places.Shares // of more messages than bounds.Document
-	live    places.Shares // clients that follow live answers
-	signOns places.Shares // steps of single sign-ons, by resource server instead of by user
+	running connlimit.Shares // requests, until their answers are sent
+	memory  connlimit.Shares // bytes of large bodies
+	imports connlimit.Shares // of definitions; each may take as much memory as the watermark
+	fetches connlimit.Shares // of more messages than bounds.Document
+	live    connlimit.Shares // clients that follow live answers
+	signOns connlimit.Shares // steps of single sign-ons, by resource server instead of by user
 }
 
 func newAdmission(maxBody int64) *admission {
 	perUser := max(maxBody, bounds.Document)
 	return &admission{
-		running: places.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
-		memory:  places.Shares{Total: 2 * perUser, PerUser: perUser},
-		imports: places.Shares{Total: 1, PerUser: 1},
-		fetches: places.Shares{Total: 2, PerUser: 1},
-		signOns: places.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
-		live:    places.Shares{Total: livePages, PerUser: livePages, Guaranteed: requestsGuaranteed},
+		running: connlimit.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
+		memory:  connlimit.Shares{Total: 2 * perUser, PerUser: perUser},
+		imports: connlimit.Shares{Total: 1, PerUser: 1},
+		fetches: connlimit.Shares{Total: 2, PerUser: 1},
+		signOns: connlimit.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
+		live:    connlimit.Shares{Total: livePages, PerUser: livePages, Guaranteed: requestsGuaranteed},
 	}
 }
 
@@ -87,12 +87,12 @@ func (r *request) admit(w http.ResponseWriter, e *endpoint) error {
 }
 
 // take waits for the user's share of a resource, and holds it until the answer is sent.
-func (r *request) take(from *places.Shares, amount int64) error {
+func (r *request) take(from *connlimit.Shares, amount int64) error {
 	return r.takeFor(r.user.Name, from, amount)
 }
 
 // takeFor is take for the share of another holder than the request's user.
-func (r *request) takeFor(holder string, from *places.Shares, amount int64) error {
+func (r *request) takeFor(holder string, from *connlimit.Shares, amount int64) error {
 	release, err := from.Take(r.Context(), holder, amount)
 	if err != nil {
 		return &fault{status: http.StatusServiceUnavailable, kind: "timeout",
@@ -181,7 +181,7 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 // everything, and would report a reset connection instead.
 func (r *request) tooLarge(w http.ResponseWriter, most int64) error {
 	if r.Header.Get("Expect") == "" {
-		defer places.Lend(r.Context())()
+		defer connlimit.Lend(r.Context())()
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))
 		_, _ = io.Copy(io.Discard, r.Body) // the answer is the same in any case
 	}
@@ -203,7 +203,7 @@ type deadlineReader struct {
 
 // Read implements io.Reader.
 func (d deadlineReader) Read(b []byte) (int, error) {
-	defer places.Lend(d.request.Context())()
+	defer connlimit.Lend(d.request.Context())()
 	_ = d.control.SetReadDeadline(time.Now().Add(min(clientIdleTimeout, time.Until(d.deadline)))) // not every writer has deadlines
 	return d.body.Read(b)
 }

@@ -18,7 +18,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
-	"warren/dataplane/base/network/places"
+	"warren/dataplane/base/network/connlimit"
 )
 
 // The figures in these tests are those of docs/reference/limits.md.
@@ -27,7 +27,7 @@ func TestSharesOfUsers(t *testing.T) {
 	const body = 5 << 20
 	a := newAdmission(body)
 	for name, tc := range map[string]struct {
-		shares *places.Shares
+		shares *connlimit.Shares
 		unit   int64
 		want   string // what one user after the other gets
 	}{

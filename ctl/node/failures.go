@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/base/network/places"
+	"warren/dataplane/base/network/connlimit"
 	"warren/metadata/base/retry"
 )
 
@@ -33,7 +33,7 @@ func (f *failures) wait(ctx context.Context, address string) {
 	if !f.count(address, time.Now()) {
 		return
 	}
-	defer places.Lend(ctx)()
+	defer connlimit.Lend(ctx)()
 	retry.Sleep(ctx, failureDelay)
 }
 

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/base/network/places"
+	"warren/dataplane/base/network/connlimit"
 	"warren/metadata/base/retry"
 )
 
@@ -31,7 +31,7 @@ type Transport struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
-	admit      *places.Set // of the connections in handshake
+	admit      *connlimit.Set // of the connections in handshake
 	session    atomic.Uint64
 	gen        atomic.Uint64 // raised by Rehello
 	refused    logLimiter
@@ -75,7 +75,7 @@ func New(cfg Config) (*Transport, error) {
 	t := &Transport{
 		cfg: cfg, ln: ln,
 		log:      cfg.Log.With("node", cfg.Node),
-		admit:    places.New(places.Afford(maxHandshakes)),
+		admit:    connlimit.New(connlimit.Afford(maxHandshakes)),
 		handlers: map[Proto]func(net.Conn){},
 		peers:    map[string]*peer{},
 		conns:    map[*trackedConn]struct{}{},
@@ -250,7 +250,7 @@ func (t *Transport) acceptLoop() {
 }
 
 // serve does the server's handshakes on an accepted connection and hands it to its protocol.
-func (t *Transport) serve(tc *trackedConn, place *places.Place) {
+func (t *Transport) serve(tc *trackedConn, place *connlimit.Place) {
 	defer t.wg.Done()
 	defer place.Leave()
 	_ = tc.SetDeadline(time.Now().Add(HandshakeTimeout))

@@ -19,7 +19,7 @@ var layers = []layer{
 	{"Tools, the HTTP API and the console", []string{"ctl"}},
 	{"The parts of a node", []string{"dataplane/broker"}},
 	{"Clients' protocols", []string{
-		"dataplane/door/amqp", "dataplane/door/amqp10", "dataplane/door/mqtt", "dataplane/door/stomp", "dataplane/door/websocket", "dataplane/door", "dataplane/base/network/places",
+		"dataplane/door/amqp", "dataplane/door/amqp10", "dataplane/door/mqtt", "dataplane/door/stomp", "dataplane/door/websocket", "dataplane/door", "dataplane/base/network/connlimit",
 		"dataplane/door/incoming", "dataplane/door/outgoing", "dataplane/base/files/spool", "dataplane/base/network/webhost",
 	}},
 	{"Messages, routing and queues", []string{

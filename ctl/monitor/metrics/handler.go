@@ -9,7 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/memory"
-	"warren/dataplane/base/network/places"
+	"warren/dataplane/base/network/connlimit"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/config"
 )
@@ -35,14 +35,14 @@ type handler struct {
 	node    admin.Node
 	about   About
 	log     *slog.Logger
-	running *places.Shares
+	running *connlimit.Shares
 }
 
 // New returns what serves a node's metrics: sums under the configured path, below it those of each object (per-object), and chosen families
 // (detailed).
 func New(cfg config.Prometheus, node admin.Node, about About, log *slog.Logger) http.Handler {
 	h := &handler{cfg: cfg, node: node, about: about, log: log}
-	h.running = &places.Shares{Total: requestsAtOnce, PerUser: requestsAtOnce, Guaranteed: requestsGuaranteed}
+	h.running = &connlimit.Shares{Total: requestsAtOnce, PerUser: requestsAtOnce, Guaranteed: requestsGuaranteed}
 	mux := http.NewServeMux()
 	base := cfg.Path
 	if base == "" {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pires/go-proxyproto"
 
-	"warren/dataplane/base/network/places"
+	"warren/dataplane/base/network/connlimit"
 )
 
 // maxHeaders bounds how many connections may owe their PROXY header at once. Silent ones make room for further ones.
@@ -26,7 +26,7 @@ type proxiedListener struct {
 
 	ready  chan net.Conn
 	failed chan error
-	places *places.Set
+	places *connlimit.Set
 	ctx    context.Context // until Close
 	close  context.CancelFunc
 	tasks  sync.WaitGroup
@@ -35,7 +35,7 @@ type proxiedListener struct {
 func newProxiedListener(ln net.Listener, timeout time.Duration, log *slog.Logger) *proxiedListener {
 	l := &proxiedListener{
 		Listener: ln, timeout: timeout, log: log,
-		ready: make(chan net.Conn), failed: make(chan error), places: places.New(places.Afford(maxHeaders)),
+		ready: make(chan net.Conn), failed: make(chan error), places: connlimit.New(connlimit.Afford(maxHeaders)),
 	}
 	l.ctx, l.close = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
@@ -65,7 +65,7 @@ func (l *proxiedListener) run() {
 }
 
 // greet reads the header of a connection and passes it on.
-func (l *proxiedListener) greet(nc net.Conn, place *places.Place) {
+func (l *proxiedListener) greet(nc net.Conn, place *connlimit.Place) {
 	defer place.Leave()
 	stop := context.AfterFunc(l.ctx, func() { _ = nc.Close() }) // ends the wait for the header
 	defer stop()

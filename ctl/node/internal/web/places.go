@@ -6,14 +6,14 @@ import (
 	"net"
 	"net/http"
 
-	"warren/dataplane/base/network/places"
+	"warren/dataplane/base/network/connlimit"
 )
 
 // limitedListener has no more connections than places. Those without a request make room for new ones.
 type limitedListener struct {
 	net.Listener
 	ctx    context.Context // ends the wait for a place
-	places *places.Set
+	places *connlimit.Set
 }
 
 // Accept implements net.Listener.
@@ -31,7 +31,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 
 type limitedConn struct {
 	net.Conn
-	place *places.Place
+	place *connlimit.Place
 }
 
 // Close implements net.Conn.
@@ -45,14 +45,14 @@ func withPlace(ctx context.Context, c net.Conn) context.Context {
 	if secure, ok := c.(*tls.Conn); ok {
 		c = secure.NetConn()
 	}
-	return places.WithPlace(ctx, c.(*limitedConn).place)
+	return connlimit.WithPlace(ctx, c.(*limitedConn).place)
 }
 
 // keepingPlace keeps a connection's place while h runs. http.StateActive would keep it longer: while the server waits
 // for the body of a request that was refused.
 func keepingPlace(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		place := places.From(r.Context())
+		place := connlimit.From(r.Context())
 		place.Keep()
 		defer place.Offer()
 		h.ServeHTTP(w, r)

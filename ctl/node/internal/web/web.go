@@ -16,7 +16,7 @@ import (
 
 	"warren/ctl/node/launch"
 	"warren/dataplane/base/info"
-	"warren/dataplane/base/network/places"
+	"warren/dataplane/base/network/connlimit"
 	"warren/dataplane/broker/auth/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/metadata/base/retry"
@@ -158,7 +158,7 @@ func (w *Server) keepServing(l config.Listener, secure *tls.Config, handler http
 }
 
 func (w *Server) serveOn(ln net.Listener, secure *tls.Config, handler http.Handler) error {
-	ln = &limitedListener{Listener: ln, ctx: w.ctx, places: places.New(places.Afford(webConnections))}
+	ln = &limitedListener{Listener: ln, ctx: w.ctx, places: connlimit.New(connlimit.Afford(webConnections))}
 	if secure != nil {
 		ln = tls.NewListener(ln, secure)
 	}

@@ -15,7 +15,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )
@@ -140,7 +140,7 @@ func TestHTTPCarriesBytes(t *testing.T) {
 	}
 	nc, err := net.Dial("tcp", c.Address(1))
 	must(err)
-	conn, err := outbound.Connect(nc, outbound.Login{VHost: "/", User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}})
+	conn, err := amqpclient.Connect(nc, amqpclient.Login{VHost: "/", User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}})
 	must(err)
 	defer conn.Close(harness.Hang)
 	ch, err := conn.Channel()
@@ -151,7 +151,7 @@ func TestHTTPCarriesBytes(t *testing.T) {
 	}
 	all := bridgetest.Awkward()[:5] // a client cannot send the last
 	for _, properties := range all {
-		must(ch.Publish(outbound.Content{RoutingKey: "from", Properties: properties}, false))
+		must(ch.Publish(amqpclient.Content{RoutingKey: "from", Properties: properties}, false))
 		_, err = ch.AwaitVerdict(t.Context())
 		must(err)
 	}

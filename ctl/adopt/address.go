@@ -14,7 +14,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 	"warren/metadata/policy"
@@ -76,13 +76,13 @@ func (a *addresser) noteExpiry(expiration string) {
 }
 
 // open returns a channel for the queue's messages. The declaration also tells Warren which queue they are for.
-func (a *addresser) open() (*outbound.Channel, error) {
+func (a *addresser) open() (*amqpclient.Channel, error) {
 	l := queueInspector{conn: a.to}
 	_, err := l.look(a.queue.Name)
-	if outbound.Missing(err) && a.queue.reserved() && !a.to.URI.Local {
+	if amqpclient.Missing(err) && a.queue.reserved() && !a.to.URI.Local {
 		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)
 	}
-	if outbound.Refused(err, door.NotFound) {
+	if amqpclient.Refused(err, door.NotFound) {
 		return nil, fmt.Errorf("the cluster to which it moves has no such queue; declare it there, or start its node: %w", err)
 	}
 	if err != nil {
@@ -98,13 +98,13 @@ func (a *addresser) open() (*outbound.Channel, error) {
 // close deletes the inlets that were declared in the old cluster.
 func (a *addresser) close() {
 	for _, name := range slices.Sorted(maps.Keys(a.inlets)) {
-		_ = a.to.Do(func(ch *outbound.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) }) // or the next attempt does
+		_ = a.to.Do(func(ch *amqpclient.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) }) // or the next attempt does
 	}
 }
 
 // address turns a delivery into the message that is published in the other cluster. It removes the headers that the source
 // or an earlier way back has added, and chooses the route.
-func (a *addresser) address(d *outbound.Received) bridge.Letter {
+func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 	l := bridge.Letter{Content: d.Content, Mandatory: true}
 	p := property.Edit(d.Properties)
 	a.noteExpiry(p.Text(property.Expiration))
@@ -185,7 +185,7 @@ func dateIfExpiring(properties []byte, p *property.Editor, now time.Time) {
 // prepare readies the destination's channel for a letter. In the old cluster it declares and binds the letter's inlet.
 // Warren routes a mover's messages to the queue or hash exchange that its channel has declared last, so there it declares
 // that one.
-func (a *addresser) prepare(ch *outbound.Channel, l *bridge.Letter) (err error) {
+func (a *addresser) prepare(ch *amqpclient.Channel, l *bridge.Letter) (err error) {
 	switch {
 	case !a.to.URI.Local && ofMover(l.Exchange) && !a.inlets[l.Exchange]:
 		err = ch.ExchangeDeclare(door.ExchangeDeclare{Name: l.Exchange, Type: "fanout", AutoDelete: true})

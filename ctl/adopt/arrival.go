@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/policy"
 )
 
@@ -226,7 +226,7 @@ func (c *carrier) checkArrival(p queuePair) {
 	q, err := c.to.Inspect(t.Name)
 	hashes, _ := c.shards.hashesOf(t.Name)
 	// Clients take messages, hash exchanges send them elsewhere, and RabbitMQ's figures of a stream are seconds old.
-	countable := (err == nil || outbound.Missing(err)) && !c.sweeping && q.Consumers == 0 &&
+	countable := (err == nil || amqpclient.Missing(err)) && !c.sweeping && q.Consumers == 0 &&
 		!c.inherits(t.Name) && len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
 	var dropped uint64
 	if countable {

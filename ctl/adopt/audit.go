@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 )
 
@@ -83,7 +83,7 @@ func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
 		}
 		err := whole(c.from, name)
 		t := c.ledger.update(name, func(t *tally) { t.awaitsCopy = errors.Is(err, bridge.ErrAwaitsCopy) })
-		if t.awaitsCopy || outbound.Missing(err) { // the account names it, or it is gone
+		if t.awaitsCopy || amqpclient.Missing(err) { // the account names it, or it is gone
 			return nil
 		}
 		return err
@@ -93,7 +93,7 @@ func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
 // whole returns bridge.ErrAwaitsCopy if a queue may still get lost messages back from a mirror. Only Warren does that, so
 // RabbitMQ is not asked.
 func whole(conn *bridge.Connection, name string) (err error) {
-	if outbound.TakesResends(conn.Server) {
+	if amqpclient.TakesResends(conn.Server) {
 		_, err = conn.InspectWhole(name)
 	}
 	return err

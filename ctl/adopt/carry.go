@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 )
 
@@ -52,7 +52,7 @@ func (c *carrier) close() {
 
 // carry moves count messages of a queue, the first of which may have been got on source already. It ends early when the
 // queue is empty, because counted messages can expire or be removed. The caller closes source.
-func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name string, count int, got []outbound.Received) error {
+func (c *carrier) carry(ctx context.Context, source *amqpclient.Channel, name string, count int, got []amqpclient.Received) error {
 	to := c.addresser(name)
 	defer to.close()
 	most, release, err := c.makeRoom(c.ledger.tally(name), count)
@@ -69,10 +69,10 @@ func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name stri
 		flow := bridge.Flow{
 			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idle,
 			Attempts: publishAttempts, Refused: c.refused, Recount: recountInterval,
-			CancelReorders: t.Type == quorum && deliveries.limit < 0 && !outbound.TakesResends(c.from.Server),
+			CancelReorders: t.Type == quorum && deliveries.limit < 0 && !amqpclient.TakesResends(c.from.Server),
 			Started:        func() { started = true; c.ledger.update(name, func(t *tally) { t.touched = true }) },
 			Moved:          func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
-			Address: func(d *outbound.Received) bridge.Letter {
+			Address: func(d *amqpclient.Received) bridge.Letter {
 				largest = max(largest, len(d.Body)+len(d.Properties))
 				taken = load{taken.messages + 1, taken.bytes + uint64(len(d.Body))}
 				deliveries.take(d)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )
@@ -30,14 +30,14 @@ type deliveryCounts struct {
 func (c *carrier) deliveryCounts(q queue) *deliveryCounts {
 	version, _ := c.from.Server["version"].(string)
 	limit, limited := release(version).deliveryLimit(q)
-	if !limited || q.Type != quorum || outbound.TakesResends(c.from.Server) { // a Warren counts no delivery to a mover
+	if !limited || q.Type != quorum || amqpclient.TakesResends(c.from.Server) { // a Warren counts no delivery to a mover
 		limit = -1
 	}
 	return &deliveryCounts{limit: int64(limit)}
 }
 
 // take records how often the source had got a delivery back before.
-func (d *deliveryCounts) take(r *outbound.Received) {
+func (d *deliveryCounts) take(r *amqpclient.Received) {
 	if d.limit < 0 {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 )
 
@@ -67,7 +67,7 @@ func (j *job) keep(ctx context.Context, r record) {
 		}
 		_ = eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error { // a round reports failures
 			_, err := l.look(name)
-			if err == nil || outbound.Refused(err, door.NotFound) {
+			if err == nil || amqpclient.Refused(err, door.NotFound) {
 				j.ledger.update(name, func(t *tally) { t.used = time.Now() })
 			}
 			return err

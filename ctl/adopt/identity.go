@@ -15,7 +15,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
 )
@@ -68,7 +68,7 @@ func (o old) recognise(ctx context.Context, conn *bridge.Connection) error {
 		return o.checkID(ctx)
 	}
 	name, remove, err := declareProbe(conn)
-	if outbound.Refused(err, door.AccessRefused) {
+	if amqpclient.Refused(err, door.AccessRefused) {
 		return nil // such a user cannot begin a move
 	}
 	if err != nil {
@@ -140,12 +140,12 @@ func (o old) listsAll(ctx context.Context, probes map[string]string) error {
 // declareProbe declares an exchange that no other cluster has, and that no move takes along.
 func declareProbe(conn *bridge.Connection) (name string, remove func(), err error) {
 	name = inletPrefix + "probe." + rand.Text()
-	err = conn.Do(func(ch *outbound.Channel) error {
+	err = conn.Do(func(ch *amqpclient.Channel) error {
 		return ch.ExchangeDeclare(door.ExchangeDeclare{Name: name, Type: "fanout", Internal: true})
 	})
 	return name, func() {
 		// If this fails, an exchange without bindings stays until the old cluster restarts.
-		_ = conn.Do(func(ch *outbound.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) })
+		_ = conn.Do(func(ch *amqpclient.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) })
 	}, err
 }
 

@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -233,7 +233,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 
 // lasting reports whether the destination will refuse a message again until somebody does something.
 func lasting(cause error, q queue) bool {
-	return errors.Is(cause, field.ErrUnsendable) || outbound.Refused(cause, door.PreconditionFailed) || outbound.Refused(cause, door.AccessRefused) ||
+	return errors.Is(cause, field.ErrUnsendable) || amqpclient.Refused(cause, door.PreconditionFailed) || amqpclient.Refused(cause, door.AccessRefused) ||
 		errors.Is(cause, bridge.ErrNacked) && q.rejects()
 }
 

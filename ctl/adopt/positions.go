@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/stream"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -75,7 +75,7 @@ func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, erro
 	}
 	defer c.Close()
 	is, err := c.IsStream(*s.Source.Queue)
-	if outbound.Missing(err) {
+	if amqpclient.Missing(err) {
 		return false, nil
 	}
 	return is, err

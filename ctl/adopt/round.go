@@ -11,7 +11,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 )
 
@@ -47,7 +47,7 @@ func eachQueue(ctx context.Context, c *bridge.Connection, queues []string, f fun
 // queueInspector asks for the sizes of queues on a channel that it opens again after a refusal.
 type queueInspector struct {
 	conn *bridge.Connection
-	ch   *outbound.Channel
+	ch   *amqpclient.Channel
 }
 
 func (l *queueInspector) look(name string) (q door.QueueInfo, err error) {
@@ -61,13 +61,13 @@ func (l *queueInspector) look(name string) (q door.QueueInfo, err error) {
 
 // verify finds out whether a quorum queue is as empty as it is said to be: RabbitMQ says that, too, when the leader is slow or away. Only the
 // leader can answer a get. A message that it gives is on the queueInspector's channel.
-func (l *queueInspector) verify(name string) (q door.QueueInfo, got []outbound.Received, err error) {
+func (l *queueInspector) verify(name string) (q door.QueueInfo, got []amqpclient.Received, err error) {
 	d, ok, err := l.ch.Get(name)
 	switch {
-	case outbound.Refused(err, door.ResourceLocked): // the leader has answered that it has a single active consumer
+	case amqpclient.Refused(err, door.ResourceLocked): // the leader has answered that it has a single active consumer
 		q, err = l.look(name)
 	case ok:
-		q.Messages, got = d.Remaining+1, []outbound.Received{d}
+		q.Messages, got = d.Remaining+1, []amqpclient.Received{d}
 	}
 	return q, got, err
 }
@@ -123,7 +123,7 @@ func (c *carrier) visit(ctx context.Context, l *queueInspector, name string, ver
 		retry.Sleep(ctx, pollInterval/5) {
 		q, err = l.look(name)
 	}
-	var got []outbound.Received
+	var got []amqpclient.Received
 	if t := c.ledger.tally(name); err == nil && verify && q.Messages == 0 && q.Consumers == 0 && t.Type == quorum && !t.halted {
 		q, got, err = l.verify(name)
 	}
@@ -182,7 +182,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 	})
 	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *queueInspector, name string) error {
 		_, err := l.look(name)
-		if t := c.ledger.tally(name); outbound.Refused(err, door.NotFound) && t.reserved() && t.left == 0 && !c.to.URI.Local {
+		if t := c.ledger.tally(name); amqpclient.Refused(err, door.NotFound) && t.reserved() && t.left == 0 && !c.to.URI.Local {
 			return nil // it stays behind, and nothing is to be moved
 		}
 		return err

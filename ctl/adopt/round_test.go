@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )
@@ -94,7 +94,7 @@ func TestMessagesGoThereAndBackAsBytes(t *testing.T) {
 		c.old.Bind("q", "x", "#")
 		all := bt.Awkward()[2:]
 		for _, properties := range all {
-			c.old.Send(outbound.Content{Exchange: "x", RoutingKey: "k", Properties: properties})
+			c.old.Send(amqpclient.Content{Exchange: "x", RoutingKey: "k", Properties: properties})
 		}
 		c.cut(true)
 		c.cut(false)
@@ -150,7 +150,7 @@ func TestOneQueueHoldsUpOnlyItself(t *testing.T) {
 		forged, _ := property.Append(nil, property.List{Present: property.ReplyTo | property.MessageID, ReplyTo: "amq.rabbitmq.reply-to", MessageID: "m7"})
 		mover, err := c.carrier(true).addresser("blocked").open()
 		bt.Check(t, err)
-		bt.Check(t, mover.Publish(outbound.Content{RoutingKey: "blocked", Properties: forged, Body: []byte("!")}, true))
+		bt.Check(t, mover.Publish(amqpclient.Content{RoutingKey: "blocked", Properties: forged, Body: []byte("!")}, true))
 		mover.Close()
 		c.here.Publish("", "blocked", "cd")
 		ch, _ := c.here.Channel()
@@ -274,7 +274,7 @@ func TestSmallAndLargeMessagesGoBackInTurns(t *testing.T) {
 				from, to = to, from
 			}
 			for _, size := range row.sizes {
-				from.Send(outbound.Content{RoutingKey: "q", Properties: []byte{0x10, 0, 2}, Body: make([]byte, size-3)})
+				from.Send(amqpclient.Content{RoutingKey: "q", Properties: []byte{0x10, 0, 2}, Body: make([]byte, size-3)})
 			}
 			id, mover := to.ID("q"), c.carrier(row.toWarren)
 			to.Queues.Hold(id)
@@ -332,7 +332,7 @@ func TestEmptyServerNamedQueueDoesNotHoldUpTheWayBack(t *testing.T) {
 func TestOnlyAForeignSourceGetsTimeForTheLastAcknowledgement(t *testing.T) {
 	withClusters(t, func(t *testing.T, c *clusters) {
 		c.declare("q", nil)
-		c.old.Send(outbound.Content{RoutingKey: "q", Properties: []byte{0, 0}})
+		c.old.Send(amqpclient.Content{RoutingKey: "q", Properties: []byte{0, 0}})
 		for _, toWarren := range []bool{true, false} {
 			var acknowledged time.Time
 			mover := c.carrier(toWarren)

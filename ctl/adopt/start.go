@@ -15,7 +15,7 @@ import (
 	"warren/ctl/definitions/check"
 	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -241,7 +241,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		}
 		r, err := s.look(ctx, e.VHost, a, settings, &report)
 		if err == nil && len(all) == 0 { // the addresses are the same for all
-			if err = s.old(r).oneCluster(ctx); outbound.Refused(err, door.AccessRefused) {
+			if err = s.old(r).oneCluster(ctx); amqpclient.Refused(err, door.AccessRefused) {
 				err = nil // a user who may only read can look and start; the switch asks again
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 )
@@ -29,7 +29,7 @@ var (
 
 // markOf returns a delivery's offset and fingerprint. The fingerprint leaves out the headers and the exchange, which change
 // on the way back.
-func markOf(d *outbound.Received) mark {
+func markOf(d *amqpclient.Received) mark {
 	offset, _ := bridge.Offset(d)
 	id := property.Edit(d.Properties).Text(property.MessageID)
 	both := [2]uint64{maphash.Bytes(fingerprintSeed, d.Body), maphash.String(fingerprintSeed, id)}
@@ -88,7 +88,7 @@ func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair
 	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idle) })
 	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idle)
 	asking.Wait()
-	if c.sweeping && (outbound.Missing(errDestination) || outbound.Refused(errDestination, door.PreconditionFailed)) { // or it is a queue now
+	if c.sweeping && (amqpclient.Missing(errDestination) || amqpclient.Refused(errDestination, door.PreconditionFailed)) { // or it is a queue now
 		errDestination = nil
 	}
 	if err = errors.Join(err, errDestination); err != nil {
@@ -144,7 +144,7 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 			return nil, nil
 		}
 		flow := bridge.Flow{Window: min(most, window), Open: c.Channel, Moved: func(int) {}, Refused: func(error) {}}
-		err = p.follow(ctx, c, from, flow, func(d *outbound.Received) (_ bridge.Letter, enough bool) {
+		err = p.follow(ctx, c, from, flow, func(d *amqpclient.Received) (_ bridge.Letter, enough bool) {
 			m := markOf(d)
 			if m.offset >= from && m.offset < end && len(marks) < most {
 				marks = append(marks, m)
@@ -160,15 +160,15 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 // that are under way then are still handled. It fails if the stream stops delivering before that.
 func (p *streamPair) follow(
 	ctx context.Context, c *bridge.Connection, from int64, flow bridge.Flow,
-	address func(*outbound.Received) (l bridge.Letter, enough bool),
+	address func(*amqpclient.Received) (l bridge.Letter, enough bool),
 ) error {
 	reached, done := make(chan struct{}), false
 	flow.Queue, flow.Arguments = p.name, door.Table{stream.OffsetHeader: from}
-	if c == p.from && outbound.TakesResends(c.Server) { // a message that is passed over would not count as left
+	if c == p.from && amqpclient.TakesResends(c.Server) { // a message that is passed over would not count as left
 		flow.Arguments[stream.AwaitCopies] = true
 	}
 	flow.Count, flow.Mode, flow.Idle, flow.Pause = -1, transfer.OnConfirm, bridge.StreamTimeout, reached
-	flow.Address = func(d *outbound.Received) bridge.Letter {
+	flow.Address = func(d *amqpclient.Received) bridge.Letter {
 		l, enough := address(d)
 		if enough && !done {
 			done = true
@@ -176,7 +176,7 @@ func (p *streamPair) follow(
 		}
 		return l
 	}
-	err := c.Do(func(ch *outbound.Channel) error {
+	err := c.Do(func(ch *amqpclient.Channel) error {
 		flow.Source = ch
 		return flow.Run(ctx)
 	})
@@ -207,7 +207,7 @@ func (p *streamPair) copy(ctx context.Context) error {
 				"were lacking follow behind them, at new offsets", p.name))
 		}
 	}
-	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *outbound.Received) (bridge.Letter, bool) {
+	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *amqpclient.Received) (bridge.Letter, bool) {
 		at.last = markOf(d)
 		enough, lacks := at.last.offset >= p.sourceEnd-1, p.lacks(at.last.offset)
 		underWay = append(underWay, lacks)

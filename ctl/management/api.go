@@ -21,7 +21,7 @@ import (
 	pools "warren/dataplane/base/memory"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // Node is the node that the API belongs to.
@@ -41,7 +41,7 @@ type Node interface {
 	// Follow lists a long-lived request among the connections until done. end is called if somebody closes it.
 	Follow(about info.Connection, user door.User, end func(reason string)) (done func())
 	// Budget is the memory that traces share with the node's shovels and links.
-	Budget() *outbound.Budget
+	Budget() *amqpclient.Budget
 	// Answers is the memory for large answers that hold messages.
 	Answers() *pools.Pool
 }

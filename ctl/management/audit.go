@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/bounds"
 )
 
 // change is withChannel for a change of queues, exchanges or bindings. The node audits the requests of package admin, but takes what
 // comes over a channel for the work of a client.
-func (r *request) change(name string, f func(*outbound.Channel) error) error {
+func (r *request) change(name string, f func(*amqpclient.Channel) error) error {
 	return r.audit(name, r.withChannel(f))
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 )
 
@@ -16,11 +16,11 @@ import (
 const closeTimeout = 10 * time.Second
 
 // withChannel runs f on an AMQP channel of the user's own, so that permissions, limits and refusals are those of any client.
-func (r *request) withChannel(f func(*outbound.Channel) error) error {
+func (r *request) withChannel(f func(*amqpclient.Channel) error) error {
 	return r.withChannelAs(door.Table{}, f)
 }
 
-func (r *request) withChannelAs(properties door.Table, f func(*outbound.Channel) error) error {
+func (r *request) withChannelAs(properties door.Table, f func(*amqpclient.Channel) error) error {
 	if !r.principal.MayEnter(r.path["vhost"]) { // an administrator gets this far without permissions
 		return unauthorised("Access refused.")
 	}
@@ -35,7 +35,7 @@ func (r *request) withChannelAs(properties door.Table, f func(*outbound.Channel)
 	limit := time.AfterFunc(time.Until(deadline), func() { _ = nc.Close() })
 	defer limit.Stop()
 	properties["connection_name"], properties["product"] = "HTTP API", "Warren"
-	conn, err := outbound.Connect(nc, outbound.Login{
+	conn, err := amqpclient.Connect(nc, amqpclient.Login{
 		VHost: r.path["vhost"], Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: properties, Budget: r.api.node.Budget(),
 	})
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 )
 
@@ -113,7 +113,7 @@ func (r *request) putExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return changed(existed), r.change("declare_exchange", func(ch *outbound.Channel) error {
+	return changed(existed), r.change("declare_exchange", func(ch *amqpclient.Channel) error {
 		return ch.ExchangeDeclare(door.ExchangeDeclare{
 			Name: exchangeOf(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: field.TableOf(args),
 		})
@@ -132,7 +132,7 @@ func (r *request) deleteExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("delete_exchange", func(ch *outbound.Channel) error {
+	return done, r.change("delete_exchange", func(ch *amqpclient.Channel) error {
 		return ch.ExchangeDelete(door.ExchangeDelete{Name: exchangeOf(r.path["name"]), IfUnused: ifUnused})
 	})
 }
@@ -274,7 +274,7 @@ func (r *request) bind() (any, error) {
 		return nil, err
 	}
 	destination, source := r.path["destination"], exchangeOf(r.path["source"])
-	err = r.change("bind", func(ch *outbound.Channel) error {
+	err = r.change("bind", func(ch *amqpclient.Channel) error {
 		if r.path["kind"] == "e" {
 			return ch.ExchangeBind(door.Binding{Destination: exchangeOf(destination), RoutingKey: key, Source: source, Arguments: field.TableOf(args)})
 		}
@@ -320,7 +320,7 @@ func (r *request) unbind() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("unbind", func(ch *outbound.Channel) error {
+	return done, r.change("unbind", func(ch *amqpclient.Channel) error {
 		bound := door.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: field.TableOf(b.Arguments)}
 		if b.DestinationKind == "exchange" {
 			return ch.ExchangeUnbind(bound)

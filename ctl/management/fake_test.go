@@ -18,7 +18,7 @@ import (
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // fakeNode has a user for each tag, who has the tag's name as password too, and the virtual hosts / (where all have permissions) and
@@ -31,8 +31,8 @@ func (f *fakeNode) Peer(string) admin.Node { return f.Self() }
 
 func (*fakeNode) RefreshRights(context.Context) error { return nil }
 
-func (*fakeNode) Budget() *outbound.Budget { return nil }
-func (*fakeNode) Answers() *pools.Pool     { return nil }
+func (*fakeNode) Budget() *amqpclient.Budget { return nil }
+func (*fakeNode) Answers() *pools.Pool       { return nil }
 
 func (*fakeNode) Follow(info.Connection, door.User, func(string)) func() { return func() {} }
 

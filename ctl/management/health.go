@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // Health checks answer 200, or 503 with the reason.
@@ -283,13 +283,13 @@ func (r *request) checkAliveness() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = r.withChannel(func(ch *outbound.Channel) error {
+	err = r.withChannel(func(ch *amqpclient.Channel) error {
 		if _, err := ch.QueueDeclare(door.QueueDeclare{Name: queue}); err != nil {
 			return err
 		}
 		blocked := len(cluster.Alarms) > 0
 		if !blocked {
-			if err := ch.Publish(outbound.Content{RoutingKey: queue, Body: []byte("test_message")}, false); err != nil {
+			if err := ch.Publish(amqpclient.Content{RoutingKey: queue, Body: []byte("test_message")}, false); err != nil {
 				return err
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 )
@@ -58,7 +58,7 @@ func (r *request) getMessages() (any, error) {
 		return nil, badRequest("count and truncate must not be negative")
 	}
 	messages := []message{}
-	err = r.withChannelAs(door.Table{door.Inspects: true}, func(ch *outbound.Channel) error {
+	err = r.withChannelAs(door.Table{door.Inspects: true}, func(ch *amqpclient.Channel) error {
 		var last uint64
 		answer := fetched{request: r}
 		for range min(count, mostMessages) {
@@ -92,7 +92,7 @@ func (r *request) getMessages() (any, error) {
 	return messages, err
 }
 
-func describeMessage(d outbound.Received, encoding string, truncate int) (message, error) {
+func describeMessage(d amqpclient.Received, encoding string, truncate int) (message, error) {
 	p, err := property.Decode(d.Properties)
 	if len(p.Headers) == 0 {
 		p.Present &^= property.Headers
@@ -140,7 +140,7 @@ func (r *request) publish() (any, error) {
 	}
 	var routed bool
 	p.Exchange, p.RoutingKey = exchangeOf(r.path["name"]), key
-	err = r.withChannel(func(ch *outbound.Channel) (err error) {
+	err = r.withChannel(func(ch *amqpclient.Channel) (err error) {
 		if err = ch.Confirm(); err == nil {
 			routed, err = publishConfirmed(r.Context(), ch, p)
 		}
@@ -157,7 +157,7 @@ func exchangeOf(name string) string {
 	return name
 }
 
-func publishing(b body) (p outbound.Content, err error) {
+func publishing(b body) (p amqpclient.Content, err error) {
 	payload, err := b.text("payload")
 	if err != nil {
 		return p, err

@@ -6,7 +6,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/queue/selection"
 )
 
@@ -14,7 +14,7 @@ import (
 const mostMoved = 500
 
 // publishConfirmed waits until the message is confirmed, and reports whether it reached a queue.
-func publishConfirmed(ctx context.Context, ch *outbound.Channel, m outbound.Content) (routed bool, err error) {
+func publishConfirmed(ctx context.Context, ch *amqpclient.Channel, m amqpclient.Content) (routed bool, err error) {
 	if err := ch.Publish(m, true); err != nil {
 		return false, err
 	}
@@ -22,7 +22,7 @@ func publishConfirmed(ctx context.Context, ch *outbound.Channel, m outbound.Cont
 	if refusal := new(door.Error); errors.As(err, &refusal) {
 		err = badRequest("%d %s", refusal.Code, refusal)
 	}
-	return verdict == outbound.Confirmed, err
+	return verdict == amqpclient.Confirmed, err
 }
 
 // moved says how many messages left a queue, and how many stayed because there was no queue or no room for them.

@@ -10,7 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 )
 
@@ -299,7 +299,7 @@ func (r *request) putQueue() (any, error) {
 			return nil, err
 		}
 	}
-	return changed(existed), r.change("declare_queue", func(ch *outbound.Channel) error {
+	return changed(existed), r.change("declare_queue", func(ch *amqpclient.Channel) error {
 		_, err := ch.QueueDeclare(door.QueueDeclare{Name: r.path["name"], Durable: durable, AutoDelete: autoDelete, Arguments: field.TableOf(args)})
 		return err
 	})
@@ -339,7 +339,7 @@ func (r *request) deleteQueue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("delete_queue", func(ch *outbound.Channel) error {
+	return done, r.change("delete_queue", func(ch *amqpclient.Channel) error {
 		return ch.QueueDelete(door.QueueDelete{Name: r.path["name"], IfUnused: ifUnused, IfEmpty: ifEmpty})
 	})
 }
@@ -348,7 +348,7 @@ func (r *request) purgeQueue() (any, error) {
 	if err := r.needQueue(); err != nil {
 		return nil, err
 	}
-	return done, r.change("purge_queue", func(ch *outbound.Channel) error {
+	return done, r.change("purge_queue", func(ch *amqpclient.Channel) error {
 		return ch.QueuePurge(r.path["name"])
 	})
 }

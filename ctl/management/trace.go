@@ -9,7 +9,7 @@ import (
 
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/state"
 )
 
@@ -62,7 +62,7 @@ func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
 	t.request.Request = r.WithContext(ctx)
-	err := t.request.withChannel(func(ch *outbound.Channel) error {
+	err := t.request.withChannel(func(ch *amqpclient.Channel) error {
 		window := ch.OpenWindow()
 		defer window.Close()
 		err := consumeTrace(ch)
@@ -76,7 +76,7 @@ func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func consumeTrace(ch *outbound.Channel) error {
+func consumeTrace(ch *amqpclient.Channel) error {
 	q, err := ch.QueueDeclare(door.QueueDeclare{Exclusive: true, Arguments: door.Table{
 		"x-queue-type": "classic", "x-max-length": traceBacklog, "x-max-length-bytes": traceBytes,
 	}})
@@ -89,7 +89,7 @@ func consumeTrace(ch *outbound.Channel) error {
 	return err
 }
 
-func (t traceStream) send(ctx context.Context, s *eventStream, ch *outbound.Channel, window *outbound.Window) {
+func (t traceStream) send(ctx context.Context, s *eventStream, ch *amqpclient.Channel, window *amqpclient.Window) {
 	defer s.close()
 	heartbeat := time.NewTicker(liveHeartbeat)
 	defer heartbeat.Stop()

@@ -15,7 +15,7 @@ import (
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // webNode is a node as the HTTP API sees it.
@@ -56,7 +56,7 @@ func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, 
 }
 
 // Budget implements management.Node.
-func (n *webNode) Budget() *outbound.Budget { return n.a.n.Dialer().Budget }
+func (n *webNode) Budget() *amqpclient.Budget { return n.a.n.Dialer().Budget }
 
 // Answers implements management.Node.
 func (n *webNode) Answers() *memory.Pool { return n.a.n.Alarms.Pools.HTTP }

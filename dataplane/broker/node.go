@@ -30,7 +30,7 @@ import (
 	"warren/dataplane/broker/queues/relay"
 	"warren/dataplane/broker/queues/triage"
 	"warren/dataplane/broker/queues/triage/salvage"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/mirror/snapshot"
@@ -90,7 +90,7 @@ type Node struct {
 	data   *datadir.Dir
 	began  time.Time
 	// transfers is the memory for messages that shovels, links, adoptions and traces hold.
-	transfers *outbound.Budget
+	transfers *amqpclient.Budget
 
 	// linkChain is the certificate that links show. It is read only at the start, as linkAuthorities are.
 	linkChain       [][]byte

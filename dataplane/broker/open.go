@@ -27,7 +27,7 @@ import (
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/relay"
 	"warren/dataplane/broker/queues/triage/salvage"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/storage/store"
@@ -106,7 +106,7 @@ func (n *Node) openStorage(messages string) error {
 	flood := make(chan struct{}, 1)
 	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
 	pools, disk := alarms.NewPools(alarms.Bytes(n.cfg.MemoryLimit)), &spool{node: n}
-	n.transfers = &outbound.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
+	n.transfers = &amqpclient.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
 	opening := storage.New(storage.Config{
 		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
 		Pools: pools, JournalFileSize: n.cfg.JournalFileSize, Synced: n.vitals.DiskCommitted,

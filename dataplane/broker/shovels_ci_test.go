@@ -11,7 +11,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // The next node goes on at the offset of the one before, also if that has not seen a message.
@@ -55,7 +55,7 @@ func TestShovelWindowIsBoundedInBytes(t *testing.T) {
 		c.publish("from", bodies...)
 		setShovel(n, sourceHere+`,"src-queue":"from"`)
 		time.Sleep(5 * time.Minute)
-		if held := n[0].transfers.Used(); held > window || held < window/2 || window > outbound.MaxWindow {
+		if held := n[0].transfers.Used(); held > window || held < window/2 || window > amqpclient.MaxWindow {
 			t.Errorf("the shovel holds %d bytes, and its window has %d", held, window)
 		}
 		for i := range bodies {

@@ -7,7 +7,7 @@ import (
 
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker/host/alarms"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // spoolMargin is how much free disk space above the limit of the disk alarm the spool leaves to the queues.
@@ -20,15 +20,15 @@ type spool struct {
 	mu   vfs.DiskLock // for the one name that each file has at first
 }
 
-// HasRoom implements outbound.Spool.
+// HasRoom implements amqpclient.Spool.
 func (s *spool) HasRoom(bytes int64) bool {
 	space, err := s.node.machine.Files().Space(s.node.cfg.DataDir)
 	_, limit := s.node.Alarms.Limits()
 	return err == nil && space.Free > uint64(bytes)+alarms.Bytes(limit)+spoolMargin
 }
 
-// Create implements outbound.Spool.
-func (s *spool) Create() (outbound.SpoolFile, error) {
+// Create implements amqpclient.Spool.
+func (s *spool) Create() (amqpclient.SpoolFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	files, name := s.node.machine.Files(), path.Join(s.node.cfg.DataDir, "spool")

@@ -19,7 +19,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )
@@ -115,7 +115,7 @@ func moveEstates(t *testing.T, p *singlePeer, c *cluster.Cluster, first, last in
 
 // compare takes all messages from RabbitMQ, and ends the adoption.
 func (v *tenant) compare(c *cluster.Cluster, address string) {
-	drain := func(ch *outbound.Channel) {
+	drain := func(ch *amqpclient.Channel) {
 		for _, q := range v.queues {
 			v.drain(ch, q)
 		}
@@ -143,7 +143,7 @@ func (v *tenant) compare(c *cluster.Cluster, address string) {
 
 // awaitRetries comes before RabbitMQ is killed, so that no retry is due while it is down. A classic queue dead-letters at most once: when
 // RabbitMQ starts, it sends what has expired to a quorum queue that has no leader yet, and those messages are lost without any move.
-func (v *tenant) awaitRetries(ch *outbound.Channel) {
+func (v *tenant) awaitRetries(ch *amqpclient.Channel) {
 	for _, name := range v.retried {
 		cluster.Eventually(v.t, harness.Hang, v.name+": the retries of "+name+" have come due", func() bool {
 			q, err := ch.QueueDeclare(door.QueueDeclare{Name: name + ".retry", Passive: true})

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/integration/harness"
 )
 
@@ -25,11 +25,11 @@ func (v *tenant) fillLarge(address string, queues, messages int) []int {
 	for lane := range min(lanes, queues) {
 		lengths[lane] += (messages - messages/10/queues*queues) / lanes
 		filling.Go(func() {
-			v.with(address, func(ch *outbound.Channel) {
+			v.with(address, func(ch *amqpclient.Channel) {
 				for i := lane; i < queues; i += lanes {
 					_, err := ch.QueueDeclare(door.QueueDeclare{Name: fmt.Sprint("many", i), Durable: true})
 					v.must(err)
-					m := outbound.Content{RoutingKey: fmt.Sprint("many", i), Properties: []byte{0x10, 0, 2}, Body: make([]byte, 1024)}
+					m := amqpclient.Content{RoutingKey: fmt.Sprint("many", i), Properties: []byte{0x10, 0, 2}, Body: make([]byte, 1024)}
 					for left := lengths[i]; left > 0; left -= 1000 {
 						if !v.publish(ch, slices.Repeat([]*sentMessage{{Content: m}}, min(left, 1000))...) {
 							v.t.Fatal(ch.Err())
@@ -90,7 +90,7 @@ func TestAdoptLargeEstate(t *testing.T) {
 		if len(progress) < 3 {
 			t.Errorf("%s shows no progress:\n%s", verb, out)
 		}
-		v.with(o.Cluster.Address(1), func(ch *outbound.Channel) {
+		v.with(o.Cluster.Address(1), func(ch *amqpclient.Channel) {
 			for i, want := range lengths {
 				if q, err := ch.QueueDeclare(door.QueueDeclare{Name: fmt.Sprint("many", i), Passive: true}); err != nil || int(q.Messages) != want {
 					t.Fatalf("after %s: %+v, %v; want %d messages", verb, q, err, want)

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/integration/cluster"
 	"warren/integration/harness"
@@ -45,18 +45,18 @@ type tenant struct {
 
 // sentMessage is one whose order counts within its line: a queue and priority, or a key of the hash exchange.
 type sentMessage struct {
-	outbound.Content
+	amqpclient.Content
 	line, queue        string
 	number             int
 	confirmed, arrived bool
 }
 
-func (v *tenant) dial(address string) (*outbound.Channel, error) {
+func (v *tenant) dial(address string) (*amqpclient.Channel, error) {
 	nc, err := net.Dial("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := outbound.Connect(nc, outbound.Login{VHost: v.name, User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}, CallTimeout: harness.Hang})
+	conn, err := amqpclient.Connect(nc, amqpclient.Login{VHost: v.name, User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}, CallTimeout: harness.Hang})
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (v *tenant) must(err error) {
 	}
 }
 
-func (v *tenant) with(address string, f func(*outbound.Channel)) {
+func (v *tenant) with(address string, f func(*amqpclient.Channel)) {
 	ch, err := v.dial(address)
 	v.must(err)
 	defer ch.Connection().Close(harness.Hang)
@@ -115,7 +115,7 @@ func (v *tenant) message(exchange, key, queue, line string, priority int, more d
 	for name, value := range more {
 		p.Headers[name] = value
 	}
-	m := &sentMessage{line: line, queue: queue, number: len(v.sent) + 1, Content: outbound.Content{Exchange: exchange, RoutingKey: key}}
+	m := &sentMessage{line: line, queue: queue, number: len(v.sent) + 1, Content: amqpclient.Content{Exchange: exchange, RoutingKey: key}}
 	m.Properties, _ = property.Append(nil, p) // its fields all have a form
 	id := strconv.Itoa(m.number)
 	m.Body = append([]byte(id+"\n"), bytes.Repeat([]byte{byte(m.number)}, []int{0, 10, 100, 1000}[r.IntN(4)]+200_000*(r.IntN(500)/499))...)
@@ -124,7 +124,7 @@ func (v *tenant) message(exchange, key, queue, line string, priority int, more d
 }
 
 // publish reports whether all of the messages were answered.
-func (v *tenant) publish(ch *outbound.Channel, all ...*sentMessage) bool {
+func (v *tenant) publish(ch *amqpclient.Channel, all ...*sentMessage) bool {
 	for _, m := range all {
 		if ch.Publish(m.Content, false) != nil {
 			return false
@@ -136,13 +136,13 @@ func (v *tenant) publish(ch *outbound.Channel, all ...*sentMessage) bool {
 			return false
 		}
 		v.mu.Lock()
-		m.confirmed = verdict == outbound.Confirmed
+		m.confirmed = verdict == amqpclient.Confirmed
 		v.mu.Unlock()
 	}
 	return true
 }
 
-func (v *tenant) declare(ch *outbound.Channel, name string, args door.Table, classic bool) {
+func (v *tenant) declare(ch *amqpclient.Channel, name string, args door.Table, classic bool) {
 	if !classic && v.random.IntN(2) == 0 {
 		args["x-queue-type"] = "quorum"
 	}
@@ -152,7 +152,7 @@ func (v *tenant) declare(ch *outbound.Channel, name string, args door.Table, cla
 }
 
 // build makes the estate in RabbitMQ.
-func (v *tenant) build(ch *outbound.Channel) {
+func (v *tenant) build(ch *amqpclient.Channel) {
 	r := v.random
 	fill := func(n int, next func() *sentMessage) {
 		var all []*sentMessage
@@ -215,7 +215,7 @@ func (v *tenant) build(ch *outbound.Channel) {
 
 // retryLoop declares a queue and its retry queue, and reports whether retries come due before, during and after the moves. Otherwise they
 // wait through all moves and kills, and are taken from the retry queue.
-func (v *tenant) retryLoop(ch *outbound.Channel, name string) (due bool) {
+func (v *tenant) retryLoop(ch *amqpclient.Channel, name string) (due bool) {
 	v.declare(ch, name, door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name + ".retry"}, false)
 	ttl := int32(v.random.IntN(20_000))
 	due = ttl%3 > 0
@@ -230,7 +230,7 @@ func (v *tenant) retryLoop(ch *outbound.Channel, name string) (due bool) {
 }
 
 // addRetries comes before a move, by which time the first retries may all have come due.
-func (v *tenant) addRetries(ch *outbound.Channel) {
+func (v *tenant) addRetries(ch *amqpclient.Channel) {
 	for _, name := range v.retried {
 		var all []*sentMessage
 		for range 20 {
@@ -248,7 +248,7 @@ func (v *tenant) hashed() *sentMessage {
 }
 
 // inWarren takes some messages while Warren serves. RabbitMQ's releases come without the plugin for delayed messages, so these begin here.
-func (v *tenant) inWarren(ch *outbound.Channel) {
+func (v *tenant) inWarren(ch *amqpclient.Channel) {
 	for _, q := range v.halved {
 		v.take(ch, q, 30)
 	}
@@ -266,7 +266,7 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 	v.stopLoad = func() { cancel(); clients.Wait() }
 	v.t.Cleanup(v.stopLoad)
 	addresses := []string{c.Address(1), c.Address(2), c.Address(3)}
-	client := func(step func(*outbound.Channel, bool) bool) {
+	client := func(step func(*amqpclient.Channel, bool) bool) {
 		clients.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(250 * time.Millisecond) {
 				if ch, err := v.dial(addresses[rand.IntN(3)]); err == nil {
@@ -282,7 +282,7 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 		})
 	}
 	var pending *sentMessage
-	client(func(ch *outbound.Channel, _ bool) bool {
+	client(func(ch *amqpclient.Channel, _ bool) bool {
 		if pending == nil || pending.confirmed {
 			pending = nil
 			if rand.IntN(2) == 0 {
@@ -293,7 +293,7 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 		}
 		return v.publish(ch, pending)
 	})
-	client(func(ch *outbound.Channel, first bool) bool {
+	client(func(ch *amqpclient.Channel, first bool) bool {
 		if first {
 			_, _ = ch.Consume("live", "", 100, nil) // then the channel has an error
 		}
@@ -306,7 +306,7 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 	})
 }
 
-func (v *tenant) take(ch *outbound.Channel, queue string, most int) {
+func (v *tenant) take(ch *amqpclient.Channel, queue string, most int) {
 	for range most {
 		d, ok, err := ch.Get(queue)
 		v.must(err)
@@ -319,7 +319,7 @@ func (v *tenant) take(ch *outbound.Channel, queue string, most int) {
 }
 
 // drain consumes what a queue has, because each get from a quorum queue waits for the disk. Only a get shows that nothing is left.
-func (v *tenant) drain(ch *outbound.Channel, queue string) {
+func (v *tenant) drain(ch *amqpclient.Channel, queue string) {
 	q, err := ch.QueueDeclare(door.QueueDeclare{Name: queue, Passive: true})
 	v.must(err)
 	if q.Messages > 0 {
@@ -353,7 +353,7 @@ func withoutBrokerHeaders(properties []byte) []byte {
 	return out
 }
 
-func (v *tenant) arrived(queue string, d outbound.Received) {
+func (v *tenant) arrived(queue string, d amqpclient.Received) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	id, _, _ := bytes.Cut(d.Body, []byte("\n"))

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // alarmEvery is the interval at which a run checks in the background whether it is blocked.
@@ -18,10 +18,10 @@ const confirmStallLimit = 30 * time.Second
 // own goroutine, because a blocked run may be waiting in a write to the socket.
 type alarmWatch struct {
 	refused func(error)
-	source  *outbound.Window
+	source  *amqpclient.Window
 
 	mu          sync.Mutex
-	destination *outbound.Conn
+	destination *amqpclient.Conn
 	reported    string    // the alarm, until ended has seen it go
 	awaited     time.Time // since when a confirm is due; zero: none is
 	noCredit    time.Time // since when a message waits for credit; zero: none does
@@ -58,7 +58,7 @@ func (w *alarmWatch) answered(more bool) {
 }
 
 // follow switches the watch to the connection of a newly opened destination.
-func (w *alarmWatch) follow(destination *outbound.Conn) {
+func (w *alarmWatch) follow(destination *amqpclient.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.destination = destination

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/parameter"
 )
@@ -47,7 +47,7 @@ type role interface {
 
 // link10 is a connection of AMQP 1.0 with one session and one link. Only its reader and its writer wait for the socket.
 type link10 struct {
-	*outbound.Mailbox
+	*amqpclient.Mailbox
 	URI parameter.URI
 
 	role    role
@@ -79,11 +79,11 @@ type link10 struct {
 // errors do not matter. It may be called again.
 func (l *link10) Close() {
 	l.mu.Lock()
-	l.endSession(outbound.ErrClosed) // its answer says that all outcomes have been read
+	l.endSession(amqpclient.ErrClosed) // its answer says that all outcomes have been read
 	l.mu.Unlock()
-	defer time.AfterFunc(finishTimeout, func() { l.cut(outbound.ErrClosed) }).Stop()
+	defer time.AfterFunc(finishTimeout, func() { l.cut(amqpclient.ErrClosed) }).Stop()
 	l.workers.Wait()
-	l.cut(outbound.ErrClosed)
+	l.cut(amqpclient.ErrClosed)
 	l.cutter.release()
 }
 
@@ -288,7 +288,7 @@ func (l *link10) dispatch(f frame10) error {
 	case l.endSent:
 		return nil
 	case len(l.out) > maxUnwritten:
-		return outbound.ErrUnread
+		return amqpclient.ErrUnread
 	case f.channel != l.channel:
 		return fmt.Errorf("the broker sent %s on channel %d, which has no session", amqp10wire.Name(f.Performative), f.channel)
 	}

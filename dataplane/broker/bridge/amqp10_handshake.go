@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/amqp10wire"
 )
 
@@ -26,7 +26,7 @@ const (
 
 // open connects as Dialer.Dial does, and attaches the link.
 func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *amqp10wire.Attach) (err error) {
-	l.Mailbox, l.role, l.changed = outbound.NewMailbox(d.Budget), r, sync.NewCond(&l.mu)
+	l.Mailbox, l.role, l.changed = amqpclient.NewMailbox(d.Budget), r, sync.NewCond(&l.mu)
 	l.pending, l.reportDue, l.readerDone = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
 	if l.socket, err = d.Network.Connect(ctx, l.URI.Secret()); err == nil {
 		err = l.handshake(ctx, d, name, a)
@@ -51,7 +51,7 @@ func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *amqp10
 	}
 	l.workers.Go(func() {
 		defer close(l.readerDone)
-		if err := outbound.RecoverPanic(l.read); err != nil {
+		if err := amqpclient.RecoverPanic(l.read); err != nil {
 			l.cut(err)
 		}
 	})
@@ -64,7 +64,7 @@ func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *amqp10
 // step runs one part of the handshake, and cuts the connection if the part fails or exceeds the time limit.
 func (l *link10) step(what string, limit time.Duration, do func() error) error {
 	defer time.AfterFunc(limit, func() { l.cut(fmt.Errorf("the broker has not answered within %v", limit)) }).Stop()
-	if err := outbound.RecoverPanic(do); err != nil {
+	if err := amqpclient.RecoverPanic(do); err != nil {
 		l.cut(err)
 	}
 	if err := l.Err(); err != nil {

@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/base/deque"
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/message/amqp10wire"
 	"warren/metadata/parameter"
@@ -102,7 +102,7 @@ func (r *Receiver) transfer(t *amqp10wire.Transfer, payload []byte) error {
 	case r.arriving != nil && t.DeliveryID.Or(r.arriving.id) != r.arriving.id:
 		return errors.New("the broker has begun a message before the last one has ended")
 	case r.arriving != nil:
-	case r.granted == 0 || r.begun >= r.granted+outbound.PrefetchSlack: // RabbitMQ 3.13 exceeds its credit under load
+	case r.granted == 0 || r.begun >= r.granted+amqpclient.PrefetchSlack: // RabbitMQ 3.13 exceeds its credit under load
 		return errNoCredit
 	case !t.DeliveryID.Set:
 		return errors.New("the broker has sent a message without a delivery-id")
@@ -125,7 +125,7 @@ func (r *Receiver) transfer(t *amqp10wire.Transfer, payload []byte) error {
 	}
 	if !t.More {
 		r.unacked.Push(amqp10wire.Optional[uint32]{Value: a.id, Set: !a.settled})
-		r.deliver(outbound.Received{Tag: r.begun, Unreadable: a.unreadable}, a.encoded)
+		r.deliver(amqpclient.Received{Tag: r.begun, Unreadable: a.unreadable}, a.encoded)
 		r.arriving = nil
 	}
 	return nil
@@ -133,7 +133,7 @@ func (r *Receiver) transfer(t *amqp10wire.Transfer, payload []byte) error {
 
 // deliver converts a complete message and hands it to the run. It releases mu meanwhile, because it may wait for room in
 // the window.
-func (r *Receiver) deliver(d outbound.Received, encoded []byte) {
+func (r *Receiver) deliver(d amqpclient.Received, encoded []byte) {
 	r.mu.Unlock()
 	defer r.mu.Lock()
 	if d.Unreadable == nil {
@@ -143,7 +143,7 @@ func (r *Receiver) deliver(d outbound.Received, encoded []byte) {
 }
 
 // contentOf converts a message of AMQP 1.0 to the form in which Warren stores messages.
-func contentOf(encoded []byte) (c outbound.Content, _ error) {
+func contentOf(encoded []byte) (c amqpclient.Content, _ error) {
 	m, err := amqp10wire.ParseMessage(encoded)
 	if err != nil {
 		return c, err

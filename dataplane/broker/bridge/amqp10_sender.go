@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"warren/dataplane/base/deque"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/door/amqp10/convert"
 	"warren/dataplane/message"
 	"warren/dataplane/message/amqp10wire"
@@ -26,7 +26,7 @@ type Sender struct {
 	count, credit uint32 // the standard's delivery-count and link-credit
 	drain         bool
 	// verdicts are those of the deliveries from the ID oldest on. The run gets them in that order; 0: not known yet.
-	verdicts deque.Deque[outbound.Verdict]
+	verdicts deque.Deque[amqpclient.Verdict]
 	oldest   uint32
 	reason   error // of the last refusal; nil if the broker gave none
 }
@@ -77,7 +77,7 @@ func (s *Sender) lacksCredit() bool {
 }
 
 // Publish sends a stored message. It waits while the broker takes none.
-func (s *Sender) Publish(c outbound.Content, _ bool) error {
+func (s *Sender) Publish(c amqpclient.Content, _ bool) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (s *Sender) Publish(c outbound.Content, _ bool) error {
 
 // encode converts a stored message to AMQP 1.0. A message that Edit refuses or that is too large fails with
 // field.ErrUnsendable.
-func (s *Sender) encode(c outbound.Content) ([]byte, error) {
+func (s *Sender) encode(c amqpclient.Content) ([]byte, error) {
 	if err := s.checkSize(c.BodySize()); err != nil { // before a spooled body takes memory
 		return nil, err
 	}
@@ -143,20 +143,20 @@ func (s *Sender) checkSize(size int) error {
 
 // verdictOf translates the broker's disposition to a verdict; only the outcome accepted counts as a confirm. It returns 0
 // while the outcome is open. The error is the broker's reason for a refusal, if it has given one.
-func verdictOf(d *amqp10wire.Disposition) (outbound.Verdict, error) {
+func verdictOf(d *amqp10wire.Disposition) (amqpclient.Verdict, error) {
 	switch {
 	case d.State == amqp10wire.KindAccepted:
-		return outbound.Confirmed, nil
+		return amqpclient.Confirmed, nil
 	case d.State == amqp10wire.KindReleased:
-		return outbound.Returned, nil
+		return amqpclient.Returned, nil
 	case d.State == amqp10wire.KindRejected && d.Error != nil:
-		return outbound.Nacked, refusal(d.Error.Error())
+		return amqpclient.Nacked, refusal(d.Error.Error())
 	case d.State == amqp10wire.KindRejected:
-		return outbound.Nacked, nil
+		return amqpclient.Nacked, nil
 	case d.State == amqp10wire.KindModified:
-		return outbound.Nacked, refusal("the outcome is modified")
+		return amqpclient.Nacked, refusal("the outcome is modified")
 	case d.Settled:
-		return outbound.Nacked, refusal("it was settled without an outcome")
+		return amqpclient.Nacked, refusal("it was settled without an outcome")
 	}
 	return 0, nil
 }
@@ -178,7 +178,7 @@ func (s *Sender) disposition(d *amqp10wire.Disposition) error {
 			continue
 		}
 		*known = verdict
-		if verdict != outbound.Confirmed {
+		if verdict != amqpclient.Confirmed {
 			s.reason = reason
 		}
 		if !d.Settled { // the broker settles second

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/amqp10wire"
 )
 
@@ -15,7 +15,7 @@ func TestSenderGivesRabbitMQABody(t *testing.T) {
 	for _, bodies := range [][2][]byte{{nil, null}, {yes, yes}} {
 		s := &Sender{Edit: func([]byte) ([]byte, error) { return slices.Concat(head, bodies[0], footer), nil }}
 		s.needsBody = true
-		got, err := s.encode(outbound.Content{Properties: []byte{0, 0}})
+		got, err := s.encode(amqpclient.Content{Properties: []byte{0, 0}})
 		if want := slices.Concat(head, bodies[1], footer); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("sent %x (%v), want %x", got, err, want)
 		}

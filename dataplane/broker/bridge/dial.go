@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/parameter"
 )
 
@@ -34,7 +34,7 @@ type Dialer struct {
 	// CallTimeout is how long a channel waits for an answer. With 0, another broker has a minute, and this node no limit.
 	CallTimeout time.Duration
 	// Budget, if not nil, is the memory that the messages under way on all connections may take.
-	Budget *outbound.Budget
+	Budget *amqpclient.Budget
 	// CatchUp, if not nil, returns when this node knows of every change of the metadata before the call.
 	CatchUp func(context.Context) error
 	// Opened, if not nil, may wrap each connection to another broker before the handshake.
@@ -77,11 +77,11 @@ func vhostOf(to parameter.URI, otherwise string) string {
 
 // Connection is a connection to a broker. Close it.
 type Connection struct {
-	*outbound.Conn
+	*amqpclient.Conn
 	URI   parameter.URI
 	VHost string
 
-	budget *outbound.Budget
+	budget *amqpclient.Budget
 	guard  func() error // see Dialer.Guard; may be nil
 	cutter
 }
@@ -106,7 +106,7 @@ func (c *cutter) cutAfter(ctx context.Context, nc net.Conn) {
 // open connects to this node or to another broker, and performs the handshake of AMQP 0-9-1.
 func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error) {
 	o := c.URI.Options()
-	login := outbound.Login{
+	login := amqpclient.Login{
 		VHost: c.VHost, Mechanisms: o.Mechanisms, Heartbeat: o.Heartbeat, FrameMax: uint32(o.FrameMax), ChannelMax: uint16(o.ChannelMax),
 		Properties: door.Table{"product": d.Product, "version": d.Version, "connection_name": name, door.Resends: true}, CallTimeout: d.CallTimeout,
 		Budget: d.Budget,
@@ -128,7 +128,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 		return err
 	}
 	c.cutAfter(ctx, nc)
-	c.Conn, err = outbound.Connect(nc, login)
+	c.Conn, err = amqpclient.Connect(nc, login)
 	return err
 }
 
@@ -194,9 +194,9 @@ func explain(err error, to parameter.URI) error {
 		}
 	}
 	switch {
-	case outbound.Refused(cause, door.AccessRefused):
+	case amqpclient.Refused(cause, door.AccessRefused):
 		return fmt.Errorf("the user or the password in the URI is refused: %w", err)
-	case outbound.Refused(cause, door.NotAllowed):
+	case amqpclient.Refused(cause, door.NotAllowed):
 		return fmt.Errorf("the virtual host does not exist, or the user has no access to it: %w", err)
 	}
 	return err

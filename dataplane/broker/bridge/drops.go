@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // With the modes on-publish and no-ack, the source forgets a message whatever the destination does with it. A run still
@@ -36,7 +36,7 @@ func (r *run) readWatched() {
 		if !ok {
 			break
 		}
-		lastRefused = v != outbound.Confirmed
+		lastRefused = v != amqpclient.Confirmed
 		if lastRefused {
 			refused++
 		} else {

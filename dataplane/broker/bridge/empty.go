@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 )
 
@@ -27,9 +27,9 @@ var (
 
 // Backlog is what a queue that is retired still holds.
 type Backlog struct {
-	Source *outbound.Channel
+	Source *amqpclient.Channel
 	Ready  int64
-	got    []outbound.Received // taken on Source already
+	got    []amqpclient.Received // taken on Source already
 }
 
 // Retire empties a queue that gets no more messages, and deletes it. It calls move for as long as the queue has messages.
@@ -45,7 +45,7 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 			return fmt.Errorf("queue '%s' is to be replaced, and still has a consumer", name)
 		}
 		left := Backlog{Ready: int64(q.Messages)}
-		err = c.Do(func(in *outbound.Channel) (err error) {
+		err = c.Do(func(in *amqpclient.Channel) (err error) {
 			left.Source = in
 			if left.Ready == 0 {
 				if left.got, err = straggler(in, name); err != nil || left.got == nil {
@@ -86,13 +86,13 @@ func (c *Connection) RetireWhole(ctx context.Context, name string, p *Progress, 
 
 // straggler takes a message from a queue that was counted as empty, if it has one. Messages may still have been on their
 // way to it, and RabbitMQ gives 0 as the length of a quorum queue that is slow to answer.
-func straggler(in *outbound.Channel, queue string) ([]outbound.Received, error) {
+func straggler(in *amqpclient.Channel, queue string) ([]amqpclient.Received, error) {
 	time.Sleep(stragglerTime)
 	d, ok, err := in.Get(queue)
 	if ok {
-		return []outbound.Received{d}, nil
+		return []amqpclient.Received{d}, nil
 	}
-	if outbound.Refused(err, door.ResourceLocked) { // a quorum queue with a single active consumer allows no get
+	if amqpclient.Refused(err, door.ResourceLocked) { // a quorum queue with a single active consumer allows no get
 		return nil, nil
 	}
 	return nil, err

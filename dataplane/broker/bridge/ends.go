@@ -7,38 +7,38 @@ import (
 
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
-// end is what both ends of a Flow have. The methods here and below are those of outbound.Channel.
+// end is what both ends of a Flow have. The methods here and below are those of amqpclient.Channel.
 type end interface {
-	Connection() *outbound.Conn
+	Connection() *amqpclient.Conn
 	News() <-chan struct{}
 	Err() error
 	Close()
 }
 
-// Source is an *outbound.Channel or a *Receiver.
+// Source is an *amqpclient.Channel or a *Receiver.
 type Source interface {
 	end
-	OpenWindow() *outbound.Window
+	OpenWindow() *amqpclient.Window
 	Consume(queue, tag string, prefetch int, args door.Table) (string, error)
 	Cancel(tag string) error
-	Deliveries() (all []outbound.Received, cancelled bool)
+	Deliveries() (all []amqpclient.Received, cancelled bool)
 	Ack(tag uint64, multiple bool) error
 }
 
-// destination is an *outbound.Channel or a *Sender.
+// destination is an *amqpclient.Channel or a *Sender.
 type destination interface {
 	end
-	Publish(c outbound.Content, mandatory bool) error
-	NextVerdict() (outbound.Verdict, bool)
+	Publish(c amqpclient.Content, mandatory bool) error
+	NextVerdict() (amqpclient.Verdict, bool)
 	TakeReturns() int
 }
 
 // inspectSource returns the length and the number of consumers of the source queue.
 func (f *Flow) inspectSource() (door.QueueInfo, error) {
-	if ch, ok := f.Source.(*outbound.Channel); ok {
+	if ch, ok := f.Source.(*amqpclient.Channel); ok {
 		return ch.QueueDeclare(door.QueueDeclare{Name: f.Queue, Passive: true})
 	}
 	return door.QueueInfo{}, errors.New("AMQP 1.0 cannot tell the length of a queue")

@@ -12,7 +12,7 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -39,7 +39,7 @@ func (h *history) attempt(ctx context.Context, p *Progress) error {
 	}
 	f := Flow{
 		Queue: "q", Open: ends[1].Channel, Window: h.window, Count: -1, Moved: p.Moved, Refused: p.Refused,
-		Address: func(d *outbound.Received) Letter {
+		Address: func(d *amqpclient.Received) Letter {
 			d.Exchange = "x"
 			return Letter{Content: d.Content, Mandatory: true}
 		},

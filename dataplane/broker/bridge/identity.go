@@ -7,7 +7,7 @@ import (
 	"reflect"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -25,7 +25,7 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 	}
 	_, err = other.Inspect(queue)
 	switch {
-	case outbound.Missing(err):
+	case amqpclient.Missing(err):
 		return false, nil
 	case err != nil:
 		return false, err
@@ -33,7 +33,7 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 		return true, nil
 	}
 	same, err := c.locksOut(other, queue)
-	if outbound.Refused(err, door.AccessRefused) || outbound.Refused(err, door.PreconditionFailed) { // by a permission or a limit
+	if amqpclient.Refused(err, door.AccessRefused) || amqpclient.Refused(err, door.PreconditionFailed) { // by a permission or a limit
 		return c.looksLike(other, queue)
 	}
 	return same, err
@@ -49,10 +49,10 @@ func (c *Connection) locksOut(other *Connection, queue string) (bool, error) {
 		return false, fmt.Errorf("declare queue '%s': %w", name, err)
 	}
 	defer func() { // if this fails, the queue ends with the connection
-		_ = c.Do(func(ch *outbound.Channel) error { return ch.QueueDelete(door.QueueDelete{Name: name}) })
+		_ = c.Do(func(ch *amqpclient.Channel) error { return ch.QueueDelete(door.QueueDelete{Name: name}) })
 	}()
 	_, err := other.Declare(probe)
-	if outbound.Refused(err, door.ResourceLocked) {
+	if amqpclient.Refused(err, door.ResourceLocked) {
 		return true, nil
 	}
 	if err == nil {

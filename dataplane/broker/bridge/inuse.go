@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 )
 
@@ -18,7 +18,7 @@ const redialEvery = 2 * time.Second
 type keeper struct {
 	flow *Flow
 	// consuming is the run's window while it takes itself for a consumer.
-	consuming atomic.Pointer[outbound.Window]
+	consuming atomic.Pointer[amqpclient.Window]
 	spare     *Connection
 	dialled   time.Time
 }
@@ -26,7 +26,7 @@ type keeper struct {
 // touch declares the source queue passively if the run has no working consumer, which restarts the queue's x-expires.
 // Failures are ignored: the next run reports them.
 func (k *keeper) touch(ctx context.Context) {
-	if _, declares := k.flow.Source.(*outbound.Channel); !declares {
+	if _, declares := k.flow.Source.(*amqpclient.Channel); !declares {
 		return
 	}
 	window := k.consuming.Load()

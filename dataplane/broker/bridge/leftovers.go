@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 )
 
@@ -89,7 +89,7 @@ func (r *Runner) clean(now *running, ended func()) {
 			return
 		}
 		ended()
-		down := outbound.QueueDown(err) // it may hold messages, so it is awaited like one that does
+		down := amqpclient.QueueDown(err) // it may hold messages, so it is awaited like one that does
 		firstDown := down && emptying == nil
 		if errors.Is(err, ErrEmptying) || firstDown {
 			if emptying == nil {

@@ -9,7 +9,7 @@ import (
 
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 )
@@ -27,7 +27,7 @@ const (
 
 // Letter is a message as it is published.
 type Letter struct {
-	outbound.Content
+	amqpclient.Content
 	Drop      bool // acknowledge it, and do not publish it
 	Mandatory bool // it must reach a queue, also through an exchange
 	// StoredApart: the destination stores it apart from the letters without this mark, and a crash may keep the one kind and lose the other.
@@ -53,7 +53,7 @@ type StreamPosition struct {
 // Flow is a run from a queue to a destination.
 type Flow struct {
 	// Source is an open channel or link. The run consumes Queue on it, with Tag and Arguments, and has at most Window messages under way.
-	// An outbound.Window bounds their bytes.
+	// An amqpclient.Window bounds their bytes.
 	Source     Source
 	Queue, Tag string
 	Arguments  door.Table
@@ -63,9 +63,9 @@ type Flow struct {
 	// CaughtUp: the source is a stream that has nothing new.
 	CaughtUp bool
 	// Got are messages that were taken on Source before the run. They come first.
-	Got []outbound.Received
+	Got []amqpclient.Received
 	// Open makes the destination's channel: at the start, and when that was closed or has lost its queue. The run closes it.
-	Open func() (*outbound.Channel, error)
+	Open func() (*amqpclient.Channel, error)
 	// Attach, if not nil, takes the place of Open and Prepare for a destination of AMQP 1.0.
 	Attach func() (*Sender, error)
 	// Redial, if not nil, opens another connection to the source, over which a run that has lost its own keeps the queue from expiring.
@@ -98,8 +98,8 @@ type Flow struct {
 	Pause <-chan struct{}
 
 	// Address turns a delivery into the letter that is published. Prepare, if not nil, is called before each publish.
-	Address func(*outbound.Received) Letter
-	Prepare func(*outbound.Channel, *Letter) error
+	Address func(*amqpclient.Received) Letter
+	Prepare func(*amqpclient.Channel, *Letter) error
 	// Started, if not nil, is called when both ends are open.
 	Started func()
 	// Moved is called with how many more messages the source has been told to forget.
@@ -183,7 +183,7 @@ type run struct {
 	*Flow
 	retries
 	transfer   *transfer.Transfer[Letter]
-	held       *outbound.Window
+	held       *amqpclient.Window
 	to         destination
 	consumer   string // its tag; "" when there is none any more
 	prefetch   int
@@ -198,7 +198,7 @@ type run struct {
 	abandoned  bool // the consumer is left to the closing of the channel, with all further deliveries
 	overflowed bool // the window has thrown away deliveries behind those that were taken
 	alarm      alarmWatch
-	answered   func() // see outbound.Budget.Ask
+	answered   func() // see amqpclient.Budget.Ask
 	// watched are the publishes without an answer that the source has forgotten. taken are those confirmed and not counted
 	// yet; it is negative while returned ones lack their confirms. queueGone: the destination queue has to be declared again.
 	watched, taken int
@@ -325,7 +325,7 @@ func (r *run) advance() error {
 		r.alarm.answered(left > 0)
 	}
 	r.overflowed = r.held.Overflowed()
-	var deliveries []outbound.Received
+	var deliveries []amqpclient.Received
 	var cancelled bool
 	if !r.fromStream() || !r.keepsEnough() { // kept messages use up the prefetch of a queue, but not that of a stream
 		deliveries, cancelled = r.Source.Deliveries()
@@ -372,14 +372,14 @@ func (r *run) advance() error {
 
 // take turns deliveries into letters and adds them to the transfer. held says that the window has counted them, which it
 // has not for Flow.Got.
-func (r *run) take(deliveries []outbound.Received, held bool) {
+func (r *run) take(deliveries []amqpclient.Received, held bool) {
 	if r.abandoned {
 		return
 	}
 	for i := range deliveries {
 		d := &deliveries[i]
 		r.Sizes.note(int64(len(d.Properties) + d.BodySize()))
-		if d.Redelivered && !outbound.TakesResends(r.Source.Connection().Server) {
+		if d.Redelivered && !amqpclient.TakesResends(r.Source.Connection().Server) {
 			r.lastRepeat = d.Tag
 		}
 		l := Letter{Err: d.Unreadable}
@@ -387,7 +387,7 @@ func (r *run) take(deliveries []outbound.Received, held bool) {
 			l = r.Address(d)
 		}
 		// Warren would close the whole connection, and the sources of all its runs would count their messages as returned.
-		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && outbound.TakesResends(r.to.Connection().Server) {
+		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && amqpclient.TakesResends(r.to.Connection().Server) {
 			l.Err = errKeyNotUTF8
 		}
 		if held {
@@ -410,7 +410,7 @@ func (r *run) await(ctx context.Context) error {
 	pause, then := r.Pause, r.unsubscribe
 	var turn <-chan time.Time
 	if !r.turnWanted.IsZero() {
-		turn = time.After(outbound.LookAgain)
+		turn = time.After(amqpclient.LookAgain)
 	}
 	switch {
 	case r.consumer == "":
@@ -513,7 +513,7 @@ func (r *run) publish() error {
 			r.watched++
 			r.release(l)
 		case err == nil:
-		case errors.Is(err, outbound.ErrSpool):
+		case errors.Is(err, amqpclient.ErrSpool):
 			return err
 		case r.Mode != transfer.OnConfirm && errors.Is(err, field.ErrUnsendable):
 			return r.stuck(l, err)
@@ -539,7 +539,7 @@ func (r *run) hidesMissingQueue(l Letter) bool {
 // findQueue reports whether the destination queue may still exist. If it is gone and all publishes have their answers,
 // findQueue marks the destination as broken, so that the retry opens it again.
 func (r *run) findQueue() bool {
-	if _, err := r.Depth(); !outbound.Refused(err, door.NotFound) {
+	if _, err := r.Depth(); !amqpclient.Refused(err, door.NotFound) {
 		return true // the publish meets any other failure, too
 	}
 	if r.transfer.Unanswered() == 0 {
@@ -565,7 +565,7 @@ func (r *run) send(l *Letter) error {
 	if l.Err != nil {
 		return fmt.Errorf("%w: %w", field.ErrUnsendable, l.Err)
 	}
-	if ch, ok := r.to.(*outbound.Channel); ok && r.Prepare != nil {
+	if ch, ok := r.to.(*amqpclient.Channel); ok && r.Prepare != nil {
 		if err := r.Prepare(ch, l); err != nil {
 			return err
 		}

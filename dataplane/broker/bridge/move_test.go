@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 )
 
@@ -41,7 +41,7 @@ func withMoveTo(t *testing.T, broker func(*testing.T, string) *bt.Broker, destin
 		m.to.Declare("q", destination)
 		m.Flow = Flow{
 			Source: m.from.Outbound(), Queue: "q", Open: m.to.Outbound().Connection().Channel, Window: 4, Count: -1,
-			Address: func(d *outbound.Received) Letter { return Letter{Content: d.Content, Drop: string(d.Body) == "-"} },
+			Address: func(d *amqpclient.Received) Letter { return Letter{Content: d.Content, Drop: string(d.Body) == "-"} },
 			Moved:   func(n int) { m.mu.Lock(); defer m.mu.Unlock(); m.moved += n },
 			Refused: func(why error) { m.mu.Lock(); defer m.mu.Unlock(); m.refusals = append(m.refusals, why) },
 		}
@@ -96,7 +96,7 @@ func (m *move) waitsFor(reason string) {
 }
 
 func (m *move) through(exchange string) {
-	m.Address = func(d *outbound.Received) Letter { d.Exchange = exchange; return Letter{Content: d.Content} }
+	m.Address = func(d *amqpclient.Received) Letter { d.Exchange = exchange; return Letter{Content: d.Content} }
 }
 
 func TestCountIsMovedInOrder(t *testing.T) {
@@ -133,7 +133,7 @@ func TestSourceWaitsForConfirms(t *testing.T) {
 func TestLettersThatAreStoredApartTakeTurns(t *testing.T) {
 	for _, bodies := range []string{"abCd", "ABcD"} {
 		withMove(t, nil, func(t *testing.T, m *move) {
-			m.Address = func(d *outbound.Received) Letter { return Letter{Content: d.Content, StoredApart: d.Body[0] < 'a'} }
+			m.Address = func(d *amqpclient.Received) Letter { return Letter{Content: d.Content, StoredApart: d.Body[0] < 'a'} }
 			m.to.Queues.Hold(m.to.ID("q"))
 			m.start(bodies)
 			if n := m.to.Queues.Len(m.to.ID("q")); n != 2 {
@@ -169,7 +169,7 @@ func TestFullDestination(t *testing.T) {
 // was taken behind it does not come twice.
 func TestRefusalUnderALaterConfirm(t *testing.T) {
 	withMove(t, rabbit.Table{"x-max-length-bytes": int64(4), "x-overflow": "reject-publish"}, func(t *testing.T, m *move) {
-		m.Address = func(d *outbound.Received) Letter {
+		m.Address = func(d *amqpclient.Received) Letter {
 			d.Body = []byte(strings.NewReplacer("b", "bbbb", "0", "0000").Replace(string(d.Body)))
 			return Letter{Content: d.Content}
 		}
@@ -217,7 +217,7 @@ func TestRefusalThatClosesTheChannel(t *testing.T) {
 
 func TestMessageThatCannotBeSent(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
-		m.Address = func(*outbound.Received) Letter { return Letter{Err: errors.New("odd")} }
+		m.Address = func(*amqpclient.Received) Letter { return Letter{Err: errors.New("odd")} }
 		m.start("ab")
 		bt.Pass(time.Minute)
 		m.waitsFor("odd")
@@ -353,7 +353,7 @@ func TestCountUsesUpNoDeliveries(t *testing.T) {
 func TestMessageInTheWay(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Attempts, m.Window = 3, 100
-		m.Address = func(d *outbound.Received) Letter {
+		m.Address = func(d *amqpclient.Received) Letter {
 			if string(d.Body) == "X" {
 				d.Body = make([]byte, bt.MaxMessageSize+1)
 			}
@@ -406,7 +406,7 @@ func TestCostlyRefusalsStop(t *testing.T) {
 // A destination that is away for long costs the source no delivery.
 func TestRetryingRunKeepsItsMessages(t *testing.T) {
 	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
-		m.RetryOpen, m.Open = true, func() (*outbound.Channel, error) {
+		m.RetryOpen, m.Open = true, func() (*amqpclient.Channel, error) {
 			if m.to.Away.Load() {
 				return nil, errors.New("it is away")
 			}
@@ -431,7 +431,7 @@ func TestRetryingRunKeepsItsMessages(t *testing.T) {
 func TestAlarmIsReportedWhileAWriteWaits(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Mode = transfer.OnPublish
-		m.Address = func(d *outbound.Received) Letter {
+		m.Address = func(d *amqpclient.Received) Letter {
 			d.Body = []byte(strings.Repeat("a", bt.MaxMessageSize))
 			return Letter{Content: d.Content}
 		}
@@ -478,7 +478,7 @@ func TestStoppedRunWaitsForOwedDeliveries(t *testing.T) {
 func TestKeyThatIsNotUTF8IsInTheWay(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Attempts = 3
-		m.Address = func(d *outbound.Received) Letter {
+		m.Address = func(d *amqpclient.Received) Letter {
 			if string(d.Body) == "X" {
 				d.RoutingKey = "\xff"
 			}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/base/retry"
 )
 
@@ -47,7 +47,7 @@ func (r *Rebinder) Due(bindings int) bool {
 }
 
 // Rebind calls bind. A failure is only logged and shown in the job's state: the job still has to move the messages that wait.
-func (r *Rebinder) Rebind(ctx context.Context, bind func(*outbound.Channel) error) {
+func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqpclient.Channel) error) {
 	c, err := r.connection(ctx)
 	if err == nil {
 		err = c.Do(bind)
@@ -59,7 +59,7 @@ func (r *Rebinder) Rebind(ctx context.Context, bind func(*outbound.Channel) erro
 	r.logged = fmt.Sprint(err)
 	if err == nil {
 		r.Bound()
-	} else if outbound.Refused(err, door.NotFound) { // any other failure leaves open whether the binding is there
+	} else if amqpclient.Refused(err, door.NotFound) { // any other failure leaves open whether the binding is there
 		r.show(err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 // ackCounter counts the frames basic.ack that a client writes.
@@ -38,14 +38,14 @@ func TestRedeliveriesOfRabbitMQAreAcknowledgedOneByOne(t *testing.T) {
 		pipe, err := bt.Local(from)(t.Context(), "", "")
 		bt.Check(t, err)
 		wire := &ackCounter{Conn: pipe}
-		conn, err := outbound.Connect(wire, outbound.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true})
+		conn, err := amqpclient.Connect(wire, amqpclient.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true})
 		bt.Check(t, err)
 		defer conn.Close(time.Second)
 		source, err := conn.Channel()
 		bt.Check(t, err)
 		flow := Flow{
 			Source: source, Queue: "q", Open: to.Outbound().Connection().Channel, Window: len(bodies), Count: int64(len(bodies)),
-			Address: func(d *outbound.Received) Letter { return Letter{Content: d.Content} }, Moved: func(int) {}, Refused: func(error) {},
+			Address: func(d *amqpclient.Received) Letter { return Letter{Content: d.Content} }, Moved: func(int) {}, Refused: func(error) {},
 		}
 		bt.Check(t, flow.Run(t.Context()))
 		to.Holds("q", bodies)

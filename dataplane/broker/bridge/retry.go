@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/metadata/base/retry"
 )
@@ -70,13 +70,13 @@ func (r *run) readVerdicts() {
 		case !ok:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal, r.broken = closed("destination", ended), true
-		case v == outbound.Confirmed, v == outbound.Returned && r.Unroutable != AwaitQueue:
+		case v == amqpclient.Confirmed, v == amqpclient.Returned && r.Unroutable != AwaitQueue:
 			r.noteVerdict(v)
 			if r.failures > 0 {
 				r.failures = 0
 				r.Refused(nil)
 			}
-		case v == outbound.Returned:
+		case v == amqpclient.Returned:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal, r.broken = errUnroutable, true
 		default:
@@ -109,7 +109,7 @@ func (r *run) retry(ctx context.Context) error {
 		}
 	}
 	r.failures++
-	costly := errors.Is(r.refusal, ErrNacked) && !outbound.TakesResends(r.to.Connection().Server)
+	costly := errors.Is(r.refusal, ErrNacked) && !amqpclient.TakesResends(r.to.Connection().Server)
 	if r.Attempts > 0 && (r.failures >= r.Attempts || costly) {
 		return stuck
 	}

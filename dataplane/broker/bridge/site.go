@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/state"
 )
 
@@ -38,11 +38,11 @@ func (s *Site) Plain() (name string, ok bool) { return state.PlainSite(s.Name())
 func (s *Site) Declare(p *Progress, declare func(site string) error) error {
 	refusal := declare(s.Name())
 	plain, tagged := s.Plain()
-	if !tagged || !outbound.Refused(refusal, door.AccessRefused) {
+	if !tagged || !amqpclient.Refused(refusal, door.AccessRefused) {
 		return refusal
 	}
 	err := declare(plain)
-	if outbound.Refused(err, door.AccessRefused) {
+	if amqpclient.Refused(err, door.AccessRefused) {
 		return refusal
 	}
 	if err == nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/stream"
 )
 
@@ -92,7 +92,7 @@ func (r *run) consumerArguments() door.Table {
 func (r *run) limitsBytes() bool {
 	source := r.Source.Connection()
 	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil // until the source has delivered all
-	return r.Sizes != nil && source.Budget() != nil && outbound.TakesResends(source.Server) && !holdsAcksBack
+	return r.Sizes != nil && source.Budget() != nil && amqpclient.TakesResends(source.Server) && !holdsAcksBack
 }
 
 // hasMemory reports whether a letter may be published now. A spooled body must be read into memory if it goes to this node

@@ -12,21 +12,21 @@ import (
 	"warren/dataplane/base/memory"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/parameter"
 )
 
 // withLargeMessages gives a move a window of 1 MiB, and a source with 20 messages of 400 KiB. The destination confirms nothing yet.
-func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *outbound.Budget)) {
+func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *amqpclient.Budget)) {
 	withMove(t, nil, func(t *testing.T, m *move) {
-		budget := &outbound.Budget{Pool: memory.NewPool(4 << 20)}
+		budget := &amqpclient.Budget{Pool: memory.NewPool(4 << 20)}
 		c, err := Dialer{Local: throughBuffer(t, m.from), Budget: budget}.Dial(t.Context(), parameter.URI{Local: true}, "/", "")
 		bt.Check(t, err)
 		t.Cleanup(c.Close)
 		m.Source, err = c.Channel()
 		bt.Check(t, err)
 		for i := range 20 {
-			m.from.Send(outbound.Content{RoutingKey: "q", Body: slices.Repeat([]byte{'a' + byte(i)}, 400<<10)})
+			m.from.Send(amqpclient.Content{RoutingKey: "q", Body: slices.Repeat([]byte{'a' + byte(i)}, 400<<10)})
 		}
 		m.Window = 1000
 		m.to.Queues.Hold(m.to.ID("q"))
@@ -79,7 +79,7 @@ func initials(b *bt.Broker) (letters string) {
 
 // The source's answer to a cancel comes behind what it has sent. What does not fit is neither kept nor acknowledged.
 func TestOverflowGoesBackToTheSource(t *testing.T) {
-	withLargeMessages(t, func(t *testing.T, m *move, budget *outbound.Budget) {
+	withLargeMessages(t, func(t *testing.T, m *move, budget *amqpclient.Budget) {
 		pause := make(chan struct{})
 		m.Pause = pause
 		m.start("")
@@ -105,7 +105,7 @@ func TestOverflowGoesBackToTheSource(t *testing.T) {
 
 // A job that knows its messages to be large asks for no more than fit, and for more when they have become small.
 func TestPrefetchFollowsTheSizes(t *testing.T) {
-	withLargeMessages(t, func(t *testing.T, m *move, _ *outbound.Budget) {
+	withLargeMessages(t, func(t *testing.T, m *move, _ *amqpclient.Budget) {
 		m.Sizes = &Sizes{mean: 400 << 10}
 		m.start("")
 		bt.Settle()

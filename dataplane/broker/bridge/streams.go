@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
@@ -20,7 +20,7 @@ const StreamTimeout = 5 * time.Second
 var ErrSilentStream = errors.New("the stream has messages, and does not deliver its last one")
 
 // Offset is the place of a delivery in its stream; ok is false if it does not name one.
-func Offset(d *outbound.Received) (offset int64, ok bool) {
+func Offset(d *amqpclient.Received) (offset int64, ok bool) {
 	return field.Integer(property.Header(d.Properties, stream.OffsetHeader))
 }
 
@@ -30,12 +30,12 @@ func (c *Connection) IsStream(name string) (bool, error) {
 	if !c.hasStreams() { // it would ignore the offset, and deliver a message
 		return false, nil
 	}
-	err := c.Do(func(ch *outbound.Channel) error {
+	err := c.Do(func(ch *amqpclient.Channel) error {
 		ch.DiscardDeliveries()
 		_, err := ch.Consume(name, "", 1, door.Table{stream.OffsetHeader: "next"})
 		return err
 	})
-	if outbound.Refused(err, door.PreconditionFailed) {
+	if amqpclient.Refused(err, door.PreconditionFailed) {
 		return false, nil
 	}
 	if err != nil {
@@ -49,21 +49,21 @@ func (c *Connection) hasStreams() bool {
 	var major, minor int
 	_, err := fmt.Sscanf(fmt.Sprint(c.Server["version"]), "%d.%d", &major, &minor)
 	recent := err == nil && (major > 3 || major == 3 && minor >= 9)
-	return outbound.TakesResends(c.Server) || c.Server["product"] == "RabbitMQ" && recent
+	return amqpclient.TakesResends(c.Server) || c.Server["product"] == "RabbitMQ" && recent
 }
 
 // StreamEnd returns the offset after a stream's last message. RabbitMQ's count of messages may be old, so even a stream
 // that it calls empty gets the duration doubt to deliver a message.
 func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Duration) (end int64, err error) {
 	q, err := c.Inspect(name)
-	if err != nil || q.Messages == 0 && outbound.TakesResends(c.Server) {
+	if err != nil || q.Messages == 0 && amqpclient.TakesResends(c.Server) {
 		return 0, err
 	}
 	if q.Messages > 0 {
 		doubt = StreamTimeout
 	}
-	var got []outbound.Received
-	err = c.Do(func(ch *outbound.Channel) (err error) {
+	var got []amqpclient.Received
+	err = c.Do(func(ch *amqpclient.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, "last", doubt)
 		return err
 	})
@@ -81,8 +81,8 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 
 // StreamStart returns the offset at which a consumer with an x-stream-offset begins now; end if it has nothing to read yet.
 func (c *Connection) StreamStart(ctx context.Context, name string, start any, end int64) (int64, error) {
-	var got []outbound.Received
-	err := c.Do(func(ch *outbound.Channel) (err error) {
+	var got []amqpclient.Received
+	err := c.Do(func(ch *amqpclient.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, start, StreamTimeout)
 		return err
 	})
@@ -94,9 +94,9 @@ func (c *Connection) StreamStart(ctx context.Context, name string, start any, en
 }
 
 // StreamMessage returns the message at an offset before a stream's end; nil if the stream has lost or removed it.
-func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*outbound.Received, error) {
-	var got []outbound.Received
-	err := c.Do(func(ch *outbound.Channel) (err error) {
+func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*amqpclient.Received, error) {
+	var got []amqpclient.Received
+	err := c.Do(func(ch *amqpclient.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, offset, StreamTimeout)
 		return err
 	})
@@ -110,14 +110,14 @@ func (c *Connection) StreamMessage(ctx context.Context, name string, offset int6
 
 // messagesFrom returns the first deliveries of a consumer that starts at an x-stream-offset.
 func messagesFrom(
-	ctx context.Context, ch *outbound.Channel, name string, start any, wait time.Duration,
-) ([]outbound.Received, error) {
+	ctx context.Context, ch *amqpclient.Channel, name string, start any, wait time.Duration,
+) ([]amqpclient.Received, error) {
 	defer ch.Connection().Budget().Ask(ctx)()
 	tag, err := ch.Consume(name, "", 1, door.Table{stream.OffsetHeader: start})
 	if err != nil {
 		return nil, err
 	}
-	var got []outbound.Received
+	var got []amqpclient.Received
 	for late := time.After(wait); late != nil && len(got) == 0 && ch.Err() == nil; got, _ = ch.Deliveries() {
 		select {
 		case <-ch.News():

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/state"
 )
 
@@ -44,7 +44,7 @@ func (c *Connection) ClaimPlainQueue(ctx context.Context, plain string, own ...s
 	}
 	args := door.Table{state.ArgQueueType: "classic", "x-expires": QueueExpiry.Milliseconds()}
 	_, err = c.Declare(door.QueueDeclare{Name: marker, Durable: true, Arguments: args})
-	if err != nil && !outbound.Refused(err, door.AccessRefused) && !outbound.Refused(err, door.PreconditionFailed) {
+	if err != nil && !amqpclient.Refused(err, door.AccessRefused) && !amqpclient.Refused(err, door.PreconditionFailed) {
 		return false, fmt.Errorf("declare queue '%s': %w", marker, err)
 	}
 	return true, nil // if a permission or a limit has refused the marker, only this attempt knows of the decision

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/queue"
 	"warren/metadata/base/retry"
 )
@@ -25,10 +25,10 @@ const copiesEvery = 2 * time.Second
 const QueueExpiry = 30 * 24 * time.Hour
 
 // MayMirror reports whether the broker is a Warren, where the argument state.ArgMirrored gives a classic queue a mirror on every node.
-func (c *Connection) MayMirror() bool { return outbound.TakesResends(c.Server) }
+func (c *Connection) MayMirror() bool { return amqpclient.TakesResends(c.Server) }
 
 // Do runs f on a channel of its own, which a refusal may close.
-func (c *Connection) Do(f func(*outbound.Channel) error) error {
+func (c *Connection) Do(f func(*amqpclient.Channel) error) error {
 	ch, err := c.Channel()
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (c *Connection) Do(f func(*outbound.Channel) error) error {
 
 // Declare declares a queue, or finds it.
 func (c *Connection) Declare(d door.QueueDeclare) (q door.QueueInfo, err error) {
-	err = c.Do(func(ch *outbound.Channel) (err error) { q, err = ch.QueueDeclare(d); return err })
+	err = c.Do(func(ch *amqpclient.Channel) (err error) { q, err = ch.QueueDeclare(d); return err })
 	return q, err
 }
 
@@ -61,7 +61,7 @@ func (c *Connection) Existing(names ...string) (found []string, err error) {
 		switch _, err := c.Inspect(name); {
 		case err == nil:
 			found = append(found, name)
-		case !outbound.Missing(err) && !outbound.Refused(err, door.AccessRefused):
+		case !amqpclient.Missing(err) && !amqpclient.Refused(err, door.AccessRefused):
 			return nil, err
 		}
 	}
@@ -76,11 +76,11 @@ var ErrAwaitsCopy = errors.New("it may get lost messages back from a copy that i
 // ErrAwaitsCopy if a mirror may still bring lost messages back.
 func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
 	q, err := c.Inspect(name) // this waits for a master
-	if err != nil || !outbound.TakesResends(c.Server) {
+	if err != nil || !amqpclient.TakesResends(c.Server) {
 		return q, err
 	}
 	q, err = c.Declare(door.QueueDeclare{Name: name, Passive: true, Arguments: door.Table{queue.IfWhole: true}})
-	if outbound.Refused(err, door.PreconditionFailed) {
+	if amqpclient.Refused(err, door.PreconditionFailed) {
 		err = ErrAwaitsCopy
 	}
 	if err != nil {
@@ -110,7 +110,7 @@ func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Pro
 // EnsureQueue finds a queue, or declares a durable one unless it has to be there already.
 func (c *Connection) EnsureQueue(name string, predeclared bool, args map[string]any) (door.QueueInfo, error) {
 	q, err := c.Inspect(name)
-	if predeclared || !outbound.Refused(err, door.NotFound) {
+	if predeclared || !amqpclient.Refused(err, door.NotFound) {
 		return q, err
 	}
 	if q, err = c.Declare(door.QueueDeclare{Name: name, Durable: true, Arguments: Table(args)}); err != nil {
@@ -124,7 +124,7 @@ func (c *Connection) DeleteQueue(name string) error {
 	if err := c.MayRemove(); err != nil {
 		return fmt.Errorf("delete queue '%s': %w", name, err)
 	}
-	if err := c.Do(func(ch *outbound.Channel) error { return ch.QueueDelete(door.QueueDelete{Name: name}) }); err != nil {
+	if err := c.Do(func(ch *amqpclient.Channel) error { return ch.QueueDelete(door.QueueDelete{Name: name}) }); err != nil {
 		return fmt.Errorf("delete queue '%s': %w", name, err)
 	}
 	return nil

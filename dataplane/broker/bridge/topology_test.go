@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/broker/brokertest"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 )
 
 func TestEnsureQueue(t *testing.T) {
@@ -49,7 +49,7 @@ func TestMessagesArriveByteForByte(t *testing.T) {
 		m.start("")
 		for i, properties := range bt.Awkward() {
 			body := bytes.Repeat([]byte{byte(i)}, i*100_000)
-			m.from.Send(outbound.Content{RoutingKey: "q", Properties: properties, Body: body})
+			m.from.Send(amqpclient.Content{RoutingKey: "q", Properties: properties, Body: body})
 			if got := m.to.Take("q"); !bytes.Equal(got.Properties, properties) || !bytes.Equal(got.Body, body) {
 				t.Errorf("message %d arrived with %d bytes and properties %.80q, want %d and %.80q", i, len(got.Body), got.Properties, len(body), properties)
 			}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/metadata/base/retry"
@@ -51,7 +51,7 @@ type keptMessage struct {
 	bodySum       uint32
 	exchange, key string
 	resume        StreamPosition
-	shelved       outbound.Shelved
+	shelved       amqpclient.Shelved
 	// inWindow is the letter itself if the shelf has not taken it. Such a letter keeps its room in the window.
 	inWindow *Letter
 	arrived  bool
@@ -59,7 +59,7 @@ type keptMessage struct {
 
 // keptMessages is the state of a run that keeps unroutable messages.
 type keptMessages struct {
-	shelf *outbound.Shelf
+	shelf *amqpclient.Shelf
 	// all are in the order of their delivery. The first one has not arrived, and others that have arrived go when their round ends.
 	all   []*keptMessage
 	count int // of those that have not arrived
@@ -86,7 +86,7 @@ type round struct {
 	returned map[uint64]bool
 	// underWay are the messages without a verdict, with their bodies if these are on disk. Their number starts at one, and may
 	// grow by one with each verdict, so a round costs a single publish if all messages have the same route.
-	underWay      map[*keptMessage]*outbound.Spooled
+	underWay      map[*keptMessage]*amqpclient.Spooled
 	underWayBytes int64
 	answered      int
 	anyArrived    bool
@@ -114,12 +114,12 @@ func (r *run) mandatory(l *Letter) bool {
 	delay := property.Header(l.Properties, "x-delay")
 	ms, isInteger := field.Integer(delay)
 	delayed := delay != nil && (!isInteger || ms > 0)
-	return !delayed || outbound.TakesResends(r.to.Connection().Server)
+	return !delayed || amqpclient.TakesResends(r.to.Connection().Server)
 }
 
 // noteVerdict applies a confirm or a return to the oldest unanswered letter.
-func (r *run) noteVerdict(v outbound.Verdict) {
-	keep := v == outbound.Returned && r.Unroutable == KeepUnroutable
+func (r *run) noteVerdict(v amqpclient.Verdict) {
+	keep := v == amqpclient.Returned && r.Unroutable == KeepUnroutable
 	switch l := r.transfer.Awaited(); {
 	case l.kept != nil:
 		r.transfer.Confirmed()
@@ -194,7 +194,7 @@ func (r *run) needsNewConsumer() bool {
 func (r *run) repeatKept() error {
 	k := &r.kept
 	if k.round == nil && r.awaitsRoutes() && !time.Now().Before(k.nextRound) {
-		k.round = &round{began: time.Now(), left: k.all, returned: map[uint64]bool{}, underWay: map[*keptMessage]*outbound.Spooled{}}
+		k.round = &round{began: time.Now(), left: k.all, returned: map[uint64]bool{}, underWay: map[*keptMessage]*amqpclient.Spooled{}}
 	}
 	now := k.round
 	if now == nil {

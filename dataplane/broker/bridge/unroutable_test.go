@@ -10,7 +10,7 @@ import (
 
 	"warren/dataplane/base/memory"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
@@ -30,7 +30,7 @@ type testFile struct {
 
 func (d *testDisk) HasRoom(int64) bool { return !d.full }
 
-func (d *testDisk) Create() (outbound.SpoolFile, error) {
+func (d *testDisk) Create() (amqpclient.SpoolFile, error) {
 	f, err := os.CreateTemp(d.dir, "")
 	d.open.Add(1)
 	return testFile{f, d}, err
@@ -43,9 +43,9 @@ func (f testFile) Close() error {
 
 // keepUnroutable gives a move a window of 1 MiB and a disk. Each message goes to amq.topic with its first letter as the key,
 // and the destination routes only the key "g". It returns the number of publishes, too.
-func (m *move) keepUnroutable() (*outbound.Budget, *testDisk, *atomic.Int64) {
+func (m *move) keepUnroutable() (*amqpclient.Budget, *testDisk, *atomic.Int64) {
 	disk, published := &testDisk{dir: m.t.TempDir()}, &atomic.Int64{}
-	budget := &outbound.Budget{Pool: memory.NewPool(4 << 20), Spool: disk}
+	budget := &amqpclient.Budget{Pool: memory.NewPool(4 << 20), Spool: disk}
 	c, err := Dialer{Local: bt.Local(m.from), Budget: budget}.Dial(m.t.Context(), parameter.URI{Local: true}, "/", "")
 	bt.Check(m.t, err)
 	m.t.Cleanup(c.Close)
@@ -54,8 +54,8 @@ func (m *move) keepUnroutable() (*outbound.Budget, *testDisk, *atomic.Int64) {
 	m.to.Bind("q", "amq.topic", "g")
 	m.Unroutable, m.Sizes, m.Progress = KeepUnroutable, &Sizes{}, Unwatched()
 	m.Progress.Set(Running)
-	m.Prepare = func(*outbound.Channel, *Letter) error { published.Add(1); return nil }
-	m.Address = func(d *outbound.Received) Letter {
+	m.Prepare = func(*amqpclient.Channel, *Letter) error { published.Add(1); return nil }
+	m.Address = func(d *amqpclient.Received) Letter {
 		body, err := d.ReadBody()
 		d.Exchange, d.RoutingKey = "amq.topic", string(body[:1])
 		return Letter{Content: d.Content, Err: err}
@@ -67,7 +67,7 @@ func (m *move) keepUnroutable() (*outbound.Budget, *testDisk, *atomic.Int64) {
 func (m *move) sendLarge(n int) (bodies string) {
 	for i := range n {
 		body := append([]byte("u"), bytes.Repeat([]byte{byte(i)}, 300<<10)...)
-		m.from.Send(outbound.Content{RoutingKey: "q", Body: body})
+		m.from.Send(amqpclient.Content{RoutingKey: "q", Body: body})
 		bodies += string(body)
 	}
 	return bodies
@@ -163,7 +163,7 @@ func TestDelayedMessageIsNotMandatoryAtARabbitMQ(t *testing.T) {
 		m.keepUnroutable()
 		for body, delay := range map[string]int64{"delayed": 1000, "was delayed": -1000} {
 			headers := property.WithIntegerHeader(message.Message{}, "x-delay", delay).Properties
-			m.from.Send(outbound.Content{RoutingKey: "q", Properties: headers, Body: []byte(body)})
+			m.from.Send(amqpclient.Content{RoutingKey: "q", Properties: headers, Body: []byte(body)})
 		}
 		m.start("")
 		m.from.Holds("q", "was delayed")

@@ -28,5 +28,5 @@
 //   - The spool is the disk space that takes what a slow client does not read (package outgoing).
 //   - During an adoption, a client is passed through to the old cluster, which is its far end (pass.go).
 //
-// Frames and methods are in package codec, and the other side of the protocol is package outbound.
+// Frames and methods are in package codec, and the other side of the protocol is package amqpclient.
 package amqp

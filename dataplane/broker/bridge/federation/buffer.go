@@ -11,7 +11,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/state"
 )
 
@@ -24,7 +24,7 @@ const interims = 4
 // buffer is the queue at the upstream in which the messages for a federated exchange wait.
 type buffer struct {
 	name    string
-	control *outbound.Channel // for its bindings
+	control *amqpclient.Channel // for its bindings
 	bound   map[binding]bool
 	// interim: it stands in until the queue of the proper name, which has other arguments, is gone.
 	interim bool
@@ -60,7 +60,7 @@ func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy s
 }
 
 // openBuffer binds a buffer, and only then unbinds its predecessors. Each step can be repeated after a failure.
-func (l *link) openBuffer(ctx context.Context, control *outbound.Channel) (*buffer, error) {
+func (l *link) openBuffer(ctx context.Context, control *amqpclient.Channel) (*buffer, error) {
 	before := l.site.Name()
 	names, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
 	claimed, err := l.claimPlainQueues(ctx, names)
@@ -153,7 +153,7 @@ func (l *link) declareBuffer(name string) error {
 		mirrored := d
 		mirrored.Arguments = maps.Clone(d.Arguments)
 		mirrored.Arguments[state.ArgMirrored] = true
-		if _, err := l.up.Declare(mirrored); !outbound.Refused(err, door.PreconditionFailed) {
+		if _, err := l.up.Declare(mirrored); !amqpclient.Refused(err, door.PreconditionFailed) {
 			return err
 		}
 	}
@@ -199,11 +199,11 @@ func (l *link) siblings() (all []Link) {
 }
 
 func inequivalent(err error) bool {
-	return outbound.Refused(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
+	return amqpclient.Refused(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
 }
 
 // unbind ends the supply of queues that are to be retired.
-func (l *link) unbind(queues []string, control *outbound.Channel) error {
+func (l *link) unbind(queues []string, control *amqpclient.Channel) error {
 	for _, name := range queues {
 		if err := l.bind(&buffer{name: name, control: control, bound: l.bindings()}, nil); err != nil {
 			return err
@@ -217,7 +217,7 @@ func (l *link) unbind(queues []string, control *outbound.Channel) error {
 func (l *link) dropInlets(queue string) {
 	for _, suffix := range []string{" A", " B"} {
 		inlet := door.ExchangeDelete{Name: queue + suffix}
-		_ = l.up.Do(func(ch *outbound.Channel) error { return ch.ExchangeDelete(inlet) }) // whoever may not has declared none
+		_ = l.up.Do(func(ch *amqpclient.Channel) error { return ch.ExchangeDelete(inlet) }) // whoever may not has declared none
 	}
 }
 
@@ -244,7 +244,7 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 // then overtake older ones. Only a consumer keeps RabbitMQ's quorum queues from expiring. It lasts until ctx ends.
 func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time) error {
 	var due <-chan time.Time
-	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !outbound.TakesResends(l.up.Server) {
+	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !amqpclient.TakesResends(l.up.Server) {
 		due = time.After(time.Duration(min(ms/2, time.Hour.Milliseconds()))*time.Millisecond - time.Since(since))
 	}
 	select {
@@ -252,7 +252,7 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 	case <-ctx.Done():
 		return nil
 	}
-	err := l.up.Do(func(in *outbound.Channel) error {
+	err := l.up.Do(func(in *amqpclient.Channel) error {
 		flow := l.flow(in, b.name, l.forward)
 		flow.Sizes = &bridge.Sizes{} // the link's own belong to the other run
 		flow.OwnQueue = true

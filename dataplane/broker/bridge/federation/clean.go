@@ -9,7 +9,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -61,7 +61,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 		return nil
 	}
 	l.up, err = l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
-	if outbound.Refused(err, door.NotAllowed) {
+	if amqpclient.Refused(err, door.NotAllowed) {
 		return nil // the virtual host is gone
 	}
 	if err != nil {
@@ -89,8 +89,8 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	if err := l.up.MayRemove(); err != nil {
 		return err
 	}
-	err = l.up.Do(func(ch *outbound.Channel) error { return l.unbind(queues, ch) })
-	if err != nil && !outbound.Missing(err) { // the exchange may be gone
+	err = l.up.Do(func(ch *amqpclient.Channel) error { return l.unbind(queues, ch) })
+	if err != nil && !amqpclient.Missing(err) { // the exchange may be gone
 		return err
 	}
 	l.progress = emptying
@@ -116,7 +116,7 @@ func (l *cleaner) inherited(ctx context.Context, heirs [][]parameter.URI, queue 
 
 func (l *cleaner) delete(ctx context.Context, queues []string) error {
 	for _, name := range queues {
-		if err := l.up.DeleteUnshared(ctx, name); err != nil && !outbound.Refused(err, door.AccessRefused) { // then it was never declared
+		if err := l.up.DeleteUnshared(ctx, name); err != nil && !amqpclient.Refused(err, door.AccessRefused) { // then it was never declared
 			return err
 		}
 	}

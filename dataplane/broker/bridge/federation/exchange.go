@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
@@ -58,7 +58,7 @@ func (l *link) followExchange(ctx context.Context) error {
 func (l *link) connected() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
 
 // forward addresses a message to the exchange here, unless it has come far enough or has been here before.
-func (l *link) forward(d *outbound.Received) bridge.Letter {
+func (l *link) forward(d *amqpclient.Received) bridge.Letter {
 	p := property.Edit(d.Properties)
 	header, _ := p.Header(receivedFrom)
 	visits, _ := header.([]any)
@@ -87,9 +87,9 @@ func (l *link) ensureExchange() error {
 			d.Type, d.Durable, d.AutoDelete, args = x.Type, x.Durable, x.AutoDelete, x.Arguments
 		}
 	})
-	send := func(ch *outbound.Channel) error { return ch.ExchangeDeclare(d) }
+	send := func(ch *amqpclient.Channel) error { return ch.ExchangeDeclare(d) }
 	err := l.up.Do(send)
-	if !outbound.Refused(err, door.NotFound) {
+	if !amqpclient.Refused(err, door.NotFound) {
 		return err
 	}
 	d.Passive = false
@@ -125,7 +125,7 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 			return err
 		}
 		if again.Due(len(b.bound)) {
-			again.Rebind(ctx, func(ch *outbound.Channel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
+			again.Rebind(ctx, func(ch *amqpclient.Channel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
 			var links int // several upstreams may lead to one broker
 			l.View(func(s *state.State) { links = len(linksOfExchange(s, l.VHost, l.Name)) })
 			again.FindRivals(ctx, b.name, max(links, 1))

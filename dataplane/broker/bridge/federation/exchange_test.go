@@ -8,7 +8,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/metadata/state"
@@ -157,7 +157,7 @@ func TestPropertiesStayBytes(t *testing.T) {
 		here.Bind("q", "x", "#")
 		here.federate("x", "")
 		for i, want := range bt.Awkward()[2:] {
-			up.Send(outbound.Content{Exchange: "x", Properties: want})
+			up.Send(amqpclient.Content{Exchange: "x", Properties: want})
 			p := property.Edit(here.Take("q").Properties)
 			p.DeleteHeader(receivedFrom)
 			if got, err := p.Bytes(); err != nil || !bytes.Equal(got, want) {

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/metadata/parameter"
@@ -123,7 +123,7 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 }
 
 // flow passes the messages of an upstream queue on.
-func (l *link) flow(in *outbound.Channel, name string, address func(*outbound.Received) bridge.Letter) *bridge.Flow {
+func (l *link) flow(in *amqpclient.Channel, name string, address func(*amqpclient.Received) bridge.Letter) *bridge.Flow {
 	return &bridge.Flow{
 		Source: in, Queue: name, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Sizes: l.sizes, Open: l.here.Channel,
 		Mode: transfer.ModeOf(l.Upstream.AckMode), Count: -1, Address: address, Moved: func(int) {},
@@ -137,13 +137,13 @@ func (l *link) flow(in *outbound.Channel, name string, address func(*outbound.Re
 const receivedFrom = "x-received-from"
 
 // letter is a message with the header that says where it has been; visit is the new entry.
-func (l *link) letter(d *outbound.Received, p *property.Editor, exchange, key string, visit door.Table) bridge.Letter {
+func (l *link) letter(d *amqpclient.Received, p *property.Editor, exchange, key string, visit door.Table) bridge.Letter {
 	if !l.Upstream.TrustUserID {
 		p.Delete(property.UserID)
 	}
 	visit["uri"], visit["redelivered"] = l.up.URI.Redacted(), d.Redelivered
 	p.PrependHeader(receivedFrom, visit)
-	out := bridge.Letter{Content: outbound.Content{Exchange: exchange, RoutingKey: key, Body: d.Body}}
+	out := bridge.Letter{Content: amqpclient.Content{Exchange: exchange, RoutingKey: key, Body: d.Body}}
 	out.Properties, out.Err = p.Bytes()
 	return out
 }

@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
@@ -73,7 +73,7 @@ func (l *link) followQueue(ctx context.Context) error {
 // ensureQueue declares a queue like the one here unless there is one, so that the application's own declaration fits it.
 func (l *link) ensureQueue(like *state.Queue) error {
 	_, err := l.up.Inspect(l.Source())
-	if !outbound.Refused(err, door.NotFound) {
+	if !amqpclient.Refused(err, door.NotFound) {
 		return err
 	}
 	d := door.QueueDeclare{Name: l.Source(), Durable: like.Durable, AutoDelete: like.AutoDelete}
@@ -119,7 +119,7 @@ func (l *link) drain(ctx context.Context) error {
 		}
 		watched <- err
 	}()
-	flow := l.flow(in, l.Source(), func(d *outbound.Received) bridge.Letter {
+	flow := l.flow(in, l.Source(), func(d *amqpclient.Received) bridge.Letter {
 		select {
 		case arrived <- struct{}{}:
 		default:
@@ -153,7 +153,7 @@ func (l *link) watch(ctx context.Context, arrived <-chan struct{}) error {
 }
 
 // enqueue addresses a message to the queue here. A message may cross a link many times, and has one entry for it.
-func (l *link) enqueue(d *outbound.Received) bridge.Letter {
+func (l *link) enqueue(d *amqpclient.Received) bridge.Letter {
 	p := property.Edit(d.Properties)
 	if _, ok := p.Header("x-original-exchange"); !ok {
 		p.SetHeader("x-original-exchange", d.Exchange)

@@ -4,13 +4,13 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )
 
 // address says where a message goes, and with which properties.
-func (s *shovel) address(d *outbound.Received) bridge.Letter {
+func (s *shovel) address(d *amqpclient.Received) bridge.Letter {
 	l, to := bridge.Letter{Content: d.Content}, s.Destination
 	if to.Address != "" { // see editSections
 		return l

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )
@@ -30,12 +30,12 @@ func opened(t *testing.T, value string) *shovel {
 
 const ends = `"src-uri":"amqp://u:secret@old","dest-uri":["amqp://one","amqp://u:secret@two"]`
 
-func delivery(t *testing.T, named door.Table) *outbound.Received {
+func delivery(t *testing.T, named door.Table) *amqpclient.Received {
 	p, err := property.FromNamed(named)
 	bt.Check(t, err)
 	encoded, err := property.Append(nil, p)
 	bt.Check(t, err)
-	return &outbound.Received{Content: outbound.Content{Exchange: "orders", RoutingKey: "eu.new", Properties: encoded}}
+	return &amqpclient.Received{Content: amqpclient.Content{Exchange: "orders", RoutingKey: "eu.new", Properties: encoded}}
 }
 
 // A message keeps its exchange, its key and its properties as far as the shovel does not name others.

@@ -12,7 +12,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/field"
 	"warren/metadata/base/retry"
 	"warren/metadata/parameter"
@@ -119,7 +119,7 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *string) (next
 		}
 		watched <- s.atSource(err)
 	}()
-	err = s.from.Do(func(in *outbound.Channel) error {
+	err = s.from.Do(func(in *amqpclient.Channel) error {
 		flow := s.flow(run, in, b.name)
 		flow.Pause, flow.OwnQueue = replaced, true
 		return flow.Run(run)
@@ -156,7 +156,7 @@ func (s *shovel) rebinder() *bridge.Rebinder {
 
 func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder) {
 	if want := bindingOf(s.Source, b.name); s.mayLack(want, again) {
-		again.Rebind(ctx, func(ch *outbound.Channel) error { return ch.QueueBind(want, false) })
+		again.Rebind(ctx, func(ch *amqpclient.Channel) error { return ch.QueueBind(want, false) })
 		if !s.from.URI.Local && s.Type == Dynamic && !b.exclusive {
 			again.FindRivals(ctx, b.name, 1)
 		}
@@ -197,7 +197,7 @@ func (s *shovel) bindBuffer(ctx context.Context, present buffer) (b buffer, err 
 	if present.name != "" && present.name != b.name && !slices.Contains(b.earlier, present.name) {
 		b.earlier = append(b.earlier, present.name)
 	}
-	return b, s.from.Do(func(ch *outbound.Channel) error {
+	return b, s.from.Do(func(ch *amqpclient.Channel) error {
 		if err := ch.QueueBind(bindingOf(s.Source, b.name), false); err != nil {
 			return fmt.Errorf("bind to exchange '%s': %w", *s.Source.Exchange, err)
 		}
@@ -232,7 +232,7 @@ func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 		q, err = s.declareDurable(site)
 		return err
 	})
-	if !outbound.Refused(err, door.AccessRefused) {
+	if !amqpclient.Refused(err, door.AccessRefused) {
 		return buffer{name: q.Name}, err
 	}
 	s.progress.Warn("shovel may not declare a durable queue, and loses what waits when it is interrupted", err)
@@ -259,21 +259,21 @@ func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 	if !s.from.URI.Local {
 		if s.from.MayMirror() {
 			q, err := ensure(clusterSite, map[string]any{state.ArgMirrored: true})
-			if !outbound.Refused(err, door.PreconditionFailed) { // a queue of another type has copies of its own
+			if !amqpclient.Refused(err, door.PreconditionFailed) { // a queue of another type has copies of its own
 				return q, err
 			}
 		}
 		return ensure(clusterSite, nil)
 	}
 	q, err := ensure(localSite, map[string]any{state.ArgQueueType: "classic", state.ArgMirrored: true})
-	if outbound.Refused(err, door.PreconditionFailed) { // src-queue-args are those of another type
+	if amqpclient.Refused(err, door.PreconditionFailed) { // src-queue-args are those of another type
 		q, err = ensure(localSite, map[string]any{state.ArgQueueType: "quorum"})
 	}
-	if !outbound.Refused(err, door.AccessRefused) { // the user's permissions may spell the name out
+	if !amqpclient.Refused(err, door.AccessRefused) { // the user's permissions may spell the name out
 		return q, err
 	}
 	q, err = ensure(clusterSite, map[string]any{state.ArgQueueType: "quorum"})
-	if outbound.Refused(err, door.PreconditionFailed) { // quorum queues are switched off
+	if amqpclient.Refused(err, door.PreconditionFailed) { // quorum queues are switched off
 		return ensure(clusterSite, nil)
 	}
 	return q, err
@@ -322,7 +322,7 @@ func (s *shovel) predecessors(name string) (found []string) {
 			return false
 		}
 		q, err := s.from.Inspect(other)
-		return err != nil && !outbound.QueueDown(err) || q.Consumers > 0
+		return err != nil && !amqpclient.QueueDown(err) || q.Consumers > 0
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -41,7 +41,7 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 		return nil
 	}
 	c, err := s.dial(ctx, s.Source.URIs)
-	if outbound.Refused(err, door.NotAllowed) {
+	if amqpclient.Refused(err, door.NotAllowed) {
 		return nil // the virtual host is gone
 	}
 	if err != nil {
@@ -55,7 +55,7 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	}
 	for _, name := range names {
 		err := s.cleanBuffer(ctx, c, name, now)
-		if err != nil && !outbound.Refused(err, door.AccessRefused) && !outbound.Missing(err) { // then it was never declared
+		if err != nil && !amqpclient.Refused(err, door.AccessRefused) && !amqpclient.Missing(err) { // then it was never declared
 			return fmt.Errorf("queue '%s' at %s: %w", name, c.URI.Redacted(), err)
 		}
 	}
@@ -80,10 +80,10 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 		return err
 	}
 	if used { // what both bindings match must always find one; the shovel reports it if this one cannot be made
-		_ = c.Do(func(ch *outbound.Channel) error { return ch.QueueBind(bindingOf(*now, name), false) })
+		_ = c.Do(func(ch *amqpclient.Channel) error { return ch.QueueBind(bindingOf(*now, name), false) })
 	}
-	err := c.Do(func(ch *outbound.Channel) error { return ch.QueueUnbind(was) })
-	if used || now.Queue != nil && *now.Queue == name || err != nil && !outbound.Missing(err) { // the exchange may be gone
+	err := c.Do(func(ch *amqpclient.Channel) error { return ch.QueueUnbind(was) })
+	if used || now.Queue != nil && *now.Queue == name || err != nil && !amqpclient.Missing(err) { // the exchange may be gone
 		return err
 	}
 	return s.empty(ctx, c, name)

@@ -6,7 +6,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -30,13 +30,13 @@ func (s *shovel) unbindFormer(ctx context.Context, buffer string) error {
 	note := bridge.NoteOf(p)
 	note.Unbound = true
 	for _, b := range p.Former {
-		err := c.Do(func(ch *outbound.Channel) error {
+		err := c.Do(func(ch *amqpclient.Channel) error {
 			return ch.QueueUnbind(door.Binding{Source: b.Exchange, Destination: buffer, RoutingKey: b.Key})
 		})
-		if err == nil || outbound.Missing(err) {
+		if err == nil || amqpclient.Missing(err) {
 			continue
 		}
-		if err = fmt.Errorf("unbind queue '%s' from exchange '%s' with key '%s': %w", buffer, b.Exchange, b.Key, err); !outbound.Refused(err, door.AccessRefused) {
+		if err = fmt.Errorf("unbind queue '%s' from exchange '%s' with key '%s': %w", buffer, b.Exchange, b.Key, err); !amqpclient.Refused(err, door.AccessRefused) {
 			return err
 		}
 		// It may be gone already, or have been made by another user at another broker.

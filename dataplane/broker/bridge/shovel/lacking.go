@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/stream"
 )
 
@@ -25,7 +25,7 @@ func (s *shovel) noteLacking(queue string) error {
 	switch {
 	case errors.Is(err, bridge.ErrAwaitsCopy):
 		s.count.lacking = true
-	case !outbound.Missing(err): // the shovel may be about to declare it
+	case !amqpclient.Missing(err): // the shovel may be about to declare it
 		return err
 	}
 	return nil
@@ -38,7 +38,7 @@ func (s *shovel) awaitLacking(ctx context.Context, queue string) error {
 	}
 	waited, err := s.from.AwaitCopies(ctx, queue, s.progress)
 	s.count.lacking = s.count.lacking || waited
-	if outbound.Missing(err) && !s.count.lacking { // an auto-delete queue has gone with the consumer
+	if amqpclient.Missing(err) && !s.count.lacking { // an auto-delete queue has gone with the consumer
 		return nil
 	}
 	return s.atSource(err)

@@ -14,7 +14,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
@@ -193,7 +193,7 @@ type streamCursor struct {
 }
 
 // fingerprint is never 0. It leaves out the headers, which a broker may encode differently each time.
-func fingerprint(d *outbound.Received) uint64 {
+func fingerprint(d *amqpclient.Received) uint64 {
 	id := property.Edit(d.Properties).Text(property.MessageID)
 	return 1<<32 | uint64(crc32.Update(d.BodySum(), crc32.IEEETable, []byte(id)))
 }
@@ -259,12 +259,12 @@ func (s *shovel) claimPosition(ctx context.Context, queue string, at state.Posit
 // start moves on with the stream or the time replicates its offset first, or its next attempt would skip messages.
 func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, error) {
 	args := bridge.Table(s.ConsumerArgs)
-	if _, chosen := args[stream.AwaitCopies]; !chosen && outbound.TakesResends(s.from.Server) {
+	if _, chosen := args[stream.AwaitCopies]; !chosen && amqpclient.TakesResends(s.from.Server) {
 		args[stream.AwaitCopies] = true // it never comes back to an offset that it has passed
 	}
 	s.cursor = &streamCursor{name: s.streamName(queue)}
 	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
-	if errors.Is(err, bridge.ErrSilentStream) && outbound.TakesResends(s.from.Server) {
+	if errors.Is(err, bridge.ErrSilentStream) && amqpclient.TakesResends(s.from.Server) {
 		s.progress.Warn("shovel goes on without knowing where its stream ends", err)
 		end, err = unknownEnd, nil
 	}
@@ -341,7 +341,7 @@ func (s *shovel) streamDrained(ctx context.Context, queue string) (bool, error) 
 }
 
 // delivered notes the offset of a message from a stream, and returns the position just before that message.
-func (s *shovel) delivered(ctx context.Context, d *outbound.Received) (before bridge.StreamPosition) {
+func (s *shovel) delivered(ctx context.Context, d *amqpclient.Received) (before bridge.StreamPosition) {
 	if s.cursor == nil {
 		return before
 	}
@@ -365,7 +365,7 @@ func (s *shovel) noteGap(offset int64) {
 	due := s.cursor.due
 	s.cursor.due = offset + 1
 	_, filtered := s.ConsumerArgs["x-stream-filter"]
-	if due == 0 || offset <= due || filtered || offset == due+1 && !outbound.TakesResends(s.from.Server) {
+	if due == 0 || offset <= due || filtered || offset == due+1 && !amqpclient.TakesResends(s.from.Server) {
 		return
 	}
 	s.progress.Warn("shovel has missed messages of its stream",

@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/transfer"
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 	"warren/metadata/base/clock"
@@ -270,7 +270,7 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	isStream, err := s.isStream(q.Name)
 	start := s.ConsumerArgs[stream.OffsetHeader]
 	readsBacklog := isStream && s.WholeQueue && start != nil && start != "next"
-	if readsBacklog && !s.count.known && !outbound.TakesResends(s.from.Server) { // RabbitMQ's count of a stream is seconds old
+	if readsBacklog && !s.count.known && !amqpclient.TakesResends(s.from.Server) { // RabbitMQ's count of a stream is seconds old
 		q.Messages, err = s.streamLength(ctx, q.Name)
 	}
 	if err != nil {
@@ -317,13 +317,13 @@ func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *brid
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
 		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, RetryOpen: s.ReconnectDelay > 0,
 		Moved: s.moved, Progress: s.progress, Refused: s.progress.Refused,
-		Open:   func() (*outbound.Channel, error) { return s.openDestination(ctx) },
+		Open:   func() (*amqpclient.Channel, error) { return s.openDestination(ctx) },
 		Redial: func(ctx context.Context) (*bridge.Connection, error) { return s.dial(ctx, s.Source.URIs) },
 		Started: func() {
 			s.position.noStream = false
 			s.progress.Connected(s.uris())
 		},
-		Address: func(d *outbound.Received) bridge.Letter {
+		Address: func(d *amqpclient.Received) bridge.Letter {
 			l := s.address(d)
 			l.Resume = s.delivered(ctx, d)
 			return l
@@ -361,7 +361,7 @@ func (s *shovel) dial(ctx context.Context, all []parameter.URI) (*bridge.Connect
 }
 
 // openDestination connects again if the connection was lost. The source keeps its consumer meanwhile, and gets no message back.
-func (s *shovel) openDestination(ctx context.Context) (*outbound.Channel, error) {
+func (s *shovel) openDestination(ctx context.Context) (*amqpclient.Channel, error) {
 	if s.to == nil || s.to.Err() != nil {
 		to, err := s.dial(ctx, s.Destination.URIs)
 		if err != nil {
@@ -383,7 +383,7 @@ func (s *shovel) openDestination(ctx context.Context) (*outbound.Channel, error)
 }
 
 // declared opens a channel and makes declarations on it. It returns the last queue, which is what the name "" stands for.
-func declared(c *bridge.Connection, all []parameter.Declaration) (ch *outbound.Channel, last string, err error) {
+func declared(c *bridge.Connection, all []parameter.Declaration) (ch *amqpclient.Channel, last string, err error) {
 	if ch, err = c.Channel(); err != nil {
 		return nil, "", err
 	}

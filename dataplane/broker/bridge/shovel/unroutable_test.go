@@ -11,7 +11,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/brokertest/bridgetest"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message"
 	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/property"
@@ -267,7 +267,7 @@ func TestStreamPositionStaysBeforeTheOldestKeptMessage(t *testing.T) {
 	s := &shovel{position: &position{}, cursor: &streamCursor{}}
 	var before []bridge.StreamPosition
 	for offset := range int64(4) {
-		d := &outbound.Received{}
+		d := &amqpclient.Received{}
 		d.Properties = property.WithIntegerHeader(message.Message{}, stream.OffsetHeader, 10+offset).Properties
 		d.Body = []byte{byte(offset)}
 		before = append(before, s.delivered(t.Context(), d))

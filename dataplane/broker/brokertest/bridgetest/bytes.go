@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/door/amqp/outbound"
+	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/message/property"
 )
 
 // Outbound opens a connection of the node's own client with one channel. It is closed with the test.
-func (b *Broker) Outbound() *outbound.Channel {
+func (b *Broker) Outbound() *amqpclient.Channel {
 	b.t.Helper()
-	c, err := outbound.Connect(b.pipe(), outbound.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: door.Table{door.Resends: true}})
+	c, err := amqpclient.Connect(b.pipe(), amqpclient.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: door.Table{door.Resends: true}})
 	Check(b.t, err)
 	b.t.Cleanup(func() { c.Close(time.Second) })
 	ch, err := c.Channel()
@@ -22,7 +22,7 @@ func (b *Broker) Outbound() *outbound.Channel {
 }
 
 // Send publishes messages as they are, and lets things settle.
-func (b *Broker) Send(all ...outbound.Content) {
+func (b *Broker) Send(all ...amqpclient.Content) {
 	b.t.Helper()
 	ch := b.Outbound()
 	for _, m := range all {
@@ -33,7 +33,7 @@ func (b *Broker) Send(all ...outbound.Content) {
 }
 
 // Take returns the next message of a queue as it is.
-func (b *Broker) Take(queue string) outbound.Content {
+func (b *Broker) Take(queue string) amqpclient.Content {
 	b.t.Helper()
 	ch := b.Outbound()
 	d, ok, err := ch.Get(queue)

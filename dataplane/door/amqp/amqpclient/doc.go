@@ -1,4 +1,4 @@
-// Package outbound is the AMQP 0-9-1 client with which a node connects to a broker, for shovels, federation, adoption and the
+// Package amqpclient is the AMQP 0-9-1 client with which a node connects to a broker, for shovels, federation, adoption and the
 // HTTP API. A client library would decode each message's properties and encode them again, which changes some and fails on
 // others. Here they stay bytes.
 //
@@ -16,4 +16,4 @@
 //   - The spool is disk space for the bodies that find no memory. A spooled body is lent while it is being published to this
 //     node, and then counts as being in memory.
 //   - A job is a shovel, a federation link or the mover of an adoption.
-package outbound
+package amqpclient

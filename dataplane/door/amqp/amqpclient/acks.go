@@ -1,4 +1,4 @@
-package outbound
+package amqpclient
 
 import (
 	"time"

@@ -19,7 +19,7 @@ const (
 	ProtoRaft  Proto = 'R'
 	ProtoPeer  Proto = 'L' // served by this package alone
 	ProtoAdmin Proto = 'A'
-	// ProtoLife is a connection whose end tells the end of a process (dataplane/link/lifeline).
+	// ProtoLife is a connection whose end tells the end of a process (dataplane/link/exitwatch).
 	ProtoLife Proto = 'V'
 	// ProtoMembers is for nodes that are not linked: one question about membership, one answer.
 	ProtoMembers Proto = 'M'

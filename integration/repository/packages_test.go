@@ -26,7 +26,7 @@ var layers = []layer{
 		"dataplane/message", "dataplane/exchange", "dataplane/queue", "dataplane/origin", "dataplane/stream", "dataplane/queue/selection",
 		"dataplane/exchange/loss", "dataplane/queue/ages",
 	}},
-	{"Replication and links between nodes", []string{"dataplane/mirror", "dataplane/gm", "dataplane/link", "dataplane/link/lifeline"}},
+	{"Replication and links between nodes", []string{"dataplane/mirror", "dataplane/gm", "dataplane/link", "dataplane/link/exitwatch"}},
 	{"Storage", []string{"dataplane/storage/backingqueue", "dataplane/mirror/snapshot", "dataplane/base/files/vfs"}},
 	{"Metadata", []string{"metadata"}},
 	{"Shared utilities", []string{"dataplane", "retry"}},

@@ -1,5 +1,5 @@
 // Package liveness connects the failure detector (metadata/detector) with the other nodes: heartbeats, reports of links that ended, questions
-// whether a node can be reached or has ended, and the connections that prove the end of a process (dataplane/link/lifeline).
+// whether a node can be reached or has ended, and the connections that prove the end of a process (dataplane/link/exitwatch).
 package liveness
 
 import (
@@ -11,7 +11,7 @@ import (
 	"net"
 
 	"warren/dataplane/link"
-	"warren/dataplane/link/lifeline"
+	"warren/dataplane/link/exitwatch"
 	"warren/metadata/detector"
 	"warren/metadata/state"
 )
@@ -53,7 +53,7 @@ type Config struct {
 type Peers struct {
 	cfg       Config
 	detector  Detector
-	lifelines *lifeline.Keeper
+	lifelines *exitwatch.Keeper
 }
 
 var _ detector.Network = (*Peers)(nil)
@@ -64,7 +64,7 @@ func New(cfg Config) *Peers { return &Peers{cfg: cfg} }
 // Serve hands to the detector what the other nodes send. The links must not have been started yet.
 func (p *Peers) Serve(d Detector) {
 	p.detector = d
-	p.lifelines = lifeline.New(lifeline.Config{
+	p.lifelines = exitwatch.New(exitwatch.Config{
 		Self: p.cfg.Self, Incarnation: p.cfg.Incarnation, Log: p.cfg.Log,
 		Dial: func(ctx context.Context, node, addr string) (net.Conn, error) {
 			return p.cfg.Links.DialNode(ctx, node, addr, link.ProtoLife)

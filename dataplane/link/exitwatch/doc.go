@@ -1,4 +1,4 @@
-// Package lifeline proves that a peer's process has ended, by an idle TCP connection that its kernel closes, and so tells a crash from a
+// Package exitwatch proves that a peer's process has ended, by an idle TCP connection that its kernel closes, and so tells a crash from a
 // network fault.
 //
 // A link that breaks and a port that refuses connections look like a dead process. A firewall that answers in the place of a
@@ -20,4 +20,4 @@
 //	greeting     'h' incarnation:8  name, own address, the other's address, each as length:1 and text
 //	incarnation  'i' incarnation:8  this process goes on as a new incarnation
 //	goodbye      'b'                the line ends, the process may not
-package lifeline
+package exitwatch

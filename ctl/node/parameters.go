@@ -10,8 +10,8 @@ import (
 	"warren/ctl/definitions/check"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/accounts"
+	"warren/dataplane/broker/auth/oauthtoken"
 	"warren/dataplane/broker/auth/rights"
-	"warren/dataplane/broker/auth/tokens"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -98,7 +98,7 @@ func (a parameterAdmin) isSet(p *state.SetParameter) (same bool) {
 func (a parameterAdmin) checkBorrowed(ctx context.Context, u parameter.URI) error {
 	err := accounts.CheckBorrowed(a.cfg.Config, u)
 	user, password := u.Login("")
-	if err != nil || !tokens.IsToken(password) {
+	if err != nil || !oauthtoken.IsToken(password) {
 		return err
 	}
 	if account := a.n.Accounts.LogIn(ctx, user, password); account != nil {

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"warren/dataplane/broker/auth/tokens"
+	"warren/dataplane/broker/auth/oauthtoken"
 	"warren/dataplane/broker/config"
 	"warren/metadata/base/bounds"
 )
@@ -59,7 +59,7 @@ func (a *asked) logIn(ctx context.Context, name, password string, from Device) *
 
 // note tells the watch how a question went. Tokens are checked by the node, so most say nothing about their issuer.
 func (a *asked) note(began time.Time, err error) {
-	if a.name != config.BackendOAuth2 || errors.Is(err, tokens.ErrKeys) {
+	if a.name != config.BackendOAuth2 || errors.Is(err, oauthtoken.ErrKeys) {
 		a.watch.note(began, err)
 	}
 }

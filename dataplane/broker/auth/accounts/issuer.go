@@ -8,21 +8,21 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/broker/auth/tokens"
+	"warren/dataplane/broker/auth/oauthtoken"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
 )
 
 // issuer accepts access tokens as passwords.
-type issuer struct{ verifier *tokens.Verifier }
+type issuer struct{ verifier *oauthtoken.Verifier }
 
 func newIssuer(cfg config.OAuth2, log *slog.Logger) (*issuer, error) {
-	v, err := tokens.New(cfg, log)
+	v, err := oauthtoken.New(cfg, log)
 	return &issuer{v}, err
 }
 
 func (i *issuer) logIn(ctx context.Context, _, password string, _ Device) (*Account, error) {
-	if !tokens.IsToken(password) {
+	if !oauthtoken.IsToken(password) {
 		return nil, nil
 	}
 	token, err := i.verifier.Verify(ctx, password)
@@ -36,13 +36,13 @@ func (i *issuer) logIn(ctx context.Context, _, password string, _ Device) (*Acco
 
 // holder is who has logged in with a token.
 type holder struct {
-	verifier *tokens.Verifier
+	verifier *oauthtoken.Verifier
 	token    atomic.Pointer[heldToken]
 }
 
 // heldToken keeps answers with the token that gave them, so that none outlives a renewal.
 type heldToken struct {
-	*tokens.Token
+	*oauthtoken.Token
 	answers answers
 }
 
@@ -66,7 +66,7 @@ func (h *holder) Expires() time.Time { return h.token.Load().Expires }
 func (h *holder) Renew(ctx context.Context, secret string) error {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
-	if !tokens.IsToken(secret) {
+	if !oauthtoken.IsToken(secret) {
 		return errors.New("it is not an access token")
 	}
 	token, err := h.verifier.Verify(ctx, secret)

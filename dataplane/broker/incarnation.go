@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/base/logs/logcategory"
 	"warren/dataplane/base/tasks"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/broker/bridge/gate"
+	"warren/dataplane/broker/bridge/cutover"
 	"warren/dataplane/broker/bridge/holds"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clients/devices"
@@ -53,7 +53,7 @@ type incarnation struct {
 	sessions *session.Service // what this node's clients ask for
 	devices  *devices.Service
 	clients  *clients.Server
-	gate     *gate.Gate
+	gate     *cutover.Gate
 	tap      *tap.Publisher
 	relay    relay.Local // to and from other nodes
 
@@ -93,7 +93,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
 	inc.devices = devices.New(ctx, inc.devicesConfig())
-	inc.gate = gate.New(inc.adoption)
+	inc.gate = cutover.New(inc.adoption)
 	inc.gate.Network, inc.gate.Sealed = n.machine.Dial, n.Sealed
 	inc.clients = clients.New(ctx, inc.clientsConfig())
 	inc.jobs = bridge.NewRunner(inc.log)

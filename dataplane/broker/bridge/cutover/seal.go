@@ -1,4 +1,4 @@
-package gate
+package cutover
 
 import "warren/dataplane/door"
 

@@ -1,7 +1,7 @@
-// Package gate routes a node's clients while warren adopt migrates their virtual host: it serves them here, proxies them to the old
+// Package cutover routes a node's clients while warren adopt migrates their virtual host: it serves them here, proxies them to the old
 // cluster, or holds them until the switch has ended (adoption.md, Phases). When that changes, it revokes the tickets of the connections
 // that it let in before.
-package gate
+package cutover
 
 import (
 	"context"

@@ -7,7 +7,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/monitor/why"
 	"warren/dataplane/base/info"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/metadata/state"
@@ -47,7 +47,7 @@ func (a *adapter) consumingClients(ctx context.Context, vhost string) map[info.P
 // pauseQueue returns when no node can serve without knowing of the pause.
 func (a *adapter) pauseQueue(ctx context.Context, q admin.Named) error {
 	away := false
-	a.n.View(func(s *state.State) { away, _ = holds.Whereabouts(s, q.VHost) })
+	a.n.View(func(s *state.State) { away, _ = protected.Whereabouts(s, q.VHost) })
 	if away {
 		return admin.Errorf(admin.CodeRefused, "vhost '%s' is served by the old cluster, which cannot pause a queue, or is moving; see warren adopt status", q.VHost)
 	}

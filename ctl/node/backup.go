@@ -7,7 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/analysis"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/storage/backingqueue"
@@ -102,7 +102,7 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 		for _, v := range s.Vhosts() {
 			c.VHosts, c.Adopting = append(c.VHosts, v.Name), c.Adopting || s.Adoption(v.Name) != nil
-			if away, _ := holds.Whereabouts(s, v.Name); away {
+			if away, _ := protected.Whereabouts(s, v.Name); away {
 				c.Away = append(c.Away, v.Name)
 			}
 		}

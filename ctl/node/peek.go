@@ -7,7 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/admin/messagefile"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
@@ -28,7 +28,7 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	var away, moving bool
-	a.n.View(func(s *state.State) { away, moving = holds.Whereabouts(s, p.VHost) })
+	a.n.View(func(s *state.State) { away, moving = protected.Whereabouts(s, p.VHost) })
 	if away && !moving && len(messages) == 0 {
 		return nil, admin.Errorf(admin.CodeUnavailable, "the messages of vhost '%s' are in the old cluster (warren adopt status); look there", p.VHost)
 	}

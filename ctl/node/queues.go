@@ -7,7 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -39,7 +39,7 @@ func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uin
 		return 0, refusal(err)
 	}
 	var moving, split bool
-	a.n.View(func(s *state.State) { _, moving = holds.Whereabouts(s, d.VHost); split = copiedAhead(s, q) })
+	a.n.View(func(s *state.State) { _, moving = protected.Whereabouts(s, d.VHost); split = copiedAhead(s, q) })
 	if moving && (d.IfEmpty || d.IfUnused || split && q.Status != state.QueueDown) {
 		return 0, admin.Errorf(admin.CodeRefused, "vhost '%s' is moving, so the queue may have messages and consumers in the old cluster: "+
 			"delete it when the move has ended", d.VHost)
@@ -67,7 +67,7 @@ func (a queueAdmin) purgeQueue(ctx context.Context, t admin.Named) (uint64, erro
 	}
 	n, err := sessions.PurgeQueue(ctx, q)
 	away := false
-	a.n.View(func(s *state.State) { away, _ = holds.Whereabouts(s, t.VHost) })
+	a.n.View(func(s *state.State) { away, _ = protected.Whereabouts(s, t.VHost) })
 	if err == nil && away {
 		return n, admin.Errorf(admin.CodeRefused, "purged %d messages in Warren, but the messages of vhost '%s' are in the old cluster, "+
 			"or are moving (warren adopt status): purge the queue there, too", n, t.VHost)

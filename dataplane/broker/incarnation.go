@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/base/tasks"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/cutover"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clients/devices"
 	"warren/dataplane/broker/clients/session"
@@ -319,7 +319,7 @@ func (inc *incarnation) load() (unknown []backingqueue.ID) {
 func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 	inc.loaded.Store(s.Index())
 	inc.routes.Reload(s)
-	inc.queues.SetHolds(holds.Read(s))
+	inc.queues.SetHolds(protected.Read(s))
 	inc.queues.FollowFlags(s)
 	for _, node := range s.Nodes() {
 		inc.nodeChanged(node)

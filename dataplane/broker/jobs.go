@@ -9,7 +9,7 @@ import (
 
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/bridge/federation"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/bridge/shovel"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/host/alarms"
@@ -91,7 +91,7 @@ func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 			all = append(all, adopt(inc.node, p).After(p, cfg.Doubt, cfg.Note))
 		}
 	}
-	held := holds.Read(s)
+	held := protected.Read(s)
 	held.Stop(all)
 	held.Stop(ended)
 	return all, ended

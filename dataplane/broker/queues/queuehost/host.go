@@ -12,7 +12,7 @@ import (
 
 	"warren/dataplane/base/logs/logcategory"
 	"warren/dataplane/base/tasks"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/broker/queues/deadletter"
 	"warren/dataplane/broker/queues/queuehost/internal/replacement"
@@ -51,7 +51,7 @@ type Host struct {
 	copies map[backingqueue.ID]*queueCopy
 	nodes  map[string]*state.Node
 	up     []protocol.NodeID // of nodes; replaced, never changed
-	holds  holds.Set
+	holds  protected.Set
 }
 
 // New makes a host without copies. It works until ctx ends.
@@ -174,14 +174,14 @@ func (h *Host) takesMasters(node string) bool {
 }
 
 // Holds returns the holds that the copies obey at present.
-func (h *Host) Holds() holds.Set {
+func (h *Host) Holds() protected.Set {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.holds
 }
 
 // SetHolds tells the copies of the holds, if they have changed.
-func (h *Host) SetHolds(set holds.Set) {
+func (h *Host) SetHolds(set protected.Set) {
 	if set.Equal(h.Holds()) {
 		return
 	}

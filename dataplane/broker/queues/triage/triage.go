@@ -13,7 +13,7 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/door"
@@ -126,7 +126,7 @@ func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, e
 		return nil, err
 	}
 	away := false
-	s.cfg.View(func(st *state.State) { away, _ = holds.Whereabouts(st, vhost) })
+	s.cfg.View(func(st *state.State) { away, _ = protected.Whereabouts(st, vhost) })
 	if away {
 		return nil, door.Errorf(door.PreconditionFailed, "the messages of vhost '%s' are in the old cluster, or are moving; "+
 			"try again when 'warren adopt status' says that Warren serves it", vhost)

@@ -1,10 +1,10 @@
-package holds_test
+package protected_test
 
 import (
 	"testing"
 
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/broker/bridge/holds"
+	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/bridge/shovel"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/queue"
@@ -24,7 +24,7 @@ func adoption(value string) state.Command {
 
 func TestHoldsFollowTheRecordsOfTheirOwners(t *testing.T) {
 	meta := brokertest.NewMetadata(t)
-	var set holds.Set
+	var set protected.Set
 	for _, step := range []struct {
 		name, vhost string
 		cmd         state.Command
@@ -41,8 +41,8 @@ func TestHoldsFollowTheRecordsOfTheirOwners(t *testing.T) {
 		meta.Must(step.cmd)
 		meta.View(func(s *state.State) {
 			set = set.After(s, state.Change{Vhost: step.vhost})
-			if !set.Equal(holds.Read(s)) {
-				t.Errorf("%s: the changes lead to %v, but the state has %v", step.name, set, holds.Read(s))
+			if !set.Equal(protected.Read(s)) {
+				t.Errorf("%s: the changes lead to %v, but the state has %v", step.name, set, protected.Read(s))
 			}
 		})
 		if got := set.Of(&state.Queue{Vhost: "/", Name: "q"}); got != step.want {
@@ -64,7 +64,7 @@ func TestShovelsWaitIfTheyAreNamedOrReadAHeldQueue(t *testing.T) {
 		var d shovel.Definition
 		d.Source.Queue, d.Source.URIs = &c.source, []parameter.URI{{Local: true}}
 		jobs := []bridge.Job{{Key: bridge.Key{VHost: c.vhost, Name: c.name}, About: d}}
-		meta.View(func(s *state.State) { holds.Read(s).Stop(jobs) })
+		meta.View(func(s *state.State) { protected.Read(s).Stop(jobs) })
 		if waits := jobs[0].Held != ""; waits != c.waits {
 			t.Errorf("%+v: it is held with %q", c, jobs[0].Held)
 		}

@@ -1,7 +1,7 @@
-// Package holds says which queues are protected because a restore or an adoption fills them (backup.md, Holds).
+// Package protected says which queues are protected because a restore or an adoption fills them (backup.md, Holds).
 //
 // A hold is read from its owner's record in the metadata, so it begins and ends with that record, on every node.
-package holds
+package protected
 
 import (
 	"fmt"

@@ -18,7 +18,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/broker/brokertest/crowdtest"
+	"warren/dataplane/broker/brokertest/slowclients"
 	"warren/integration/cluster"
 	"warren/integration/harness"
 )
@@ -35,7 +35,7 @@ const fillingCrowd = 5
 type cappedNode struct {
 	*cluster.Cluster
 	t     *testing.T
-	ports map[crowdtest.Port]string
+	ports map[slowclients.Port]string
 	trust *tls.Config
 }
 
@@ -47,10 +47,10 @@ func startCapped(t *testing.T) cappedNode {
 	server := ca.issue("server")
 	conf := fmt.Sprintf("total_memory_available_override_value = %d\nstomp.max_frame_size = 8000000\n"+
 		"ssl_options.certfile = %s\nssl_options.keyfile = %s\n", memoryCap, server.Cert, server.Key)
-	n.ports = map[crowdtest.Port]string{crowdtest.AMQP: n.Address(1)}
-	for port, key := range map[crowdtest.Port]string{
-		crowdtest.STOMP: "stomp.listeners.tcp.1", crowdtest.WebSTOMP: "web_stomp.tcp.port", crowdtest.AMQPS: "listeners.ssl.1",
-		crowdtest.MQTT: "mqtt.listeners.tcp.1", crowdtest.WebMQTT: "web_mqtt.tcp.port",
+	n.ports = map[slowclients.Port]string{slowclients.AMQP: n.Address(1)}
+	for port, key := range map[slowclients.Port]string{
+		slowclients.STOMP: "stomp.listeners.tcp.1", slowclients.WebSTOMP: "web_stomp.tcp.port", slowclients.AMQPS: "listeners.ssl.1",
+		slowclients.MQTT: "mqtt.listeners.tcp.1", slowclients.WebMQTT: "web_mqtt.tcp.port",
 	} {
 		number := harness.FreePort(t)
 		conf += fmt.Sprintf("%s = %d\n", key, number)
@@ -67,13 +67,13 @@ func startCapped(t *testing.T) cappedNode {
 	return n
 }
 
-func (n cappedNode) crowd(name string, each int) *crowdtest.Crowd {
+func (n cappedNode) crowd(name string, each int) *slowclients.Crowd {
 	_, home := harness.ChannelTo(n.t, n.URI(1))
 	if err := home.Confirm(false); err != nil {
 		n.t.Fatal(err)
 	}
-	c := &crowdtest.Crowd{Name: name, Each: each, Body: crowdtest.Body(4 << 20), Home: home}
-	c.Dial = func(p crowdtest.Port, below func(net.Conn) net.Conn) (net.Conn, error) {
+	c := &slowclients.Crowd{Name: name, Each: each, Body: slowclients.Body(4 << 20), Home: home}
+	c.Dial = func(p slowclients.Port, below func(net.Conn) net.Conn) (net.Conn, error) {
 		nc, err := net.Dial("tcp", n.ports[p])
 		if err != nil {
 			return nil, err
@@ -82,7 +82,7 @@ func (n cappedNode) crowd(name string, each int) *crowdtest.Crowd {
 			return nil, err
 		}
 		nc = below(nc)
-		if p == crowdtest.AMQPS {
+		if p == slowclients.AMQPS {
 			nc = tls.Client(nc, n.trust)
 		}
 		return nc, nil
@@ -103,7 +103,7 @@ func (n cappedNode) peak() int {
 }
 
 // carriesByOtherMeans has shovels, a synchronisation, the HTTP API and a backup read large messages.
-func (n cappedNode) carriesByOtherMeans(c *crowdtest.Crowd) {
+func (n cappedNode) carriesByOtherMeans(c *slowclients.Crowd) {
 	t, source, target := n.t, c.Name+"source", c.Name+"target"
 	for _, queue := range []string{source, target} {
 		if _, err := c.Home.QueueDeclare(queue, true, false, false, false, nil); err != nil {
@@ -147,7 +147,7 @@ func (n cappedNode) carriesByOtherMeans(c *crowdtest.Crowd) {
 // TestCrowdsOnASmallNode has clients of every kind ask a node with 512 MiB for messages of 4 MiB and not read them, and
 // then ten times as many. CROWD= is how many there are of each kind at first.
 func TestCrowdsOnASmallNode(t *testing.T) {
-	n, kinds := startCapped(t), append([]crowdtest.Kind{crowdtest.TLS}, crowdtest.Kinds...)
+	n, kinds := startCapped(t), append([]slowclients.Kind{slowclients.TLS}, slowclients.Kinds...)
 	each, _ := strconv.Atoi(os.Getenv("CROWD")) // 0 if it is not set
 	each = max(each, 2)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -191,7 +191,7 @@ func TestCrowdsOnASmallNode(t *testing.T) {
 }
 
 func TestPublishersOnASmallNode(t *testing.T) {
-	n, body := startCapped(t), crowdtest.Body(400<<10)
+	n, body := startCapped(t), slowclients.Body(400<<10)
 	harness.DeclareQueue(t, n.Cluster, 1, "q")
 	channels := make([]*amqp.Channel, 700)
 	for i := range channels {

@@ -12,7 +12,7 @@ import (
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/broker/brokertest/crowdtest"
+	"warren/dataplane/broker/brokertest/slowclients"
 	"warren/dataplane/message/amqp10wire"
 )
 
@@ -229,7 +229,7 @@ func TestAMQP10SessionEndsDuringAnAlarm(t *testing.T) {
 
 func TestAMQP10WindowGetsItsPartFromTheSpool(t *testing.T) {
 	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
-		long, large := string(crowdtest.Body(300_000)), n[0].Alarms.Pools.Large
+		long, large := string(slowclients.Body(300_000)), n[0].Alarms.Pools.Large
 		large.SetLimit(100_000)
 		n[0].client().declare("q", nil).publish("q", long)
 		c := n[0].frames(1)
@@ -253,7 +253,7 @@ func TestAMQP10WindowGetsItsPartFromTheSpool(t *testing.T) {
 func TestAMQP10SessionHoldsNoRoomWhileItWaitsForRoom(t *testing.T) {
 	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
 		pools, publisher := n[0].Alarms.Pools, n[0].client().declare("q", nil)
-		publisher.publish("q", string(crowdtest.Body(200_000)))
+		publisher.publish("q", string(slowclients.Body(200_000)))
 		c := n[0].frames(0)
 		c.say(receiverOfQ(), linkCredit(0, 2))
 		until(t, "the message waits", func() bool { return pools.Large.Used() > 0 })
@@ -278,7 +278,7 @@ func TestAMQP10DrainWaitsForMemory(t *testing.T) {
 	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
 		pool, publisher := n[0].Alarms.Pools.Small, n[0].client().declare("q", nil)
 		for _, purged := range []bool{false, true} {
-			publisher.publish("q", string(crowdtest.Body(20_000)))
+			publisher.publish("q", string(slowclients.Body(20_000)))
 			pool.Add(pool.Limit())
 			c, drain := n[0].frames(1000), linkCredit(1000, 2)
 			drain.Drain = true

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"warren/dataplane/base/memory"
-	"warren/dataplane/broker/brokertest/crowdtest"
+	"warren/dataplane/broker/brokertest/slowclients"
 )
 
 func TestCrowdsThatDoNotRead(t *testing.T) {
-	for _, kind := range crowdtest.Kinds {
+	for _, kind := range slowclients.Kinds {
 		for _, nodes := range []int{1, 2} {
 			t.Run(fmt.Sprint(kind.Name, " on ", nodes), func(t *testing.T) {
 				t.Parallel()
@@ -23,7 +23,7 @@ func TestCrowdsThatDoNotRead(t *testing.T) {
 					large.SetLimit(beyondBuffers / 2)
 					crowd := crowdAt(at, n[0], 2, beyondBuffers)
 					defer crowd.Leave()
-					check(t, crowd.Gather(testContext(t), []crowdtest.Kind{kind}))
+					check(t, crowd.Gather(testContext(t), []slowclients.Kind{kind}))
 					time.Sleep(3 * time.Second)
 					if large.Full() || at.Alarms.Pager.Spooled() == 0 {
 						t.Errorf("the pool stands at %+v, and %d bytes are spooled", large.Usage(), at.Alarms.Pager.Spooled())
@@ -52,7 +52,7 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 			crowd := crowdAt(at, n[0], 6, beyondBuffers)
 			defer crowd.Leave()
 			quick := n[0].client().declare("small", nil)
-			check(t, crowd.Gather(testContext(t), crowdtest.Kinds[:1]))
+			check(t, crowd.Gather(testContext(t), slowclients.Kinds[:1]))
 			time.Sleep(3 * time.Second)
 			q, err := quick.QueueDeclarePassive("classic", true, false, false, false, nil)
 			check(t, err)
@@ -87,16 +87,16 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 
 // Room that a queue holds or waits for comes back, whatever becomes of the queue.
 func TestCrowdOutlivesItsQueue(t *testing.T) {
-	for name, event := range map[string]func(*testing.T, []*member, *crowdtest.Crowd){
-		"deleted": func(t *testing.T, n []*member, _ *crowdtest.Crowd) {
+	for name, event := range map[string]func(*testing.T, []*member, *slowclients.Crowd){
+		"deleted": func(t *testing.T, n []*member, _ *slowclients.Crowd) {
 			_, err := n[1].client().QueueDelete("ha.classic", false, false, false)
 			check(t, err)
 		},
-		"master stopped": func(t *testing.T, n []*member, c *crowdtest.Crowd) {
+		"master stopped": func(t *testing.T, n []*member, c *slowclients.Crowd) {
 			stopAll(n[0])
 			check(t, c.Read(testContext(t), true))
 		},
-		"master cut off": func(t *testing.T, n []*member, _ *crowdtest.Crowd) {
+		"master cut off": func(t *testing.T, n []*member, _ *slowclients.Crowd) {
 			defer n[0].cutOff()()
 			time.Sleep(time.Minute)
 		},
@@ -114,7 +114,7 @@ func TestCrowdOutlivesItsQueue(t *testing.T) {
 					crowd := crowdAt(n[at], n[0], 5, beyondBuffers)
 					defer crowd.Leave()
 					crowd.Name = "ha."
-					check(t, crowd.Gather(testContext(t), crowdtest.Kinds[:1]))
+					check(t, crowd.Gather(testContext(t), slowclients.Kinds[:1]))
 					time.Sleep(time.Second)
 					if n[at].Alarms.Pools.Large.Usage().Waiting != 1 {
 						t.Errorf("the pool stands at %+v", n[at].Alarms.Pools.Large.Usage())

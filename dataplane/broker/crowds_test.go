@@ -11,7 +11,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/base/memory"
-	"warren/dataplane/broker/brokertest/crowdtest"
+	"warren/dataplane/broker/brokertest/slowclients"
 	"warren/dataplane/broker/host/alarms"
 	"warren/dataplane/door"
 	"warren/dataplane/door/mqtt/packet"
@@ -21,14 +21,14 @@ import (
 const beyondBuffers = 1200 << 10
 
 // crowdAt makes a crowd at one node, whose queues have their masters on another.
-func crowdAt(at, home *member, each, size int) *crowdtest.Crowd {
-	ports := map[crowdtest.Port]string{
-		crowdtest.AMQP: ":5672", crowdtest.STOMP: ":61613", crowdtest.WebSTOMP: ":15674",
-		crowdtest.MQTT: ":1883", crowdtest.WebMQTT: ":15675",
+func crowdAt(at, home *member, each, size int) *slowclients.Crowd {
+	ports := map[slowclients.Port]string{
+		slowclients.AMQP: ":5672", slowclients.STOMP: ":61613", slowclients.WebSTOMP: ":15674",
+		slowclients.MQTT: ":1883", slowclients.WebMQTT: ":15675",
 	}
-	return &crowdtest.Crowd{
-		Each: each, Body: crowdtest.Body(size), Home: home.client().Channel,
-		Dial: func(p crowdtest.Port, below func(net.Conn) net.Conn) (net.Conn, error) {
+	return &slowclients.Crowd{
+		Each: each, Body: slowclients.Body(size), Home: home.client().Channel,
+		Dial: func(p slowclients.Port, below func(net.Conn) net.Conn) (net.Conn, error) {
 			nc, err := at.Dial(at.t.Context(), "tcp", at.name+ports[p])
 			if err != nil {
 				return nil, err

@@ -17,7 +17,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/base/info"
-	"warren/dataplane/broker/brokertest/crowdtest"
+	"warren/dataplane/broker/brokertest/slowclients"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/door/mqtt/mqtttest"
 	"warren/dataplane/door/mqtt/packet"
@@ -123,7 +123,7 @@ var rules = []struct {
 	test       func(r ruleTest)
 }{
 	{"slow publishers", "", func(r ruleTest) {
-		pool, body := r.Alarms.Pools.Incoming, string(crowdtest.Body(300<<10))
+		pool, body := r.Alarms.Pools.Incoming, string(slowclients.Body(300<<10))
 		pool.Add(pool.Limit()) // as by others who have sent half a message
 		s := r.connect()
 		check(r.T, s.send(letter{key: r.q, body: body}))

@@ -1,4 +1,4 @@
-package crowdtest
+package slowclients
 
 import (
 	"context"

@@ -1,5 +1,5 @@
-// Package crowdtest gives tests a crowd of clients that do not read, in every protocol and for every source of messages.
-package crowdtest
+// Package slowclients gives tests a crowd of clients that do not read, in every protocol and for every source of messages.
+package slowclients
 
 import (
 	"bytes"

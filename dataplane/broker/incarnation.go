@@ -16,8 +16,8 @@ import (
 	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/firehose"
 	"warren/dataplane/broker/clients/session"
-	"warren/dataplane/broker/clients/tap"
 	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/host/storage"
@@ -54,7 +54,7 @@ type incarnation struct {
 	devices  *devices.Service
 	clients  *clients.Server
 	gate     *cutover.Gate
-	tap      *tap.Publisher
+	tap      *firehose.Publisher
 	relay    relay.Local // to and from other nodes
 
 	jobs      *bridge.Runner
@@ -90,7 +90,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
 		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin,
 	})
-	inc.tap = tap.New(inc.tapConfig())
+	inc.tap = firehose.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
 	inc.devices = devices.New(ctx, inc.devicesConfig())
 	inc.gate = cutover.New(inc.adoption)

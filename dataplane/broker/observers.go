@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"warren/dataplane/broker/auth/rights"
-	"warren/dataplane/broker/clients/tap"
+	"warren/dataplane/broker/clients/firehose"
 	"warren/metadata/state"
 )
 
@@ -20,8 +20,8 @@ func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, er
 	return r, err
 }
 
-func (inc *incarnation) tapConfig() tap.Config {
-	return tap.Config{
+func (inc *incarnation) tapConfig() firehose.Config {
+	return firehose.Config{
 		Node: inc.self.Name, Log: inc.log, Routes: inc.routes, Proxies: inc.proxies, Leads: inc.node.meta.IsLeader, Calm: sessionNode{inc}.Calm,
 		Pool: inc.node.Alarms.Pools.Firehose,
 	}

@@ -11,7 +11,7 @@ import (
 
 	"warren/dataplane/base/info/traffic"
 	"warren/dataplane/base/memory"
-	"warren/dataplane/broker/clients/tap"
+	"warren/dataplane/broker/clients/firehose"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/broker/queues/routing"
@@ -73,7 +73,7 @@ type Config struct {
 	// Traffic counts what clients do with messages.
 	Traffic *traffic.Register
 	// Tap takes the messages of virtual hosts that are traced.
-	Tap *tap.Publisher
+	Tap *firehose.Publisher
 	// Event, if not nil, tells observers of channels and consumers; fields are names and values in turn.
 	Event func(name string, fields ...any)
 	// EventVhost is the virtual host in which an administrator's binding creates the event exchange.

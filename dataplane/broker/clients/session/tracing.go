@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"warren/dataplane/broker/clients/tap"
+	"warren/dataplane/broker/clients/firehose"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/metadata/state"
@@ -14,8 +14,8 @@ import (
 func (c *channel) traced() bool { return c.service.cfg.Routes.Traced(c.vhost) }
 
 // tapChannel describes the channel for the headers of traced messages.
-func (c *channel) tapChannel() tap.Channel {
-	return tap.Channel{VHost: c.vhost, Connection: c.sess.info.Name(), User: c.sess.info.User.Name, Number: c.info.Number}
+func (c *channel) tapChannel() firehose.Channel {
+	return firehose.Channel{VHost: c.vhost, Connection: c.sess.info.Name(), User: c.sess.info.User.Name, Number: c.info.Number}
 }
 
 // tracePublish copies a message that was routed just now to the firehose.

@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker"
-	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/door/mqtt"
@@ -31,7 +31,7 @@ func (a mqttAdmin) handlers() []admin.Handler {
 func (a mqttAdmin) topics() *mqtt.Config { return &mqtt.Config{Sparkplug: a.cfg.Config.MQTT.Sparkplug} }
 
 // retainedOf checks a request about retained messages, and returns its filter as a binding key.
-func (a mqttAdmin) retainedOf(f admin.TopicFilter) (service *devices.Service, key string, err error) {
+func (a mqttAdmin) retainedOf(f admin.TopicFilter) (service *mqttsession.Service, key string, err error) {
 	if !a.hasVhost(f.VHost) {
 		return nil, "", noVhost(f.VHost)
 	}

@@ -3,7 +3,7 @@ package broker
 import (
 	"context"
 
-	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/metadata/base/clock"
 )
@@ -11,25 +11,25 @@ import (
 // deviceNode is what MQTT's devices need of their node.
 type deviceNode struct{ sessionNode }
 
-// Applied implements devices.Node.
+// Applied implements mqttsession.Node.
 func (d deviceNode) Applied() uint64 { return d.inc.node.meta.Applied() }
 
-// WaitApplied implements devices.Node.
+// WaitApplied implements mqttsession.Node.
 func (d deviceNode) WaitApplied(ctx context.Context, index uint64) error {
 	return d.inc.node.meta.WaitApplied(ctx, index)
 }
 
-// AwaitReachable implements devices.Node.
+// AwaitReachable implements mqttsession.Node.
 func (d deviceNode) AwaitReachable(ctx context.Context, index uint64) {
 	_ = d.inc.node.Await(ctx, proposer.Reachable, index) // this level does not fail
 }
 
-// Time implements devices.Node.
+// Time implements mqttsession.Node.
 func (d deviceNode) Time() clock.Even { return d.inc.node.detector.Time() }
 
-func (inc *incarnation) devicesConfig() devices.Config {
+func (inc *incarnation) devicesConfig() mqttsession.Config {
 	n := inc.node
-	return devices.Config{
+	return mqttsession.Config{
 		Log: inc.log, Self: inc.self, Node: deviceNode{sessionNode{inc}}, Links: n.links, Routes: inc.routes, Queues: inc.proxies,
 		Sessions: inc.sessions, WillGrace: n.cfg.MQTT.WillGrace, Dropped: &n.DroppedQoS0, LastDropped: &n.LastDroppedQoS0,
 		Go: inc.tasks.Go, Pager: n.Alarms.Pager, Accounts: n.Accounts, Stalls: n.detector.Stalls(),
@@ -37,7 +37,7 @@ func (inc *incarnation) devicesConfig() devices.Config {
 }
 
 // Devices is what serves MQTT's clients; nil while the node takes no part in its cluster.
-func (n *Node) Devices() *devices.Service {
+func (n *Node) Devices() *mqttsession.Service {
 	if inc := n.current.Load(); inc != nil {
 		return inc.devices
 	}

@@ -7,7 +7,7 @@ import (
 
 	"warren/dataplane/base/logs/logcategory"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/dataplane/broker/host/alarms"
@@ -111,7 +111,7 @@ func (c clientSide) BindingTimes(vhost, queue string) routing.BindingTimes {
 
 // MayRelease implements deadletter.Targets.
 func (c clientSide) MayRelease(vhost string, stored *message.Message) error {
-	return devices.MayRelease(c.inc.node.meta.View, vhost, stored)
+	return mqttsession.MayRelease(c.inc.node.meta.View, vhost, stored)
 }
 
 // Publish implements deadletter.Targets.

@@ -15,8 +15,8 @@ import (
 	"warren/dataplane/broker/bridge/cutover"
 	"warren/dataplane/broker/bridge/protected"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/clients/devices"
 	"warren/dataplane/broker/clients/firehose"
+	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/broker/cluster/membership"
@@ -51,7 +51,7 @@ type incarnation struct {
 	proxies  *queueproxy.Table // of all queues, for this node's clients and dead letters
 	routes   *routing.Table
 	sessions *session.Service // what this node's clients ask for
-	devices  *devices.Service
+	devices  *mqttsession.Service
 	clients  *clients.Server
 	gate     *cutover.Gate
 	tap      *firehose.Publisher
@@ -92,7 +92,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	})
 	inc.tap = firehose.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())
-	inc.devices = devices.New(ctx, inc.devicesConfig())
+	inc.devices = mqttsession.New(ctx, inc.devicesConfig())
 	inc.gate = cutover.New(inc.adoption)
 	inc.gate.Network, inc.gate.Sealed = n.machine.Dial, n.Sealed
 	inc.clients = clients.New(ctx, inc.clientsConfig())

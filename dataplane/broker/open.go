@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/base/logs/logcategory"
 	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/clients/quota"
 	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/broker/cluster/liveness"
@@ -244,7 +244,7 @@ func (n *Node) openParts() {
 	})
 	n.Clients = newClients(n)
 	n.Clients.Register()
-	devices.Register(n.links.HandleCall, n.Devices)
+	mqttsession.Register(n.links.HandleCall, n.Devices)
 }
 
 // Start opens everything that a node needs and begins to take part in its cluster. An error is one line that says what

@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/auth/rights"
-	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/door"
 	"warren/metadata/base/bounds"
@@ -109,7 +109,7 @@ type connection struct {
 	*session.Session
 	server *Server
 	ending *time.Timer // nil: the login does not expire
-	device atomic.Pointer[devices.Device]
+	device atomic.Pointer[mqttsession.Device]
 }
 
 // Device implements door.DeviceSession.

@@ -14,7 +14,7 @@ import (
 
 	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/auth/clienttls"
-	"warren/dataplane/broker/clients/devices"
+	"warren/dataplane/broker/clients/mqttsession"
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
@@ -44,7 +44,7 @@ type Config struct {
 	AMQP      amqp.Config
 	Listeners *Listeners
 	Sessions  *session.Service
-	Devices   *devices.Service
+	Devices   *mqttsession.Service
 	Cluster   *Cluster
 	Node      Node
 	// Accounts says who logs in.

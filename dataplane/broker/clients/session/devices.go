@@ -9,7 +9,7 @@ import (
 	"warren/metadata/state"
 )
 
-// This file has what package devices needs of a session to serve MQTT clients.
+// This file has what package mqttsession needs of a session to serve MQTT clients.
 
 // publishForDevice completes the Publish of a retained or deferred message; targets are the queues that it is routed to. A
 // deferred message does not go to those queues yet. A retained message also goes to the virtual host's table of retained messages.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 	"warren/dataplane/queue"
@@ -71,7 +71,7 @@ func tableSettings() Settings {
 
 func tableOptions(name string) queue.Options {
 	if name == state.RetainedTable {
-		return queue.Options{Keys: tables.Retained{}}
+		return queue.Options{Keys: mqtttable.Retained{}}
 	}
-	return queue.Options{Keys: tables.Sessions{}}
+	return queue.Options{Keys: mqtttable.Sessions{}}
 }

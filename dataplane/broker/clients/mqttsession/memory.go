@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
@@ -181,7 +181,7 @@ func (d *Device) writeSession(margin time.Duration, done func(bool)) {
 	if d.expiry != door.NeverExpires {
 		m.Expiry = d.service.cfg.Node.Time().Add(d.expiry.Milliseconds()).Add(margin.Milliseconds())
 	}
-	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.Put, Message: m}, done)
+	d.change(mqtttable.Change{Key: d.id.ClientID + sessionPart, Kind: queue.Put, Message: m}, done)
 }
 
 // onFailure returns what ends a connection whose exchanges with QoS 2 would be forgotten. The caller holds mu.
@@ -209,7 +209,7 @@ func (d *Device) leaveMemory() {
 	switch {
 	case !d.remembered:
 	case d.expiry == 0:
-		d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, nil)
+		d.change(mqtttable.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, nil)
 	default:
 		d.writeSession(0, d.onFailure())
 	}
@@ -223,37 +223,37 @@ func (d *Device) Forget() {
 }
 
 func (d *Device) forget() {
-	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, d.onFailure())
+	d.change(mqtttable.Change{Key: d.id.ClientID + sessionPart, Kind: queue.End}, d.onFailure())
 	d.remembered, d.owned = false, false
 }
 
 // Hold implements door.Device.
 func (d *Device) Hold(id uint16, m message.Message, done func(bool)) {
-	d.changeChild(heldPart, id, tables.Change{Kind: queue.Hold, Message: m}, done)
+	d.changeChild(heldPart, id, mqtttable.Change{Kind: queue.Hold, Message: m}, done)
 }
 
 // Release implements door.Device.
 func (d *Device) Release(id uint16, done func(bool)) {
-	d.changeChild(heldPart, id, tables.Change{Kind: queue.Release}, done)
+	d.changeChild(heldPart, id, mqtttable.Change{Kind: queue.Release}, done)
 }
 
 // DropHeld implements door.Device.
 func (d *Device) DropHeld(id uint16) {
-	d.changeChild(heldPart, id, tables.Change{Kind: queue.Delete}, nil)
+	d.changeChild(heldPart, id, mqtttable.Change{Kind: queue.Delete}, nil)
 }
 
 // NoteSent implements door.Device.
 func (d *Device) NoteSent(s door.Sent, done func(bool)) {
 	m := message.Message{Body: append(flag(s.Received), s.Message...)}
-	d.changeChild(sentPart, s.ID, tables.Change{Kind: queue.Put, Message: m}, done)
+	d.changeChild(sentPart, s.ID, mqtttable.Change{Kind: queue.Put, Message: m}, done)
 }
 
 // ForgetSent implements door.Device.
 func (d *Device) ForgetSent(id uint16) {
-	d.changeChild(sentPart, id, tables.Change{Kind: queue.Delete}, nil)
+	d.changeChild(sentPart, id, mqtttable.Change{Kind: queue.Delete}, nil)
 }
 
-func (d *Device) changeChild(part string, id uint16, c tables.Change, done func(bool)) {
+func (d *Device) changeChild(part string, id uint16, c mqtttable.Change, done func(bool)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if creates(c.Kind) && !d.closed {
@@ -266,7 +266,7 @@ func (d *Device) changeChild(part string, id uint16, c tables.Change, done func(
 func creates(kind queue.Change) bool { return kind == queue.Put || kind == queue.Hold }
 
 // change hands a change to the table's writer, and keeps the device's claim until it is answered. The caller holds mu.
-func (d *Device) change(c tables.Change, done func(bool)) {
+func (d *Device) change(c mqtttable.Change, done func(bool)) {
 	if d.closed {
 		return
 	}
@@ -283,8 +283,8 @@ func (d *Device) change(c tables.Change, done func(bool)) {
 }
 
 // change never calls done before it returns.
-func (s *Service) change(vhost string, c tables.Change, done func(bool)) {
-	m, err := tables.Wrap(c)
+func (s *Service) change(vhost string, c mqtttable.Change, done func(bool)) {
+	m, err := mqtttable.Wrap(c)
 	if err != nil {
 		s.cfg.Log.Error("change of an MQTT session cannot be stored", "vhost", vhost, "error", err)
 		s.cfg.Go(func() { done(false) })
@@ -294,7 +294,7 @@ func (s *Service) change(vhost string, c tables.Change, done func(bool)) {
 }
 
 // changeNow returns when a change is stored.
-func (d *Device) changeNow(ctx context.Context, c tables.Change) error {
+func (d *Device) changeNow(ctx context.Context, c mqtttable.Change) error {
 	answer := make(chan bool, 1)
 	d.mu.Lock()
 	d.change(c, func(ok bool) { answer <- ok })

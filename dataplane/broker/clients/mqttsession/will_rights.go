@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/auth/rights"
-	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/metadata/base/clock"
@@ -26,7 +26,7 @@ const (
 // MayRelease refuses a message in the table of sessions if it is a will whose user has lost the right to it. The sweep alone would miss a
 // will that begins its delay after it, or becomes due before it.
 func MayRelease(view func(func(*state.State)), vhost string, stored *message.Message) error {
-	key, _ := tables.Sessions{}.Of(stored)
+	key, _ := mqtttable.Sessions{}.Of(stored)
 	if !strings.Contains(key, willPart) {
 		return nil
 	}
@@ -75,7 +75,7 @@ type review struct {
 	at         clock.Even
 }
 
-func (s *Service) reviewBeforeRelease(vhost string, c tables.Change) {
+func (s *Service) reviewBeforeRelease(vhost string, c mqtttable.Change) {
 	if c.Message.Expiry == 0 || c.Message.Expiry > s.cfg.Node.Time().Add(reviewHorizon.Milliseconds()) {
 		return
 	}

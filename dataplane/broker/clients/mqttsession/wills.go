@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/dataplane/broker/auth/accounts"
-	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
@@ -67,7 +67,7 @@ func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, d
 	d.mu.Lock()
 	d.will = key
 	d.mu.Unlock()
-	return d.changeNow(ctx, tables.Change{Key: key, Kind: queue.Hold, Retained: retain, Message: m})
+	return d.changeNow(ctx, mqtttable.Change{Key: key, Kind: queue.Hold, Retained: retain, Message: m})
 }
 
 // SendWill implements door.Device.
@@ -79,17 +79,17 @@ func (d *Device) SendWill(delay time.Duration, leaving bool) {
 }
 
 // DropWill implements door.Device.
-func (d *Device) DropWill() { d.endWill(tables.Change{Kind: queue.Delete}) }
+func (d *Device) DropWill() { d.endWill(mqtttable.Change{Kind: queue.Delete}) }
 
-func (s *Service) releaseAfter(delay time.Duration) tables.Change {
-	c := tables.Change{Kind: queue.Release}
+func (s *Service) releaseAfter(delay time.Duration) mqtttable.Change {
+	c := mqtttable.Change{Kind: queue.Release}
 	if delay > 0 {
 		c.Message.Expiry = s.cfg.Node.Time().Add(delay.Milliseconds())
 	}
 	return c
 }
 
-func (d *Device) endWill(c tables.Change) {
+func (d *Device) endWill(c mqtttable.Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c.Key, d.will = d.will, ""
@@ -100,7 +100,7 @@ func (d *Device) endWill(c tables.Change) {
 }
 
 // insist returns what has a change repeated until it is stored: nobody else looks after the wills of a node that is up.
-func (s *Service) insist(vhost string, c tables.Change) func(ok bool) {
+func (s *Service) insist(vhost string, c mqtttable.Change) func(ok bool) {
 	return func(ok bool) {
 		if ok {
 			return
@@ -119,7 +119,7 @@ func (d *Device) endWills(ctx context.Context, keys []string, clean bool, seize 
 		if !t.isOf(d.session.Info().User) && seize() != nil {
 			continue
 		}
-		c := tables.Change{Key: key, Kind: queue.Delete}
+		c := mqtttable.Change{Key: key, Kind: queue.Delete}
 		if clean && t.Delay > 0 {
 			c.Kind, sent = queue.Release, true
 		}
@@ -271,7 +271,7 @@ func (s *Service) execute(vhost, key string) error {
 	will := new(page.Rows[0].Message())
 	if refusal := cmp.Or(mayPublish(s.cfg.Node.View, vhost, key, will), s.stillGranted(vhost, key, will)); refusal != nil {
 		s.cfg.Log.Warn("will dropped", "client_id", clientID, "vhost", vhost, "error", refusal)
-		c = tables.Change{Kind: queue.Delete}
+		c = mqtttable.Change{Kind: queue.Delete}
 	} else if page.Rows[0].Releasing || !s.orphaned(key) {
 		return nil
 	}

@@ -1,7 +1,7 @@
 package deadletter
 
 import (
-	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
@@ -137,7 +137,7 @@ func (o *Outbox) addressReleased(l *queue.Letter, released clock.Reading) (a add
 		o.log.Warn("will dropped", "error", err)
 		return a
 	}
-	m, retained, err := tables.Unwrap(&l.Message, released.Even)
+	m, retained, err := mqtttable.Unwrap(&l.Message, released.Even)
 	if err == nil {
 		err = o.targets.Route(o.q.Vhost, &m, o.scratch, func(t *state.Queue) {
 			a.targets = append(a.targets, backingqueue.ID(t.ID))

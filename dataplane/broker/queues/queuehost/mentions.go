@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/link"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
@@ -72,7 +72,7 @@ func (c *queueCopy) mentions(clientID string) (bool, error) {
 		if err != nil {
 			return false, fmt.Errorf("read the table of sessions: %w", err)
 		}
-		key, _ := tables.Sessions{}.Of(&e.Message)
+		key, _ := mqtttable.Sessions{}.Of(&e.Message)
 		client, _, _ := strings.Cut(key, queue.KeySeparator)
 		s.clients[maphash.String(s.seed, client)], s.next = struct{}{}, seq+1
 	}

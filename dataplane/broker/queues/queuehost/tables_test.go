@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
@@ -26,7 +26,7 @@ func (w *world) declareTable(name string) backingqueue.ID {
 // changeRow changes a row of the table of sessions.
 func (w *world) changeRow(table backingqueue.ID, kind queue.Change, client, row string) {
 	w.t.Helper()
-	m, err := tables.Wrap(tables.Change{Key: client + queue.KeySeparator + row, Kind: kind, Message: message.Message{Body: []byte(row)}})
+	m, err := mqtttable.Wrap(mqtttable.Change{Key: client + queue.KeySeparator + row, Kind: kind, Message: message.Message{Body: []byte(row)}})
 	w.must(err)
 	w.storeMessage(w.nodes[0], table, m)
 }

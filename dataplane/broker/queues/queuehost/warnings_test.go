@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/broker/declare/tables"
+	"warren/dataplane/broker/declare/mqtttable"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
@@ -72,7 +72,7 @@ func TestTableOfSessionsLeavesAFullDiskOnlyIfItHasAMirror(t *testing.T) {
 			a := w.nodes[0]
 			table := w.declareTable(state.SessionTable)
 			row := message.Message{Body: make([]byte, 100_000), Persistent: true}
-			change, err := tables.Wrap(tables.Change{Key: "lamp" + queue.KeySeparator + "row", Kind: queue.Put, Message: row})
+			change, err := mqtttable.Wrap(mqtttable.Change{Key: "lamp" + queue.KeySeparator + "row", Kind: queue.Put, Message: row})
 			w.must(err)
 			a.leave(0)
 			a.attachment(table).do(func(core *origin.Attachment) { _, err = core.Publish(channel, change) })

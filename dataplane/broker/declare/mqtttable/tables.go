@@ -1,9 +1,9 @@
-// Package tables encodes the entries of MQTT's two replicated tables, for retained messages and for sessions (docs/design/mqtt.md, Tables).
+// Package mqtttable encodes the entries of MQTT's two replicated tables, for retained messages and for sessions (docs/design/mqtt.md, Tables).
 // It is pure.
 //
 // A message in the table of retained messages is stored as it was published. One in the table of sessions has one more header,
 // whose bytes are the format's version, the queue.Change, flags, and the key.
-package tables
+package mqtttable
 
 import (
 	"fmt"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"warren/dataplane/broker/host/storage"
+	"warren/dataplane/broker/host/diskwatch"
 	"warren/metadata/state"
 )
 
@@ -19,7 +19,7 @@ const (
 // end ends the incarnation; running ends when the node is to stop, and reason is nil when it stops in good order. After an error the whole
 // node has to stop. That copies could not be closed because the disk has failed is no error: the node recovers it next.
 func (inc *incarnation) end(running context.Context, reason error) error {
-	failed := storage.IsDisk(reason)
+	failed := diskwatch.IsDisk(reason)
 	text := "broker forced connection closure with reason 'shutdown'"
 	if reason != nil {
 		text = "the node left the cluster temporarily: " + reason.Error()
@@ -39,7 +39,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 		inc.handOverMasters(context.Background(), inc.queues.HandOverMasters)
 	}
 	inc.leaveMetadata()
-	ctx, cancel := storage.While(running, shutDeadline, inc.node.meta.Stalled)
+	ctx, cancel := diskwatch.While(running, shutDeadline, inc.node.meta.Stalled)
 	defer cancel()
 	err := inc.queues.Close(ctx)
 	inc.cancel(ErrStopped)
@@ -51,7 +51,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	}
 	inc.tasks.Wait()
 	inc.queues.Wait()
-	if storage.IsDisk(err) {
+	if diskwatch.IsDisk(err) {
 		inc.log.Debug("closing copies after a failure of the disk", "error", err)
 		return nil
 	}

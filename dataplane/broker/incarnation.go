@@ -20,7 +20,7 @@ import (
 	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/cluster/events"
 	"warren/dataplane/broker/cluster/membership"
-	"warren/dataplane/broker/host/storage"
+	"warren/dataplane/broker/host/diskwatch"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/broker/queues/relay"
@@ -139,7 +139,7 @@ func (inc *incarnation) wait(ctx context.Context) error {
 	case <-inc.ctx.Done():
 		return context.Cause(inc.ctx)
 	case err := <-inc.node.storage.Failed():
-		return &storage.DiskError{Err: err}
+		return &diskwatch.DiskError{Err: err}
 	}
 }
 
@@ -153,7 +153,7 @@ func (inc *incarnation) storeBeginning() error {
 	err := errors.Join(n.data.SetTime(n.detector.SharedTime()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()),
 		n.data.SetCaughtUp(index))
 	if err != nil {
-		return &storage.DiskError{Err: err}
+		return &diskwatch.DiskError{Err: err}
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/broker/host/storage"
+	"warren/dataplane/broker/host/diskwatch"
 	"warren/dataplane/link"
 	"warren/metadata/detector"
 	"warren/metadata/forecast"
@@ -195,7 +195,7 @@ func (n *Node) DialLimit() time.Duration {
 
 // DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.
 func (n *Node) DiskTrouble() string {
-	if n.meta.Stalled() > storage.Timeout {
+	if n.meta.Stalled() > diskwatch.Timeout {
 		return cmp.Or(n.storage.Failure(), detector.DiskStalls)
 	}
 	return n.storage.Failure()

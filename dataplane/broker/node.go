@@ -24,8 +24,8 @@ import (
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/dataplane/broker/host/alarms"
 	"warren/dataplane/broker/host/datadir"
+	"warren/dataplane/broker/host/diskwatch"
 	"warren/dataplane/broker/host/machine"
-	"warren/dataplane/broker/host/storage"
 	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/broker/queues/relay"
 	"warren/dataplane/broker/queues/triage"
@@ -98,7 +98,7 @@ type Node struct {
 
 	links     *link.Transport
 	meta      *raftstore.Store
-	storage   *storage.Storage
+	storage   *diskwatch.Storage
 	host      *driver.Host
 	detector  *detector.Detector
 	peers     *liveness.Peers
@@ -216,7 +216,7 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 			level = slog.LevelInfo
 		}
 		n.log.Log(ctx, level, "incarnation ended; rejoining with a new one", "incarnation", inc.self.Incarnation, "reason", err)
-		if storage.IsDisk(err) {
+		if diskwatch.IsDisk(err) {
 			n.storage.Note(err)
 		}
 		if err := inc.end(ctx, err); err != nil {
@@ -242,7 +242,7 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 
 // renewAfter takes a new incarnation as soon as the disk lets it, unless ctx ends. err has ended the last one.
 func (n *Node) renewAfter(ctx context.Context, err error) {
-	if !storage.IsDisk(err) {
+	if !diskwatch.IsDisk(err) {
 		err = n.renew()
 	}
 	if err != nil {

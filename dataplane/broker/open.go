@@ -22,7 +22,7 @@ import (
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/dataplane/broker/host/alarms"
 	"warren/dataplane/broker/host/datadir"
-	"warren/dataplane/broker/host/storage"
+	"warren/dataplane/broker/host/diskwatch"
 	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/relay"
@@ -107,7 +107,7 @@ func (n *Node) openStorage(messages string) error {
 	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
 	pools, disk := alarms.NewPools(alarms.Bytes(n.cfg.MemoryLimit)), &spool{node: n}
 	n.transfers = &amqpclient.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
-	opening := storage.New(storage.Config{
+	opening := diskwatch.New(diskwatch.Config{
 		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
 		Pools: pools, JournalFileSize: n.cfg.JournalFileSize, Synced: n.vitals.DiskCommitted,
 	})

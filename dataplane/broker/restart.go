@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"warren/dataplane/broker/cluster/maintenance"
-	"warren/dataplane/broker/host/storage"
+	"warren/dataplane/broker/host/diskwatch"
 	"warren/metadata/state"
 )
 
@@ -24,7 +24,7 @@ func (inc *incarnation) endMaintenance(ctx context.Context) error {
 	})
 	if !drained {
 		if err := n.data.SetRetiring(false); err != nil { // left by a crash in the middle of revive
-			return &storage.DiskError{Err: err}
+			return &diskwatch.DiskError{Err: err}
 		}
 		return nil
 	}

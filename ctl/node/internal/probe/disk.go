@@ -11,8 +11,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/host/alarms"
+	"warren/dataplane/broker/host/diskwatch"
 	"warren/dataplane/broker/host/machine"
-	"warren/dataplane/broker/host/storage"
 	"warren/dataplane/mirror"
 )
 
@@ -128,7 +128,7 @@ func withoutPaths(err error) string {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno.Error()
 	}
-	if errors.Is(err, storage.ErrSlow) {
+	if errors.Is(err, diskwatch.ErrSlow) {
 		return err.Error()
 	}
 	return "a write has failed"

@@ -12,7 +12,7 @@ import (
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
 
-	"warren/dataplane/broker/host/storage"
+	"warren/dataplane/broker/host/diskwatch"
 )
 
 // ErrChanged: a running node wrote its metadata while they were copied, so the copy may be torn.
@@ -117,7 +117,7 @@ func copyTree(to, from string) error {
 	err = errors.Join(err, os.Mkdir(to, 0o700))
 	for _, name := range names {
 		// Only root may read the lost+found of a volume, and the test write of a running node vanishes.
-		if err == nil && name != "lost+found" && name != storage.ProofFile {
+		if err == nil && name != "lost+found" && name != diskwatch.ProofFile {
 			err = copyTree(filepath.Join(to, name), filepath.Join(from, name))
 		}
 	}

@@ -1,6 +1,6 @@
-// Package storage keeps a node's message store over failures of its disk: it knows when the disk hangs or has failed, so that the others can
+// Package diskwatch keeps a node's message store over failures of its disk: it knows when the disk hangs or has failed, so that the others can
 // go on without the node, and opens the store anew when the disk works again.
-package storage
+package diskwatch
 
 import (
 	"context"

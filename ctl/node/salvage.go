@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/queues/triage/salvage"
+	"warren/dataplane/broker/queues/triage/quarantine"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -25,7 +25,7 @@ func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.Asid
 }
 
 func (a replicaAdmin) salvage(ctx context.Context, s admin.Salvage) (admin.Salvaged, error) {
-	done, err := a.n.Salvage.Publish(ctx, salvage.Request{
+	done, err := a.n.Salvage.Publish(ctx, quarantine.Request{
 		Set: s.Set, VHost: s.VHost, Queue: s.Queue, Exchange: s.Exchange, RoutingKey: s.RoutingKey, Restart: s.Restart, Keep: s.Keep,
 		AllowOverflow: s.AllowOverflow,
 	})

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/broker/queues/triage/salvage"
+	"warren/dataplane/broker/queues/triage/quarantine"
 	"warren/metadata/state"
 )
 
@@ -78,7 +78,7 @@ func TestQueueIsDeletedInANodesAbsence(t *testing.T) {
 		if err != nil || len(sets) != 1 {
 			t.Fatalf("set aside: %+v, %v", sets, err)
 		}
-		_, err = n[2].Salvage.Publish(t.Context(), salvage.Request{Set: sets[0].Name, VHost: "/", Queue: "ha"})
+		_, err = n[2].Salvage.Publish(t.Context(), quarantine.Request{Set: sets[0].Name, VHost: "/", Queue: "ha"})
 		check(t, err)
 		c.empties("ha", "1", "2")
 	})

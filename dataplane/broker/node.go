@@ -29,7 +29,7 @@ import (
 	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/broker/queues/relay"
 	"warren/dataplane/broker/queues/triage"
-	"warren/dataplane/broker/queues/triage/salvage"
+	"warren/dataplane/broker/queues/triage/quarantine"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
@@ -59,7 +59,7 @@ type Node struct {
 	// Masters directs the masters of queues for operators.
 	Masters *masters.Masters
 	// Salvage publishes again what copies of queues here had to set aside.
-	Salvage *salvage.Salvager
+	Salvage *quarantine.Salvager
 	// Triage searches, moves and deletes messages for operators.
 	Triage *triage.Service
 	// Clients lists and closes clients' connections on all nodes, and counts logins to this one.

@@ -26,7 +26,7 @@ import (
 	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/relay"
-	"warren/dataplane/broker/queues/triage/salvage"
+	"warren/dataplane/broker/queues/triage/quarantine"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
@@ -233,7 +233,7 @@ func (n *Node) openParts() {
 	n.Masters = masters.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
 		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n, n.Alarms.Pools.Histories)
 	n.Triage = newTriage(n)
-	n.Salvage = salvage.New(salvage.Config{
+	n.Salvage = quarantine.New(quarantine.Config{
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage, Propose: n.Proposer.Propose,
 		Blocked: func() bool { return n.Alarms.All() != 0 }, Room: n.Triage.Room,
 	})

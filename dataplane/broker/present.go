@@ -5,7 +5,7 @@ import (
 
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/relay"
-	"warren/dataplane/broker/queues/triage/salvage"
+	"warren/dataplane/broker/queues/triage/quarantine"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )
@@ -59,13 +59,13 @@ func (p present) updateClients() {
 	}
 }
 
-// salvage is salvage.Config's Present.
-func (p present) salvage() (salvage.Incarnation, bool) {
+// salvage is quarantine.Config's Present.
+func (p present) salvage() (quarantine.Incarnation, bool) {
 	inc := p.current.Load()
 	if inc == nil {
-		return salvage.Incarnation{}, false
+		return quarantine.Incarnation{}, false
 	}
-	up := salvage.Incarnation{Context: inc.ctx, Number: inc.self.Incarnation, Routes: inc.routes, Proxies: inc.proxies}
+	up := quarantine.Incarnation{Context: inc.ctx, Number: inc.self.Incarnation, Routes: inc.routes, Proxies: inc.proxies}
 	p.meta.View(func(s *state.State) {
 		up.GivesBack = s.FeatureEnabled(state.FeatureRelease8)
 	})

@@ -259,13 +259,13 @@ func (s *Storage) SetBudget(bytes int64) { s.Store().SetBudget(bytes) }
 // SetLow implements alarms.Store.
 func (s *Storage) SetLow(diskFree uint64) { s.Store().SetLow(diskFree) }
 
-// Asides implements salvage.Store.
+// Asides implements quarantine.Store.
 func (s *Storage) Asides() ([]store.AsideSet, error) { return s.Store().Asides() }
 
-// ExpireAsides implements salvage.Store.
+// ExpireAsides implements quarantine.Store.
 func (s *Storage) ExpireAsides(expires func(*store.AsideSet) bool) { s.Store().ExpireAsides(expires) }
 
-// OpenAside implements salvage.Store.
+// OpenAside implements quarantine.Store.
 func (s *Storage) OpenAside(name string) (*store.Aside, error) { return s.Store().OpenAside(name) }
 
 // While is a context that ends once the disk could do something for as long as limit: time in which it hangs does not count, unless running

@@ -1,5 +1,5 @@
-// Package salvage publishes quarantined messages again, which are those that copies of queues on this node had to set aside.
-package salvage
+// Package quarantine publishes quarantined messages again, which are those that copies of queues on this node had to set aside.
+package quarantine
 
 import (
 	"cmp"

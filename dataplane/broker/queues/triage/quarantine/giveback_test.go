@@ -1,4 +1,4 @@
-package salvage
+package quarantine
 
 import (
 	"context"

@@ -12,7 +12,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/admin/history"
 	"warren/ctl/node/internal/recorder"
-	"warren/dataplane/broker/queues/triage"
+	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/door"
 	"warren/dataplane/queue/selection"
 	"warren/metadata/state"
@@ -52,7 +52,7 @@ func triageRefusal(err error) error {
 	switch exception, refused := errors.AsType[*door.Error](err); {
 	case refused && exception.Code == door.AccessRefused:
 		return admin.Errorf(admin.CodeDenied, "%s", exception.Text)
-	case errors.Is(err, triage.ErrUnavailable):
+	case errors.Is(err, messageadmin.ErrUnavailable):
 		return admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	return refusal(err)
@@ -78,12 +78,12 @@ func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(a
 	return err
 }
 
-func (a messageAdmin) operator(ctx context.Context, o selection.Order) triage.Operator {
+func (a messageAdmin) operator(ctx context.Context, o selection.Order) messageadmin.Operator {
 	name := admin.Actor(ctx)
 	if o.Login != "" {
 		name = fmt.Sprintf("%.64s's %s", o.Login, name)
 	}
-	return triage.Operator{Name: name, Record: func(text string) {
+	return messageadmin.Operator{Name: name, Record: func(text string) {
 		a.recorder.Add(history.Event{Time: a.n.Now().UnixMilli(), Kind: history.Messages, VHost: o.VHost, Queue: o.Queue, Node: a.cfg.Node, Text: text})
 	}}
 }
@@ -98,7 +98,7 @@ func (a messageAdmin) tasks(
 	ctx context.Context, request admin.List[admin.TaskQuery, selection.Task], q admin.TaskQuery,
 ) (all []selection.Task, silence error) {
 	cancels := request == admin.CancelMessageTasks
-	all = a.n.Triage.Tasks(ctx, triage.Query{VHost: q.VHost, Queue: q.Queue, ID: q.ID, Cancel: cancels, Wait: q.Wait})
+	all = a.n.Triage.Tasks(ctx, messageadmin.Query{VHost: q.VHost, Queue: q.Queue, ID: q.ID, Cancel: cancels, Wait: q.Wait})
 	if q.Local || q.ID != "" && len(all) > 0 {
 		return all, nil
 	}

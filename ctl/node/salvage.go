@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/queues/triage/quarantine"
+	"warren/dataplane/broker/queues/messageadmin/quarantine"
 	"warren/dataplane/storage/backingqueue"
 )
 

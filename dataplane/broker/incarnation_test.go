@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/broker/queues/triage/quarantine"
+	"warren/dataplane/broker/queues/messageadmin/quarantine"
 	"warren/metadata/state"
 )
 

@@ -27,9 +27,9 @@ import (
 	"warren/dataplane/broker/host/diskwatch"
 	"warren/dataplane/broker/host/machine"
 	"warren/dataplane/broker/queues/masters"
+	"warren/dataplane/broker/queues/messageadmin"
+	"warren/dataplane/broker/queues/messageadmin/quarantine"
 	"warren/dataplane/broker/queues/relay"
-	"warren/dataplane/broker/queues/triage"
-	"warren/dataplane/broker/queues/triage/quarantine"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
@@ -61,7 +61,7 @@ type Node struct {
 	// Salvage publishes again what copies of queues here had to set aside.
 	Salvage *quarantine.Salvager
 	// Triage searches, moves and deletes messages for operators.
-	Triage *triage.Service
+	Triage *messageadmin.Service
 	// Clients lists and closes clients' connections on all nodes, and counts logins to this one.
 	Clients *clients.Cluster
 	// DroppedQoS0 counts the messages that MQTT's slow subscribers have lost.

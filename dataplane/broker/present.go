@@ -3,9 +3,9 @@ package broker
 import (
 	"context"
 
+	"warren/dataplane/broker/queues/messageadmin/quarantine"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/relay"
-	"warren/dataplane/broker/queues/triage/quarantine"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
 )

@@ -9,7 +9,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/queues/triage"
+	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/queue/selection"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -224,7 +224,7 @@ func TestQuotaHoldsUpImportsAndNoMove(t *testing.T) {
 			t.Errorf("an import gets %+v, %v", imported, err)
 		}
 		order := selection.Order{VHost: "/", Queue: "dead", Destination: &selection.Destination{To: "work"}}
-		_, err = m.Triage.Start(t.Context(), order, triage.Operator{Record: func(string) {}}, time.Minute)
+		_, err = m.Triage.Start(t.Context(), order, messageadmin.Operator{Record: func(string) {}}, time.Minute)
 		check(t, err)
 		m.client().empties("work", strings.Repeat(kilobyte, 14))
 	})

@@ -1,6 +1,6 @@
-// Package triage searches, moves, deletes and imports messages for operators (docs/design/messages.md). It runs on the node
+// Package messageadmin searches, moves, deletes and imports messages for operators (docs/design/messages.md). It runs on the node
 // that was asked, and has each step done by whichever node is the queue's master then.
-package triage
+package messageadmin
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package triage
+package messageadmin
 
 import (
 	"warren/dataplane/door"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/broker/queues/masters"
+	"warren/dataplane/broker/queues/queueadmin"
 	"warren/metadata/forecast"
 	"warren/metadata/state"
 )
@@ -149,7 +149,7 @@ func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOu
 	return out, nil
 }
 
-func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) masters.Danger) admin.Critical {
+func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) queueadmin.Danger) admin.Critical {
 	asked := a.prober.Survey(ctx, a.cfg.Node)
 	outlook := asked.Complete(a.n.Masters.Outlook(), a.cfg.Node)
 	danger := judge(outlook)

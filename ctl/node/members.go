@@ -9,7 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
-	"warren/dataplane/broker/queues/masters"
+	"warren/dataplane/broker/queues/queueadmin"
 	"warren/dataplane/stream"
 	"warren/metadata/forecast"
 	"warren/metadata/policy"
@@ -56,7 +56,7 @@ func (a replicaAdmin) deleteMember(ctx context.Context, q *state.Queue, t admin.
 
 // memberRefusal gives the reason alone where the metadata have one: the operator has named the queue.
 func memberRefusal(err error) error {
-	if e, ok := errors.AsType[*masters.UnsafeError](err); ok {
+	if e, ok := errors.AsType[*queueadmin.UnsafeError](err); ok {
 		return admin.Errorf(admin.CodeUnsafe, "%s", e.Text)
 	}
 	if e, ok := errors.AsType[*state.Error](err); ok && e.Detail != "" {

@@ -6,7 +6,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker"
-	"warren/dataplane/broker/queues/masters"
+	"warren/dataplane/broker/queues/queueadmin"
 	"warren/metadata/state"
 )
 
@@ -58,7 +58,7 @@ func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (a
 }
 
 func (a replicaAdmin) promoteQueue(ctx context.Context, p admin.PromotionPlan) error {
-	return byHand(a.n.Masters.Promote(ctx, masters.Plan{
+	return byHand(a.n.Masters.Promote(ctx, queueadmin.Plan{
 		Queue: p.ID, Epoch: p.Epoch, Node: p.Node, Incarnation: p.Incarnation, LastMaster: p.LastMaster, Vouched: p.Vouched,
 		Messages: p.Messages,
 	}))
@@ -107,9 +107,9 @@ func (a replicaAdmin) cancelSyncQueue(ctx context.Context, t admin.Named) error 
 
 func syncRefusal(err error) error {
 	switch {
-	case errors.Is(err, masters.ErrNotMirrored):
+	case errors.Is(err, queueadmin.ErrNotMirrored):
 		return admin.Errorf(admin.CodeNotMirrored, "%v", err)
-	case errors.Is(err, masters.ErrNotSyncing):
+	case errors.Is(err, queueadmin.ErrNotSyncing):
 		return admin.Errorf(admin.CodeNotSyncing, "%v", err)
 	case err != nil:
 		return admin.Errorf(admin.CodeUnavailable, "%v", err)

@@ -8,7 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/admin/messagefile"
 	"warren/dataplane/broker/bridge/protected"
-	"warren/dataplane/broker/queues/masters"
+	"warren/dataplane/broker/queues/queueadmin"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
@@ -22,7 +22,7 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 		return nil, err
 	}
 	messages, err := a.n.Masters.Peek(ctx, q, p.Offset, p.Count, p.Truncate)
-	if errors.Is(err, masters.ErrPeekTooLarge) {
+	if errors.Is(err, queueadmin.ErrPeekTooLarge) {
 		return nil, admin.Errorf(admin.CodeBadRequest, "%v", err)
 	} else if err != nil {
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)

@@ -18,7 +18,7 @@ const (
 	namedSingleCopies = 5
 )
 
-// figuresFunc asks the masters of queues for their figures; see masters.Masters.Figures.
+// figuresFunc asks the masters of queues for their figures; see queueadmin.Masters.Figures.
 type figuresFunc func(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (complete bool, err error)
 
 func (a policyAdmin) policySingleCopies(ctx context.Context, t admin.PolicyTrial) (admin.SingleCopies, error) {

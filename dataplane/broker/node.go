@@ -26,9 +26,9 @@ import (
 	"warren/dataplane/broker/host/datadir"
 	"warren/dataplane/broker/host/diskwatch"
 	"warren/dataplane/broker/host/machine"
-	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/broker/queues/messageadmin"
 	"warren/dataplane/broker/queues/messageadmin/quarantine"
+	"warren/dataplane/broker/queues/queueadmin"
 	"warren/dataplane/broker/queues/relay"
 	"warren/dataplane/door/amqp/amqpclient"
 	"warren/dataplane/gm/driver"
@@ -57,7 +57,7 @@ type Node struct {
 	// Maintenance takes nodes out of service.
 	Maintenance *maintenance.Maintenance
 	// Masters directs the masters of queues for operators.
-	Masters *masters.Masters
+	Masters *queueadmin.Masters
 	// Salvage publishes again what copies of queues here had to set aside.
 	Salvage *quarantine.Salvager
 	// Triage searches, moves and deletes messages for operators.

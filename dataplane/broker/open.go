@@ -23,8 +23,8 @@ import (
 	"warren/dataplane/broker/host/alarms"
 	"warren/dataplane/broker/host/datadir"
 	"warren/dataplane/broker/host/diskwatch"
-	"warren/dataplane/broker/queues/masters"
 	"warren/dataplane/broker/queues/messageadmin/quarantine"
+	"warren/dataplane/broker/queues/queueadmin"
 	"warren/dataplane/broker/queues/queuehost"
 	"warren/dataplane/broker/queues/relay"
 	"warren/dataplane/door/amqp/amqpclient"
@@ -230,7 +230,7 @@ func (n *Node) openParts() {
 		},
 	})
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here, Disk: n.data}
-	n.Masters = masters.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
+	n.Masters = queueadmin.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
 		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n, n.Alarms.Pools.Histories)
 	n.Triage = newTriage(n)
 	n.Salvage = quarantine.New(quarantine.Config{

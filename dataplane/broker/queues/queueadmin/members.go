@@ -1,4 +1,4 @@
-package masters
+package queueadmin
 
 import (
 	"context"

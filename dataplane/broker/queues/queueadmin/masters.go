@@ -1,4 +1,4 @@
-// Package masters carries out operators' commands on queues anywhere in the cluster: it moves and promotes masters, rebalances them,
+// Package queueadmin carries out operators' commands on queues anywhere in the cluster: it moves and promotes masters, rebalances them,
 // synchronises mirrors, adds and removes members, and collects the queues' statistics (figures).
 //
 // [Masters] keeps no state of any queue. It reads a queue's record, which is its entry in the metadata, proposes commands, and asks the
@@ -9,7 +9,7 @@
 // is down if the record counts on it to have every confirmed message. A node is absent if it counts as up, but is silent or stopping.
 // A node's share is the number of masters that it has when they are spread evenly. A forecast (package forecast) predicts what
 // the loss of a node or a member would cost.
-package masters
+package queueadmin
 
 import (
 	"context"

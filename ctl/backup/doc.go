@@ -24,6 +24,6 @@
 // unless the operator accepts that.
 //
 // Package archive is the directory of backups, and package catalog their metadata. Package cold makes a backup from data
-// directories, and package scratch runs the temporary node of a rehearsal. Package analysis is the nodes' part of a
+// directories, and package rehearsal runs the temporary node of a rehearsal. Package analysis is the nodes' part of a
 // restore's plan, and package standby the second site.
 package backup

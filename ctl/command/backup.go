@@ -17,7 +17,7 @@ import (
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/cold"
-	"warren/ctl/command/internal/scratch"
+	"warren/ctl/command/internal/rehearsal"
 	"warren/ctl/node/launch"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker/config"
@@ -132,7 +132,7 @@ func (c *backupCall) failure(err error) error {
 	case errors.As(err, &selection), errors.As(err, &damage), errors.Is(err, archive.ErrFormat), errors.Is(err, archive.ErrNoBackups),
 		errors.Is(err, archive.ErrNotDroppable):
 		return errorf(exitDataErr, "%v", err)
-	case errors.As(err, &notEmpty), errors.Is(err, scratch.ErrNoRoom):
+	case errors.As(err, &notEmpty), errors.Is(err, rehearsal.ErrNoRoom):
 		return errorf(exitUnavailable, "%v", err)
 	case errors.Is(err, backup.ErrConnection) && !errors.As(err, new(*unreachableError)):
 		return errorf(exitUnavailable, "%v", err)

@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/ctl/command/internal/scratch"
+	"warren/ctl/command/internal/rehearsal"
 )
 
 // rehearse is "warren backup rehearse".
@@ -30,7 +30,7 @@ func (c *backupCall) rehearse(ctx context.Context) (err error) {
 		return err
 	}
 	defer dir.Close()
-	var node *scratch.Node
+	var node *rehearsal.Node
 	o.Start = func(ctx context.Context, b *archive.Backup) (_ backup.Dial, err error) {
 		node, err = c.startScratch(ctx, b)
 		return func(ctx context.Context, _, _ string) (backup.Connection, error) { return node.Dial(ctx) }, err
@@ -46,12 +46,12 @@ func (c *backupCall) rehearse(ctx context.Context) (err error) {
 	return c.sayRehearsed(restored)
 }
 
-func (c *backupCall) startScratch(ctx context.Context, b *archive.Backup) (*scratch.Node, error) {
+func (c *backupCall) startScratch(ctx context.Context, b *archive.Backup) (*rehearsal.Node, error) {
 	parent := os.TempDir()
 	if c.cc.IsSet("work-dir") {
 		parent = c.cc.String("work-dir")
 	}
-	return scratch.Start(ctx, scratch.Options{
+	return rehearsal.Start(ctx, rehearsal.Options{
 		Run: c.server, Parent: parent, Bytes: b.Bytes(), Version: Version,
 		Log: slog.NewTextHandler(c.env.Stderr, &slog.HandlerOptions{Level: slog.LevelError}),
 	})

@@ -1,6 +1,6 @@
-// Package scratch runs the temporary node of warren backup rehearse inside the tool's process. The node opens no port
+// Package rehearsal runs the temporary node of warren backup rehearse inside the tool's process. The node opens no port
 // and reaches nobody: its only connections are socket pairs with the tool.
-package scratch
+package rehearsal
 
 import (
 	"context"

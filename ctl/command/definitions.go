@@ -12,7 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/admin/format"
-	"warren/ctl/command/internal/private"
+	"warren/ctl/command/internal/secretfile"
 	"warren/ctl/definitions"
 	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
@@ -83,7 +83,7 @@ func exportDefinitions(ctx context.Context, c *call, node Client) error {
 		return nil
 	}
 	// There are password hashes in it.
-	if err := private.WriteFile(c.args[0], b.Bytes()); err != nil {
+	if err := secretfile.WriteFile(c.args[0], b.Bytes()); err != nil {
 		return errorf(exitSoftware, "%v", err)
 	}
 	return c.done()

@@ -15,7 +15,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"warren/ctl/admin/locate"
-	"warren/ctl/command/internal/private"
+	"warren/ctl/command/internal/secretfile"
 	"warren/dataplane/base/files/textfile"
 )
 
@@ -106,7 +106,7 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	if hasManagement(binary) {
 		text += n.managementConfig()
 	}
-	if err := private.WriteFile(n.ConfigFile(), append([]byte(text), textfile.Decode(extra)...)); err != nil {
+	if err := secretfile.WriteFile(n.ConfigFile(), append([]byte(text), textfile.Decode(extra)...)); err != nil {
 		return fail(err)
 	}
 	log, err := os.OpenFile(n.LogFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)

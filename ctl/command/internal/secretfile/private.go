@@ -1,5 +1,5 @@
-// Package private writes files with secrets, which nobody but their owner may read.
-package private
+// Package secretfile writes files with secrets, which nobody but their owner may read.
+package secretfile
 
 import (
 	"errors"

@@ -3,7 +3,7 @@ package management
 import (
 	"time"
 
-	"warren/ctl/management/signon"
+	"warren/ctl/management/oauthlogin"
 	"warren/dataplane/broker/config"
 )
 
@@ -18,5 +18,5 @@ type Config struct {
 	// Sealed, if not nil, reports whether the cluster has a seal.
 	Sealed func() bool
 	// Providers are where users of the console can sign in.
-	Providers []*signon.Provider
+	Providers []*oauthlogin.Provider
 }

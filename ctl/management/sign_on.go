@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"slices"
 
-	"warren/ctl/management/signon"
+	"warren/ctl/management/oauthlogin"
 	"warren/metadata/base/bounds"
 )
 
@@ -83,16 +83,16 @@ type signOnStep struct {
 	Home     string `json:"home"` // the console's address as the browser knows it; the provider checks it
 	Code     string `json:"code"`
 	Verifier string `json:"verifier"`
-	signon.Tokens
+	oauthlogin.Tokens
 }
 
 // signOnStep reads the step and finds its provider. It then waits for a turn to ask that provider.
-func (r *request) signOnStep() (*signon.Provider, signOnStep, error) {
+func (r *request) signOnStep() (*oauthlogin.Provider, signOnStep, error) {
 	var step signOnStep
 	if err := json.Unmarshal(r.raw, &step); err != nil {
 		return nil, step, badRequest("the body must be a JSON object with the texts resource and home")
 	}
-	i := slices.IndexFunc(r.api.cfg.Providers, func(p *signon.Provider) bool {
+	i := slices.IndexFunc(r.api.cfg.Providers, func(p *oauthlogin.Provider) bool {
 		return p.Config().Resource == step.Resource && !p.Config().BeginsAtProvider()
 	})
 	if i < 0 {
@@ -116,7 +116,7 @@ func (r *request) beginSignOn() (any, error) {
 
 func (r *request) signOnTokens() (any, error) {
 	p, step, err := r.signOnStep()
-	var tokens signon.Tokens
+	var tokens oauthlogin.Tokens
 	switch {
 	case err != nil:
 		return nil, err
@@ -150,7 +150,7 @@ func providerFault(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, signon.ErrRefused):
+	case errors.Is(err, oauthlogin.ErrRefused):
 		return badRequest("%v", err)
 	}
 	return &fault{status: http.StatusBadGateway, kind: "provider_unavailable", reason: "the node could not " + err.Error()}
@@ -162,7 +162,7 @@ const arrivalPage = `<!DOCTYPE html><html lang="en"><head><meta charset="utf-8">
 
 // serveArrival takes the form with which a provider sends a signed-in user to /login, and reports whether the request is that.
 func (a *API) serveArrival(w http.ResponseWriter, r *http.Request, path string) bool {
-	expected := slices.ContainsFunc(a.cfg.Providers, func(p *signon.Provider) bool { return p.Config().BeginsAtProvider() })
+	expected := slices.ContainsFunc(a.cfg.Providers, func(p *oauthlogin.Provider) bool { return p.Config().BeginsAtProvider() })
 	if path != "/login" || r.Method != http.MethodPost || !expected {
 		return false
 	}

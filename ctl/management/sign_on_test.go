@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/ctl/management/signon"
+	"warren/ctl/management/oauthlogin"
 	"warren/dataplane/broker/config"
 )
 
@@ -23,7 +23,7 @@ func TestHangingProviderDelaysOnlyItsOwnSignOns(t *testing.T) {
 	var slow, other config.SignOnProvider
 	slow.Resource, slow.MetadataURL = "slow", hanging.URL
 	other.Resource, other.Endpoints = "other", config.OAuth2Endpoints{Authorization: hanging.URL, Token: hanging.URL}
-	providers, err := signon.New([]config.SignOnProvider{slow, other}, slog.New(slog.DiscardHandler))
+	providers, err := oauthlogin.New([]config.SignOnProvider{slow, other}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/console"
 	"warren/ctl/management"
-	"warren/ctl/management/signon"
+	"warren/ctl/management/oauthlogin"
 	"warren/ctl/monitor/metrics"
 	"warren/dataplane/base/info"
 	"warren/dataplane/base/memory"
@@ -83,7 +83,7 @@ func (n *webNode) Dial(user door.User) (c net.Conn, err error) {
 func (a *application) serveHTTP() (stop func(), err error) {
 	cfg := a.cfg.Config
 	version := a.prober.RabbitVersion()
-	providers, err := signon.New(cfg.SignOnProviders(), a.cfg.Log)
+	providers, err := oauthlogin.New(cfg.SignOnProviders(), a.cfg.Log)
 	if err != nil {
 		return nil, fmt.Errorf("single sign-on: %w", err)
 	}

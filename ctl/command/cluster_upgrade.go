@@ -14,7 +14,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/command/localcluster"
-	"warren/ctl/monitor/disconnect"
+	"warren/ctl/monitor/consumerloss"
 	"warren/dataplane/base/info"
 	"warren/metadata/state"
 )
@@ -53,7 +53,7 @@ func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 
 // checkUpgrade refuses an upgrade that would stop the queues, or cost messages.
 func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
-	plan := disconnect.Plan{Restarts: true}
+	plan := consumerloss.Plan{Restarts: true}
 	for _, n := range r.Nodes() {
 		if _, ok := n.Process(); !ok {
 			return fmt.Errorf("%s is not running; start it first: the other nodes serve the queues while one restarts", n.Name)
@@ -65,7 +65,7 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	if err := checkFlags(ctx, r, env); err != nil {
 		return err
 	}
-	var losses disconnect.Losses
+	var losses consumerloss.Losses
 	err := withNode(ctx, env, r.Nodes()[0], func(node Client) (err error) {
 		losses, err = plan.Losses(ctx, node)
 		return err

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/monitor/disconnect"
+	"warren/ctl/monitor/consumerloss"
 	"warren/dataplane/base/info"
 )
 
 // checkConsumers refuses to disconnect consumers if that costs messages.
 func (r retirement) checkConsumers(ctx context.Context) error {
-	losses, err := disconnect.Plan{Nodes: r.leaving}.Losses(ctx, r.staying)
+	losses, err := consumerloss.Plan{Nodes: r.leaving}.Losses(ctx, r.staying)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (r retirement) moveIfItEnds(ctx context.Context, leaving Client, listed inf
 	if !waits {
 		return false, nil
 	}
-	if disconnect.HasBacklog(&q) {
+	if consumerloss.HasBacklog(&q) {
 		acceptedAsTransient := !q.Durable && r.discardsTransient()
 		if !r.set["force"] && !acceptedAsTransient {
 			return true, nil
@@ -63,9 +63,9 @@ func (r retirement) moveIfItEnds(ctx context.Context, leaving Client, listed inf
 }
 
 // acceptLosses warns of the losses that the given options allow, and refuses all others at once.
-func acceptLosses(env Env, action string, losses disconnect.Losses, given func(option string) bool) error {
+func acceptLosses(env Env, action string, losses consumerloss.Losses, given func(option string) bool) error {
 	var refused []string
-	check := func(loss disconnect.Loss, option string) {
+	check := func(loss consumerloss.Loss, option string) {
 		switch {
 		case loss.Messages == 0:
 		case given(option) || given("force"):

@@ -10,7 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/ctl/monitor/disconnect"
+	"warren/ctl/monitor/consumerloss"
 )
 
 // heldAtRisk returns a note for each queue of a cut whose unacknowledged messages a switch could lose by a time to live.
@@ -32,8 +32,8 @@ func heldAtRisk(b *archive.Backup, pause time.Duration) (notes []string) {
 // checkHeld refuses a planned switch if closing the consumers would cost messages that they hold, unless the options accept
 // that loss. It returns how many of the cut's messages are then given up.
 func (p *promotion) checkHeld(ctx context.Context, cut *Cut) (lost uint64, _ error) {
-	plan := disconnect.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: true, Pause: cut.Duration()}
-	var losses disconnect.Losses
+	plan := consumerloss.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: true, Pause: cut.Duration()}
+	var losses consumerloss.Losses
 	err := p.primary.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		losses, err = plan.Losses(ctx, n)
 		return err
@@ -44,7 +44,7 @@ func (p *promotion) checkHeld(ctx context.Context, cut *Cut) (lost uint64, _ err
 		return 0, fmt.Errorf("find out what the primary's consumers hold: %w", err)
 	}
 	var refused []string
-	check := func(loss disconnect.Loss, accepted bool, option string) {
+	check := func(loss consumerloss.Loss, accepted bool, option string) {
 		switch {
 		case loss.Messages == 0:
 		case accepted:
@@ -55,7 +55,7 @@ func (p *promotion) checkHeld(ctx context.Context, cut *Cut) (lost uint64, _ err
 	}
 	check(losses.Expiry, p.o.DiscardExpired || p.o.Force, "discard-expired")
 	check(losses.Pause, p.o.DiscardExpired || p.o.Force, "discard-expired")
-	for _, loss := range []disconnect.Loss{losses.Transient, losses.Exclusive, losses.Stranded} {
+	for _, loss := range []consumerloss.Loss{losses.Transient, losses.Exclusive, losses.Stranded} {
 		check(loss, p.o.DiscardTransient || p.o.Force, "discard-transient")
 	}
 	lost = losses.Expiry.Messages + losses.Pause.Messages

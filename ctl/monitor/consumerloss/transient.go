@@ -1,4 +1,4 @@
-package disconnect
+package consumerloss
 
 import (
 	"slices"

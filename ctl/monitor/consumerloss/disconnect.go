@@ -1,5 +1,5 @@
-// Package disconnect finds out which messages are lost if a command closes the connections of consumers.
-package disconnect
+// Package consumerloss finds out which messages are lost if a command closes the connections of consumers.
+package consumerloss
 
 import (
 	"context"

@@ -8,7 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/admin/history"
-	"warren/ctl/monitor/past"
+	"warren/ctl/monitor/historystore"
 	"warren/dataplane/base/info"
 )
 
@@ -88,7 +88,7 @@ func (r *request) vhostDeletions() (map[string]int64, error) {
 	if err := r.readPermissions(); err != nil {
 		return nil, err
 	}
-	q := history.Query{VHosts: r.vhosts(), Kinds: []history.Kind{history.VHostDeleted}, Limit: past.MostEvents}
+	q := history.Query{VHosts: r.vhosts(), Kinds: []history.Kind{history.VHostDeleted}, Limit: historystore.MostEvents}
 	all, err := admin.History.All(r.Context(), r.node(), q)
 	times := map[string]int64{}
 	for _, e := range all {

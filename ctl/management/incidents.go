@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin/history"
-	"warren/ctl/monitor/past"
+	"warren/ctl/monitor/historystore"
 )
 
 // mostDetails is how many events of one incident an answer has.
@@ -35,7 +35,7 @@ func (r *request) listIncidents() (any, error) {
 	if whole {
 		group = history.Incidents
 	}
-	events, err := r.events(history.Query{VHosts: q.VHosts, Everywhere: whole, Limit: 2 * past.MostEvents})
+	events, err := r.events(history.Query{VHosts: q.VHosts, Everywhere: whole, Limit: 2 * historystore.MostEvents})
 	out := []incident{}
 	for _, i := range group(events) {
 		concerns := func(e history.Event) bool {

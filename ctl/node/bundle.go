@@ -12,7 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/admin/history"
-	"warren/ctl/monitor/past"
+	"warren/ctl/monitor/historystore"
 	"warren/ctl/monitor/redact"
 	"warren/ctl/node/launch"
 	"warren/dataplane/broker/host/machine"
@@ -41,7 +41,7 @@ func (a examiner) bundleFiles(ctx context.Context, of admin.Named) ([]admin.Bund
 		fmt.Fprintf(&lines, "%s = %s\n", s.Name, redact.Setting(s.Name, s.Value))
 	}
 	b.add("configuration.txt", []byte(lines.String()), err)
-	everything := history.Query{Limit: past.MostEvents}
+	everything := history.Query{Limit: historystore.MostEvents}
 	a.n.View(func(s *state.State) {
 		for _, v := range s.Vhosts() {
 			everything.VHosts = append(everything.VHosts, v.Name)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"warren/ctl/admin/history"
-	"warren/ctl/monitor/past"
+	"warren/ctl/monitor/historystore"
 	"warren/metadata/base/retry"
 )
 
@@ -56,7 +56,7 @@ func noteExpiries(events *history.Log, node string, expired map[string]bool, now
 			events.Add(e)
 		}
 	}
-	for _, old := range events.Read(history.Query{Kinds: []history.Kind{history.Certificate}, Limit: past.MostEvents}) {
+	for _, old := range events.Read(history.Query{Kinds: []history.Kind{history.Certificate}, Limit: historystore.MostEvents}) {
 		e.Subject = old.Subject
 		if old.Node == node && !expired[e.Subject] && events.Lasts(e) {
 			e.Reason, e.Text = history.Ends, e.Subject+" was replaced"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin/history"
-	"warren/ctl/monitor/past"
+	"warren/ctl/monitor/historystore"
 	"warren/dataplane/broker/host/alarms"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
@@ -138,7 +138,7 @@ func (r *Recorder) saveLosses() {
 // openPast is false if it has to be tried again.
 func (r *Recorder) openPast() bool {
 	err := r.past.Open(r.cfg.Machine.Files(), r.cfg.DataDir)
-	if errors.Is(err, past.ErrUnreadable) {
+	if errors.Is(err, historystore.ErrUnreadable) {
 		r.cfg.Log.Warn("stored charts and events are not used; they come from the other nodes", "error", err)
 		return true
 	}

@@ -10,7 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/admin/history"
 	"warren/ctl/admin/series"
-	"warren/ctl/monitor/past"
+	"warren/ctl/monitor/historystore"
 	"warren/ctl/node/launch"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker"
@@ -28,7 +28,7 @@ type Recorder struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	past         *past.Past
+	past         *historystore.Past
 	clientSeries *series.Store
 	tally        *history.Tally // since began
 	began        time.Time
@@ -46,7 +46,7 @@ type Sources struct {
 // New returns a Recorder that can Observe a node while that is being opened. All else needs Attach.
 func New(cfg launch.Config) *Recorder {
 	r := &Recorder{cfg: cfg, tally: history.NewTally(), began: time.Now()}
-	r.past = past.New(cfg.Node, r.began, seriesKinds())
+	r.past = historystore.New(cfg.Node, r.began, seriesKinds())
 	r.clientSeries = series.New(series.PartID{Node: cfg.Node, Began: r.began.UnixMilli()}, nil, clientSeriesBytes)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r

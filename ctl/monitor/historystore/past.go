@@ -1,6 +1,6 @@
-// Package past stores a node's copy of the samples for the console's charts, and of the cluster's events. It fetches what the other nodes
+// Package historystore stores a node's copy of the samples for the console's charts, and of the cluster's events. It fetches what the other nodes
 // have recorded, and stores it all in the data directory. docs/design/history.md has the reasons.
-package past
+package historystore
 
 import (
 	"context"

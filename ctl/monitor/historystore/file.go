@@ -1,4 +1,4 @@
-package past
+package historystore
 
 import (
 	"encoding/binary"

@@ -8,9 +8,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/adopt"
+	"warren/ctl/node/internal/httplisten"
 	"warren/ctl/node/internal/probe"
 	"warren/ctl/node/internal/recorder"
-	"warren/ctl/node/internal/web"
 	"warren/ctl/node/launch"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/bridge"
@@ -20,7 +20,7 @@ import (
 // application assembles what serves operators from one start of the broker to its stop.
 type application struct {
 	*adapter
-	web         *web.Server
+	web         *httplisten.Server
 	recorder    *recorder.Recorder
 	access      accessAdmin
 	definitions definitionAdmin
@@ -32,7 +32,7 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 	a := &adapter{cfg: cfg, n: n}
 	definitions, bridges, forecasts := definitionAdmin{a}, bridgeAdmin{a}, forecaster{a}
 	app := &application{
-		adapter: a, web: web.New(cfg), recorder: rec, access: accessAdmin{a, newFailures()}, definitions: definitions,
+		adapter: a, web: httplisten.New(cfg), recorder: rec, access: accessAdmin{a, newFailures()}, definitions: definitions,
 		topology: topologyAdmin{a, definitions}, adoption: adoptionAdmin{a, definitions},
 	}
 	a.prober = probe.New(cfg, n, app.web, a.peer, probe.Jobs{

@@ -11,8 +11,8 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions/configured"
 	"warren/ctl/node/internal/certificates"
+	"warren/ctl/node/internal/httplisten"
 	"warren/ctl/node/internal/startup"
-	"warren/ctl/node/internal/web"
 	"warren/ctl/node/launch"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker"
@@ -43,7 +43,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	if err != nil {
 		return err
 	}
-	stopDebug, err := web.ServeDebug(cfg)
+	stopDebug, err := httplisten.ServeDebug(cfg)
 	if err != nil {
 		return err
 	}

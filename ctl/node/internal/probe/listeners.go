@@ -10,7 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/node/internal/certificates"
-	"warren/ctl/node/internal/web"
+	"warren/ctl/node/internal/httplisten"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/auth/clienttls"
@@ -99,7 +99,7 @@ func RecordedListeners(n *state.Node) []info.Listener {
 }
 
 // certificatesInUse is certificates.Inventory.InUse of a running node.
-func certificatesInUse(n *broker.Node, w *web.Server) func(protocol string) clienttls.InUse {
+func certificatesInUse(n *broker.Node, w *httplisten.Server) func(protocol string) clienttls.InUse {
 	return func(protocol string) clienttls.InUse {
 		switch protocol {
 		case certificates.OfLinks:

@@ -7,8 +7,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/node/internal/certificates"
+	"warren/ctl/node/internal/httplisten"
 	"warren/ctl/node/internal/startup"
-	"warren/ctl/node/internal/web"
 	"warren/ctl/node/launch"
 	"warren/dataplane/base/info"
 	"warren/dataplane/base/watchdog"
@@ -23,7 +23,7 @@ type Prober struct {
 
 	cfg     launch.Config
 	n       *broker.Node
-	web     *web.Server
+	web     *httplisten.Server
 	jobs    Jobs
 	peer    func(name string) admin.Node
 	restart *startup.RestartCheck
@@ -39,7 +39,7 @@ type Jobs struct {
 }
 
 // New returns the Prober of a node, which reaches the other members through peer.
-func New(cfg launch.Config, n *broker.Node, w *web.Server, peer func(name string) admin.Node, jobs Jobs) *Prober {
+func New(cfg launch.Config, n *broker.Node, w *httplisten.Server, peer func(name string) admin.Node, jobs Jobs) *Prober {
 	return &Prober{
 		Certificates: certificates.Inventory{Config: cfg.Config, InUse: certificatesInUse(n, w)},
 		cfg:          cfg, n: n, web: w, jobs: jobs, peer: peer, restart: startup.NewRestartCheck(cfg, n, peer),

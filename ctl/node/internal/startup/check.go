@@ -19,7 +19,7 @@ import (
 	"warren/ctl/definitions/configured"
 	"warren/ctl/monitor/health"
 	"warren/ctl/node/internal/certificates"
-	"warren/ctl/node/internal/web"
+	"warren/ctl/node/internal/httplisten"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/auth/clienttls"
@@ -82,7 +82,7 @@ func Check(ctx context.Context, settings broker.Config, cookieFile string) error
 func checkSettings(settings broker.Config, cookieFile string) error {
 	faults := []error{
 		broker.Check(settings), settings.SharedPorts(), checkHosts(settings.Config),
-		web.CheckFiles(settings.Config, settings.Log),
+		httplisten.CheckFiles(settings.Config, settings.Log),
 	}
 	if _, err := os.Stat(cookieFile); errors.Is(err, fs.ErrNotExist) { // the start makes one
 		faults = append(faults, checkWritable("cookie file", cookieFile))

@@ -18,7 +18,7 @@ import (
 	"warren/ctl/definitions/configured"
 	"warren/ctl/monitor/health"
 	"warren/ctl/monitor/redact"
-	"warren/ctl/node/internal/web"
+	"warren/ctl/node/internal/httplisten"
 	"warren/ctl/node/launch"
 	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker"
@@ -68,7 +68,7 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	if r.cfg.NextStart == nil { // only the files of TLS are on disk
-		add(admin.TLSStopsStart, errors.Join(r.n.CheckFiles(), web.CheckFiles(r.cfg.Config, quiet)))
+		add(admin.TLSStopsStart, errors.Join(r.n.CheckFiles(), httplisten.CheckFiles(r.cfg.Config, quiet)))
 		add(admin.TLSDistrusted, checkInternodeTrust(r.cfg.Config, r.n.InternodeAddress()))
 		return all
 	}

@@ -1,4 +1,4 @@
-package web
+package httplisten
 
 import (
 	"log/slog"

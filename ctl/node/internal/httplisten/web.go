@@ -1,5 +1,5 @@
-// Package web runs a node's HTTP listeners, with their TLS and their limits. What they serve is the caller's matter.
-package web
+// Package httplisten runs a node's HTTP listeners, with their TLS and their limits. What they serve is the caller's matter.
+package httplisten
 
 import (
 	"context"

@@ -18,7 +18,7 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/cold"
 	"warren/ctl/command/internal/rehearsal"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker/config"
 )

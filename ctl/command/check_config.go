@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 )
 
 // checkConfigCommand is "warren check-config".

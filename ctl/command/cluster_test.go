@@ -16,7 +16,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/command/localcluster/porttest"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/base/info"
 	"warren/dataplane/link"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 )
 
 func TestEndlessFilesAreRefusedAtTheirLimits(t *testing.T) {

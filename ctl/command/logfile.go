@@ -15,8 +15,8 @@ import (
 
 	"warren/ctl/command/internal/logoutput"
 	"warren/ctl/monitor/redact"
-	"warren/ctl/node/launch"
-	"warren/ctl/node/logtail"
+	"warren/ctl/server/launch"
+	"warren/ctl/server/logtail"
 	"warren/dataplane/broker/config"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/base/logs/logcategory"
 )
 

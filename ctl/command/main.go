@@ -18,7 +18,7 @@ import (
 	"warren/ctl/admin/locate"
 	"warren/ctl/command/internal/rabbitmqadmin"
 	"warren/ctl/monitor/redact"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/door/amqp"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"warren/ctl/admin/locate"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 )
 
 // terminal runs warren itself, with an environment of its own.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"

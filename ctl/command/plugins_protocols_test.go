@@ -10,7 +10,7 @@ import (
 	"github.com/dlclark/regexp2"
 
 	"warren/ctl/admin"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/base/info"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dlclark/regexp2"
 
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/broker/config"
 )
 

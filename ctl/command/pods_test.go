@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin/locate"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 )
 
 func TestPluginsInAReadOnlyPod(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin/locate"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/host/datadir"
 )

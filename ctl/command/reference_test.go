@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/command/internal/rabbitmqadmin"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/integration/repository/recorded"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/broker/config"
 )
 

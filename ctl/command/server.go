@@ -17,7 +17,7 @@ import (
 
 	"warren/ctl/admin/locate"
 	"warren/ctl/command/internal/volume"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
 )

@@ -9,7 +9,7 @@ import (
 
 	"warren/ctl/admin/locate"
 	"warren/ctl/command/internal/volume"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/host/datadir"

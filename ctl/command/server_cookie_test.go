@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"warren/ctl/command/internal/volume"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 )
 
 func TestUnusableCookie(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"warren/ctl/admin/locate"
 	"warren/ctl/command/internal/volume"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 )
 
 // defaultNode is the name that the environment and the host give a node.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"warren/ctl/command/internal/volume"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 )
 
 // mountedAt is a volume.Mounts with one volume.

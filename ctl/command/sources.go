@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"warren/ctl/monitor/redact"
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 	"warren/dataplane/base/files/textfile"
 	"warren/dataplane/broker/config"
 )

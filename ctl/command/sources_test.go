@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/ctl/node/launch"
+	"warren/ctl/server/launch"
 )
 
 // etcWith returns an environment whose /etc has the files. ETC in a value stands for that directory.

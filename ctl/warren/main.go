@@ -10,7 +10,7 @@ import (
 	_ "time/tzdata" // the image has no files for TZ
 
 	"warren/ctl/command"
-	"warren/ctl/node"
+	"warren/ctl/server"
 )
 
 func main() { os.Exit(run()) }
@@ -19,5 +19,5 @@ func run() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	return command.Main(ctx, os.Args, command.SystemEnv(), node.Run)
+	return command.Main(ctx, os.Args, command.SystemEnv(), server.Run)
 }

@@ -117,7 +117,7 @@ func TestForbiddenEdgesAreSeen(t *testing.T) {
 		{"warren/dataplane/door/mqtt", "warren/dataplane/door/amqp"},
 		{"warren/dataplane/link", "warren/dataplane/broker"},
 		{"warren/dataplane/message/property", "warren/dataplane/door"},
-		{"warren/ctl/node", "warren/ctl/command"},
+		{"warren/ctl/server", "warren/ctl/command"},
 		{"warren/dataplane/broker/declare", "warren/dataplane/broker"},
 	} {
 		if forbidden(e[0], e[1]) == "" {

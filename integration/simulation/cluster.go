@@ -23,9 +23,9 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/ctl/node"
-	"warren/ctl/node/launch"
-	"warren/ctl/node/logtail"
+	"warren/ctl/server"
+	"warren/ctl/server/launch"
+	"warren/ctl/server/logtail"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/flow"
 	"warren/dataplane/link"
@@ -214,7 +214,7 @@ func (n *Node) Start() {
 	}
 	n.c.all.Go(func() {
 		defer close(r.done)
-		r.err = node.Run(ctx, cfg)
+		r.err = server.Run(ctx, cfg)
 		if r.err != nil && ctx.Err() == nil && r.p.alive() { // a kill comes before its context ends
 			n.c.Note(fmt.Sprintf("%s has ended by itself: %v", n.Name(), r.err))
 		}

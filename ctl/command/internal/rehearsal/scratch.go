@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/ctl/admin"
-	"warren/ctl/node/launch"
-	"warren/ctl/node/logtail"
+	"warren/ctl/server/launch"
+	"warren/ctl/server/logtail"
 	"warren/dataplane/base/files/vfs"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/link"

@@ -11,7 +11,7 @@ import (
 
 	"warren/ctl/backup"
 	"warren/ctl/backup/archive"
-	"warren/ctl/node"
+	"warren/ctl/server"
 )
 
 func must(t *testing.T, err error) {
@@ -37,7 +37,7 @@ func TestRehearsalProvesABackupAndCleansUp(t *testing.T) {
 		var n *Node
 		r, err := backup.Rehearse(t.Context(), dir, backup.RehearseOptions{
 			Start: func(ctx context.Context, b *archive.Backup) (_ backup.Dial, err error) {
-				n, err = Start(ctx, Options{Run: node.Run, Parent: work, Bytes: b.Bytes(), Log: slog.DiscardHandler})
+				n, err = Start(ctx, Options{Run: server.Run, Parent: work, Bytes: b.Bytes(), Log: slog.DiscardHandler})
 				return func(ctx context.Context, _, _ string) (backup.Connection, error) { return n.Dial(ctx) }, err
 			},
 		})

@@ -1,0 +1,154 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	"warren/ctl/admin"
+	"warren/ctl/server/internal/probe"
+	"warren/ctl/server/launch"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/cluster/proposer"
+	"warren/dataplane/door"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// adapter gives the groups of handlers their node: it looks objects up, proposes changes and reaches the other members.
+type adapter struct {
+	cfg      launch.Config
+	n        *broker.Node
+	prober   *probe.Prober
+	self     admin.Node // all handlers
+	standbys standbyNews
+}
+
+// caughtUp refuses requests until the node has loaded the metadata and its definitions. Before that it would deny that users, virtual hosts and queues exist.
+func (a *adapter) caughtUp() error {
+	if a.n.CaughtUp() && !a.n.HoldsClients() {
+		return nil
+	}
+	return admin.Errorf(admin.CodeUnavailable, "node %s is starting; try again when it is up, or ask another node", a.cfg.Node)
+}
+
+// peer is another node, asked over the link between nodes.
+func (a *adapter) peer(name string) admin.Node {
+	return admin.Over(func(ctx context.Context, request []byte) ([]byte, error) {
+		answer, err := a.n.AskPeer(ctx, name, request)
+		if err != nil {
+			return nil, admin.Errorf(admin.CodeUnreachable, "%v", err)
+		}
+		return answer, nil
+	})
+}
+
+// audit logs what operators and users of the HTTP API change, and what is refused to them.
+func (a *adapter) audit(by, request string, what []any, err error) {
+	admin.AuditTo(a.cfg.Log, a.cfg.Node)(by, request, what, err)
+}
+
+// refusal translates an error of the broker.
+func refusal(err error) error {
+	var invalid *policy.ValidationError
+	var refused *state.Error
+	var exception *door.Error
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, policy.ErrJSON):
+		return admin.Errorf(admin.CodeBadJSON, "%v", policy.ErrJSON)
+	case errors.As(err, &invalid):
+		return admin.Errorf(admin.CodeValidation, "%s", invalid.Text)
+	case errors.As(err, &refused):
+		return admin.Errorf(codeOf(refused), "%s", refused.Error())
+	case errors.As(err, &exception):
+		if exception.Code == door.NotFound {
+			return admin.Errorf(admin.CodeNotFound, "%s", exception.Text)
+		}
+		return admin.Errorf(admin.CodeRefused, "%s", exception.Text)
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, broker.ErrNotUp),
+		errors.As(err, new(*proposer.LaggingError)):
+		return admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	return err
+}
+
+func codeOf(e *state.Error) admin.Code {
+	switch e.Code {
+	case state.CodeNotFound:
+		if e.Kind == state.KindVhost {
+			return admin.CodeNoSuchVHost
+		}
+		return admin.CodeNotFound
+	case state.CodeExists:
+		return admin.CodeAlreadyExists
+	case state.CodeInUse, state.CodeLocked:
+		return admin.CodeInUse
+	case state.CodePattern:
+		return admin.CodeValidation
+	}
+	return admin.CodeRefused
+}
+
+func (a *adapter) hasVhost(name string) (ok bool) {
+	a.n.View(func(s *state.State) { _, ok = s.Vhost(name) })
+	return ok
+}
+
+func noVhost(name string) error { return &admin.Error{Code: admin.CodeNoSuchVHost, Text: name} }
+
+func (a *adapter) queue(vhost, name string) (q *state.Queue, err error) {
+	ok, exists := false, false
+	a.n.View(func(s *state.State) {
+		q, ok = s.Queue(vhost, name)
+		_, exists = s.Vhost(vhost)
+	})
+	switch {
+	case !exists:
+		return nil, noVhost(vhost)
+	case !ok:
+		return nil, admin.Errorf(admin.CodeNotFound, "no queue '%s' in vhost '%s'", name, vhost)
+	}
+	return q, nil
+}
+
+// propose has one command executed.
+func (a *adapter) propose(ctx context.Context, cmd state.Command) error {
+	_, err := a.n.Propose(ctx, cmd)
+	return accessRefusal(err)
+}
+
+// accessRefusal is refusal, with the names of users and vhosts alone as texts.
+func accessRefusal(err error) error {
+	var refused *state.Error
+	if errors.As(err, &refused) && refused.Code == state.CodeNotFound {
+		switch refused.Kind {
+		case state.KindUser:
+			return &admin.Error{Code: admin.CodeNoSuchUser, Text: refused.Name}
+		case state.KindVhost:
+			return noVhost(refused.Name)
+		}
+	}
+	return refusal(err)
+}
+
+// execute has all commands executed or none. A single one needs no Import.
+func (a *adapter) execute(ctx context.Context, cmds []state.Command) error {
+	switch len(cmds) {
+	case 0:
+		return nil
+	case 1:
+		_, err := a.n.Propose(ctx, cmds[0])
+		return err
+	}
+	all, err := state.NewImport(cmds)
+	if err == nil {
+		_, err = a.n.Propose(ctx, all)
+	}
+	return err
+}
+
+func (a *adapter) hasNode(name string) (known bool) {
+	a.n.View(func(s *state.State) { _, known = s.Node(name) })
+	return known
+}

@@ -1,0 +1,84 @@
+package server
+
+import (
+	"context"
+	"net"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/adopt"
+	"warren/ctl/server/internal/httplisten"
+	"warren/ctl/server/internal/probe"
+	"warren/ctl/server/internal/recorder"
+	"warren/ctl/server/launch"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/bridge"
+	"warren/metadata/state"
+)
+
+// application assembles what serves operators from one start of the broker to its stop.
+type application struct {
+	*adapter
+	web         *httplisten.Server
+	recorder    *recorder.Recorder
+	access      accessAdmin
+	definitions definitionAdmin
+	topology    topologyAdmin
+	adoption    adoptionAdmin
+}
+
+func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *application {
+	a := &adapter{cfg: cfg, n: n}
+	definitions, bridges, forecasts := definitionAdmin{a}, bridgeAdmin{a}, forecaster{a}
+	app := &application{
+		adapter: a, web: httplisten.New(cfg), recorder: rec, access: accessAdmin{a, newFailures()}, definitions: definitions,
+		topology: topologyAdmin{a, definitions}, adoption: adoptionAdmin{a, definitions},
+	}
+	a.prober = probe.New(cfg, n, app.web, a.peer, probe.Jobs{
+		Shovels: bridges.shovelsOfNode, Links: bridges.linksOfNode, Adoptions: app.adoption.adoptionsSeen,
+	})
+	rec.Attach(n, recorder.Sources{
+		Status: a.prober.Status, Shovels: bridges.shovels, Links: bridges.federationLinks,
+		Certificates: a.prober.Certificates.All, Peer: a.peer,
+	})
+
+	replicas, parameters := replicaAdmin{a}, parameterAdmin{a}
+	ofMetadata := admin.Guarded(a.caughtUp,
+		queueAdmin{a}.handlers(), replicas.handlers(), replicas.memberHandlers(), replicas.copyHandlers(),
+		app.topology.handlers(), policyAdmin{a}.handlers(), app.access.handlers(), parameters.handlers(),
+		parameters.limitHandlers(), definitions.handlers(), backupAdmin{a}.handlers(), forecasts.handlers(),
+		messageAdmin{a, rec}.handlers(), mqttAdmin{a}.handlers(), standbyAdmin{a}.handlers())
+	a.self = admin.NewHandlers(nil, ofMetadata,
+		process{cfg, a.prober.Certificates}.handlers(), a.prober.Handlers(), rec.Handlers(), examiner{a}.handlers(),
+		clusterAdmin{a, forecasts}.handlers(), runtimeAdmin{a, rec}.handlers(), clientAdmin{a}.handlers(),
+		bridges.handlers(), app.adoption.handlers(), (&arrival{adapter: a}).handlers()).Audited(a.audit)
+	return app
+}
+
+// wire connects the callbacks of a broker to a new application. The broker may call them before Start has returned it,
+// so the application is assembled at the first call of the result.
+func wire(cfg launch.Config, to *broker.Config, serve func(net.Conn, admin.Node)) func(*broker.Node) *application {
+	rec := recorder.New(cfg)
+	var once sync.Once
+	var app *application
+	of := func(n *broker.Node) *application {
+		once.Do(func() { app = newApplication(cfg, n, rec) })
+		return app
+	}
+	var ledgers adopt.Ledgers
+	to.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job {
+		return of(n).adoption.adoptions().Job(p, &ledgers)
+	}
+	to.Observe = func(index uint64, at time.Time, changes []state.Change) {
+		rec.Observe(index, at, changes)
+		if cfg.Observe != nil {
+			cfg.Observe(index, changes)
+		}
+	}
+	to.Admin = func(n *broker.Node, conn net.Conn) { serve(conn, of(n).self) }
+	to.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {
+		return admin.AnswerCall(admin.WithActor(ctx, "another node"), of(n).self, request)
+	}
+	return of
+}

@@ -1,0 +1,62 @@
+package server
+
+import (
+	"context"
+	"sync"
+
+	"warren/ctl/admin"
+	"warren/metadata/state"
+)
+
+// arrival says what a node that has started still waits for: first its peers, and then its copies of queues.
+type arrival struct {
+	*adapter
+
+	mu sync.Mutex
+	// pending are the queues that existed at the first question, by ID. Later ones do not count, or clients that keep
+	// declaring queues could keep the node waiting. It is nil before that question, and empty once all copies were there.
+	pending map[uint64]bool
+}
+
+func (a *arrival) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleList(admin.AwaitedCopies, a.awaitedCopies),
+		admin.HandleQuery(admin.AbsentPeers, func(ctx context.Context, _ admin.None) ([]string, error) {
+			return a.n.AbsentPeers(ctx), nil
+		}),
+	}
+}
+
+func (a *arrival) awaitedCopies(context.Context, admin.None) (awaited []admin.QueueName, _ error) {
+	if !a.n.Up() { // the metadata still describe the copies of its last life
+		return nil, admin.Errorf(admin.CodeUnavailable, "node %s is not up", a.cfg.Node)
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.pending != nil && len(a.pending) == 0 {
+		return nil, nil
+	}
+	var queues []*state.Queue
+	a.n.View(func(s *state.State) { queues = s.Queues() })
+	if a.pending == nil {
+		a.pending = make(map[uint64]bool, len(queues))
+		for _, q := range queues {
+			a.pending[q.ID] = true
+		}
+	}
+	for _, q := range queues {
+		if a.pending[q.ID] && owesCopy(q, a.cfg.Node) {
+			awaited = append(awaited, admin.QueueName{VHost: q.Vhost, Name: q.Name})
+		}
+	}
+	if len(awaited) == 0 {
+		a.pending = map[uint64]bool{}
+	}
+	return awaited, nil
+}
+
+// owesCopy says whether a queue's master is going to fill the copy on a node without an operator's help.
+func owesCopy(q *state.Queue, node string) bool {
+	m, isMember := q.Member(node)
+	return isMember && !m.Synchronised && q.Status == state.QueueRunning && q.FillsUnasked(m)
+}

@@ -1,0 +1,59 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/bridge/protected"
+	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/cluster/proposer"
+	"warren/metadata/state"
+)
+
+// namesTimeout is how long the names of stuck consumers may take. Their tags do instead.
+const namesTimeout = 3 * time.Second
+
+// backlogs judges queues by their IDs. Clients are listed only in the virtual hosts where one may have to be named.
+func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures map[uint64]info.Figures) map[uint64]*admin.Backlog {
+	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
+	defer cancel()
+	all, names := map[uint64]*admin.Backlog{}, map[string]map[info.PID]why.Client{}
+	for _, q := range queues {
+		all[q.ID] = why.Backlog(why.QueueOf(q, figures[q.ID]), func(channel info.PID) why.Client {
+			if names[q.Vhost] == nil && ctx.Err() == nil {
+				names[q.Vhost] = a.consumingClients(ctx, q.Vhost)
+			}
+			return names[q.Vhost][channel]
+		})
+	}
+	return all
+}
+
+// consumingClients are the connections that consume in a virtual host, by their channels.
+func (a *adapter) consumingClients(ctx context.Context, vhost string) map[info.PID]why.Client {
+	names := map[info.PID]why.Client{}
+	_, _ = a.n.Clients.List(ctx, clients.Consumers, vhost, func(c clients.Client) error { // only a row could fail
+		for _, k := range c.Consumers {
+			names[k.Channel] = why.Client{Name: k.Client, Blocked: c.Connection.State == "blocked"}
+		}
+		return nil
+	})
+	return names
+}
+
+// pauseQueue returns when no node can serve without knowing of the pause.
+func (a *adapter) pauseQueue(ctx context.Context, q admin.Named) error {
+	away := false
+	a.n.View(func(s *state.State) { away, _ = protected.Whereabouts(s, q.VHost) })
+	if away {
+		return admin.Errorf(admin.CodeRefused, "vhost '%s' is served by the old cluster, which cannot pause a queue, or is moving; see warren adopt status", q.VHost)
+	}
+	r, err := a.n.Propose(ctx, &state.PauseQueue{Vhost: q.VHost, Queue: q.Name, On: true})
+	if err == nil && a.n.Await(ctx, proposer.Serving, r.Index) != nil {
+		return admin.Errorf(admin.CodeUnavailable, "the pause is recorded, but a node that does not answer may still deliver; try again")
+	}
+	return accessRefusal(err)
+}

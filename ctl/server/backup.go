@@ -1,0 +1,141 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/analysis"
+	"warren/dataplane/broker/bridge/protected"
+	"warren/dataplane/broker/queues/queuehost"
+	"warren/dataplane/mirror/snapshot"
+	"warren/dataplane/storage/backingqueue"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// backupAdmin serves the tool that creates and restores backups.
+type backupAdmin struct{ *adapter }
+
+func (a backupAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleQuery(admin.BackupCluster, a.backupCluster),
+		admin.HandleList(admin.BackupQueues, a.backupQueues),
+		admin.HandleQuery(admin.BackupExpired, func(ctx context.Context, _ admin.None) (ids []uint64, _ error) {
+			if err := a.n.CatchUp(ctx); err != nil {
+				return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+			}
+			a.n.View(func(s *state.State) { ids = s.ExpiredQueues() })
+			return ids, nil
+		}),
+		admin.HandleList(admin.BackupObjects, a.backupObjects),
+		admin.HandleList(admin.BackupDefaults, a.backupDefaults),
+		admin.HandleAction(admin.BackupPutUser, a.backupPutUser),
+		admin.HandleChangingQuery(admin.BackupDefine, a.backupDefine),
+		admin.HandleList(admin.BackupSurvey, addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
+		admin.HandleList(admin.BackupMark, addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),
+		admin.HandleQuery(admin.BackupRead, addressed(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
+		admin.HandleList(admin.BackupReadMany, addressed(a, admin.BackupReadMany.All, queuehost.Backups.ReadMany)),
+		admin.HandleList(admin.BackupDigests, addressed(a, admin.BackupDigests.All, queuehost.Backups.Digests)),
+		admin.HandleQuery(admin.BackupRestore, addressed(a, admin.BackupRestore.Ask, a.restoreStep)),
+		admin.HandleQuery(admin.BackupEnd, addressed(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
+			b.Sessions.End(at.Session)
+			return admin.None{}, nil
+		})),
+	}
+}
+
+// addressed answers a request that is for this node, and passes on one that is for another.
+func addressed[A interface{ Addressee() string }, R any](
+	a backupAdmin, forward func(context.Context, admin.Node, A) (R, error), answer func(queuehost.Backups, context.Context, A) (R, error),
+) func(context.Context, A) (R, error) {
+	return func(ctx context.Context, request A) (r R, err error) {
+		if node := request.Addressee(); node != a.cfg.Node {
+			return forward(ctx, a.peer(node), request)
+		}
+		backups, err := a.n.Backups()
+		if err == nil {
+			r, err = answer(backups, ctx, request)
+		}
+		if refused := (*admin.Error)(nil); err != nil && !errors.As(err, &refused) {
+			err = admin.Errorf(admin.CodeUnavailable, "%v", err)
+		}
+		return r, err
+	}
+}
+
+func (a backupAdmin) restoreStep(b queuehost.Backups, ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
+	var q *state.Queue
+	a.n.View(func(s *state.State) { q, _ = s.QueueByID(r.Queue) })
+	p, err := b.Restore(ctx, r)
+	if errors.Is(err, backingqueue.ErrTooLarge) {
+		return p, admin.Errorf(admin.CodeRefused, "a message is too large for the disk of %s", a.cfg.Node)
+	}
+	if q != nil && r.Step == snapshot.StepRewind && err == nil && p.Waiting == "" {
+		a.cfg.Log.Warn("restore of a backup begins anew: the queue has lost messages of it", "node", a.cfg.Node,
+			"queue", q.Name, "vhost", q.Vhost)
+	}
+	if q != nil && (r.Step == snapshot.StepBegin || r.Step == snapshot.StepAppend || r.Step == snapshot.StepReplace) && p.Begun && err == nil {
+		a.cfg.Log.Info("restore of a backup begun", "node", a.cfg.Node, "queue", q.Name, "vhost", q.Vhost, "mode", string(r.Step))
+	}
+	return p, err
+}
+
+func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.BackupClusterInfo, err error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return c, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	var unused *state.Image
+	a.n.View(func(s *state.State) {
+		if a.cfg.Config.ImportsFirstData() && analysis.Unused(s) {
+			unused = s.Image()
+		}
+		c = admin.BackupClusterInfo{
+			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
+			Restores: true, Counts: true, Sites: true, Seals: true, KeepsSurplus: true,
+			DefaultType: a.cfg.Config.QueueTypes.Default, Predecessors: analysis.Predecessors(s), Seal: s.Seal(),
+			Version: a.cfg.Version, LoadsDefinitions: a.cfg.Config.LoadsDefinitions(), StaticShovels: len(a.cfg.Config.Shovels),
+		}
+		for _, n := range s.Nodes() {
+			c.Addresses[n.Name] = n.Addresses.Internode
+		}
+		for _, v := range s.Vhosts() {
+			c.VHosts, c.Adopting = append(c.VHosts, v.Name), c.Adopting || s.Adoption(v.Name) != nil
+			if away, _ := protected.Whereabouts(s, v.Name); away {
+				c.Away = append(c.Away, v.Name)
+			}
+		}
+		for _, g := range s.Globals() {
+			if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {
+				c.Unfinished = append(c.Unfinished, r.Backup)
+			}
+		}
+	})
+	c.Time, c.Calendar = a.n.Time(), a.n.Calendar()
+	if unused != nil {
+		c.Defaults, err = a.untouchedDefaults(unused)
+	}
+	return c, err
+}
+
+func (a backupAdmin) backupQueues(ctx context.Context, _ admin.None) ([]admin.BackupQueue, error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	var queues []*state.Queue
+	var parameters []*state.Parameter
+	a.n.View(func(s *state.State) { queues, parameters = s.Queues(), s.AllParameters() })
+	return analysis.Queues(queues, parameters), nil
+}
+
+// lastBackup is when the last complete backup was finished, in Unix seconds; 0: never.
+func lastBackup(s *state.State) int64 {
+	var last admin.LastBackup
+	for _, g := range s.Globals() {
+		if g.Name == admin.LastBackupParameter && json.Unmarshal([]byte(g.Value), &last) == nil {
+			return last.Time
+		}
+	}
+	return 0
+}

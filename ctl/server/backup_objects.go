@@ -1,0 +1,105 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/analysis"
+	"warren/ctl/backup/catalog"
+	"warren/ctl/definitions"
+	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/configured"
+	"warren/metadata/state"
+)
+
+// currentImage is the metadata with every change that was answered before.
+func (a backupAdmin) currentImage(ctx context.Context) (now *state.Image, _ error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	a.n.View(func(s *state.State) { now = s.Image() })
+	return now, nil
+}
+
+func (a backupAdmin) backupObjects(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
+	now, err := a.currentImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return catalog.Export(now.State())
+}
+
+func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions) (out admin.BackupDefined, _ error) {
+	sessions, err := a.n.Sessions()
+	if err != nil {
+		return out, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	cluster := analysis.Cluster{Quotas: a.cfg.Config.Quotas, Figures: a.n.Masters.Figures, Options: check.Options{
+		Node: sessions.DeclareNode(), MapNodes: d.MapNodes, MaxQueues: a.cfg.Config.Replication.MaxQueues(),
+		Memory: max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory),
+	}}
+	for attempt := 1; ; attempt++ {
+		now, err := a.currentImage(ctx)
+		if err != nil {
+			return out, err
+		}
+		var commands []state.Command
+		if out, commands, err = cluster.Analyse(ctx, now, d); err != nil || d.DryRun {
+			a.measureDisks(ctx, out.Disks)
+			return out, accessRefusal(err)
+		}
+		err = a.execute(ctx, commands)
+		var refused *state.Error
+		switch {
+		case err == nil:
+			out.Report.Imported = true
+			return out, nil
+		case !errors.As(err, &refused):
+			return out, admin.Errorf(admin.CodeUnavailable, "%v", err)
+		case attempt == importAttempts: // before that, somebody may have changed what it was checked against
+			return out, accessRefusal(fmt.Errorf("no definition was restored: %w", err))
+		}
+	}
+}
+
+// measureDisks adds the room of the nodes that answer.
+func (a backupAdmin) measureDisks(ctx context.Context, disks map[string]admin.BackupDisk) {
+	for name, node := range standbyAdmin(a).nodesUp() {
+		disk, gets := disks[name]
+		if !gets {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, peerTimeout)
+		s, err := admin.Status.Ask(asking, node, admin.None{})
+		cancel()
+		disk.Known, disk.Room = err == nil && s.DiskUnmeasured == "", int64(s.DiskFree-min(s.DiskFree, s.DiskFreeLimit))
+		disks[name] = disk
+	}
+}
+
+func (a backupAdmin) backupDefaults(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
+	if !a.cfg.Config.ImportsFirstData() {
+		return nil, nil
+	}
+	now, err := a.currentImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return a.untouchedDefaults(now)
+}
+
+func (a backupAdmin) untouchedDefaults(now *state.Image) ([]admin.BackupObject, error) {
+	return analysis.UntouchedDefaults(now, a.cfg.Config.DefaultVHost, check.Options{
+		Defaults: configured.Defaults(a.cfg.Config), Hash: configured.Hasher(a.cfg.Config),
+	})
+}
+
+func (a backupAdmin) backupPutUser(ctx context.Context, o admin.BackupObject) error {
+	put, ok := catalog.UserOf(o)
+	if !ok {
+		return admin.Errorf(admin.CodeBadRequest, "%s is no user that this version can read", catalog.Describe(o))
+	}
+	return a.propose(ctx, put)
+}

@@ -1,0 +1,116 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/clients"
+)
+
+// clientAdmin lists and closes the connections of clients.
+type clientAdmin struct{ *adapter }
+
+func (a clientAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleRows(admin.ListConnections, a.listConnections),
+		admin.HandleRows(admin.ListChannels, a.listChannels),
+		admin.HandleRows(admin.ListConsumers, a.listConsumers),
+		admin.HandleChangingQuery(admin.CloseConnections, a.closeConnections),
+		admin.HandleRows(admin.ClientsOfNode, a.clientsOfNode),
+	}
+}
+
+// silence is what a list says at its end of nodes that did not answer.
+func silence(nodes int, err error) error {
+	if err == nil && nodes > 0 {
+		return admin.Errorf(admin.CodeTimeout, "some nodes did not list their clients")
+	}
+	return err
+}
+
+func (a clientAdmin) listConnections(ctx context.Context, _ admin.None, row func(info.Connection) error) error {
+	return silence(a.n.Clients.List(ctx, clients.Connections, "", func(c clients.Client) error { return row(c.Connection) }))
+}
+
+func (a clientAdmin) clientsOfNode(_ context.Context, _ admin.None, row func(admin.NodeClients) error) (err error) {
+	s := a.n.Clients.Server()
+	if s == nil {
+		return nil
+	}
+	s.Briefs(func(c clients.Client) {
+		for i := range c.Channels {
+			c.Channels[i].Connection = c.Connection
+		}
+		if err == nil {
+			err = row(admin.NodeClients{Connections: []info.Connection{c.Connection}, Channels: c.Channels})
+		}
+	})
+	return err
+}
+
+func (a clientAdmin) listChannels(ctx context.Context, _ admin.None, row func(info.Channel) error) error {
+	return silence(a.n.Clients.List(ctx, clients.Channels, "", func(c clients.Client) error {
+		for _, ch := range c.Channels {
+			ch.Connection = c.Connection
+			if err := row(ch); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+}
+
+func (a clientAdmin) listConsumers(ctx context.Context, t admin.Named, row func(info.Consumer) error) error {
+	activity, complete := a.n.Masters.Activities(ctx, t.VHost)
+	held := a.n.Masters.Holdings(ctx, t.VHost, t.Name)
+	silent, err := a.n.Clients.List(ctx, clients.Consumers, t.VHost, func(c clients.Client) error {
+		for _, k := range c.Consumers {
+			if t.Name != "" && k.Queue != t.Name {
+				continue
+			}
+			k.Activity, k.Held = activity(k), held(k)
+			k.User, k.Client = c.Connection.User, cmp.Or(k.Client, c.Connection.Name())
+			if err := row(k); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if !complete {
+		silent++
+	}
+	return silence(silent, err)
+}
+
+func (a clientAdmin) closeConnections(ctx context.Context, q admin.CloseQuery) (uint64, error) {
+	query := clients.Selection{
+		User: q.User, Vhost: q.VHost, ByVhost: q.ByHost, Limit: q.Limit, Delay: q.Delay, Reason: q.Reason,
+		Incarnation: q.PID.Creation, Number: q.PID.ID,
+	}
+	var nodes []string
+	switch {
+	case q.PID.Node != "":
+		nodes = []string{q.PID.Node}
+	case q.Here:
+		nodes = []string{a.cfg.Node}
+	}
+	closed, silent := a.n.Clients.Close(ctx, query, nodes...)
+	if silent > 0 && q.PID.Node == "" {
+		return closed, admin.Errorf(admin.CodeUnavailable, "%d connections were closed, but %d nodes did not answer, and theirs may "+
+			"still be open; try again", closed, silent)
+	}
+	if silent > 0 && slices.Contains(a.n.Clients.Nodes(), q.PID.Node) { // a node that is down has no connections
+		return closed, admin.Errorf(admin.CodeUnavailable, "node %s did not answer, so the connection may still be open; ask that node",
+			q.PID.Node)
+	}
+	if slices.Contains(nodes, a.cfg.Node) {
+		return closed, nil
+	}
+	if err := a.n.AwaitPauses(ctx); err != nil {
+		return closed, admin.Errorf(admin.CodeUnavailable, "%d connections were closed, but %v; try again", closed, err)
+	}
+	return closed, nil
+}

@@ -1,0 +1,94 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/server/internal/probe"
+	"warren/dataplane/base/info"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// clusterStatus: It answers from what this node knows, with or without a leader.
+func (a clusterAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster, error) {
+	members, err := a.n.Members()
+	if err != nil {
+		return admin.Cluster{}, fmt.Errorf("read the members of the metadata group: %w", err)
+	}
+	leader, knowledge := a.n.Leader(), a.prober.Knowledge()
+	if knowledge.Misses(leader) {
+		leader = ""
+	}
+	s := admin.Cluster{
+		FeatureFlags: a.featureFlags(), Node: a.cfg.Node, HasLeader: leader != "", Paused: a.n.Paused(),
+		Waiting: a.n.Waiting(), Listeners: a.prober.Listeners(),
+	}
+	s.Knowledge = knowledge
+	a.n.View(func(st *state.State) {
+		s.ClusterName = st.ClusterName()
+		if seal := st.Seal(); seal.Set() {
+			s.Sealed = seal.Why()
+		}
+		for _, m := range members {
+			n, ok := st.Node(m.Name)
+			if !ok {
+				n = &state.Node{Name: m.Name, Addresses: state.Addresses{Internode: m.Addr}, Status: state.NodeDown}
+			}
+			about := nodeInfo(n, m, leader)
+			about.Status = a.statusOf(n, knowledge)
+			if !ok && (m.Name == a.cfg.Node || a.n.Hears(m.Name)) { // it runs, but has no record yet
+				about.Status = "starting"
+			}
+			s.Nodes = append(s.Nodes, about)
+			if about.Running() && m.Name != a.cfg.Node {
+				s.Listeners = append(s.Listeners, probe.RecordedListeners(n)...)
+			}
+		}
+	})
+	for _, alarm := range a.n.Alarms.List() {
+		s.Alarms = append(s.Alarms, probe.DescribeAlarm(alarm))
+	}
+	for _, silence := range knowledge.Unreachable {
+		s.Unreachable = append(s.Unreachable, info.NodeText{
+			Node: silence.Node, Text: "no answer for " + admin.Span(silence.For),
+		})
+	}
+	return s, nil
+}
+
+func nodeInfo(n *state.Node, m raftstore.Member, leader string) info.Node {
+	return info.Node{
+		Name: n.Name, Address: n.Addresses.Internode, Version: n.Versions.Software, Status: n.Status.String(),
+		Incarnation: n.Incarnation, Voter: m.Voter, Witness: n.Witness, Leader: n.Name == leader, Zone: n.Zone,
+	}
+}
+
+// listenersLimit is how long other nodes may take to name their listeners.
+const listenersLimit = time.Second
+
+// listListeners lists the listeners of all nodes that run. The metadata name neither those for HTTP nor which are
+// closed, so they count only for a node that does not answer.
+func (a clusterAdmin) listListeners(ctx context.Context, _ admin.None) (out []info.Listener, _ error) {
+	cluster, err := a.clusterStatus(ctx, admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, listenersLimit)
+	defer cancel()
+	reports := a.prober.Gather(ctx, a.prober.Members(), admin.ReportListeners)
+	for _, n := range cluster.Nodes {
+		listeners := cluster.Listeners
+		if r := reports[n.Name]; r.Fine(admin.ReportListeners) && n.Running() {
+			listeners = r.Listeners
+		}
+		for _, l := range listeners {
+			if l.Node == n.Name {
+				out = append(out, l)
+			}
+		}
+	}
+	return out, nil
+}

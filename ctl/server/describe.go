@@ -1,0 +1,140 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/health"
+	"warren/dataplane/base/info"
+	"warren/dataplane/message/field"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// What the metadata record, as operators see it.
+
+// describer describes the queues of one list. Most have the arguments and the policy of the one before, which they then share.
+type describer struct {
+	knowledge  admin.Knowledge
+	masters    map[string]admin.Knowledge
+	encoded    []byte
+	arguments  info.Arguments
+	definition policy.Definition
+	policy     info.JSON
+}
+
+func (a *adapter) describer(ctx context.Context, queues []*state.Queue) *describer {
+	masters := a.prober.KnowledgeOfMasters(ctx, queues)
+	return &describer{knowledge: a.prober.Knowledge(), masters: masters}
+}
+
+// queueInfo describes a queue by its record and what its master said.
+func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
+	if !bytes.Equal(q.Arguments, d.encoded) {
+		d.encoded, d.arguments = q.Arguments, field.DescribeTable(q.Arguments)
+	}
+	pid := func(node string) info.PID {
+		m, _ := q.Member(node)
+		return info.PID{Node: node, Creation: m.Incarnation, ID: q.ID}
+	}
+	out := info.Queue{
+		Name: q.Name, VHost: q.Vhost, Node: q.Master, Durable: q.Durable, AutoDelete: q.AutoDelete, Exclusive: q.Exclusive,
+		Arguments: d.arguments, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Mirrored: q.Mirrored(), State: q.Status.String(), Figures: f,
+		Protected: q.Protected, Paused: q.Paused, Replicas: q.Replicas(),
+		Type: q.DeclaredType().String(), SynchronisedCopies: q.SynchronisedCopies(), MinCopies: q.MinCopies(), Confirms: confirmsOf(q),
+	}
+	if q.HasPolicy || q.HasOperator {
+		if d.policy == "" || !slices.Equal(q.Effective, d.definition) {
+			d.definition, d.policy = q.Effective, info.JSON(q.PolicyDefinition().JSON())
+		}
+		out.EffectivePolicy = d.policy
+	}
+	if f.Syncing {
+		out.State = "syncing"
+	}
+	if q.Status == state.QueueRunning && q.Type.ByMajority() && q.MembersUp() < q.MinCopies() {
+		out.State = "minority"
+	}
+	if q.Status == state.QueueRunning {
+		out.PID = pid(q.Master)
+	}
+	if q.Exclusive {
+		out.OwnerPID = info.PID{Node: q.Owner.Node, Creation: q.Owner.Incarnation, ID: q.Owner.Connection}
+	}
+	all, synchronised := q.Mirrors()
+	for _, node := range all {
+		out.Mirrors = append(out.Mirrors, pid(node))
+	}
+	for _, node := range synchronised {
+		out.InSync = append(out.InSync, pid(node))
+	}
+	for _, m := range q.Members {
+		if m.StandsInTemporarily() {
+			out.StandIns = append(out.StandIns, m.Node)
+		}
+		if q.Status == state.QueueRunning && m.State != state.MemberUp {
+			out.Returning = append(out.Returning, m.Node)
+		}
+	}
+	markUnknown(&out, d.knowledge)
+	if out.State != admin.StateUnknown && health.HeldUp(q, d.masters) != "" {
+		out.Confirms = info.ConfirmsWaiting
+	}
+	return out
+}
+
+// confirmsOf is info.Queue.Confirms. A mirror that is not synchronised yet gets every new message, so it counts as a disk.
+func confirmsOf(q *state.Queue) string {
+	switch {
+	case q.Status != state.QueueRunning:
+		return ""
+	case !q.HasMinCopies() && q.Type.ByMajority():
+		return info.ConfirmsWaiting
+	case !q.HasMinCopies():
+		return info.ConfirmsRefused
+	case len(q.Members) == 1 || q.Members[1].State != state.MemberUp:
+		return info.ConfirmsOneDisk
+	}
+	return info.ConfirmsReplicated
+}
+
+func exchangeInfo(x *state.Exchange) info.Exchange {
+	return info.Exchange{
+		Name: x.Name, VHost: x.Vhost, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
+		Arguments: field.DescribeTable(x.Arguments), Policy: x.Policy,
+	}
+}
+
+func bindingInfo(b *state.Binding) info.Binding {
+	return info.Binding{
+		VHost: b.Vhost, Source: b.Source, Destination: b.Destination, DestinationKind: string(b.Kind), RoutingKey: b.RoutingKey,
+		Arguments: field.DescribeTable(b.Arguments),
+	}
+}
+
+func policyInfo(p *state.Policy) info.Policy {
+	return info.Policy{
+		VHost: p.Vhost, Name: p.Name, Pattern: p.Pattern, ApplyTo: string(p.ApplyTo), Definition: info.JSON(p.Definition.JSON()),
+		Priority: p.Priority,
+	}
+}
+
+// userInfo describes a user; limits may be nil.
+func userInfo(u *state.User, limits *state.Limits) info.User {
+	out := info.User{
+		Name: u.Name, PasswordHash: base64.StdEncoding.EncodeToString(u.PasswordHash), Algorithm: u.HashingAlgorithm(), Tags: u.Tags,
+		Limits: map[string]int64{},
+	}
+	if out.Algorithm == "" {
+		out.Algorithm = state.HashSHA256
+	}
+	if limits != nil {
+		for _, l := range limits.Limits {
+			out.Limits[l.Name] = l.Value
+		}
+	}
+	return out
+}

@@ -1,0 +1,270 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/doctor"
+	"warren/ctl/server/internal/probe"
+	"warren/ctl/server/internal/startup"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/queues/deadletter"
+	"warren/metadata/base/retry"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+const (
+	// figuresTimeout is how long all masters may take for their figures.
+	figuresTimeout = 20 * time.Second
+	// trafficTimeout is how long a node may take to tell what its clients have done.
+	trafficTimeout = 3 * time.Second
+	// lettersGrace is how long a queue may pass no dead letter on.
+	lettersGrace = time.Second
+)
+
+// examiner gathers the facts for the doctor's findings and for a bug report.
+type examiner struct{ *adapter }
+
+func (a examiner) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleQuery(admin.Examine, a.examine), admin.HandleList(admin.ExamineQueues, a.examineQueues),
+		admin.HandleList(admin.BundleFiles, a.bundleFiles),
+	}
+}
+
+// reports asks all members, whatever the metadata say of them. One that does not tell its status is left out.
+func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.NodeReport {
+	all := a.prober.Gather(ctx, nodes, admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
+		admin.ReportDisk, admin.ReportNewLinks, admin.ReportTLS, admin.ReportCertificates, admin.ReportRevocation,
+		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine)
+	for node, r := range all {
+		if !r.Status.Running { // its state is the finding
+			r.Refusals, r.Prospects, r.LoginFaults = nil, nil, nil
+		}
+		if r.Status.State == "paused" { // the cause of the pause says more, and other nodes may run its jobs by now
+			r.DiskFault, r.Shovels, r.Links = "", nil, nil
+		}
+		all[node] = r
+		if !r.Fine(admin.ReportStatus) {
+			a.cfg.Log.Debug("node did not describe itself", "peer", node,
+				"error", r.Sections[admin.ReportStatus].Reason)
+			delete(all, node)
+		}
+	}
+	return all
+}
+
+// examine gathers the facts for package doctor.
+func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnosis, error) {
+	a.n.Masters.Refresh(ctx)
+	cluster, err := admin.ClusterStatus.Ask(ctx, a.self, admin.None{})
+	if err != nil {
+		return admin.Diagnosis{}, err
+	}
+	f := doctor.Facts{
+		Now: a.n.Now(), Cluster: cluster, Outlook: a.n.Masters.Outlook(), Votes: a.n.Votes(), Limited: scope.Limited,
+		VHosts: scope.VHosts, Quiet: map[string]time.Duration{}, Figures: map[uint64]info.Figures{},
+		RecoverCommand: startup.RecoverCommand(a.cfg),
+	}
+	if scope.Limited {
+		f.RecoverCommand = "warren recover"
+		f.Outlook.Queues = slices.DeleteFunc(f.Outlook.Queues, func(q *state.Queue) bool {
+			return !slices.Contains(scope.VHosts, q.Vhost)
+		})
+	}
+	for _, n := range cluster.Nodes {
+		f.Quiet[n.Name] = a.n.Quiet(n.Name)
+	}
+	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
+	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s, a.n.Now()), s.Seal() })
+	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
+	f.LetterCycles = a.letterCycles(f.Outlook.Queues)
+	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)))
+	f.Traffic = a.traffic(ctx, slices.Sorted(maps.Keys(f.Reports)))
+	if scope.Production {
+		f.Checklist = a.checklistFacts()
+	}
+	unheard := a.n.UnheardMembers(ctx)
+	f.Apart, f.Unlinked, f.Rivals = unheard.Apart, unheard.Unlinked, a.n.Rivals()
+	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join
+		f.Empty = unheard.Empty
+	}
+	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
+	defer cancel()
+	err = measureQueues(measuring, a.n, &f)
+	if err == nil {
+		err = a.measureLettersAgain(measuring, &f)
+	}
+	a.n.View(func(s *state.State) { // one that was deleted meanwhile has no figures, and no trouble
+		f.Outlook.Queues = slices.DeleteFunc(f.Outlook.Queues, func(q *state.Queue) bool {
+			_, exists := s.QueueByID(q.ID)
+			return !exists
+		})
+	})
+	f.Backlogs, f.Quotas = a.backlogs(ctx, f.Outlook.Queues, f.Figures), a.n.Quotas.All()
+	return doctor.Examine(f), err
+}
+
+// traffic gathers what the clients of some nodes have done. A node that does not answer has a finding of its own.
+func (a examiner) traffic(ctx context.Context, nodes []string) []info.Traffic {
+	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	answers := make([][]info.Traffic, len(nodes))
+	for i, node := range nodes {
+		asking.Go(func() {
+			if activity, err := admin.Activity.Ask(ctx, a.peer(node), admin.None{}); err == nil {
+				answers[i] = activity.Traffic
+			}
+		})
+	}
+	asking.Wait()
+	return slices.Concat(answers...)
+}
+
+func (a examiner) checklistFacts() *doctor.ChecklistFacts {
+	var guest *state.User
+	a.n.View(func(s *state.State) { guest, _ = s.User("guest") })
+	return &doctor.ChecklistFacts{
+		DefaultGuest: guest != nil && guest.CheckPassword("guest"), DefaultDiskLimit: config.Default().DiskFree.Absolute,
+	}
+}
+
+// examineQueues gathers only the facts that mark some queues, so that a page of a long list costs little.
+func (a examiner) examineQueues(ctx context.Context, names []admin.QueueName) ([]admin.QueueDiagnosis, error) {
+	f := doctor.Facts{Outlook: a.n.Masters.OutlookOf(a.queuesNamed(names)...), Figures: map[uint64]info.Figures{}}
+	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
+	defer cancel()
+	if err := measureQueues(measuring, a.n, &f); err != nil {
+		return nil, err
+	}
+	f.Reports = a.reportsAbout(ctx, f.Outlook.Queues...)
+	f.Backlogs = a.backlogs(ctx, f.Outlook.Queues, f.Figures)
+	return a.markQueues(ctx, f)
+}
+
+// markQueues completes the facts about some queues with those about the cluster, and judges them.
+func (a *adapter) markQueues(ctx context.Context, f doctor.Facts) (_ []admin.QueueDiagnosis, err error) {
+	f.Now = a.n.Now()
+	if f.Cluster, err = admin.ClusterStatus.Ask(ctx, a.self, admin.None{}); err != nil {
+		return nil, err
+	}
+	return doctor.ExamineQueues(f), nil
+}
+
+// reportsAbout asks all nodes for what explains some queues, since any node may have their publishers, or their
+// messages in quarantine.
+func (a *adapter) reportsAbout(ctx context.Context, queues ...*state.Queue) map[string]admin.NodeReport {
+	sections := []admin.ReportSection{admin.ReportStatus, admin.ReportVitals}
+	if slices.ContainsFunc(queues, func(q *state.Queue) bool { return q.LateMessages() > 0 }) {
+		sections = append(sections, admin.ReportQuarantine) // it reads the disk
+	}
+	return a.prober.Gather(ctx, a.prober.Members(), sections...)
+}
+
+// measureQueues asks the masters for their figures. A master that is moving has none for a moment, which is no
+// trouble, so such a queue is asked again for up to a second.
+func measureQueues(ctx context.Context, n *broker.Node, f *doctor.Facts) error {
+	const attempts, pause = 10, 100 * time.Millisecond
+	asked := f.Outlook.Queues
+	for attempt := 1; ; attempt++ {
+		_, err := n.Masters.Figures(ctx, asked, func(q *state.Queue, figures info.Figures) error {
+			f.Figures[q.ID] = figures
+			return nil
+		})
+		silent := n.Silent()
+		moving := func(q *state.Queue) bool {
+			got := f.Figures[q.ID]
+			return !got.Known && !got.Late && q.Status == state.QueueRunning && !slices.Contains(silent, q.Master)
+		}
+		if err != nil || attempt == attempts || !slices.ContainsFunc(f.Outlook.Queues, moving) ||
+			!retry.Sleep(ctx, pause) {
+			return err
+		}
+		asked = nil
+		n.View(func(s *state.State) {
+			for i, was := range f.Outlook.Queues {
+				if now, exists := s.QueueByID(was.ID); exists && moving(was) {
+					f.Outlook.Queues[i], asked = now, append(asked, now)
+				}
+			}
+		})
+	}
+}
+
+// measureLettersAgain tells dead letters that are stuck from those that are on their way.
+func (a examiner) measureLettersAgain(ctx context.Context, f *doctor.Facts) error {
+	keeping := slices.DeleteFunc(slices.Clone(f.Outlook.Queues), func(q *state.Queue) bool {
+		return doctor.KeptLetters(f.Figures[q.ID]) == 0
+	})
+	if len(keeping) == 0 {
+		return nil
+	}
+	if !retry.Sleep(ctx, lettersGrace) {
+		return ctx.Err()
+	}
+	f.Earlier = map[uint64]info.Figures{}
+	_, err := a.n.Masters.Figures(ctx, keeping, func(q *state.Queue, figures info.Figures) error {
+		f.Earlier[q.ID], f.Figures[q.ID] = f.Figures[q.ID], figures
+		return nil
+	})
+	return err
+}
+
+// letterCycles searches the virtual hosts of some queues for cycles of dead letters.
+func (a examiner) letterCycles(queues []*state.Queue) map[string][][]string {
+	cycles := map[string][][]string{}
+	for _, q := range queues {
+		if _, searched := cycles[q.Vhost]; !searched {
+			cycles[q.Vhost] = deadletter.MultiplyingCycles(a.n.View, q.Vhost)
+		}
+	}
+	return cycles
+}
+
+func readDefinitionFacts(s *state.State, f *doctor.Facts) {
+	f.ConnectionLimits, f.UserLimits = probe.ConnectionLimits(s), s.AllUserLimits()
+	f.QueueLimits = map[string]doctor.Fill{}
+	f.QueueCount, f.SessionQueues = s.QueueCount()-s.SessionQueueCount(), s.SessionQueueCount()
+	if last := lastBackup(s); last > 0 {
+		f.LastBackup = time.Unix(last, 0)
+	}
+	for _, u := range s.Users() {
+		if rights.Policymaker.In(u.Tags) && !rights.Administrator.In(u.Tags) {
+			f.Policymakers = append(f.Policymakers, u.Name)
+		}
+	}
+	for _, g := range s.Globals() {
+		if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {
+			f.Restores = append(f.Restores, r)
+		}
+	}
+	for _, v := range s.Vhosts() {
+		if limit, limited := s.VhostLimits(v.Name).Get(state.LimitQueues); limited {
+			f.QueueLimits[v.Name] = doctor.Fill{Count: int64(len(s.VhostQueues(v.Name))), Limit: limit}
+		}
+		f.Policies = slices.Concat(f.Policies, s.Policies(v.Name, false), s.Policies(v.Name, true))
+		for _, p := range s.Parameters(v.Name) {
+			if p.Component == parameter.ComponentUpstream || p.Component == parameter.ComponentUpstreamSet {
+				f.Upstreams = append(f.Upstreams, p)
+			}
+			if p.Component == parameter.ComponentShovel {
+				f.Shovels = append(f.Shovels, admin.QueueName{VHost: p.Vhost, Name: p.Name})
+			}
+		}
+	}
+}
+
+func (p *stopped) examine(context.Context, admin.Scope) (admin.Diagnosis, error) {
+	return doctor.Unavailable(p.cfg.Node, "Its application was stopped with stop_app.",
+		"Start it, or ask another node.",
+		doctor.Command("rabbitmqctl", p.cfg.Node, "start_app")), nil
+}

@@ -1,0 +1,61 @@
+package server
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"warren/dataplane/base/network/connlimit"
+	"warren/metadata/base/retry"
+)
+
+// failures slows down who tries passwords: after some failures from an address, each further one is answered late.
+type failures struct {
+	mu     sync.Mutex
+	recent map[string]*attempts // by address
+}
+
+type attempts struct {
+	count int
+	last  time.Time
+}
+
+const (
+	failuresAtOnce   = 10          // from an address before answers are delayed
+	failureMemory    = time.Minute // after which an address begins anew
+	failureDelay     = time.Second
+	failureAddresses = 10_000
+)
+
+func newFailures() *failures { return &failures{recent: map[string]*attempts{}} }
+
+func (f *failures) wait(ctx context.Context, address string) {
+	if !f.count(address, time.Now()) {
+		return
+	}
+	defer connlimit.Lend(ctx)()
+	retry.Sleep(ctx, failureDelay)
+}
+
+// count notes a failure and reports whether its answer is delayed.
+func (f *failures) count(address string, now time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.recent) >= failureAddresses {
+		for a, old := range f.recent {
+			if now.Sub(old.last) > failureMemory {
+				delete(f.recent, a)
+			}
+		}
+	}
+	a := f.recent[address]
+	if a == nil || now.Sub(a.last) > failureMemory {
+		a = &attempts{}
+		if len(f.recent) < failureAddresses {
+			f.recent[address] = a
+		}
+	}
+	a.count++
+	a.last = now
+	return a.count > failuresAtOnce
+}

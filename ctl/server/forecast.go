@@ -1,0 +1,183 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/broker/queues/queueadmin"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+// The forecast, in the forms in which the tools ask for it.
+
+// forecaster says what the stop or removal of nodes would cost.
+type forecaster struct{ *adapter }
+
+func (a forecaster) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleQuery(admin.Forecast, a.forecast),
+		admin.HandleQuery(admin.ClaimRemoval, a.claimRemoval),
+		admin.HandleQuery(admin.TryZone, a.tryZone),
+		admin.HandleQuery(admin.CriticalQueues, func(ctx context.Context, _ admin.None) (admin.Critical, error) {
+			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.Critical))
+		}),
+		admin.HandleQuery(admin.QuorumCritical, func(ctx context.Context, _ admin.None) (admin.Critical, error) {
+			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.QuorumCritical))
+		}),
+		admin.HandleAction(admin.Vacate, func(ctx context.Context, v admin.Vacancy) error {
+			return vacated(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
+		}),
+	}
+}
+
+// vacated tells the end of the operator's time limit from a refusal, since the copies go on being filled.
+func vacated(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return admin.Errorf(admin.CodeTimeout, "%v", err)
+	}
+	return byHand(err)
+}
+
+func (a forecaster) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome, error) {
+	for _, node := range slices.Concat(p.Drain, p.Fail, p.LoseDisks, p.Stop, p.Remove) {
+		if !a.hasNode(node) {
+			return admin.StopOutcome{}, admin.Errorf(admin.CodeNotFound, "%s", node)
+		}
+	}
+	var steps []forecast.Step
+	for _, node := range p.Drain {
+		steps = append(steps, forecast.Drain(node))
+	}
+	steps = append(steps, forecast.Fail(p.Fail...), forecast.LoseDisks(p.LoseDisks...))
+	for _, node := range p.Stop {
+		steps = append(steps, forecast.Stop(node))
+	}
+	for _, node := range p.Remove {
+		steps = append(steps, forecast.Remove(node))
+	}
+	asked := a.prober.Survey(ctx, slices.Concat(p.Fail, p.Stop)...)
+	outlook := asked.Complete(a.n.Masters.Outlook(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
+	out := stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop))
+	restarts, unchecked := asked.RestartCosts()
+	out.Cluster, out.Costs = append(out.Cluster, restarts...), append(out.Costs, restarts...)
+	out.Unchecked = append(asked.Unchecked(), unchecked...)
+	return unlessCutShort(ctx, out)
+}
+
+// deadlineSlack is how much sooner than its asker a question to a peer may give up.
+const deadlineSlack = 50 * time.Millisecond
+
+// unlessCutShort withholds a forecast whose survey has met the asker's deadline: it counts the nodes that had no time
+// to answer as failed.
+func unlessCutShort[T any](ctx context.Context, answer T) (none T, _ error) {
+	if end, ok := ctx.Deadline(); ctx.Err() != nil || ok && time.Until(end) < deadlineSlack {
+		return none, admin.Errorf(admin.CodeTimeout, "the time was up before all nodes could be asked")
+	}
+	return answer, nil
+}
+
+// stopOutcome sorts the queues by their fates. gone are the nodes that are to come back.
+func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
+	out := admin.StopOutcome{
+		NoMajority: o.NoMajority, NoService: o.NoService,
+		Move: noFates(), Lose: noFates(), Stop: noFates(), Delete: noFates(), Refuse: noFates(), Alone: noFates(),
+		Cluster:    append([]string{}, o.ClusterCosts()...),
+		Costs:      append([]string{}, o.Costs()...),
+		Unsafe:     o.Only(func(f forecast.Fate) bool { return f.Replicated || f.Loses }).Costs(),
+		Lasting:    o.Only(func(f forecast.Fate) bool { return f.TooFewNodes || f.Homeless && f.Loses }).Costs(),
+		Replicated: lossesOfReplicated(o),
+	}
+	awaited := func(m state.Member) bool { return m.State == state.MemberAway && slices.Contains(gone, m.Node) }
+	for _, f := range o.Queues {
+		successor := ""
+		switch {
+		case f.Deleted():
+			fate(&out.Delete, f.Before, "")
+			continue
+		case f.Stops(), f.Moves() && o.NoMajority:
+			fate(&out.Stop, f.Before, "")
+		case f.Moves():
+			successor = f.After.Master
+			fate(&out.Move, f.Before, successor)
+		case f.Loses && f.After.Status == state.QueueRunning: // it was down, and a copy is promoted
+			successor = f.After.Master
+		}
+		if f.Loses {
+			fate(&out.Lose, f.Before, successor)
+		}
+		if f.Refuses() || f.TooFewNodes {
+			fate(&out.Refuse, f.Before, "")
+		}
+		if f.Alone() || forecast.WithoutSpare(f.After) && slices.ContainsFunc(f.Before.Members, awaited) {
+			fate(&out.Alone, f.Before, "")
+		}
+	}
+	return out
+}
+
+// lossesOfReplicated says which messages would be lost although their queues are meant to have several copies,
+// and although no policy accepts that. A queue counts even if earlier removals have left it nodes for one copy only.
+// No policy accepts the loss of a holder.
+func lossesOfReplicated(o forecast.Outcome) []string {
+	unaccepted := func(f forecast.Fate) bool {
+		return f.LosesHolder || (f.Replicated || f.Before.Mirrored()) && f.Loses && !f.FailsOver()
+	}
+	return forecast.Outcome{Queues: o.Where(unaccepted)}.Costs()
+}
+
+func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
+	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.Outlook())
+	nodes := outlook.Zone(zone.Name)
+	if len(nodes) == 0 || zone.Name == "" {
+		return admin.ZoneOutcome{}, admin.Errorf(admin.CodeNotFound, "no node is in zone '%s'", zone.Name)
+	}
+	outcome := forecast.Of(outlook, forecast.Fail(nodes...))
+	out := admin.ZoneOutcome{StopOutcome: stopOutcome(outcome, nil), Nodes: []string{}}
+	if outcome.NoMajority { // the placement of copies over the zones is a question of its own
+		placed := stopOutcome(forecast.Outcome{Queues: outcome.Queues}, nil)
+		out.Move, out.Stop = placed.Move, placed.Stop
+	}
+	for _, n := range outlook.Nodes {
+		if n.Zone == zone.Name && n.Status.Up() {
+			out.Nodes = append(out.Nodes, n.Name)
+		}
+	}
+	return out, nil
+}
+
+func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) queueadmin.Danger) admin.Critical {
+	asked := a.prober.Survey(ctx, a.cfg.Node)
+	outlook := asked.Complete(a.n.Masters.Outlook(), a.cfg.Node)
+	danger := judge(outlook)
+	out := admin.Critical{Alone: danger.Alone, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
+	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.Unchecked()
+	out.Last = a.n.Paused() == "" && outlook.StoppedExcept(a.cfg.Node)
+	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
+		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
+		out.Costs = out.Cluster
+	}
+	if !danger.Alone {
+		restarts, unchecked := asked.RestartCosts()
+		out.Unchecked = append(out.Unchecked, unchecked...)
+		out.Cluster, out.Costs = slices.Concat(out.Cluster, restarts), slices.Concat(out.Costs, restarts)
+	}
+	for _, f := range danger.Queues {
+		out.Queues = append(out.Queues, admin.QueueName{VHost: f.Before.Vhost, Name: f.Before.Name})
+		out.Types = append(out.Types, f.Before.DeclaredType().String())
+		out.Refusing = append(out.Refusing, f.Refuses() && !f.Loses && !f.Before.Type.ByMajority())
+	}
+	return out
+}
+
+// markDeparting does nothing for a node that is up or gone.
+func (a forecaster) markDeparting(ctx context.Context, node string, on bool) error {
+	_, err := a.n.Propose(ctx, &state.MarkDeparting{Node: node, On: on})
+	if errors.Is(err, state.ErrNotFound) || errors.Is(err, state.ErrInUse) {
+		return nil
+	}
+	return refusal(err)
+}

@@ -1,0 +1,152 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions"
+	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/configured"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/broker/cluster/proposer"
+	"warren/metadata/state"
+)
+
+// importAttempts is how often a file is checked anew because the metadata have changed since.
+const importAttempts = 10
+
+// definitionAdmin imports and exports definitions.
+type definitionAdmin struct{ *adapter }
+
+func (a definitionAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleRows(admin.ExportDefinitions, a.exportDefinitions),
+		admin.HandleAction(admin.ImportDefinitions, a.importDefinitions),
+		admin.HandleChangingQuery(admin.ApplyDefinitions, a.applyDefinitions),
+	}
+}
+
+// applyDefinitions checks a whole file, and makes it all so or nothing of it.
+func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.DefinitionsFile) (admin.ImportReport, error) {
+	text, err := f.Text()
+	if err != nil {
+		return admin.ImportReport{}, err
+	}
+	memory := max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory)
+	if err := definitions.CheckSize(text, memory); err != nil {
+		return admin.ImportReport{}, admin.Errorf(admin.CodeBadRequest, "%v", err)
+	}
+	all, err := definitions.Parse(text)
+	if err != nil {
+		return admin.ImportReport{}, admin.Errorf(admin.CodeBadJSON, "%v", err)
+	}
+	r, err := a.applyEverywhere(ctx, all, f.DryRun, check.Options{
+		MapNodes: f.MapNodes, Skip: f.SkipUnsupported, VHost: f.VHost, Memory: memory, Interrupted: ctx.Err,
+	})
+	return r.Report, accessRefusal(err)
+}
+
+// applyEverywhere is apply for an operator. What the file has in common with the metadata makes no command, but may stem from an earlier
+// attempt that has not reached every node, or be outdated here.
+func (a definitionAdmin) applyEverywhere(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options) (check.Result, error) {
+	if dryRun {
+		return a.apply(ctx, all, true, o)
+	}
+	if err := a.n.CatchUp(ctx); err != nil {
+		return check.Result{}, fmt.Errorf("nothing was imported: %w", err)
+	}
+	r, err := a.apply(ctx, all, false, o)
+	if err != nil || !r.Report.Imported {
+		return r, err
+	}
+	if err = a.n.AwaitRoutes(ctx); err == nil && slices.ContainsFunc(all, configured.SetsRights) {
+		err = a.n.AwaitRevocations(ctx)
+	}
+	return r, err
+}
+
+// apply checks definitions and has them executed as one change with more commands, unless something is refused. Error: the cluster could not do it.
+func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options, more ...state.Command) (check.Result, error) {
+	sessions, err := a.n.Sessions()
+	if err != nil {
+		return check.Result{}, err
+	}
+	o.Node, o.Hash, o.Defaults = sessions.DeclareNode(), configured.Hasher(a.cfg.Config), configured.Defaults(a.cfg.Config)
+	o.KeepProtected = rights.FromContext(ctx) != nil
+	for attempt := 1; ; attempt++ {
+		var now *state.Image
+		var vhosts []*state.Vhost
+		a.n.View(func(s *state.State) { now, vhosts = s.Image(), s.Vhosts() })
+		r := check.File(all, now, o)
+		err := ctx.Err()
+		if err == nil && o.Interrupted != nil {
+			err = o.Interrupted()
+		}
+		if err != nil {
+			return r, fmt.Errorf("nothing was imported: %w", err)
+		}
+		if dryRun || r.NoRoom || r.Report.Refused > 0 && !o.Skip {
+			return r, nil
+		}
+		err = a.execute(ctx, append(r.Commands, more...))
+		var refused *state.Error
+		switch {
+		case err == nil:
+			r.Report.Imported = true
+			return r, a.grantCreator(ctx, vhosts, r.Commands)
+		case errors.As(err, &refused) && refused.Code != state.CodePattern && attempt < importAttempts:
+			continue // somebody has changed what it was checked against
+		case errors.As(err, new(*proposer.LaggingError)):
+			return r, err
+		case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):
+			return r, fmt.Errorf("the import may still be carried out, as a whole; repeating it does no harm: %w", err)
+		}
+		return r, fmt.Errorf("nothing was imported: %w", err)
+	}
+}
+
+// importDefinitions makes what single objects say, as when each was declared on its own: the first that is refused is an error.
+func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Definition) error {
+	r, err := a.applyEverywhere(ctx, all, false, check.Options{Single: true})
+	if err == nil {
+		err = r.Fault
+	}
+	return accessRefusal(err)
+}
+
+// grantCreator gives a user of the HTTP API all permissions in the virtual hosts that the commands have created, unless the user has got
+// some there. before are the virtual hosts that existed.
+func (a definitionAdmin) grantCreator(ctx context.Context, before []*state.Vhost, executed []state.Command) error {
+	by := rights.FromContext(ctx)
+	if by == nil || !by.Internal() {
+		return nil
+	}
+	existed := make(map[string]bool, len(before))
+	for _, v := range before {
+		existed[v.Name] = true
+	}
+	var grants []state.Command
+	a.n.View(func(s *state.State) {
+		for _, cmd := range executed {
+			v, ok := cmd.(*state.PutVhost)
+			if !ok || existed[v.Name] {
+				continue
+			}
+			all := state.Permission{User: by.User().Name, Vhost: v.Name, Configure: ".*", Write: ".*", Read: ".*"}
+			if _, granted := s.Permission(all.User, all.Vhost); !granted {
+				grants = append(grants, &state.SetPermission{Permission: all})
+			}
+		}
+	})
+	err := a.execute(ctx, grants)
+	for _, grant := range grants {
+		a.audit("user "+by.User().Name, string(admin.SetPermissions), []any{"vhost", grant.(*state.SetPermission).Permission.Vhost}, err)
+	}
+	if err != nil {
+		return fmt.Errorf("the virtual hosts were created, but user '%s' has no permissions in them: %w", by.User().Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+// Package probe makes the admin.NodeReport of a running node, and gathers those of its cluster with one request for
+// each member. Packages health and doctor judge them.
+package probe
+
+import (
+	"context"
+
+	"warren/ctl/admin"
+	"warren/ctl/server/internal/certificates"
+	"warren/ctl/server/internal/httplisten"
+	"warren/ctl/server/internal/startup"
+	"warren/ctl/server/launch"
+	"warren/dataplane/base/info"
+	"warren/dataplane/base/watchdog"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/host/alarms"
+)
+
+// Prober examines its own node, and gathers what the probers of the other members find.
+type Prober struct {
+	// Certificates are those of the node's listeners.
+	Certificates certificates.Inventory
+
+	cfg     launch.Config
+	n       *broker.Node
+	web     *httplisten.Server
+	jobs    Jobs
+	peer    func(name string) admin.Node
+	restart *startup.RestartCheck
+	trend   alarms.Trend
+	stalled watchdog.Guard // by node and section
+}
+
+// Jobs describe what the node does with other brokers.
+type Jobs struct {
+	Shovels   func(context.Context, admin.None) ([]info.Shovel, error)
+	Links     func(context.Context, admin.None) ([]info.FederationLink, error)
+	Adoptions func(context.Context, admin.None) ([]admin.SeenAdoption, error)
+}
+
+// New returns the Prober of a node, which reaches the other members through peer.
+func New(cfg launch.Config, n *broker.Node, w *httplisten.Server, peer func(name string) admin.Node, jobs Jobs) *Prober {
+	return &Prober{
+		Certificates: certificates.Inventory{Config: cfg.Config, InUse: certificatesInUse(n, w)},
+		cfg:          cfg, n: n, web: w, jobs: jobs, peer: peer, restart: startup.NewRestartCheck(cfg, n, peer),
+	}
+}
+
+// Close waits for the rehearsal of a start that may still run.
+func (p *Prober) Close() { p.restart.Close() }
+
+// Handlers answer the requests about the node's health.
+func (p *Prober) Handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleQuery(admin.Report, func(ctx context.Context, q admin.ReportQuery) (admin.NodeReport, error) {
+			return p.reportOf(ctx, p.cfg.Node, q.Sections...), nil
+		}),
+		admin.HandleQuery(admin.Status, p.Status),
+		admin.HandleQuery(admin.Freshness, infallible(p.Knowledge)),
+		admin.HandleList(admin.Refusals, p.refusals),
+		admin.HandleList(admin.Prospects, p.prospects),
+		admin.HandleList(admin.LoginFaults, p.loginFaults),
+		admin.HandleQuery(admin.InService, p.inService),
+		admin.HandleQuery(admin.LoginsProven, p.loginsProven),
+		admin.HandleList(admin.ShortOfDescriptors, p.shortOfDescriptors),
+		admin.HandleQuery(admin.TryCredentials, p.restart.TryCredentials),
+	}
+}
+
+func infallible[T any](get func() T) func(context.Context, admin.None) (T, error) {
+	return func(context.Context, admin.None) (T, error) { return get(), nil }
+}
+
+// ownProbes fill the report of this node.
+func (p *Prober) ownProbes(r *admin.NodeReport) probes {
+	return probes{
+		admin.ReportStatus:       into(&r.Status, p.Status),
+		admin.ReportKnowledge:    into(&r.Knowledge, infallible(p.Knowledge)),
+		admin.ReportListeners:    into(&r.Listeners, infallible(p.Listeners)),
+		admin.ReportRefusals:     into(&r.Refusals, p.refusals),
+		admin.ReportProtocols:    into(&r.Protocols, p.protocols),
+		admin.ReportPorts:        into(&r.Prospects, p.prospects),
+		admin.ReportLogins:       into(&r.LoginFaults, p.loginFaults),
+		admin.ReportDisk:         into(&r.DiskFault, p.diskFault),
+		admin.ReportNewLinks:     into(&r.LinkFaults, p.tryLinks),
+		admin.ReportRestart:      into(&r.RestartFaults, p.restartFaults),
+		admin.ReportTLS:          into(&r.TLSFaults, p.tlsFaults),
+		admin.ReportCertificates: into(&r.Certificates, p.Certificates.List),
+		admin.ReportRevocation:   into(&r.Lists, p.Certificates.RevocationLists),
+		admin.ReportShovels:      into(&r.Shovels, p.jobs.Shovels),
+		admin.ReportFederation:   into(&r.Links, p.jobs.Links),
+		admin.ReportVitals:       into(&r.Vitals, infallible(p.n.Readings)),
+		admin.ReportQuarantine:   into(&r.Quarantine, p.quarantine),
+	}
+}
+
+func (p *Prober) restartFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault, error) {
+	return p.restart.Faults(ctx, fullRehearsal), nil
+}

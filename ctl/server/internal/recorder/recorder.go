@@ -1,0 +1,88 @@
+// Package recorder fills a running node's charts and history. docs/design/history.md has the reasons.
+package recorder
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/admin/history"
+	"warren/ctl/admin/series"
+	"warren/ctl/monitor/historystore"
+	"warren/ctl/server/launch"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker"
+)
+
+// Recorder records a node's samples and events, exchanges them with the other nodes, and stores them.
+type Recorder struct {
+	cfg  launch.Config
+	n    *broker.Node
+	from Sources
+	// attached is for Observe, which may be called while those two are set.
+	attached atomic.Bool
+
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	past         *historystore.Past
+	clientSeries *series.Store
+	tally        *history.Tally // since began
+	began        time.Time
+}
+
+// Sources are what a Recorder reads beside the broker.
+type Sources struct {
+	Status       func(context.Context, admin.None) (admin.NodeStatus, error)
+	Shovels      func() []info.Shovel
+	Links        func() []info.FederationLink
+	Certificates func() []admin.Certificate
+	Peer         func(name string) admin.Node
+}
+
+// New returns a Recorder that can Observe a node while that is being opened. All else needs Attach.
+func New(cfg launch.Config) *Recorder {
+	r := &Recorder{cfg: cfg, tally: history.NewTally(), began: time.Now()}
+	r.past = historystore.New(cfg.Node, r.began, seriesKinds())
+	r.clientSeries = series.New(series.PartID{Node: cfg.Node, Began: r.began.UnixMilli()}, nil, clientSeriesBytes)
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	return r
+}
+
+// Attach gives the Recorder its node.
+func (r *Recorder) Attach(n *broker.Node, from Sources) {
+	r.n, r.from = n, from
+	r.attached.Store(true)
+}
+
+// Start records until Close.
+func (r *Recorder) Start() {
+	for _, loop := range []func(){
+		r.recordSeries, r.followEvents, r.followConditions, r.followExpiries, r.fetchPast, r.storePast,
+	} {
+		r.wg.Go(loop)
+	}
+}
+
+// Close ends the recording, and waits until it is stored.
+func (r *Recorder) Close() {
+	r.cancel()
+	r.wg.Wait()
+}
+
+// Handlers answer the requests for what was recorded.
+func (r *Recorder) Handlers() []admin.Handler {
+	return append(r.past.Handlers(), admin.HandleList(admin.History, r.history), admin.HandleList(admin.Series, r.series),
+		admin.HandleList(admin.ClusterSeries, r.clusterSeries))
+}
+
+// Counts are the events since the node's start, and the time of its last loss of messages in Unix seconds.
+func (r *Recorder) Counts() (counts []admin.EventCount, lastLoss int64) {
+	for c, n := range r.tally.Read() {
+		counts = append(counts, admin.EventCount{Counter: c, Count: n})
+	}
+	return counts, r.past.Events.LastLoss(r.cfg.Node) / 1000
+}

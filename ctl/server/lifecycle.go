@@ -1,0 +1,187 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/admin/locate"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/cluster/maintenance"
+	"warren/dataplane/broker/cluster/offline"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/host/machine"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// stoppedState is the State of a node whose application is stopped.
+const stoppedState = "stopped"
+
+// clusterAdmin describes the cluster, and takes its members into and out of service.
+type clusterAdmin struct {
+	*adapter
+	forecasts forecaster
+}
+
+func (a clusterAdmin) handlers() []admin.Handler {
+	runs := admin.Errorf(admin.CodeRefused, "the application is running; stop it with stop_app first")
+	return []admin.Handler{
+		admin.HandleQuery(admin.ClusterStatus, a.clusterStatus),
+		admin.HandleList(admin.ListListeners, a.listListeners),
+		admin.HandleAction(admin.ForgetNode, a.forgetNode),
+		admin.HandleQuery(admin.OnlyCopies, a.onlyCopies),
+		admin.HandleAction(admin.EnableFeature, a.enableFeature),
+		admin.HandleAction(admin.Stop, func(context.Context, admin.None) error { a.n.Stop(); return nil }),
+		admin.HandleAction(admin.StopApp, func(context.Context, admin.None) error { a.n.StopApp(); return nil }),
+		admin.HandleAction(admin.StartApp, func(context.Context, admin.None) error { return nil }),
+		admin.HandleAction(admin.Reset, func(context.Context, admin.ResetQuery) error { return runs }),
+		admin.HandleAction(admin.JoinCluster, func(context.Context, admin.Named) error { return runs }),
+		admin.HandleAction(admin.Drain, func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.n.Maintenance.Drain) }),
+		admin.HandleAction(admin.MarkRetiring, func(context.Context, admin.None) error { return refusal(a.n.Maintenance.MarkRetiring()) }),
+		admin.HandleAction(admin.Revive, func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.revive) }),
+	}
+}
+
+// revive also opens listeners that an operator has suspended, as in RabbitMQ.
+func (a clusterAdmin) revive(ctx context.Context) error {
+	if err := a.n.Maintenance.Revive(ctx); err != nil || a.cfg.Config.Witness {
+		return err
+	}
+	return a.n.ResumeListeners()
+}
+
+// unlessPaused spares the operator the wait for a leader that a node without a majority cannot have.
+func (a clusterAdmin) unlessPaused(ctx context.Context, change func(context.Context) error) error {
+	if why := a.n.Paused(); why != "" && !a.n.Votes().Majority() {
+		return admin.Errorf(admin.CodeUnavailable, "node is paused (%s); it serves no clients, and can be stopped as it is", why)
+	}
+	return refusal(change(ctx))
+}
+
+func (a clusterAdmin) forgetNode(ctx context.Context, t admin.Removal) error {
+	if !t.Force {
+		if err := a.forecasts.checkRemoval(ctx, t.Name); err != nil {
+			return err
+		}
+	}
+	err := a.n.Maintenance.Forget(ctx, t.Name)
+	switch {
+	case errors.Is(err, maintenance.ErrNotMember):
+		return admin.Errorf(admin.CodeNotFound, "%v", err)
+	case errors.Is(err, maintenance.ErrStillUp):
+		return admin.Errorf(admin.CodeInUse, "%v", err)
+	}
+	return refusal(err)
+}
+
+func (a clusterAdmin) onlyCopies(_ context.Context, t admin.Named) (out []admin.QueueName, _ error) {
+	for _, q := range a.n.Maintenance.OnlyCopies(t.Name) {
+		out = append(out, admin.QueueName{VHost: q.Vhost, Name: q.Name})
+	}
+	return out, nil
+}
+
+func (a clusterAdmin) enableFeature(ctx context.Context, t admin.Named) error {
+	names := []string{t.Name}
+	switch {
+	case t.Name == "all":
+		names = state.SupportedFeatures()
+	case slices.ContainsFunc(historicFlags(), func(f admin.FeatureFlag) bool { return f.Name == t.Name }):
+		return nil
+	case !slices.Contains(state.SupportedFeatures(), t.Name):
+		return admin.Errorf(admin.CodeNotFound, "%s", t.Name)
+	}
+	_, err := a.n.Propose(ctx, &state.EnableFeature{Names: names})
+	return refusal(err)
+}
+
+// stopped carries out the requests of operators on a node whose application is stopped.
+type stopped struct {
+	process
+	s *offline.Stopped
+}
+
+// node is the node for operators.
+func (p *stopped) node() admin.Node {
+	refusal := admin.Errorf(admin.CodeUnavailable, "the application is stopped on this node; start it with start_app")
+	return admin.NewHandlers(refusal, p.handlers(), []admin.Handler{
+		admin.HandleQuery(admin.Status, p.status),
+		admin.HandleQuery(admin.ClusterStatus, p.clusterStatus),
+		admin.HandleAction(admin.Reset, p.reset),
+		admin.HandleAction(admin.JoinCluster, p.joinCluster),
+		admin.HandleQuery(admin.Examine, p.examine),
+		admin.HandleList(admin.BundleFiles, p.bundleFiles),
+		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.Named) ([]admin.Shortage, error) { return nil, nil }),
+		admin.HandleAction(admin.Stop, func(context.Context, admin.None) error { p.s.Stop(); return nil }),
+		admin.HandleAction(admin.StartApp, func(context.Context, admin.None) error { p.s.StartApp(); return nil }),
+		admin.HandleAction(admin.StopApp, func(context.Context, admin.None) error { return nil }),
+	})
+}
+
+func (p *stopped) status(context.Context, admin.None) (admin.NodeStatus, error) {
+	return admin.NodeStatus{
+		Name: p.cfg.Node, Version: p.cfg.Version, GoVersion: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH,
+		PID: p.cfg.Machine.Usage().PID, State: stoppedState, DataDir: p.cfg.DataDir,
+	}, nil
+}
+
+// clusterStatus: the members that the node knew, none of which it can see.
+func (p *stopped) clusterStatus(context.Context, admin.None) (admin.Cluster, error) {
+	members, err := p.s.Members()
+	s := admin.Cluster{Node: p.cfg.Node, Paused: "its application is stopped"}
+	for _, m := range members {
+		s.Nodes = append(s.Nodes, info.Node{Name: m.Node, Address: m.Address, Voter: m.Voter, Status: "unknown"})
+	}
+	if len(members) == 0 {
+		s.Nodes = []info.Node{{Name: p.cfg.Node, Status: stoppedState}}
+	}
+	return s, err
+}
+
+func (p *stopped) reset(ctx context.Context, q admin.ResetQuery) error {
+	return membershipRefusal(p.s.Reset(ctx, q.Force))
+}
+
+func (p *stopped) joinCluster(ctx context.Context, t admin.Named) error {
+	return membershipRefusal(p.s.Join(ctx, raftstore.Peer{Name: t.Name, Addr: p.addressOf(t.Name)}))
+}
+
+// addressOf finds the inter-node address of a node: in the configuration, among the nodes of this machine, or by its name.
+func (p *stopped) addressOf(node string) string {
+	for _, peer := range p.cfg.Config.Peers {
+		if peer.Node == node {
+			return peer.Address
+		}
+	}
+	if machine.IsReal(p.cfg.Machine) {
+		if e, err := locate.UserRegistry(os.Getenv).Find(node); err == nil {
+			return e.Address
+		}
+	}
+	return net.JoinHostPort(hostOf(node), strconv.Itoa(config.DefaultInternodePort))
+}
+
+func hostOf(node string) string {
+	_, host, _ := strings.Cut(node, "@")
+	return host
+}
+
+func membershipRefusal(err error) error {
+	var unreachable *offline.UnreachableError
+	switch {
+	case errors.Is(err, offline.ErrItself):
+		return admin.Errorf(admin.CodeRefused, "Error: %v", err)
+	case errors.Is(err, offline.ErrAlreadyMember):
+		return admin.Errorf(admin.CodeAlreadyExists, "The node is already a member of this cluster")
+	case errors.As(err, &unreachable):
+		return admin.Errorf(admin.CodeUnreachable, "%v", unreachable.Err)
+	}
+	return err
+}

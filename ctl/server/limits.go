@@ -1,0 +1,145 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
+	"warren/metadata/state"
+)
+
+func (a parameterAdmin) limitHandlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleAction(admin.SetVHostLimits, a.setVHostLimits),
+		admin.HandleList(admin.ListVHostLimits, a.listVHostLimits),
+		admin.HandleAction(admin.SetUserLimits, a.setUserLimits),
+		admin.HandleAction(admin.ClearUserLimits, a.clearUserLimits),
+		admin.HandleList(admin.ListUserLimits, a.listUserLimits),
+		admin.HandleAction(admin.SetGlobalParameter, a.setGlobalParameter),
+		admin.HandleList(admin.ListGlobalParameters, a.listGlobalParameters),
+		admin.HandleAction(admin.ClearGlobalParameter, func(ctx context.Context, p admin.Named) error {
+			if p.Name == state.SealParameter {
+				return errSealParameter
+			}
+			return a.propose(ctx, &state.ClearGlobalParameter{Name: p.Name})
+		}),
+	}
+}
+
+// limits reads a definition of limits.
+func limits(text, what string, known ...string) ([]state.Limit, error) {
+	all, err := check.Limits(text, what, known...)
+	return all, refusal(err)
+}
+
+// setVHostLimits checks the user's tag itself, because a policymaker reaches it through the runtime parameters.
+func (a parameterAdmin) setVHostLimits(ctx context.Context, l admin.Limits) error {
+	if by := rights.FromContext(ctx); by != nil && !by.Has(rights.Administrator) {
+		return admin.Errorf(admin.CodeValidation,
+			"only an administrator may change the limits of a virtual host; ask one, or give user '%s' the tag administrator", by.User().Name)
+	}
+	if l.Definition == "" {
+		var now *state.Limits
+		a.n.View(func(s *state.State) { now = s.VhostLimits(l.Owner) })
+		if now == nil {
+			return admin.Errorf(admin.CodeNotFound, "limits of vhost %s", l.Owner)
+		}
+		return a.propose(ctx, &state.SetVhostLimits{Vhost: l.Owner})
+	}
+	all, err := limits(l.Definition, "limits", state.LimitConnections, state.LimitQueues, state.LimitBytes)
+	if err != nil {
+		return err
+	}
+	return a.propose(ctx, &state.SetVhostLimits{Vhost: l.Owner, Limits: all})
+}
+
+func (a parameterAdmin) setUserLimits(ctx context.Context, l admin.Limits) error {
+	all, err := limits(l.Definition, "user-limits", state.LimitConnections, state.LimitChannels)
+	if err != nil {
+		return err
+	}
+	return a.propose(ctx, &state.SetUserLimits{User: l.Owner, Limits: all})
+}
+
+func (a parameterAdmin) clearUserLimits(ctx context.Context, l admin.Limits) error {
+	return a.propose(ctx, &state.SetUserLimits{User: l.Owner, Clear: []string{l.Definition}, All: l.Definition == "all"})
+}
+
+// limitsJSON is {} for none.
+func limitsJSON(l *state.Limits) string {
+	var b strings.Builder
+	b.WriteByte('{')
+	if l != nil {
+		for i, one := range l.Limits {
+			if i > 0 {
+				b.WriteByte(',')
+			}
+			fmt.Fprintf(&b, "%q:%d", one.Name, one.Value)
+		}
+	}
+	b.WriteByte('}')
+	return b.String()
+}
+
+func allLimits(all []*state.Limits) (out []admin.Limits) {
+	for _, l := range all {
+		out = append(out, admin.Limits{Owner: l.Owner, Definition: limitsJSON(l)})
+	}
+	return out
+}
+
+func (a parameterAdmin) listVHostLimits(_ context.Context, q admin.AccessQuery) (out []admin.Limits, err error) {
+	a.n.View(func(s *state.State) {
+		err = exists(s, q)
+		switch {
+		case err != nil:
+		case !q.ByHost:
+			out = allLimits(s.AllVhostLimits())
+		case s.VhostLimits(q.VHost) != nil:
+			out = allLimits([]*state.Limits{s.VhostLimits(q.VHost)})
+		}
+	})
+	return out, err
+}
+
+func (a parameterAdmin) listUserLimits(_ context.Context, q admin.AccessQuery) (out []admin.Limits, err error) {
+	a.n.View(func(s *state.State) {
+		err = exists(s, q)
+		switch {
+		case err != nil:
+		case !q.ByUser:
+			out = allLimits(s.AllUserLimits())
+		default:
+			out = []admin.Limits{{Owner: q.User, Definition: limitsJSON(s.UserLimits(q.User))}}
+		}
+	})
+	return out, err
+}
+
+func (a parameterAdmin) setGlobalParameter(ctx context.Context, p info.Parameter) error {
+	if p.Name == state.SealParameter {
+		return errSealParameter
+	}
+	cmd, err := check.Global(p.Name, string(p.Value))
+	if err != nil {
+		return refusal(err)
+	}
+	return a.propose(ctx, cmd)
+}
+
+// listGlobalParameters: the cluster's identity is shown as RabbitMQ does, besides those that were set.
+func (a parameterAdmin) listGlobalParameters(context.Context, admin.None) (out []info.Parameter, _ error) {
+	a.n.View(func(s *state.State) {
+		for _, g := range s.Globals() {
+			if !admin.IsImportMark(g.Name) { // a tool that removes unknown parameters would cause a new import
+				out = append(out, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
+			}
+		}
+		out = append(out, info.Parameter{Name: "internal_cluster_id", Value: info.JSON(fmt.Sprintf("%q", "warren-cluster-id-"+s.ClusterID()))})
+	})
+	return out, nil
+}

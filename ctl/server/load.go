@@ -1,0 +1,126 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/configured"
+	"warren/dataplane/broker/config"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// logImport notes what became of definitions that are not taken as they are.
+func (a definitionAdmin) logImport(r *admin.ImportReport) {
+	const most = 100
+	for i, l := range r.Lines {
+		if i == most {
+			a.cfg.Log.Warn("more definitions are changed or ignored", "node", a.cfg.Node, "count", len(r.Lines)+r.More-most)
+			return
+		}
+		a.cfg.Log.Warn("definition "+l.Outcome, "node", a.cfg.Node, "object", l.Subject, "reason", l.Reason, "cure", l.Cure)
+	}
+}
+
+// loadDefinitions imports definitions once this node has joined its cluster; its clients are held meanwhile. What the cluster refuses is an error; while the cluster
+// cannot take them, it is tried again until ctx ends, which is no error.
+func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Definition) error {
+	if len(all) == 0 || a.cfg.Config.Witness {
+		return nil
+	}
+	nodes, err := config.ParseNodeMap(a.cfg.Config.DefinitionsNodes)
+	if err != nil {
+		return err
+	}
+	options := check.Options{MapNodes: nodes, Skip: a.cfg.Config.DefinitionsSkip}
+	pause := 50 * time.Millisecond
+	for {
+		if !retry.Sleep(ctx, pause) {
+			return nil
+		}
+		if !a.n.Joined() {
+			continue
+		}
+		pending, r, err := a.applyPending(ctx, all, options)
+		var refused *admin.Error
+		var missing *state.Error
+		switch {
+		case errors.Is(err, errNotNew):
+			return nil
+		case errors.Is(err, errImportedMeanwhile):
+			continue
+		case err == nil && pending.Unchanged && a.cfg.Config.DefinitionsOnce:
+			a.cfg.Log.Info("definitions not imported: they are those of the last import", "node", a.cfg.Node)
+			return nil
+		case err == nil && !r.Report.Imported:
+			return configured.Refused(&r.Report)
+		case err == nil:
+			a.logImport(&r.Report)
+			a.cfg.Log.Info("definitions imported", "node", a.cfg.Node, "objects", len(pending.Definitions),
+				"users_and_permissions", !pending.KeepsRights)
+			return nil
+		case ctx.Err() != nil:
+			return nil
+		case errors.As(err, &refused) && refused.Code != admin.CodeUnavailable,
+			errors.As(err, &missing) && (missing.Code == state.CodeLimit || missing.Code == state.CodeInvalid): // waiting lifts no limit
+			return fmt.Errorf("import the definitions that load_definitions names: %w", err)
+		}
+		pause = time.Second
+		a.cfg.Log.Warn("cluster not ready for the definitions; trying again", "node", a.cfg.Node, "error", err)
+	}
+}
+
+var errImportedMeanwhile = errors.New("another node has imported the same definitions meanwhile")
+
+// applyPending is apply for the part of the definitions that this start has to import.
+func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definition, o check.Options) (configured.Pending, check.Result, error) {
+	if a.cfg.Config.ImportsFirstData() {
+		o.Interrupted = a.requireEmpty
+		r, err := a.apply(ctx, all, false, o)
+		return configured.Pending{Definitions: all}, r, err
+	}
+	file := configured.NewFile(all, a.cfg.Config, a.cfg.Node)
+	var pending configured.Pending
+	var users []*state.User
+	a.n.View(func(s *state.State) { pending, users = file.Pending(s), s.Users() })
+	if !pending.Unchanged {
+		o.Interrupted = func() (err error) {
+			a.n.View(func(s *state.State) {
+				if file.Outdated(pending, s) {
+					err = errImportedMeanwhile
+				}
+			})
+			return err
+		}
+	}
+	r, err := a.apply(ctx, pending.Definitions, false, o, pending.Marks...)
+	if r.Report.Imported {
+		a.logAffectedUsers(configured.AffectedUsers(users, r.Commands))
+	}
+	return pending, r, err
+}
+
+// logAffectedUsers warns of an import that may have undone an operator's changes to users.
+func (a definitionAdmin) logAffectedUsers(created, overwritten []string) {
+	if len(created)+len(overwritten) > 0 {
+		a.cfg.Log.Warn("load_definitions has created or overwritten users; if one was deleted or changed on purpose, repeat that and correct the file",
+			"node", a.cfg.Node, "created", strings.Join(created, ", "), "overwritten", strings.Join(overwritten, ", "))
+	}
+}
+
+var errNotNew = errors.New("the cluster has users or virtual hosts")
+
+// requireEmpty is check.Options.Interrupted for firstDefinitions.
+func (a definitionAdmin) requireEmpty() (err error) {
+	a.n.View(func(s *state.State) {
+		if len(s.Vhosts()) > 0 || len(s.Users()) > 0 {
+			err = errNotNew
+		}
+	})
+	return err
+}

@@ -1,0 +1,135 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/admin/history"
+	"warren/ctl/server/internal/recorder"
+	"warren/dataplane/broker/queues/messageadmin"
+	"warren/dataplane/door"
+	"warren/dataplane/queue/selection"
+	"warren/metadata/state"
+)
+
+// taskListTimeout is how long another node may take to name its tasks.
+const taskListTimeout = 3 * time.Second
+
+// messageAdmin searches, moves, deletes and imports messages.
+type messageAdmin struct {
+	*adapter
+	recorder *recorder.Recorder
+}
+
+func (a messageAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleRows(admin.SearchMessages, a.search),
+		admin.HandleChangingQuery(admin.StartMessageTask, a.start),
+		admin.HandleQuery(admin.MoveMessages, func(ctx context.Context, o selection.Order) (selection.Task, error) { // its route audits it
+			t, err := a.n.Triage.Do(ctx, o, a.operator(ctx, o), admin.LongestMove)
+			return t, triageRefusal(err)
+		}),
+		admin.HandleList(admin.MessageTasks, func(ctx context.Context, q admin.TaskQuery) ([]selection.Task, error) {
+			return a.tasks(ctx, admin.MessageTasks, q)
+		}),
+		admin.HandleChangingList(admin.CancelMessageTasks, func(ctx context.Context, q admin.TaskQuery) ([]selection.Task, error) {
+			return a.tasks(ctx, admin.CancelMessageTasks, q)
+		}),
+		admin.HandleChangingQuery(admin.ImportMessages, func(ctx context.Context, r selection.Import) (selection.Imported, error) {
+			out, err := a.n.Triage.Import(ctx, r)
+			return out, triageRefusal(err)
+		}),
+	}
+}
+
+func triageRefusal(err error) error {
+	switch exception, refused := errors.AsType[*door.Error](err); {
+	case refused && exception.Code == door.AccessRefused:
+		return admin.Errorf(admin.CodeDenied, "%s", exception.Text)
+	case errors.Is(err, messageadmin.ErrUnavailable):
+		return admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	return refusal(err)
+}
+
+func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(admin.FoundPart) error) error {
+	found, err := a.n.Triage.Search(ctx, s)
+	if err != nil {
+		return triageRefusal(err)
+	}
+	var rest []byte // only the last message of a step can be larger than a row
+	if n := len(found.Hits); n > 0 && s.Detail == selection.Contents {
+		last := found.Hits[n-1].Content
+		cut := min(len(last.Body), admin.BodyPiece)
+		last.Body, rest = last.Body[:cut], last.Body[cut:]
+	}
+	err = row(admin.FoundPart{Found: found})
+	for piece := range slices.Chunk(rest, admin.BodyPiece) {
+		if err == nil {
+			err = row(admin.FoundPart{More: piece})
+		}
+	}
+	return err
+}
+
+func (a messageAdmin) operator(ctx context.Context, o selection.Order) messageadmin.Operator {
+	name := admin.Actor(ctx)
+	if o.Login != "" {
+		name = fmt.Sprintf("%.64s's %s", o.Login, name)
+	}
+	return messageadmin.Operator{Name: name, Record: func(text string) {
+		a.recorder.Add(history.Event{Time: a.n.Now().UnixMilli(), Kind: history.Messages, VHost: o.VHost, Queue: o.Queue, Node: a.cfg.Node, Text: text})
+	}}
+}
+
+func (a messageAdmin) start(ctx context.Context, o selection.Order) (selection.Task, error) {
+	t, err := a.n.Triage.Start(ctx, o, a.operator(ctx, o), time.Second)
+	return t, triageRefusal(err)
+}
+
+// tasks asks all nodes that are up. A cancellation fails if a node is silent that may have the task.
+func (a messageAdmin) tasks(
+	ctx context.Context, request admin.List[admin.TaskQuery, selection.Task], q admin.TaskQuery,
+) (all []selection.Task, silence error) {
+	cancels := request == admin.CancelMessageTasks
+	all = a.n.Triage.Tasks(ctx, messageadmin.Query{VHost: q.VHost, Queue: q.Queue, ID: q.ID, Cancel: cancels, Wait: q.Wait})
+	if q.Local || q.ID != "" && len(all) > 0 {
+		return all, nil
+	}
+	if _, err := a.queue(q.VHost, q.Queue); err != nil && q.ID == "" {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.Wait+taskListTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	var nodes []*state.Node
+	a.n.View(func(s *state.State) { nodes = s.Nodes() })
+	q.Local = true
+	for _, n := range nodes {
+		if n.Name == a.cfg.Node || !n.Status.Up() {
+			continue
+		}
+		asking.Go(func() {
+			some, err := request.All(ctx, a.peer(n.Name), q)
+			mu.Lock()
+			defer mu.Unlock()
+			all = append(all, some...)
+			if err != nil {
+				silence = admin.Errorf(admin.CodeUnavailable, "%s does not answer, so its tasks may go on; try again", n.Name)
+			}
+		})
+	}
+	asking.Wait()
+	slices.SortStableFunc(all, func(a, b selection.Task) int { return cmp.Compare(a.Began, b.Began) })
+	if q.ID != "" && len(all) > 0 || q.ID == "" && !cancels {
+		return all, nil
+	}
+	return all, silence
+}

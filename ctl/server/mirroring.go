@@ -1,0 +1,118 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	"warren/ctl/admin"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/queues/queueadmin"
+	"warren/metadata/state"
+)
+
+// replicaAdmin shows and changes where the copies of queues are, and which of them is the master.
+type replicaAdmin struct{ *adapter }
+
+func (a replicaAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleAction(admin.SyncQueue, a.syncQueue),
+		admin.HandleAction(admin.CancelSyncQueue, a.cancelSyncQueue),
+		admin.HandleAction(admin.TransferQueue, a.transferQueue),
+		admin.HandleQuery(admin.PlanPromotion, a.planPromotion),
+		admin.HandleAction(admin.PromoteQueue, a.promoteQueue),
+		admin.HandleChangingList(admin.Rebalance, a.rebalance),
+		admin.HandleQuery(admin.Ring, a.ring),
+		admin.HandleList(admin.ListSalvage, a.listSalvage),
+		admin.HandleChangingQuery(admin.PublishSalvage, a.salvage),
+	}
+}
+
+// byHand is the answer to an operator whose request about one queue cannot be carried out.
+func byHand(err error) error {
+	if err == nil || errors.Is(err, broker.ErrNotUp) || errors.Is(err, context.DeadlineExceeded) {
+		return refusal(err)
+	}
+	return admin.Errorf(admin.CodeRefused, "%v", err)
+}
+
+func (a replicaAdmin) transferQueue(ctx context.Context, t admin.QueueOnNode) error {
+	q, err := a.queue(t.VHost, t.Name)
+	if err != nil {
+		return err
+	}
+	return byHand(a.n.Masters.Transfer(ctx, q, t.Node))
+}
+
+func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (admin.PromotionPlan, error) {
+	q, err := a.queue(t.VHost, t.Name)
+	if err != nil {
+		return admin.PromotionPlan{}, err
+	}
+	p, err := a.n.Masters.PlanPromotion(ctx, q, t.Node)
+	var flagged bool
+	a.n.View(func(s *state.State) { flagged = s.FeatureEnabled(state.FeatureRelease8) })
+	return admin.PromotionPlan{
+		VHost: t.VHost, Name: t.Name, Node: p.Node, LastMaster: p.LastMaster, Vouched: p.Vouched, Messages: p.Messages,
+		ID: p.Queue, Epoch: p.Epoch, Incarnation: p.Incarnation, Returns: flagged && q.KeepsHolders(),
+	}, byHand(err)
+}
+
+func (a replicaAdmin) promoteQueue(ctx context.Context, p admin.PromotionPlan) error {
+	return byHand(a.n.Masters.Promote(ctx, queueadmin.Plan{
+		Queue: p.ID, Epoch: p.Epoch, Node: p.Node, Incarnation: p.Incarnation, LastMaster: p.LastMaster, Vouched: p.Vouched,
+		Messages: p.Messages,
+	}))
+}
+
+func (a replicaAdmin) rebalance(ctx context.Context, r admin.Rebalancing) (out []admin.NodeMasters, _ error) {
+	named, err := queuePatterns(r.VHostPattern, r.QueuePattern)
+	if err != nil {
+		return nil, err
+	}
+	chosen := func(q *state.Queue) bool {
+		return (r.Type == "" || r.Type == "all" || r.Type == q.DeclaredType().String()) && named(q)
+	}
+	counts, stayed, err := a.n.Masters.Rebalance(ctx, chosen)
+	var queues []*state.Queue
+	a.n.View(func(s *state.State) { queues = s.Queues() })
+	quorum := map[string]int{}
+	for _, q := range queues {
+		if q.DeclaredType().ByMajority() && q.Status == state.QueueRunning && chosen(q) {
+			quorum[q.Master]++
+		}
+	}
+	for _, c := range counts {
+		out = append(out, admin.NodeMasters{
+			Node: c.Node, Masters: c.Masters, Quorum: min(quorum[c.Node], c.Masters), Stayed: stayed[c.Node],
+		})
+	}
+	return out, byHand(err)
+}
+
+func (a replicaAdmin) syncQueue(ctx context.Context, t admin.Named) error {
+	q, err := a.queue(t.VHost, t.Name)
+	if err != nil {
+		return err
+	}
+	return syncRefusal(a.n.Masters.Synchronise(ctx, q))
+}
+
+func (a replicaAdmin) cancelSyncQueue(ctx context.Context, t admin.Named) error {
+	q, err := a.queue(t.VHost, t.Name)
+	if err != nil {
+		return err
+	}
+	return syncRefusal(a.n.Masters.CancelSynchronisation(ctx, q))
+}
+
+func syncRefusal(err error) error {
+	switch {
+	case errors.Is(err, queueadmin.ErrNotMirrored):
+		return admin.Errorf(admin.CodeNotMirrored, "%v", err)
+	case errors.Is(err, queueadmin.ErrNotSyncing):
+		return admin.Errorf(admin.CodeNotSyncing, "%v", err)
+	case err != nil:
+		return admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"warren/metadata/base/retry"
+)
+
+// notify tells systemd, if it started this process with Type=notify, that the node is up, and what it waits for. A node that has to wait
+// for others counts as up, too: whoever starts the nodes of a cluster one after the other would otherwise wait for ever at the first.
+// ctx ends when the node stops.
+func (a *application) notify(ctx context.Context) {
+	tick := time.NewTicker(100 * time.Millisecond)
+	defer tick.Stop()
+	for said := ""; ; {
+		if text := a.condition(); text != "" && text != said {
+			sent, err := daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS="+text)
+			if err != nil {
+				a.cfg.Log.Warn("cannot notify systemd", "error", err)
+			}
+			if !sent {
+				return
+			}
+			said = text
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// announce logs the end of the start in RabbitMQ's words, for which Testcontainers and many scripts wait.
+func (a *application) announce(ctx context.Context) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, 100*time.Millisecond) {
+		if a.n.Ready() {
+			a.cfg.Log.Info("Server startup complete; the node is ready", "node", a.cfg.Node)
+			return
+		}
+	}
+}
+
+// condition is what the node does, in a few words; empty while it starts.
+func (a *application) condition() string {
+	if why := a.n.Paused(); why != "" {
+		return "paused: " + why
+	}
+	if why := a.n.Waiting(); why != "" {
+		return "waiting: " + why
+	}
+	if a.n.Maintenance.Active() {
+		return "in maintenance"
+	}
+	if a.n.Ready() {
+		return "serving clients"
+	}
+	return ""
+}

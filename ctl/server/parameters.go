@@ -1,0 +1,137 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/accounts"
+	"warren/dataplane/broker/auth/oauthtoken"
+	"warren/dataplane/broker/auth/rights"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// parameterAdmin manages runtime parameters, global parameters and limits.
+type parameterAdmin struct{ *adapter }
+
+func (a parameterAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleAction(admin.SetParameter, a.setParameter),
+		admin.HandleList(admin.ListParameters, a.listParameters),
+		admin.HandleAction(admin.ClearParameter, func(ctx context.Context, p admin.ParameterName) error {
+			if p.Component == check.ComponentLimits {
+				return a.setVHostLimits(ctx, admin.Limits{Owner: p.VHost})
+			}
+			if p.Component == state.ComponentAdoption {
+				return admin.Errorf(admin.CodeRefused, "this parameter cannot be cleared; end the adoption with warren adopt finish")
+			}
+			if !a.hasVhost(p.VHost) {
+				return noVhost(p.VHost)
+			}
+			return a.propose(ctx, &state.ClearParameter{Vhost: p.VHost, Component: p.Component, Name: p.Name})
+		}),
+	}
+}
+
+func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChange) error {
+	if p.Component == check.ComponentLimits {
+		return a.setVHostLimits(ctx, admin.Limits{Owner: p.VHost, Definition: p.Value})
+	}
+	set, err := check.Parameter(info.Parameter{VHost: p.VHost, Component: p.Component, Name: p.Name, Value: info.JSON(p.Value)})
+	if err != nil {
+		return refusal(err)
+	}
+	if by := rights.FromContext(ctx); by != nil {
+		if err := a.mayUse(ctx, by, set); err != nil {
+			return err
+		}
+	}
+	return a.propose(ctx, set)
+}
+
+// mayUse refuses a parameter with an address in this cluster whose virtual host the user may not enter: this cluster's own shovels log in
+// without a password. Unless the user is an administrator, it also refuses an address that borrows a login from the node.
+func (a parameterAdmin) mayUse(ctx context.Context, by *rights.Principal, p *state.SetParameter) error {
+	addresses, err := parameter.Addresses(p.Component, p.Value)
+	if err != nil {
+		return fmt.Errorf("addresses of %s '%s': %w", p.Component, p.Name, err)
+	}
+	for _, u := range addresses {
+		vhost := p.Vhost // of an upstream that names none
+		switch {
+		case u.HasVHost:
+			vhost = cmp.Or(u.VHost, "/")
+		case p.Component == parameter.ComponentShovel:
+			vhost = "/"
+		}
+		if u.Local && !by.MayEnter(vhost) {
+			return admin.Errorf(admin.CodeValidation, `user "%s" may not connect to vhost "%s"`, by.User().Name, vhost)
+		}
+	}
+	if by.Has(rights.Administrator) || a.isSet(p) {
+		return nil
+	}
+	for _, u := range addresses {
+		if err := a.checkBorrowed(ctx, u); err != nil {
+			return admin.Errorf(admin.CodeValidation, `only an administrator may set a %s with the address %s, and user "%s" is none: %v`,
+				p.Component, u.Redacted(), by.User().Name, err)
+		}
+	}
+	return nil
+}
+
+// isSet reports whether the parameter has this value already. Tools that apply their whole configuration again gain nothing by it.
+func (a parameterAdmin) isSet(p *state.SetParameter) (same bool) {
+	a.n.View(func(s *state.State) {
+		old, exists := s.Parameter(p.Vhost, p.Component, p.Name)
+		same = exists && old.Value == p.Value
+	})
+	return same
+}
+
+// checkBorrowed is accounts.CheckBorrowed, and also covers the user whom an access token in the address names.
+func (a parameterAdmin) checkBorrowed(ctx context.Context, u parameter.URI) error {
+	err := accounts.CheckBorrowed(a.cfg.Config, u)
+	user, password := u.Login("")
+	if err != nil || !oauthtoken.IsToken(password) {
+		return err
+	}
+	if account := a.n.Accounts.LogIn(ctx, user, password); account != nil {
+		return accounts.CheckBorrowedUser(a.cfg.Config, account.Name, password)
+	}
+	return nil
+}
+
+func (a parameterAdmin) listParameters(_ context.Context, q admin.AccessQuery) (out []info.Parameter, err error) {
+	a.n.View(func(s *state.State) {
+		if err = exists(s, q); err != nil {
+			return
+		}
+		for _, v := range s.Vhosts() {
+			if q.ByHost && v.Name != q.VHost {
+				continue
+			}
+			for _, p := range operatorsParameters(s, v.Name) {
+				out = append(out, parameterInfo(p))
+			}
+			if l := s.VhostLimits(v.Name); l != nil {
+				out = append(out, info.Parameter{Component: check.ComponentLimits, Name: "limits", VHost: v.Name, Value: info.JSON(limitsJSON(l))})
+			}
+		}
+	})
+	return out, err
+}
+
+func parameterInfo(p *state.Parameter) info.Parameter {
+	return info.Parameter{Component: p.Component, Name: p.Name, VHost: p.Vhost, Value: info.JSON(p.Value)}
+}
+
+// operatorsParameters leaves out the record of an adoption, which is the nodes' own and holds an administrator's password.
+func operatorsParameters(s *state.State, vhost string) []*state.Parameter {
+	return slices.DeleteFunc(slices.Clone(s.Parameters(vhost)), func(p *state.Parameter) bool { return p.Component == state.ComponentAdoption })
+}

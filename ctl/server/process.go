@@ -1,0 +1,127 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/monitor/redact"
+	"warren/ctl/server/internal/startup"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/host/machine"
+)
+
+func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error) {
+	cookie := p.cfg.Cookie
+	if p.cfg.Cookies != nil {
+		cookie = p.cfg.Cookies()[0]
+	}
+	out := admin.ProcessInfo{CookieHash: startup.CookieHash(cookie), Certificates: p.certificates.All()}
+	if !machine.IsReal(p.cfg.Machine) {
+		return out, nil
+	}
+	out.Arguments, out.Environment = redact.Arguments(os.Args), environment(os.Environ())
+	out.Resolver, out.CPU, out.Waiting = resolver(), threads(), stuck()
+	var err error
+	out.Interfaces, err = interfaces()
+	return out, err
+}
+
+// environment are the variables that a node or its runtime looks at; values that may be secrets are left out.
+func environment(all []string) (out []string) {
+	for _, v := range all {
+		name, _, _ := strings.Cut(v, "=")
+		switch {
+		case !strings.HasPrefix(name, "RABBITMQ_") && !strings.HasPrefix(name, "WARREN_") &&
+			!slices.Contains([]string{"GOMAXPROCS", "GOGC", "GOMEMLIMIT", "GODEBUG", "XDG_RUNTIME_DIR", "HOME"}, name):
+		default:
+			out = append(out, redact.Variable(v))
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+func interfaces() (out []admin.NetworkInterface, _ error) {
+	all, err := net.Interfaces()
+	if err != nil {
+		return nil, fmt.Errorf("list the network interfaces: %w", err)
+	}
+	for _, i := range all {
+		one := admin.NetworkInterface{Name: i.Name, Hardware: strings.ToUpper(i.HardwareAddr.String()), Flags: strings.Split(i.Flags.String(), "|")}
+		addresses, err := i.Addrs()
+		if err != nil {
+			return nil, fmt.Errorf("list the addresses of network interface %s: %w", i.Name, err)
+		}
+		for _, a := range addresses {
+			one.Addresses = append(one.Addresses, a.String())
+		}
+		out = append(out, one)
+	}
+	return out, nil
+}
+
+// resolver says what decides how the process resolves names.
+func resolver() []info.NodeText {
+	order := "files dns (no /etc/nsswitch.conf)"
+	if b, err := os.ReadFile("/etc/nsswitch.conf"); err == nil {
+		for line := range strings.Lines(string(b)) {
+			if hosts, ok := strings.CutPrefix(strings.TrimSpace(line), "hosts:"); ok {
+				order = strings.Join(strings.Fields(hosts), " ")
+			}
+		}
+	}
+	return []info.NodeText{
+		{Node: "Lookup order", Text: order}, {Node: "Hosts file", Text: "/etc/hosts"},
+		{Node: "Resolver conf file", Text: "/etc/resolv.conf"}, {Node: "Cache size", Text: "0 (nothing is cached)"},
+	}
+}
+
+// threads is the processor time of each thread of the process.
+func threads() (out []admin.CPUTime) {
+	const ticks = 100 // per second, of the figures in /proc (USER_HZ)
+	for _, thread := range machine.Threads() {
+		if stat, err := thread.Stat(); err == nil { // the thread may have ended
+			out = append(out, admin.CPUTime{
+				Name: strconv.Itoa(thread.PID), User: float64(stat.UTime) / ticks, System: float64(stat.STime) / ticks,
+			})
+		}
+	}
+	return out
+}
+
+// maxStacks bounds the text of the goroutines' stacks.
+const maxStacks = 16 << 20
+
+// suspicious are the states in which nothing waits for long in good order: for a lock, for memory. Waiting for a message is none.
+var suspicious = regexp.MustCompile(`^goroutine \d+.* \[(semacquire|sync\.\w+\.\w+|GC assist wait|runnable)[^,\]]*, (\d+ minutes)`)
+
+// stuck are goroutines that have waited for a minute or more where none should.
+func stuck() (out []admin.Goroutines) {
+	text := make([]byte, maxStacks)
+	text = text[:runtime.Stack(text, true)]
+	places := map[string]int{}
+	for one := range strings.SplitSeq(string(text), "\n\n") {
+		found := suspicious.FindStringSubmatch(one)
+		// Who waits for a group of goroutines to end waits as long as they live.
+		if found == nil || strings.HasPrefix(found[1], "sync.WaitGroup") || strings.Contains(one, "sync.(*WaitGroup).Wait") {
+			continue
+		}
+		_, stack, _ := strings.Cut(one, "\n")
+		if i, ok := places[stack]; ok {
+			out[i].Count++
+			continue
+		}
+		places[stack] = len(out)
+		lines := strings.Split(strings.ReplaceAll(stack, "\t", "    "), "\n")
+		out = append(out, admin.Goroutines{Count: 1, State: found[1], Since: found[2], Stack: lines[:min(len(lines), 40)]})
+	}
+	return out
+}

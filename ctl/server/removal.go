@@ -1,0 +1,73 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+// claimRemoval is the forecast for a node that is removed next. Removals that began earlier count as done: each of two
+// would otherwise rely on the other's copy. The node's mark stays unless the removal has to be refused.
+func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.StopOutcome, error) {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return admin.StopOutcome{}, refusal(err)
+	}
+	if !a.hasNode(t.Name) {
+		return admin.StopOutcome{}, admin.Errorf(admin.CodeNotFound, "%s", t.Name)
+	}
+	if err := a.markDeparting(ctx, t.Name, true); err != nil {
+		return admin.StopOutcome{}, err
+	}
+	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.Outlook(), t.Name)
+	earlier := departingBefore(outlook.Nodes, t.Name)
+	var steps []forecast.Step
+	for _, node := range append(earlier, t.Name) {
+		steps = append(steps, forecast.Remove(node))
+	}
+	outcome := forecast.Of(outlook, steps...).Only(func(f forecast.Fate) bool {
+		_, member := f.Before.Member(t.Name)
+		return member
+	})
+	out := stopOutcome(outcome, nil)
+	if len(out.Replicated) == 0 {
+		return out, nil
+	}
+	if len(earlier) > 0 {
+		out.Replicated[len(out.Replicated)-1] += " (the removal of " + strings.Join(earlier, " and ") + " has begun before)"
+	}
+	return out, a.markDeparting(ctx, t.Name, false)
+}
+
+func departingBefore(nodes []*state.Node, name string) (earlier []string) {
+	var own uint64
+	if i := slices.IndexFunc(nodes, func(n *state.Node) bool { return n.Name == name }); i >= 0 {
+		own = nodes[i].Departing
+	}
+	for _, n := range nodes {
+		if n.Name != name && n.Departing != 0 && (own == 0 || n.Departing < own) {
+			earlier = append(earlier, n.Name)
+		}
+	}
+	return earlier
+}
+
+// checkRemoval refuses to forget a node that has the last complete copy of a replicated queue. A queue that is meant to
+// have one copy goes with its node, as in RabbitMQ.
+func (a forecaster) checkRemoval(ctx context.Context, node string) error {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return refusal(err)
+	}
+	if !slices.ContainsFunc(a.n.Masters.OutlookOf().Nodes, func(n *state.Node) bool { return n.Name == node && !n.Status.Up() }) {
+		return nil // it is refused for being up, or has no copies
+	}
+	outcome, err := a.claimRemoval(ctx, admin.Named{Name: node})
+	if err != nil || len(outcome.Replicated) == 0 {
+		return err
+	}
+	return admin.Errorf(admin.CodeUnsafe, "node %s has the last complete copies of queues: without it, %s. Start the node and use "+
+		"retire_nodes, or use --force if its disk is lost", node, strings.Join(outcome.Replicated, ", and "))
+}

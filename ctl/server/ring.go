@@ -1,0 +1,172 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/ctl/monitor/doctor"
+	"warren/ctl/monitor/why"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/declare"
+	"warren/metadata/forecast"
+	"warren/metadata/state"
+)
+
+func policySetsMode(s *state.State, q *state.Queue) bool {
+	sets := func(name string, operator bool) bool {
+		p, exists := s.Policy(q.Vhost, name, operator)
+		return exists && p.Definition.HA().Mode != ""
+	}
+	return q.HasPolicy && sets(q.Policy, false) || q.HasOperator && sets(q.OperatorPolicy, true)
+}
+
+func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, error) {
+	q, err := a.queue(t.VHost, t.Name)
+	if err != nil {
+		return admin.RingInfo{}, err
+	}
+	ha, knowledge := q.Effective.HA(), a.prober.Knowledge()
+	ring := admin.RingInfo{
+		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: statusAsKnown(q, knowledge), Master: q.Master,
+		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(), Exclusive: q.Exclusive,
+	}
+	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })
+	args, _ := declare.Arguments(q.Arguments) // those that cannot be read are reported elsewhere
+	var notes []declare.Note
+	a.n.View(func(s *state.State) { notes = declare.IneffectiveIn(s, args) })
+	for _, note := range notes {
+		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its argument '%s' has no effect: %s.", note.Argument, note.Reason))
+	}
+	ring.Type, ring.MinCopies, ring.Voters = q.DeclaredType().String(), q.MinCopies(), q.Voters
+	if q.Type.ByMajority() {
+		a.n.View(func(s *state.State) { ring.Count = q.WantedMembers(s) })
+	}
+	for _, note := range declare.SettingsWithoutEffect(q) {
+		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its setting '%s' has no effect: %s.", note.Argument, note.Reason))
+	}
+	ring.Ineffective = append(ring.Ineffective, a.policiesPassedOver(q)...)
+	for _, p := range q.LastSynchronised {
+		ring.Recoverers = append(ring.Recoverers, p.Node)
+	}
+	ring.Awaited, ring.Recovered = q.Awaited(), q.Recovered
+	ring.Late = q.LateMessages()
+	figures := map[uint64]info.Figures{}
+	ring.LossEpoch = q.LastLossEpoch
+	if ring.LossEpoch > 0 || q.Status == state.QueueRunning {
+		_, err = a.n.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
+			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
+			figures[q.ID] = f
+			ring.Surplus, ring.SyncWaitsFor = f.Surplus, f.SyncWaitsFor
+			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, a.deadline(f.NextRetry), a.deadline(f.LastRetry)
+			return nil
+		})
+		if err != nil {
+			return ring, refusal(err)
+		}
+	}
+	vitals, err := a.addTroubles(ctx, &ring, q, figures)
+	if err != nil {
+		return ring, err
+	}
+	a.addForecasts(ctx, &ring, q)
+	marks := a.n.Masters.Watermarks(ctx, q)
+	a.n.View(func(s *state.State) {
+		if s.FeatureEnabled(state.FeatureRelease8) && q.ConfirmsOnTwoDisks() {
+			ring.FreeNode, _ = s.FreeNode(q)
+		}
+		for _, m := range q.Members {
+			m = memberAsKnown(m, knowledge)
+			out := admin.RingMember{
+				Node: m.Node, NodeStatus: "unknown", State: m.State.String(), Synchronised: m.Synchronised, Age: m.JoinIndex, Replaces: m.Replaces,
+				Temporary: m.StandsInTemporarily(), Holder: m.Holder, Filled: q.FillsUnasked(m),
+			}
+			if n, ok := s.Node(m.Node); ok {
+				out.NodeStatus, out.Zone = a.statusOf(n, knowledge), n.Zone
+			}
+			out.Empty = slices.Contains(q.Empty, m.Node) || q.IsUnwritten(m.Node)
+			out.LeftOut = vitals.LeftOut(figures[q.ID].LeftOut[m.Node], m.Node, q.Master)
+			out.Cancelled = slices.Contains(figures[q.ID].SyncCancelled, m.Node)
+			mark, ok := marks[m.Node]
+			out.Answered, out.Received, out.Persisted = ok, mark.Received, mark.Persisted
+			out.Missing, out.More = mark.Missing, mark.More
+			out.Window, out.WindowLimit = mark.Window, mark.Limit
+			ring.Members = append(ring.Members, out)
+		}
+	})
+	return ring, nil
+}
+
+// addTroubles adds what is wrong with the queue's work, and the doctor's findings about the queue.
+func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *state.Queue, figures map[uint64]info.Figures) (why.Vitals, error) {
+	f := doctor.Facts{
+		Outlook: a.n.Masters.OutlookOf(q), Figures: figures, Backlogs: a.backlogs(ctx, []*state.Queue{q}, figures), Reports: a.reportsAbout(ctx, q),
+	}
+	vitals := why.VitalsOf(f.Reports)
+	ring.Backlog, ring.Troubles, ring.Salvage = f.Backlogs[q.ID], why.Troubles(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
+	ring.Owing = why.Owing(q, f.Reports, f.Outlook.Features)
+	marked, err := a.markQueues(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	ring.Findings = marked[0].Findings
+	return vitals, nil
+}
+
+// policiesPassedOver names the policies that would apply to a queue if it were of another type.
+func (a replicaAdmin) policiesPassedOver(q *state.Queue) (sentences []string) {
+	var policies []*state.Policy
+	a.n.View(func(s *state.State) { policies = s.Policies(q.Vhost, false) })
+	for _, p := range policies {
+		reason := check.ForeignKey(p, q.Type)
+		if reason == "" || !p.ApplyTo.Covers(q.Type.PolicyKind()) {
+			continue
+		}
+		if matches, err := queuePatterns("", p.Pattern); err == nil && matches(q) {
+			sentences = append(sentences, fmt.Sprintf("Policy '%s' is passed over for it: %s.", p.Name, reason))
+		}
+	}
+	return sentences
+}
+
+// addForecasts tells, of a queue that runs, what the end of its master's node and the failure of each zone would do to it.
+func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q *state.Queue) {
+	if q.Status != state.QueueRunning {
+		return
+	}
+	asked := a.prober.Survey(ctx)
+	outlook := asked.Complete(a.n.Masters.OutlookOf(q), q.Master)
+	if len(outlook.Cuts) > 0 {
+		ring.Doubt = strings.TrimSpace(ring.Doubt + " Node " + outlook.Cuts[0].String() +
+			", so queues may hang, and a stop may cost more than is said here.")
+	}
+	ring.OnFailure = successor(q, forecast.Of(outlook, forecast.Fail(q.Master)))
+	ring.OnShutdown = successor(q, forecast.Of(outlook, forecast.Stop(q.Master)))
+	var zones []string
+	a.n.View(func(s *state.State) {
+		zones = s.Zones()
+		_, _, ring.Misplaced = q.Misplaced(s.Placement())
+	})
+	for _, zone := range zones {
+		s := successor(q, forecast.Of(outlook, forecast.Fail(outlook.Zone(zone)...)))
+		ring.Zones = append(ring.Zones, admin.ZoneFate{
+			Zone: zone, Master: s.Node, Loss: s.Loss, Returns: s.Returns, Deleted: s.Deleted, Refuse: s.Refuse, NoMajority: s.NoMajority,
+		})
+	}
+}
+
+// successor is what an outcome says of its only queue.
+func successor(q *state.Queue, o forecast.Outcome) admin.Successor {
+	after, returns := q, false
+	if len(o.Queues) > 0 {
+		after, returns = o.Queues[0].After, o.Queues[0].Returns
+	}
+	s := admin.Successor{Returns: returns, NoMajority: o.NoMajority, NoService: o.NoService, Deleted: after == nil}
+	if after != nil && after.Status == state.QueueRunning {
+		s.Node, s.Loss, s.Refuse = after.Master, after.LastLossEpoch > q.LastLossEpoch, !after.HasMinCopies()
+	}
+	return s
+}

@@ -1,0 +1,227 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/configured"
+	"warren/ctl/server/internal/certificates"
+	"warren/ctl/server/internal/httplisten"
+	"warren/ctl/server/internal/startup"
+	"warren/ctl/server/launch"
+	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/cluster/membership"
+	"warren/dataplane/broker/cluster/offline"
+	"warren/dataplane/broker/host/machine"
+	"warren/metadata/state"
+)
+
+// Run runs a node until ctx ends and stops it in good order. It is a launch.Run.
+func Run(ctx context.Context, cfg launch.Config) error {
+	if err := startup.FollowCookies(&cfg); err != nil {
+		return err
+	}
+	if cfg.Machine == nil { // the node has the process to itself
+		machine.PaceCollector()
+		defer returnMemoryAtRest(ctx)()
+	}
+	cfg.Machine = machine.Or(cfg.Machine)
+	settings := startup.Settings(cfg)
+	switch {
+	case cfg.Recover != nil:
+		return recoverNode(ctx, settings, cfg.Recover)
+	case cfg.Check:
+		return startup.Check(ctx, settings, cfg.CookieFile)
+	}
+	definitions, err := configured.Load(ctx, cfg.Config)
+	if err != nil {
+		return err
+	}
+	stopDebug, err := httplisten.ServeDebug(cfg)
+	if err != nil {
+		return err
+	}
+	defer stopDebug()
+	serve := func(conn net.Conn, node admin.Node) {
+		err := admin.Serve(admin.WithActor(ctx, "tool at "+conn.RemoteAddr().String()), conn, node)
+		if err != nil && ctx.Err() == nil {
+			cfg.Log.Debug("an operator's connection ended", "error", err)
+		}
+	}
+	lists := plugins{
+		cfg.ListedPlugins, launch.Plugins{Protocols: cfg.Config.Plugins, EventExchange: cfg.Config.EventExchange},
+	}
+	// The data directory has to stay the same one over stop_app, start_app and the node's own restarts.
+	anchor := vfs.Anchor(cfg.Machine.Files(), cfg.DataDir)
+	defer anchor.Release()
+	var last *broker.Node
+	for next := broker.NextNode; ; {
+		if err := anchor.Check(); err != nil && next != broker.NextNothing {
+			return fmt.Errorf("the node ends, because its data directory is not in place: %w", err)
+		}
+		switch next {
+		case broker.NextNode:
+			if last != nil {
+				cfg.Config = lists.next(*cfg.Config, last.EnabledPlugins())
+				settings.Config = cfg.Config
+			}
+			of := wire(cfg, &settings, serve)
+			adapt := func(n *broker.Node) *application { last = n; return of(n) }
+			next, err = runNode(ctx, &settings, anchor, adapt, definitions)
+		case broker.NextStopped:
+			p := process{cfg, certificates.Inventory{Config: cfg.Config}}
+			next, err = runStopped(ctx, settings, anchor, func(s *offline.Stopped, conn net.Conn) {
+				serve(conn, (&stopped{p, s}).node())
+			})
+		default:
+			return nil
+		}
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// startTimeout is how long a node that is told to stop may go on opening its files.
+const startTimeout = 30 * time.Second
+
+// startNode is broker.Start for a disk that may hang. A start that is given up ends with the process, as in a crash.
+func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error) {
+	var n *broker.Node
+	started, givenUp := make(chan error), make(chan struct{})
+	go func() {
+		var err error
+		n, err = broker.Start(settings)
+		select {
+		case started <- err:
+		case <-givenUp:
+			if err == nil {
+				_ = n.Run(ctx) // ctx has ended, so this only closes it
+			}
+		}
+	}()
+	select {
+	case err := <-started:
+		return n, err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-started:
+		return n, err
+	case <-time.After(startTimeout):
+		close(givenUp)
+		return nil, fmt.Errorf("the node has not opened its files %s after it was told to stop: exiting without "+
+			"closing them", startTimeout)
+	}
+}
+
+func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored, adapt func(*broker.Node) *application,
+	definitions []admin.Definition,
+) (broker.Next, error) {
+	settings.HoldClients = len(definitions) > 0 && !settings.Witness
+	n, err := startNode(ctx, *settings)
+	if errors.Is(err, membership.ErrOutdated) {
+		return broker.NextNode, nil
+	} else if err != nil {
+		return broker.NextNothing, err
+	}
+	anchor.Release()
+	if err := anchor.Hold("."); err != nil {
+		n.Stop()
+		return broker.NextNothing, errors.Join(err, n.Run(ctx))
+	}
+	a := adapt(n)
+	defer a.prober.Close()
+	defer a.recorder.Close()
+	stopWeb, err := a.serveHTTP()
+	if err != nil {
+		n.Stop()
+		return broker.NextNothing, errors.Join(err, n.Run(ctx))
+	}
+	defer stopWeb()
+	a.recorder.Start()
+	loading, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var background sync.WaitGroup
+	if machine.IsReal(a.cfg.Machine) {
+		background.Go(func() { a.notify(loading) })
+		background.Go(func() { a.announce(loading) })
+	}
+	background.Go(func() { a.prober.WatchDisk(loading) })
+	defer background.Wait()
+	loaded := make(chan error, 1)
+	go func() {
+		err := a.definitions.loadDefinitions(loading, definitions)
+		if err != nil {
+			n.Stop() // as RabbitMQ does not start then
+		} else if loading.Err() == nil {
+			n.AdmitClients()
+			a.topology.provideEventExchange(loading)
+		}
+		loaded <- err
+	}()
+	err = n.Run(ctx)
+	cancel()
+	if err = errors.Join(<-loaded, err); err != nil {
+		return broker.NextNothing, err
+	}
+	settings.Resumed = n.Next() == broker.NextNode && (settings.Resumed || n.CaughtUp())
+	return n.Next(), nil
+}
+
+func runStopped(
+	ctx context.Context, settings broker.Config, files vfs.FS, serve func(*offline.Stopped, net.Conn),
+) (broker.Next, error) {
+	cfg, err := settings.Offline()
+	if err != nil {
+		return broker.NextNothing, err
+	}
+	cfg.Files = files
+	s, err := offline.Start(cfg, serve)
+	if err != nil {
+		return broker.NextNothing, err
+	}
+	if start, err := s.Run(ctx); !start || err != nil {
+		return broker.NextNothing, err
+	}
+	return broker.NextNode, nil
+}
+
+// returnMemoryAtRest has free memory given back to the system until stop is called.
+func returnMemoryAtRest(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { machine.ReturnAtRest(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func recoverNode(ctx context.Context, settings broker.Config, request *launch.Recovery) error {
+	cfg, err := settings.Offline()
+	if err != nil {
+		return err
+	}
+	cfg.BehindProxy = request.BehindProxy
+	run := offline.Recover
+	if request.DryRun {
+		run = offline.Preview
+	}
+	r, err := run(ctx, cfg, request.Lost)
+	names := func(queues []*state.Queue) (all [][2]string) {
+		for _, q := range queues {
+			all = append(all, [2]string{q.Vhost, q.Name})
+		}
+		return all
+	}
+	request.Gone, request.Complete = r.Gone, r.Complete
+	request.Queues, request.Incomplete, request.Down = names(r.Queues), names(r.Incomplete), names(r.Down)
+	return err
+}

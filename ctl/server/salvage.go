@@ -1,0 +1,40 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	"warren/ctl/admin"
+	"warren/dataplane/broker/queues/messageadmin/quarantine"
+	"warren/dataplane/storage/backingqueue"
+)
+
+func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.AsideSet, _ error) {
+	sets, err := a.n.Salvage.Sets()
+	for _, s := range sets {
+		set := admin.AsideSet{
+			Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Time: s.When.Unix(), Reason: s.Why,
+			Messages: s.Messages, Bytes: s.Bytes, Published: s.Published, Path: s.Path, Owed: a.n.Salvage.GoesBack(&s),
+		}
+		if !s.Noted {
+			set.Reason = "not recorded; the queue may still have these messages"
+		}
+		out = append(out, set)
+	}
+	return out, byHand(err)
+}
+
+func (a replicaAdmin) salvage(ctx context.Context, s admin.Salvage) (admin.Salvaged, error) {
+	done, err := a.n.Salvage.Publish(ctx, quarantine.Request{
+		Set: s.Set, VHost: s.VHost, Queue: s.Queue, Exchange: s.Exchange, RoutingKey: s.RoutingKey, Restart: s.Restart, Keep: s.Keep,
+		AllowOverflow: s.AllowOverflow,
+	})
+	out := admin.Salvaged{Published: done.Published, Before: done.Before, Kept: done.Kept, Damage: done.Damage, Target: done.Target}
+	switch {
+	case errors.Is(err, backingqueue.ErrNotFound):
+		return out, admin.Errorf(admin.CodeNotFound, "nothing is quarantined as '%s' on this node", s.Set)
+	case errors.Is(err, backingqueue.ErrOpen):
+		return out, admin.Errorf(admin.CodeInUse, "'%s' is being published by another command", s.Set)
+	}
+	return out, byHand(err)
+}

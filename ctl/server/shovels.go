@@ -1,0 +1,76 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/bridge/shovel"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// bridgeAdmin describes and restarts shovels and federation links.
+type bridgeAdmin struct{ *adapter }
+
+func (a bridgeAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleList(admin.ShovelsOfNode, a.shovelsOfNode),
+		admin.HandleList(admin.DefinedShovels, a.definedShovels),
+		admin.HandleAction(admin.RestartJob, a.restartJob),
+		admin.HandleAction(admin.RestartLink, a.restartLink),
+		admin.HandleList(admin.LinksOfNode, a.linksOfNode),
+		admin.HandleList(admin.DefinedLinks, a.definedLinks),
+	}
+}
+
+// rabbitTime is how RabbitMQ writes the time of a change.
+func rabbitTime(t time.Time) string { return t.Local().Format(time.DateTime) }
+
+func (a bridgeAdmin) shovels() (out []info.Shovel) {
+	jobs := a.n.Jobs()
+	if jobs == nil {
+		return nil
+	}
+	for _, s := range jobs.Statuses(parameter.ComponentShovel) {
+		definition, _ := s.About.(shovel.Definition) // it has none if this version cannot read it
+		one := info.Shovel{
+			Node: a.cfg.Node, Timestamp: rabbitTime(a.n.RealTime(s.Changed)), Name: s.Key.Name, VHost: s.Key.VHost, Type: cmp.Or(definition.Type, shovel.Dynamic),
+			State: s.State, Reason: s.Reason, Messages: s.Moved, SrcURI: s.From, DestURI: s.To,
+		}
+		if s.From != "" {
+			describeEnds(&one, definition.Shovel)
+		}
+		out = append(out, one)
+	}
+	return out
+}
+
+func describeEnds(out *info.Shovel, s parameter.Shovel) {
+	out.SrcProtocol, out.DestProtocol = s.Source.Protocol(), s.Destination.Protocol()
+	out.SrcAddress, out.DestAddress = s.Source.Address, s.Destination.Address
+	for to, v := range map[*string]*string{
+		&out.SrcQueue: s.Source.Queue, &out.SrcExchange: s.Source.Exchange, &out.SrcKey: s.Source.Key,
+		&out.DestQueue: s.Destination.Queue, &out.DestExchange: s.Destination.Exchange, &out.DestKey: s.Destination.Key,
+	} {
+		if v != nil {
+			*to = *v
+		}
+	}
+}
+
+// restartJob is passed on to the node that runs the job.
+func (a bridgeAdmin) restartJob(ctx context.Context, p admin.ParameterName) error {
+	if jobs := a.n.Jobs(); jobs != nil && jobs.Restart(bridge.Key{Kind: p.Component, VHost: p.VHost, Name: p.Name}) {
+		return nil
+	}
+	var found *state.Parameter
+	a.n.View(func(s *state.State) { found, _ = s.Parameter(p.VHost, p.Component, p.Name) })
+	if found == nil || found.Runner.Node == "" || found.Runner.Node == a.cfg.Node {
+		return admin.Errorf(admin.CodeNotFound, "%s '%s' in vhost '%s'", p.Component, p.Name, p.VHost)
+	}
+	return admin.RestartJob.Do(ctx, a.peer(found.Runner.Node), p)
+}

@@ -1,0 +1,138 @@
+package server
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/metadata/base/bounds"
+	"warren/metadata/state"
+)
+
+// A follower reports after each round. The nodes keep that in memory, and store it now and then, so that a restart forgets no standby.
+
+const (
+	maxStandbys       = 16
+	storeStandbyEvery = time.Minute
+	longestProblem    = 1000
+)
+
+// standbyAdmin serves warren standby.
+type standbyAdmin struct{ *adapter }
+
+func (a standbyAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleRows(admin.BackupCondensed, a.condensed),
+		admin.HandleAction(admin.SwapSeal, a.swapSeal),
+		admin.HandleQuery(admin.SealObeyed, a.sealObeyed),
+		admin.HandleQuery(admin.ObeysSeal, func(context.Context, admin.None) (bool, error) { return a.n.ObeysSeal(), nil }),
+		admin.HandleQuery(admin.ReportStandby, a.reportStandby),
+		admin.HandleQuery(admin.HearOfStandby, func(_ context.Context, s admin.Standby) (admin.None, error) {
+			a.standbys.hear(s)
+			return admin.None{}, nil
+		}),
+	}
+}
+
+func (a standbyAdmin) condensed(ctx context.Context, r admin.CondensedRequest, send func(admin.Chunk) error) error {
+	var index uint64
+	if _, ofMetadata := admin.Condensable(r.Request); ofMetadata {
+		if err := a.n.CatchUp(ctx); err != nil {
+			return admin.Errorf(admin.CodeUnavailable, "%v", err)
+		}
+		a.n.View(func(s *state.State) { index = s.Index() })
+	}
+	return admin.AnswerCondensed(ctx, a.self, r, index, send)
+}
+
+// standbyReport is a report with its time.
+type standbyReport struct {
+	admin.Standby
+	At time.Time `json:"at"`
+}
+
+func storedStandbys(s *state.State) (all []standbyReport) {
+	for _, g := range s.Globals() {
+		var r standbyReport
+		if strings.HasPrefix(g.Name, admin.StandbyParameters) && json.Unmarshal([]byte(g.Value), &r) == nil {
+			r.Parameter = g.Name
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+func (a standbyAdmin) reportStandby(ctx context.Context, s admin.Standby) (none admin.None, _ error) {
+	s.Parameter = fmt.Sprintf("%s%.6x", admin.StandbyParameters, sha256.Sum256([]byte(s.Name)))
+	s.Name, s.Problem = bounds.Clip(s.Name, bounds.Name), bounds.Clip(s.Problem, longestProblem)
+	if err := a.storeStandby(ctx, s); err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	var telling sync.WaitGroup
+	for _, node := range a.nodesUp() {
+		telling.Go(func() { _, _ = admin.HearOfStandby.Ask(ctx, node, s) }) // one that misses it shows a higher age
+	}
+	telling.Wait()
+	return none, nil
+}
+
+func (a standbyAdmin) storeStandby(ctx context.Context, s admin.Standby) error {
+	var all []standbyReport
+	a.n.View(func(s *state.State) { all = storedStandbys(s) })
+	others := 0
+	for _, r := range all {
+		if r.Parameter != s.Parameter {
+			others++
+		} else if a.n.Now().Sub(r.At).Abs() < storeStandbyEvery && (r.Problem == "") == (s.Problem == "") {
+			return nil
+		}
+	}
+	if others >= maxStandbys {
+		return admin.Errorf(admin.CodeRefused, "the cluster watches %d standbys already; warren doctor says how to forget one that is gone", others)
+	}
+	value, err := json.Marshal(standbyReport{s, a.n.Now().UTC()})
+	if err != nil {
+		return err
+	}
+	return a.propose(ctx, &state.SetGlobalParameter{Name: s.Parameter, Value: string(value)})
+}
+
+// standbyNews are the last reports that a node has heard.
+type standbyNews struct {
+	mu    sync.Mutex
+	heard map[string]standbyReport
+}
+
+func (n *standbyNews) hear(s admin.Standby) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.heard == nil || len(n.heard) > 2*maxStandbys {
+		n.heard = map[string]standbyReport{}
+	}
+	n.heard[s.Parameter] = standbyReport{s, time.Now()}
+}
+
+// now returns the standbys with their present ages. A cluster that was replaced needs none.
+func (n *standbyNews) now(s *state.State, now time.Time) (all []admin.Standby) {
+	if s.Seal().Role == state.SealSuperseded {
+		return nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, r := range storedStandbys(s) {
+		since := now.Sub(r.At).Abs() // the clocks may have been set back
+		if heard, ok := n.heard[r.Parameter]; ok && time.Since(heard.At) < since+time.Second {
+			r, since = heard, time.Since(heard.At)
+		}
+		r.Age += since
+		all = append(all, r.Standby)
+	}
+	return all
+}

@@ -1,0 +1,165 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/configured"
+	"warren/dataplane/base/info"
+	"warren/metadata/base/retry"
+	"warren/metadata/state"
+)
+
+// topologyAdmin manages virtual hosts, and lists their exchanges and bindings.
+type topologyAdmin struct {
+	*adapter
+	definitions definitionAdmin
+}
+
+func (a topologyAdmin) handlers() []admin.Handler {
+	return []admin.Handler{
+		admin.HandleList(admin.ListExchanges, a.listExchanges),
+		admin.HandleList(admin.ListBindings, a.listBindings),
+		admin.HandleList(admin.ListVHosts, a.listVHosts),
+		admin.HandleAction(admin.PutVHost, a.putVHost),
+		admin.HandleAction(admin.SetVHostTags, a.setVHostTags),
+		admin.HandleAction(admin.SetEventExchange, a.setEventExchange),
+		admin.HandleAction(admin.SetTracing, a.setTracing),
+		admin.HandleAction(admin.PauseQueue, a.pauseQueue),
+		admin.HandleAction(admin.ResumeQueue, func(ctx context.Context, q admin.Named) error {
+			return a.propose(ctx, &state.PauseQueue{Vhost: q.VHost, Queue: q.Name})
+		}),
+		admin.HandleAction(admin.Protect, func(ctx context.Context, p admin.Protection) error {
+			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
+		}),
+		admin.HandleAction(admin.DeleteVHost, func(ctx context.Context, v admin.Named) error {
+			return a.propose(ctx, &state.DeleteVhost{Name: v.Name})
+		}),
+	}
+}
+
+func (a topologyAdmin) listExchanges(_ context.Context, t admin.Named) (out []info.Exchange, _ error) {
+	a.n.View(func(s *state.State) {
+		for _, x := range s.Exchanges(t.VHost) {
+			out = append(out, exchangeInfo(x))
+		}
+	})
+	return out, nil
+}
+
+func (a topologyAdmin) listBindings(_ context.Context, t admin.Named) (out []info.Binding, _ error) {
+	a.n.View(func(s *state.State) {
+		for _, q := range s.VhostQueues(t.VHost) {
+			out = append(out, info.Binding{
+				VHost: t.VHost, Destination: q.Name, DestinationKind: string(state.KindQueue), RoutingKey: q.Name,
+			})
+		}
+		for _, b := range s.Bindings(t.VHost) {
+			out = append(out, bindingInfo(b))
+		}
+	})
+	return out, nil
+}
+
+func (a topologyAdmin) listVHosts(context.Context, admin.None) (out []info.VHost, _ error) {
+	knowledge := a.prober.Knowledge()
+	a.n.View(func(s *state.State) {
+		var running []info.NodeText
+		for _, n := range s.Nodes() {
+			text := "running"
+			switch {
+			case !n.Status.Up(), knowledge.Misses(n.Name):
+				text = "nodedown"
+			case knowledge.Stale:
+				text = "stopped"
+			}
+			running = append(running, info.NodeText{Node: n.Name, Text: text})
+		}
+		for _, v := range s.Vhosts() {
+			kind := v.DefaultQueueType
+			if kind == "" {
+				kind = cmp.Or(a.cfg.Config.QueueTypes.Default, "classic")
+			}
+			out = append(out, info.VHost{
+				Name: v.Name, Description: v.Description, Tags: v.Tags, DefaultQueueType: kind, ClusterState: running, Protected: v.Protected,
+				Tracing: v.Tracing, Quota: a.n.Quotas.Of(v.Name),
+			})
+		}
+	})
+	return out, nil
+}
+
+func (a topologyAdmin) putVHost(ctx context.Context, v info.VHost) error {
+	if !slices.Contains([]string{"", "classic", "quorum", "stream"}, v.DefaultQueueType) {
+		return admin.Errorf(admin.CodeRefused, "invalid_queue_type")
+	}
+	if a.hasVhost(v.Name) {
+		return nil
+	}
+	if defaults, err := configured.Defaults(a.cfg.Config)(v.Name); err != nil || len(defaults) > 0 {
+		return a.definitions.importDefinitions(ctx, []admin.Definition{configured.Definition(admin.SectionVHosts, map[string]any{
+			"name": v.Name, "description": v.Description, "tags": v.Tags, "default_queue_type": v.DefaultQueueType,
+		})})
+	}
+	return a.propose(ctx, &state.PutVhost{
+		Name: v.Name, Description: v.Description, Tags: v.Tags, DefaultQueueType: v.DefaultQueueType,
+	})
+}
+
+func (a topologyAdmin) setVHostTags(ctx context.Context, v info.VHost) error {
+	var now *state.Vhost
+	a.n.View(func(s *state.State) { now, _ = s.Vhost(v.Name) })
+	if now == nil {
+		return noVhost(v.Name)
+	}
+	return a.propose(ctx, &state.PutVhost{
+		Name: now.Name, Description: now.Description, Tags: v.Tags, DefaultQueueType: now.DefaultQueueType,
+	})
+}
+
+// setEventExchange creates the event exchange, or deletes it with its bindings.
+func (a topologyAdmin) setEventExchange(ctx context.Context, to admin.Switch) error {
+	vhost := a.cfg.Config.EventExchangeVhost()
+	if to.On {
+		return a.propose(ctx, state.DeclareEventExchange(vhost))
+	}
+	_, err := a.n.Propose(ctx, &state.DeleteExchange{Vhost: vhost, Name: state.EventExchange})
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return refusal(err)
+}
+
+// setTracing proposes nothing if there is nothing to change.
+func (a topologyAdmin) setTracing(ctx context.Context, to info.VHost) error {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return refusal(err)
+	}
+	var now *state.Vhost
+	a.n.View(func(s *state.State) { now, _ = s.Vhost(to.Name) })
+	if now != nil && now.Tracing == to.Tracing {
+		return nil
+	}
+	return a.propose(ctx, &state.SetTracing{Vhost: to.Name, On: to.Tracing})
+}
+
+// provideEventExchange creates the event exchange if the configuration asks for it. It tries until it succeeds or ctx ends.
+func (a topologyAdmin) provideEventExchange(ctx context.Context) {
+	if !a.cfg.Config.EventExchange {
+		return
+	}
+	for backoff := (retry.Backoff{First: 50 * time.Millisecond, Max: time.Minute}); backoff.Wait(ctx); {
+		if !a.n.Joined() {
+			continue
+		}
+		err := a.setEventExchange(ctx, admin.Switch{On: true})
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		a.cfg.Log.Warn("event exchange not created; trying again", "node", a.cfg.Node, "error", err)
+	}
+}

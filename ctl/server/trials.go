@@ -1,0 +1,117 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/metadata/state"
+)
+
+// Trials answer "what if": a command is applied to a copy of the metadata, so that the answer is what the cluster would decide.
+
+// namedFates is how many queues of each kind are named.
+const namedFates = 100
+
+// try returns what a command would change, and the metadata as they would be.
+func (a policyAdmin) try(ctx context.Context, cmd state.Command) ([]state.Change, *state.State, error) {
+	var image *state.Image
+	a.n.View(func(s *state.State) { image = s.Image() })
+	s := image.State()
+	if p := state.Gather(cmd, s); p != nil {
+		var err error
+		if cmd, err = p.Complete(ctx.Err); err != nil {
+			return nil, nil, err
+		}
+	}
+	data, err := state.Encode(cmd, state.Request{})
+	if err != nil {
+		return nil, nil, fmt.Errorf("try a command: %w", err)
+	}
+	result, changes := s.Apply(s.Index()+1, data)
+	if result.Err != nil {
+		return nil, nil, result.Err
+	}
+	return changes, s, nil
+}
+
+func fate(all *admin.Fates, q *state.Queue, to string) {
+	all.Count++
+	if all.Count <= namedFates {
+		all.Queues = append(all.Queues, admin.QueueFate{VHost: q.Vhost, Name: q.Name, To: to})
+	}
+}
+
+func noFates() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
+
+func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
+	out := admin.PolicyOutcome{Matches: noFates(), Queues: []admin.CopiesMoved{}}
+	set, err := a.policyCommand(t.Policy, t.Operator)
+	if err != nil {
+		return out, err
+	}
+	changes, after, err := a.try(ctx, set)
+	if err != nil {
+		return out, refusal(err)
+	}
+	out.PassedOver, out.Warnings = a.passedOver(&set.Policy), warningsOf(ctx, set, changes, after)
+	matches := withPolicy(after.VhostQueues(t.Policy.VHost), t)
+	for _, q := range matches {
+		fate(&out.Matches, q, "")
+	}
+	if out.SingleCopies, err = countSingleCopies(ctx, matches, a.n.Masters.Figures); err != nil {
+		return out, err
+	}
+	added := map[uint64]uint64{}
+	var grown []*state.Queue
+	for _, c := range changes {
+		if c.Kind != state.QueueChanged {
+			continue
+		}
+		moved := admin.CopiesMoved{VHost: c.Queue.Vhost, Name: c.Queue.Name, Added: missingFrom(c.Queue, c.OldQueue), Dropped: missingFrom(c.OldQueue, c.Queue)}
+		if len(moved.Added)+len(moved.Dropped) == 0 {
+			continue
+		}
+		if len(c.OldQueue.Members) > 1 && len(c.Queue.Members) == 1 {
+			out.Unmirrored++
+		}
+		out.Added, out.Dropped = out.Added+len(moved.Added), out.Dropped+len(moved.Dropped)
+		out.Changes++
+		if out.Changes <= namedFates {
+			out.Queues = append(out.Queues, moved)
+		}
+		if len(moved.Added) > 0 {
+			added[c.Queue.ID] = uint64(len(moved.Added))
+			grown = append(grown, c.OldQueue)
+		}
+	}
+	_, err = a.n.Masters.Figures(ctx, grown, func(q *state.Queue, f info.Figures) error {
+		out.Messages += added[q.ID] * f.Messages
+		out.Bytes += added[q.ID] * f.MessageBytes
+		return nil
+	})
+	return out, err
+}
+
+// withPolicy keeps the queues to which the policy applies.
+func withPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*state.Queue) {
+	for _, q := range queues {
+		if t.Operator && q.HasOperator && q.OperatorPolicy == t.Policy.Name || !t.Operator && q.HasPolicy && q.Policy == t.Policy.Name {
+			matches = append(matches, q)
+		}
+	}
+	return matches
+}
+
+// missingFrom are the nodes that have a place in a queue, but none in another version of it.
+func missingFrom(q, other *state.Queue) []string {
+	nodes := []string{}
+	for _, m := range q.Members {
+		if !slices.ContainsFunc(other.Members, func(o state.Member) bool { return o.Node == m.Node }) {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}

@@ -16,8 +16,8 @@ import (
 	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/broker/flow"
 	"warren/dataplane/broker/host/machine"
+	"warren/dataplane/broker/queues/flowlimits"
 	"warren/dataplane/link"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
@@ -59,7 +59,7 @@ type Config struct {
 	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
 	JournalFileSize int64
 	// Flow has the windows, caps and batch sizes of queues. Only tests set it.
-	Flow flow.Limits
+	Flow flowlimits.Limits
 }
 
 func (c Config) features() []string {

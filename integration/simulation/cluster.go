@@ -27,7 +27,7 @@ import (
 	"warren/ctl/server/launch"
 	"warren/ctl/server/logtail"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/flow"
+	"warren/dataplane/broker/queues/flowlimits"
 	"warren/dataplane/link"
 	"warren/integration/simulation/trace"
 )
@@ -58,7 +58,7 @@ type Options struct {
 	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
 	JournalFileSize int64
 	// Flow has the windows, caps and batch sizes of queues; zero: those of a real node.
-	Flow flow.Limits
+	Flow flowlimits.Limits
 	// Detours lets broken links take them, as they do by default. Without, a staged cut keeps its two nodes apart.
 	Detours bool
 	// Configure changes a node's configuration. May be nil.

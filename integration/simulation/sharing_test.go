@@ -13,7 +13,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/flow"
+	"warren/dataplane/broker/queues/flowlimits"
 )
 
 // In a history of sharing, a bulk sender keeps a queue's ring full over narrow links, with publishes or with dead letters. The other
@@ -29,7 +29,7 @@ const (
 func playSharing(t *testing.T, sc *Scenario) {
 	rng := seeded(sc.Seed)
 	size, bandwidth, letters := oneOf(rng, 20<<10, 50<<10), oneOf(rng, 1e6, 3e6), sc.Seed%2 == 0
-	var limits flow.Limits
+	var limits flowlimits.Limits
 	limits.Ring.Window = sharingWindow
 	c := New(t, Options{
 		Seed: sc.Seed, Nodes: 3, Path: Path{Latency: time.Millisecond}, Disk: Speed{Sync: time.Millisecond}, DiskSize: 128 << 20, Flow: limits,

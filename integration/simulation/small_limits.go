@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync"
 
-	"warren/dataplane/broker/flow"
+	"warren/dataplane/broker/queues/flowlimits"
 	"warren/integration/simulation/trace"
 )
 
 // A history has too little traffic to fill windows of their real size. So each history makes a few limits small. A limit is
-// named by its place in flow.Limits, such as "Queue.ConsumerCount".
+// named by its place in flowlimits.Limits, such as "Queue.ConsumerCount".
 
 // smallLimits are the values that a limit may get.
 var smallLimits = map[string][]int{
@@ -108,8 +108,8 @@ func chooseLimits(rng *rand.Rand, count int) map[string]int {
 }
 
 // flowLimits returns the limits for the nodes of a history. The trace gets a line for each limit that is reached.
-func flowLimits(values map[string]int) flow.Limits {
-	var limits flow.Limits
+func flowLimits(values map[string]int) flowlimits.Limits {
+	var limits flowlimits.Limits
 	for name, value := range values {
 		part, field, _ := strings.Cut(name, ".")
 		reflect.ValueOf(&limits).Elem().FieldByName(part).FieldByName(field).SetInt(int64(value))
@@ -125,7 +125,7 @@ func flowLimits(values map[string]int) flow.Limits {
 // limitReached is the text of a line of the trace whose subject is the name of a limit.
 const limitReached = "the limit is reached"
 
-// limitWatcher records the first time that each limit of one part of flow.Limits is reached.
+// limitWatcher records the first time that each limit of one part of flowlimits.Limits is reached.
 type limitWatcher struct {
 	part string
 	seen *sync.Map

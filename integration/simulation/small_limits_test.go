@@ -4,13 +4,13 @@ import (
 	"reflect"
 	"testing"
 
-	"warren/dataplane/broker/flow"
+	"warren/dataplane/broker/queues/flowlimits"
 )
 
 // A new limit must get small values, or a cause for which it has none.
 func TestEveryLimitIsListed(t *testing.T) {
 	fields := 0
-	for part := range reflect.TypeFor[flow.Limits]().Fields() {
+	for part := range reflect.TypeFor[flowlimits.Limits]().Fields() {
 		for field := range part.Type.Fields() {
 			if kind := field.Type.Kind(); kind != reflect.Int && kind != reflect.Int64 {
 				continue

@@ -8,8 +8,8 @@ import (
 
 	"warren/ctl/server/logtail"
 	"warren/dataplane/broker/config"
-	"warren/dataplane/broker/flow"
 	"warren/dataplane/broker/host/machine"
+	"warren/dataplane/broker/queues/flowlimits"
 	"warren/metadata/state"
 )
 
@@ -56,7 +56,7 @@ type Config struct {
 	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
 	JournalFileSize int64
 	// Flow has the windows, caps and batch sizes of queues. Only tests set it.
-	Flow flow.Limits
+	Flow flowlimits.Limits
 	// Observe is told of the changes of the metadata as the node applies them, and must not block. May be nil.
 	Observe func(index uint64, changes []state.Change)
 	// Recover asks for the recovery of a node instead of running it; nil: run it.

@@ -1,6 +1,6 @@
-// Package flow gathers the windows, caps and batch sizes of the packages through which a node's messages flow. Users cannot
+// Package flowlimits gathers the windows, caps and batch sizes of the packages through which a node's messages flow. Users cannot
 // set them. The simulation makes a few of them small in each history, so that little traffic reaches them (docs/testing.md).
-package flow
+package flowlimits
 
 import (
 	"warren/dataplane/gm"

@@ -40,7 +40,7 @@ func (l *aheadLog) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// sendAhead starts to send entries to the followers if this node leads and the entries qualify, and reports whether it did so.
+// sendAhead starts to send entries to the followers if this node is the leader and the entries qualify, and reports whether it did so.
 func (l *aheadLog) sendAhead(entries []*raft.Log) bool {
 	s := l.store
 	r := s.trans.raft.Load()

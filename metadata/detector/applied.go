@@ -13,8 +13,8 @@ func (d *Detector) Applied(index uint64) {
 	d.applied, d.taken = index, make(chan struct{})
 }
 
-// WaitApplied returns once Applied was called with index or a later one. A node's death changes all its queues, and the detector knows of
-// it long before the last of them does: a failover need not wait for that.
+// WaitApplied waits until Applied was called with index or a later one. A node's death changes all its queues, and the detector learns of
+// the death long before the last queue does. A failover waits here so that it need not wait for all queues.
 func (d *Detector) WaitApplied(ctx context.Context, index uint64) error {
 	for {
 		d.mu.RLock()

@@ -9,27 +9,29 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The cluster's real time is the median of its members' clocks (docs/design/time.md).
+// The nodes share an even time, which does not jump when a clock is set. This file translates it into the cluster's real time, which is the
+// median of the members' wall clocks (docs/design/time.md). An era is a period with one offset between the two.
 
-// eraStep is how far that median must move for a new era. The nodes' even times can differ by timeTolerance.
+// eraStep is how far the median of the clocks must move before a new era begins. The nodes' even times can differ by timeTolerance.
 const eraStep = 250 * time.Millisecond
 
-// realTime holds the calendar that translates the cluster's even time, which clocks that are set do not move, into real time. An offset is real time
-// minus even time, in milliseconds. Readers of the calendar need no lock.
+// realTime holds the calendar that translates the cluster's even time into real time. An offset is real time minus even time, in
+// milliseconds. Readers of the calendar need no lock.
 type realTime struct {
 	calendar atomic.Pointer[clock.Calendar]
 
 	mu sync.Mutex
-	// recorded: the calendar is that of the metadata. Until then it has one era, which follows the clocks.
+	// recorded means that the calendar comes from the metadata. Until then it has one era, which follows the clocks.
 	recorded bool
-	// median is the median of the members' offsets. measured says that a majority has told its offsets at the last measurement, and agreed that one
-	// has at any so far.
+	// median is the median of the members' offsets. measured means that a majority has reported its offsets at the last measurement, and
+	// agreed that a majority has done so at least once.
 	median           int64
 	measured, agreed bool
 }
 
-// measure updates the median from the offsets that some of the members have told. A member that has not told one counts as unchanged, so that no
-// minority sets the time. Until a majority has been heard once, this node's own offset is used. A change below eraStep is ignored.
+// measure updates the median from told, the offsets that some of the members have reported. A member that has reported none counts as
+// unchanged, so that a minority cannot set the time. Until a majority has been heard once, this node's own offset is used. A change below
+// eraStep is ignored.
 func (r *realTime) measure(told []int64, members int, own int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -96,7 +98,7 @@ func (d *Detector) NextEra() (offset int64, due bool) {
 	return r.median, r.measured && (!r.recorded || r.median != d.Calendar().Offset())
 }
 
-// ClockAhead is how far this machine's clock is ahead of the median; nil while no majority tells its clocks.
+// ClockAhead returns how far this machine's clock is ahead of the median, or nil while no majority reports its clocks.
 func (d *Detector) ClockAhead() *time.Duration {
 	d.compareClocks(d.cfg.Members())
 	own := clock.Reading{Even: d.Time(), Real: d.cfg.Wall()}.Offset()

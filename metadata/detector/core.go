@@ -8,25 +8,28 @@ import (
 	"warren/metadata/state"
 )
 
-// Timing are the durations of metadata.md. Tests shorten them.
+// Timing holds the intervals and timeouts of failure detection and leases (metadata.md). A lease is one node's promise not to take over
+// another node's queues. Tests shorten the durations.
 type Timing struct {
 	Interval    time.Duration // between heartbeats; 500 ms
-	Grant       time.Duration // for which a granter holds still; 3 s
-	Lease       time.Duration // for which a holder relies on it; 2.7 s
-	Unreachable time.Duration // without a heartbeat: declared down; 3 s
-	Dial        time.Duration // one dial of the fast path, or one question to a voter; 500 ms
+	Grant       time.Duration // how long the granter of a lease honours it; 3 s
+	Lease       time.Duration // how long the holder of a lease relies on it; 2.7 s
+	Unreachable time.Duration // silence after which a node is declared down; 3 s
+	Dial        time.Duration // one dial to check for a crash, or one request to a voter; 500 ms
 }
 
-// DefaultTiming is metadata.md's.
+// DefaultTiming returns the durations that metadata.md specifies.
 func DefaultTiming() Timing {
 	return Timing{Interval: 500 * time.Millisecond, Grant: 3 * time.Second, Lease: 2700 * time.Millisecond,
 		Unreachable: 3 * time.Second, Dial: 500 * time.Millisecond}
 }
 
-// sentKept is how many of the own heartbeats' times are kept: enough for any lease that is still good.
+// sentKept is how many send times of this node's heartbeats are kept. It is enough for any lease that is still valid.
 const sentKept = 256
 
-// core is what this node knows. It is pure: now, the caller's clock, is an argument of everything that needs it.
+// core holds the failure detector's state: the heartbeats of the peers, the leases, and the health of links and disks. It does no I/O and
+// reads no clock: its methods get the time as the argument now. A tick is one run of the detector's loop. The package comment defines the
+// other terms.
 type core struct {
 	self        string
 	incarnation uint64
@@ -36,50 +39,50 @@ type core struct {
 	lastTick    time.Duration
 	// led is when this node last knew a leader, or its incarnation was not in the metadata yet.
 	led        time.Duration
-	inMinority bool // as of the last tick, at which the node has paused for it
+	inMinority bool // the node had paused for lack of contact as of the last tick
 	logLag     logLag
 	disk       diskState
-	elected    time.Duration // when it began to lead
+	elected    time.Duration // when this node began to lead, in the term electedIn
 	electedIn  uint64
 
 	// These are as of the last tick.
-	unsound, lossy []string // as in its heartbeats
+	unsound, lossy []string // peers with unsound or lossy links, as sent in heartbeats
 	own            report
 	outside        map[string]int  // for how many ticks each node has been in no sound majority
-	limping        map[string]bool // those that lossy links keep out
+	limping        map[string]bool // the nodes that lossy links keep out of every sound majority
 	distrust       map[string]distrust
 	// carried is the value of Links.Work up to which traffic has been counted.
 	carried int64
-	// busyUntil is until when that traffic makes this node's links count as busy.
+	// busyUntil is the time until which this node's links count as busy because of that traffic.
 	busyUntil time.Duration
 
 	seq  uint64
-	sent [sentKept]time.Duration // by seq modulo sentKept
+	sent [sentKept]time.Duration // send times of the heartbeats, by seq modulo sentKept
 
-	peers map[string]*peer              // by node name; only looked up, walked by names()
+	peers map[string]*peer              // by node name; iterate through order instead
 	nodes map[string]*state.Node        // newest records
 	order []string                      // names of peers, ascending
-	given map[state.Place]time.Duration // grants: until when this node holds still
+	given map[state.Place]time.Duration // leases granted: until when this node honours each
 	over  map[string]uint64             // incarnations of each node up to this one have ended for certain
 }
 
-// peer is what was heard of another node.
+// peer is this node's record of another node's heartbeats.
 type peer struct {
 	incarnation uint64        // of its newest heartbeat, 0: none yet
-	heard       time.Duration // when
-	answered    time.Duration // when the newest of this node's heartbeats was sent that it has heard
+	heard       time.Duration // when its newest heartbeat arrived
+	answered    time.Duration // send time of this node's newest heartbeat that the peer has heard
 	ever        bool
 	last        heartbeat
 	lastSeq     uint64
 	lastAt      time.Duration // when the heartbeat of lastSeq was heard
-	leaseOf     uint64        // incarnation of the granter
+	leaseOf     uint64        // the peer's incarnation that granted this node's lease
 	leaseUntil  time.Duration
-	// pausesBy is by when a node that was declared down must have paused; see noteDown.
+	// pausesBy is the time by which a node that was declared down must have paused; see noteDown.
 	pausesBy time.Duration
 
-	// pausedSince is since when its heartbeats have said that it is paused, without a break of contact.
+	// pausedSince is the time since which the peer's heartbeats have said that it is paused, without a break of contact.
 	pausedSince  time.Duration
-	greetedUntil time.Duration // so long it counts as answering on new connections
+	greetedUntil time.Duration // until then it counts as answering on new connections
 	refusal      refusal
 	standstills  standstills
 }
@@ -106,12 +109,12 @@ func (c *core) peer(now time.Duration, node string) *peer {
 	return p
 }
 
-// compose makes the next heartbeat to a node, with a grant if the node may have one.
+// compose builds the next heartbeat to a node, and grants a lease with it if the node may have one.
 func (c *core) compose(now time.Duration, to string, leader string, term, applied uint64, ask bool) heartbeat {
 	c.seq++
 	c.sent[c.seq%sentKept] = now
 	if leader != "" && leader != c.self && c.falters(now, c.peer(now, leader)) {
-		leader = "" // this node does not reach it either: nobody has to pause for not reaching it
+		leader = "" // this node does not reach the leader either, so no peer should pause for not reaching it
 	}
 	h := heartbeat{Incarnation: c.incarnation, Over: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
 	h.Grant, h.Interval, h.Paused = c.t.Grant.Milliseconds(), c.t.Interval.Milliseconds(), c.inMinority
@@ -127,8 +130,8 @@ func (c *core) compose(now time.Duration, to string, leader string, term, applie
 	}
 	if p.ever && c.mayGrant(to, p.incarnation) {
 		h.Holder, h.Answers = p.incarnation, p.lastSeq
-		// The holder counts from when it sent the heartbeat that is answered, which was before it was heard. So a node that fell silent
-		// cannot act for longer than this after its last heartbeat, however often it is granted a lease since.
+		// The holder counts its lease from when it sent the heartbeat that is answered here, which was before that heartbeat arrived. So a
+		// node that has fallen silent cannot act beyond this time, however often it is granted a lease afterwards.
 		c.given[state.Place{Node: to, Incarnation: p.incarnation}] = p.lastAt + c.grantTo(to)
 	}
 	return h
@@ -139,14 +142,15 @@ func (c *core) falters(now time.Duration, p *peer) bool {
 	return now-p.heard > 2*c.t.Interval || c.quiet(now, p) > 3*c.t.Interval
 }
 
-// mayGrant reports whether an incarnation may get a lease: only if the metadata that are applied here count it as up. An incarnation that they do
-// not know yet may have been declared down already, and a promoted master that has asked about grants before would not learn of this one.
+// mayGrant reports whether an incarnation may get a lease, which it may only if the metadata applied on this node count it as up. An
+// incarnation that is not in these metadata yet may already have been declared down, and a promoted master that has already asked about
+// outstanding grants would not learn of a new one.
 func (c *core) mayGrant(node string, incarnation uint64) bool {
 	n := c.nodes[node]
 	return n != nil && incarnation == n.Incarnation && n.Status.Up()
 }
 
-// hear takes a heartbeat. reply says whether to send one back at once: it was asked for, or the sender is new here.
+// hear processes a heartbeat. reply says whether to send one back at once, because the sender has asked for it or is new to this node.
 func (c *core) hear(now time.Duration, from string, h heartbeat) (reply bool) {
 	p := c.peer(now, from)
 	if h.Incarnation < p.incarnation {
@@ -227,8 +231,8 @@ func (c *core) heldUntil(of state.Place) time.Duration {
 	return 0
 }
 
-// outstanding is how long a grant of this node to that incarnation still runs; 0 if none does. A process that has just
-// started cannot know what the one before it granted, and counts as having granted everything at its start.
+// outstanding returns the remaining time of the lease that this node has granted to an incarnation, or 0. A process that has just started
+// cannot know its predecessor's grants, so it assumes that it granted a lease to every node at its start.
 func (c *core) outstanding(now time.Duration, to state.Place) time.Duration {
 	left := c.started + c.grantTo(to.Node) - now
 	if until, ok := c.given[to]; ok {
@@ -237,8 +241,8 @@ func (c *core) outstanding(now time.Duration, to state.Place) time.Duration {
 	return max(left, 0)
 }
 
-// outstandingUnfenced is the longest that a grant still runs to an incarnation that the cluster has given up, but that may not have
-// ended.
+// outstandingUnfenced returns the longest remaining time of any lease that this node has granted to an incarnation which was declared down
+// or replaced, but may still be running.
 func (c *core) outstandingUnfenced(now time.Duration) (left time.Duration) {
 	wait := func(of state.Place) {
 		if of.Node != c.self && !c.ended(of) {
@@ -272,11 +276,11 @@ func (c *core) renew(incarnation uint64) {
 	c.end(c.self, c.before)
 	for _, p := range c.peers {
 		p.leaseOf, p.leaseUntil = 0, 0
-		p.answered = max(p.answered, c.lastTick) // what they hear from now on
+		p.answered = max(p.answered, c.lastTick) // their silence towards the new incarnation counts from now
 	}
 }
 
-// setNode takes a record of the metadata. deposed is true if it says that this node's incarnation is down.
+// setNode stores a node's record from the metadata. deposed is true if the record says that this node's incarnation is down.
 func (c *core) setNode(now time.Duration, n *state.Node) (deposed bool) {
 	old := c.nodes[n.Name]
 	c.nodes[n.Name] = n
@@ -285,7 +289,7 @@ func (c *core) setNode(now time.Duration, n *state.Node) (deposed bool) {
 	}
 	p := c.peer(now, n.Name)
 	if n.Status.Up() && (old == nil || !old.Status.Up() || old.Incarnation != n.Incarnation) {
-		p.heard, p.answered = max(p.heard, now), max(p.answered, now) // its time begins with its NodeUp
+		p.heard, p.answered = max(p.heard, now), max(p.answered, now) // its silence counts only from its NodeUp
 		p.pausedSince, p.standstills = now, 0
 	}
 	if !n.Status.Up() && old != nil && old.Status.Up() {

@@ -10,7 +10,7 @@ import (
 	"warren/metadata/state"
 )
 
-// DialResult is what a dial to a node's inter-node listener came to.
+// DialResult is the outcome of a dial to a node's inter-node listener.
 type DialResult uint8
 
 const (
@@ -18,7 +18,8 @@ const (
 	NoAnswer DialResult = iota
 	// Accepted: something listens, so the process may live, even if it is paused.
 	Accepted
-	// Refused: nothing listens there, or a firewall says so. It is a reason to give a node up, not a proof that it has ended.
+	// Refused: nothing listens there, or a firewall refuses the connection. It is a reason to declare a node down, but no proof that its
+	// process has ended.
 	Refused
 )
 
@@ -33,19 +34,20 @@ func (v DialResult) String() string {
 	return "no answer"
 }
 
-// crashPauses are the waits between the attempts of a check: while a killed process is being taken down, its connections may end
-// before its listener.
+// crashPauses are the waits between the attempts of a crash check. Several attempts are needed because a killed process may close its
+// connections before its listener.
 var crashPauses = [...]time.Duration{0, 10 * time.Millisecond, 40 * time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond}
 
-// refusal is the result of having the voters dial a node. voters is how many were refused. It is 0 if any voter that was asked got a connection or
-// no answer.
+// refusal is the result of having the voters dial a node. voters counts the voters whose connections were refused. It is 0 if any voter
+// that was asked got a connection or no answer.
 type refusal struct {
 	of     state.Place
 	at     time.Duration // when they began to dial
 	voters int
 }
 
-// LinkEnded is the node's report that its connection to another node ended by FIN or RST, not by a timeout of its own.
+// LinkEnded tells the detector that this node's connection to another node has ended by a FIN or RST, and not by a local timeout. The
+// detector has the leader check whether that node has crashed, or checks that itself if the node is the leader.
 func (d *Detector) LinkEnded(node string, incarnation uint64) {
 	of := state.Place{Node: node, Incarnation: incarnation}
 	leader, _ := d.cfg.Raft.Leader()
@@ -63,7 +65,8 @@ func (d *Detector) LinkEnded(node string, incarnation uint64) {
 	}
 }
 
-// HandleReport takes another node's Report: the leader checks whether the process is gone.
+// HandleReport handles another node's Network.Report of a closed link. If this node leads, it checks whether the reported node has crashed,
+// and if so declares it down.
 func (d *Detector) HandleReport(of state.Place) {
 	of.Incarnation = d.upIncarnation(of.Node)
 	if of.Incarnation == 0 || of.Node == d.cfg.Self || !d.cfg.Raft.IsLeader() {
@@ -72,7 +75,7 @@ func (d *Detector) HandleReport(of state.Place) {
 	d.startOnce("check "+of.Node, func(ctx context.Context) {
 		if r := d.checkCrash(ctx, of); d.crashed(r) {
 			d.noteRefusals(append(d.dialOthers(ctx, of.Node), r)...)
-			d.declare(d.condemnAbsent())
+			d.declare(d.absentVerdicts())
 		}
 	})
 }
@@ -160,7 +163,7 @@ func (d *Detector) dialOthers(ctx context.Context, not string) []refusal {
 	return refusals
 }
 
-// noteRefusals stores the refusals as evidence for the next verdict, and wakes those who wait for news.
+// noteRefusals stores the refusals as evidence for the next verdict, and wakes the goroutines that wait for evidence.
 func (d *Detector) noteRefusals(refusals ...refusal) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -172,7 +175,8 @@ func (d *Detector) noteRefusals(refusals ...refusal) {
 	d.wake()
 }
 
-// proofWait is how long a node that seems to be gone is waited for to be proved dead: its connections end one after the other.
+// proofWait is how long the detector waits for proof that a node which seems to have crashed has ended. The connections of a dying process
+// close one after the other.
 const proofWait = 250 * time.Millisecond
 
 // checkCrash is awaitRefusal, and looks for a proof of the end of an incarnation that seems to have crashed.
@@ -213,7 +217,7 @@ func (d *Detector) knowsEnd(of state.Place) bool {
 	return d.core.ended(of)
 }
 
-// noteEnd records that an incarnation has ended for certain, and wakes those who wait for news.
+// noteEnd records that an incarnation has ended for certain, and wakes the goroutines that wait for evidence.
 func (d *Detector) noteEnd(of state.Place) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -243,7 +247,7 @@ func (d *Detector) HandleAskEnded(ctx context.Context, of state.Place) bool {
 	return d.awaitEnd(ctx, of)
 }
 
-// ProcessEnded is the node's report that another node's process has ended for certain, and with it that incarnation and all before.
+// ProcessEnded tells the detector that another node's process has ended for certain, and with it that incarnation and all earlier ones.
 func (d *Detector) ProcessEnded(node string, incarnation uint64) {
 	of := state.Place{Node: node, Incarnation: incarnation}
 	d.noteEnd(of)

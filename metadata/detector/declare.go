@@ -9,13 +9,15 @@ import (
 	"warren/metadata/state"
 )
 
-func (n condemned) place() state.Place { return state.Place{Node: n.Node, Incarnation: n.Incarnation} }
+func (n downVerdict) place() state.Place {
+	return state.Place{Node: n.Node, Incarnation: n.Incarnation}
+}
 
-// String is the form that the log has.
-func (n condemned) String() string { return fmt.Sprintf("%s/%d: %s", n.Node, n.Incarnation, n.cause) }
+// String formats the verdict for the log.
+func (n downVerdict) String() string { return fmt.Sprintf("%s/%d: %s", n.Node, n.Incarnation, n.cause) }
 
 // records returns the verdicts in the form that the command NodesDown takes.
-func records(down []condemned) (all []state.DownNode) {
+func records(down []downVerdict) (all []state.DownNode) {
 	for _, n := range down {
 		all = append(all, n.DownNode)
 	}
@@ -24,8 +26,8 @@ func records(down []condemned) (all []state.DownNode) {
 
 // declare proposes NodesDown in the background, for those of the incarnations for which no such proposal is under way. A failure is logged, and the
 // next tick decides anew.
-func (d *Detector) declare(down []condemned) {
-	down = slices.DeleteFunc(down, func(n condemned) bool { return !d.claim(n.place()) })
+func (d *Detector) declare(down []downVerdict) {
+	down = slices.DeleteFunc(down, func(n downVerdict) bool { return !d.claim(n.place()) })
 	if len(down) == 0 {
 		return
 	}

@@ -15,7 +15,7 @@ import (
 
 // Network is how the detector reaches the other nodes.
 type Network interface {
-	// SendHeartbeat sends a payload to a node's HandleHeartbeat. It must not block; what cannot be sent is dropped.
+	// SendHeartbeat sends a payload to a node's HandleHeartbeat. It must not block, and drops a payload that it cannot send.
 	SendHeartbeat(node string, payload []byte)
 	// Report tells a node's HandleReport that this node's link to that incarnation ended. It must not block.
 	Report(to string, of state.Place)
@@ -26,11 +26,11 @@ type Network interface {
 	// AskEnded asks another node whether it knows that an incarnation has ended for certain (its HandleAskEnded); an error if that node
 	// cannot be asked.
 	AskEnded(ctx context.Context, via string, of state.Place) (bool, error)
-	// AskDial has another node try it (its HandleAskDial); an error if that node cannot be asked.
+	// AskDial asks the node via to dial another node (HandleAskDial). It returns an error if via cannot be asked.
 	AskDial(ctx context.Context, via, node string) (DialResult, error)
 }
 
-// Raft is what the detector needs of the metadata group; metadata/raftstore's Store fits with little around it.
+// Raft is the detector's view of the metadata's Raft group. metadata/raftstore's Store provides it.
 type Raft interface {
 	// Leader is the leader as far as known, "" for none, and the present term.
 	Leader() (node string, term uint64)
@@ -40,17 +40,19 @@ type Raft interface {
 	Voters() []string
 	// NodesDown proposes the command and waits for its outcome.
 	NodesDown(ctx context.Context, down []state.DownNode) error
-	// FormerLeader is the leader that a candidate has made this node forget, while it has no other.
+	// FormerLeader returns the leader that this node has forgotten because an election began, until there is a new leader.
 	FormerLeader() string
 	// ElectNow starts an election if this node is next after a leader that is surely dead.
 	ElectNow(dead string) bool
 }
 
-// Events is what the detector tells its node. The calls come from its goroutines, one at a time, and must not block.
+// Events receives the detector's decisions about this node. The calls come from the detector's goroutines, one at a time, and must not
+// block.
 type Events interface {
-	// Deposed: this incarnation was declared down. Stop masters and mirrors, take a new one (Renew), and propose NodeUp.
+	// Deposed reports that this incarnation was declared down. The node must stop its masters and mirrors, begin a new incarnation (Renew),
+	// and propose NodeUp.
 	Deposed(incarnation uint64)
-	// Pause: the node is, or is no longer, in a minority: clients have to be sent away while it is.
+	// Pause reports that the node has to stop serving, as in a minority, or may serve again. A paused node must close its clients.
 	Pause(paused bool, why string)
 }
 
@@ -62,25 +64,27 @@ type Config struct {
 	Before uint64
 	// Clock is the time since some fixed moment, by CLOCK_BOOTTIME.
 	Clock func() time.Duration
-	// Wall reads the machine's clock. TimeAhead is by how many milliseconds the cluster's time was ahead of it when the node ran last,
-	// and TimeReached how far that time had come.
+	// Wall reads the machine's clock. TimeAhead is how many milliseconds the cluster's time was ahead of that clock when the node last ran,
+	// and TimeReached is the cluster's time at that point.
 	Wall        func() clock.Real
 	TimeAhead   int64
 	TimeReached clock.Even
-	// Members are all nodes of the Raft group, whose clocks count: those that stop in good order give up their votes. nil: the voters.
+	// Members returns all nodes of the Raft group, whose clocks decide the cluster's time. Non-voters are included because nodes that stop
+	// cleanly give up their votes. If it is nil, the voters are used.
 	Members func() []string
-	// Cure, if not nil, may name a better cure for a pause than the usual one. It returns "" otherwise.
+	// Cure, if not nil, may return more specific advice to the operator of a paused node than the usual one. It returns "" otherwise.
 	Cure    func() string
 	Network Network
 	Raft    Raft
 	Events  Events
 	Disk    Disk
 	Links   Links
-	// CatchUp returns when this node has applied all that the leader has. A paused node waits for that. May be nil.
+	// CatchUp returns when this node has applied everything that the leader has. A paused node waits for that before it resumes. May be
+	// nil.
 	CatchUp func(context.Context) error
 	// Stored is the last entry of this node's Raft log, applied or not. May be nil.
 	Stored func() uint64
-	// Yield asks that work which nobody waits for stands for a while, because heartbeats are late. May be nil.
+	// Yield asks the node to suspend background work for the given time, because heartbeats are late. May be nil.
 	Yield func(time.Duration)
 	// RoundTrip is the measured round trip to a node. May be nil.
 	RoundTrip func(node string) time.Duration
@@ -92,7 +96,7 @@ type Config struct {
 type Detector struct {
 	cfg  Config
 	log  *slog.Logger
-	work chan func(context.Context) // for the loop's helpers
+	work chan func(context.Context) // tasks for Run to start in goroutines
 	idle sync.WaitGroup
 
 	mu   sync.RWMutex
@@ -104,15 +108,15 @@ type Detector struct {
 	// deposed is the last incarnation for which Events.Deposed was called.
 	deposed uint64
 	heard   chan struct{} // closed and replaced at each heartbeat
-	applied uint64        // the index of the last command that it has taken
-	taken   chan struct{} // closed and replaced at each command
+	applied uint64        // the last index passed to Applied
+	taken   chan struct{} // closed and replaced at each call of Applied
 
-	underWay sync.Map // the names of tasks, and the incarnations that are being declared down
+	underWay sync.Map // keys of the running tasks: names, and incarnations that are being declared down
 
 	// Only Run's goroutine uses these.
 	resumption resumption
-	backoff    int           // ticks until the next election or forecast
-	waited     time.Duration // for the disks, in the present stall
+	backoff    int           // ticks until another election or forecast may be tried
+	waited     time.Duration // how long the cluster has waited for its disks in the present stall
 
 	// These are results of the last tick.
 	mute, keepMirrors atomic.Bool
@@ -148,7 +152,7 @@ func New(cfg Config) *Detector {
 	return d
 }
 
-// Run sends heartbeats and judges until ctx ends, and then waits for what it started.
+// Run sends heartbeats and makes verdicts until ctx ends, and then waits for the goroutines that it has started.
 func (d *Detector) Run(ctx context.Context) {
 	tick := time.NewTicker(d.cfg.Timing.Interval)
 	defer tick.Stop()
@@ -174,7 +178,8 @@ func (d *Detector) Run(ctx context.Context) {
 	}
 }
 
-// start runs fn on a goroutine that Run owns; if too many wait, it is dropped: the next tick or report brings it again.
+// start runs fn on a goroutine that Run owns. If too many tasks are waiting, it drops fn and returns false; the next tick or report repeats
+// the task.
 func (d *Detector) start(fn func(context.Context)) bool {
 	select {
 	case d.work <- fn:
@@ -221,14 +226,15 @@ func (d *Detector) beat() {
 	}
 }
 
-// send sends a node one heartbeat, unless this node is mute or its disk has failed. With ask, the node answers at once.
+// send sends a node one heartbeat, unless this node is mute (silent on purpose, so that it is declared down) or its disk has failed. With
+// ask, the receiver answers at once.
 func (d *Detector) send(node string, ask bool) {
 	if d.mute.Load() || d.cfg.Disk.Failure() != "" {
 		return
 	}
 	leader, term := d.cfg.Raft.Leader()
 	if leader == d.cfg.Self && !d.leadTime() {
-		leader = "" // the others take their time from the node that says it leads
+		leader = "" // the other nodes would adopt the time of a node that says it leads
 	}
 	applied := d.cfg.Raft.Applied()
 	d.mu.Lock()
@@ -249,7 +255,7 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 		d.log.Warn("heartbeat dropped", "node", from, "error", err)
 		return
 	}
-	// A leader that has restarted is still taken for the leader here, so it has to say so itself.
+	// Raft here may still name a leader that has restarted, so the sender counts as leader only if its heartbeat says so too.
 	leader, _ := d.cfg.Raft.Leader()
 	d.mu.Lock()
 	now := d.cfg.Clock()
@@ -260,7 +266,7 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 		transit = now - sent
 	}
 	if (leads && answers || !d.time.has.Load()) && d.time.mayBeLate(now, h.Time, transit) {
-		ask = d.time.passOver(now, d.cfg.Timing.Interval)
+		ask = d.time.ignoreDelayed(now, d.cfg.Timing.Interval)
 	} else {
 		d.time.hear(now, h.Time, leads, transit <= timeTolerance)
 	}
@@ -328,8 +334,8 @@ func (d *Detector) Renew(incarnation uint64) {
 	d.beat()
 }
 
-// Held says whether a master on this node may act as far as that member of its view is concerned: whether this node
-// holds an unexpired lease from it. It is to be asked at each batch. Always true for this node itself.
+// Held reports whether this node holds an unexpired lease from an incarnation. A master on this node may act only while that is true for
+// every member of its view, and must check it for each batch. It is always true for this node itself.
 func (d *Detector) Held(node string, incarnation uint64) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -354,9 +360,9 @@ func (d *Detector) OutstandingTo(node string, incarnation uint64) time.Duration 
 	return d.core.outstanding(d.cfg.Clock(), state.Place{Node: node, Incarnation: incarnation})
 }
 
-// OutstandingUnfenced is how long a grant of this node still runs to any incarnation that was declared down without being
-// fenced: what a promoted master asks each member of its view before it acts. A member must have applied the command that
-// promoted the master before it answers.
+// OutstandingUnfenced returns the longest remaining time of any lease that this node has granted to an incarnation which was declared down
+// without being fenced (proved dead). A promoted master asks each member of its view for this time, and waits it out before it acts. A
+// member must have applied the command that promoted the master before it answers.
 func (d *Detector) OutstandingUnfenced() time.Duration {
 	d.mu.RLock()
 	defer d.mu.RUnlock()

@@ -253,7 +253,7 @@ func TestFrozenLeader(t *testing.T) {
 			t.Error("a lease outlived ten seconds")
 		}
 		c.wake(later)
-		if down := c.condemn(later, group{voters: []string{"a"}, leads: true}); len(down) != 0 {
+		if down := c.downVerdicts(later, group{voters: []string{"a"}, leads: true}); len(down) != 0 {
 			t.Errorf("blames %v for its own sleep", down)
 		}
 		// a grant that waited in the socket's buffer all the time

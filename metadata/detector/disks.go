@@ -8,25 +8,26 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// Shared storage stalls for all nodes at once, and nobody gains if they all give up. So a node reports a stall, its peers make test
-// writes, and the stall counts only while a majority succeeds (docs/design/verdicts.md, Stalled disks).
+// Shared storage stalls for all nodes at once, and nobody gains if they all give up. So a node reports a stall, its peers prove their own
+// disks by test writes, and the stall counts against the node only while a majority's test writes succeed (docs/design/verdicts.md, Stalled
+// disks).
 
 // Disk is the node's disk.
 type Disk interface {
 	// Failure says why the disk has failed; "" if it has not.
 	Failure() string
-	// Stalled is for how long it has left a call unanswered.
+	// Stalled returns how long the oldest unanswered call to the disk has been waiting.
 	Stalled() time.Duration
-	// Answers makes a test write.
+	// Answers makes a test write, and reports whether it succeeded.
 	Answers(context.Context) bool
 }
 
-// DiskStalls is what a node says of a disk that leaves a call unanswered.
+// DiskStalls is the reason that a node gives for pausing when its disk leaves a call unanswered.
 const DiskStalls = "its disk does not respond"
 
 const (
 	diskCure = "repair or replace this node's disk"
-	// stallNotice is after how long a node reports a stall.
+	// stallNotice is how long a call to the disk must wait before the node reports a stall.
 	stallNotice = 500 * time.Millisecond
 )
 
@@ -34,24 +35,24 @@ const (
 type diskState struct {
 	failure  string
 	alone    time.Duration // for how long it has stalled while a majority proved its disks
-	unproven time.Duration // when a majority last did not
-	proved   time.Duration // when its own last test write ended; 0: none has
+	unproven time.Duration // the last time at which no majority proved its disks
+	proved   time.Duration // when this node's last test write ended; 0 if none has
 }
 
 // stallLimit is for how long this node's disk may stall while a majority proves its disks, before the node pauses. It leaves room for shared stalls
 // that begin and end 3 s apart on different nodes.
 func (c *core) stallLimit() time.Duration { return max(5*time.Second, 10*c.t.Interval) }
 
-// proofLife is for how long a test write counts. A report of a stall brings the first proofs within that time.
+// proofLife is how long a test write counts as proof. The first proofs arrive within that time after a stall is reported.
 func (c *core) proofLife() time.Duration { return 750*time.Millisecond + 2*c.t.Interval }
 
-// noteDisk updates, at a tick, for how long this node's disk has stalled alone. The count begins anew while no majority proves its disks. Once the
-// node has gone mute, the whole stall counts.
+// noteDisk updates, at a tick, for how long this node's disk has stalled alone. The count begins anew while no majority proves its disks.
+// Once the node is mute (has stopped its heartbeats), the whole stall counts.
 func (c *core) noteDisk(now time.Duration, g group, o observation) {
 	d := &c.disk
 	d.failure = o.diskFailure
 	switch {
-	case d.failure != "", d.alone > c.stallLimit(): // the node is mute, so nobody proves anything to it
+	case d.failure != "", d.alone > c.stallLimit(): // the node is mute, so its peers make no more test writes for it
 		d.alone = o.stalled
 	case g.count(func(voter string) bool { return c.provesDisk(now, voter) }) < g.majority():
 		d.alone, d.unproven = 0, now
@@ -60,7 +61,8 @@ func (c *core) noteDisk(now time.Duration, g group, o observation) {
 	}
 }
 
-// provesDisk says whether a peer has made a test write lately. One that sends no report proves its disk by not being mute.
+// provesDisk reports whether a peer has made a test write lately. A peer whose heartbeats carry no report counts as proved, because it
+// would stop its heartbeats if its disk stalled.
 func (c *core) provesDisk(now time.Duration, node string) bool {
 	p := c.peers[node]
 	if p == nil || !c.fresh(now, node) {
@@ -98,11 +100,11 @@ func (d *Detector) proveDisk() {
 	})
 }
 
-// waitLogAfter keeps disks that are merely slow out of the log.
+// waitLogAfter is how long the cluster waits for its disks before that is logged, so that disks that are merely slow stay out of the log.
 const waitLogAfter = 3 * time.Second
 
-// noteWait is called at each tick with the nodes for whose disks the whole cluster waits. It adds the tick to the time for which the timeouts of
-// clients stand still, and logs the beginning and the end of a long wait.
+// noteWait is called at each tick with the nodes for whose disks the whole cluster waits. It adds the tick to the time for which the
+// timeouts of clients' requests are suspended, and logs the beginning and the end of a long wait.
 func (d *Detector) noteWait(stalled []string) {
 	logged := d.waited >= waitLogAfter
 	if len(stalled) == 0 {

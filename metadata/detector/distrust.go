@@ -32,7 +32,8 @@ func (d distrust) renewed(now time.Duration) distrust {
 	return d
 }
 
-// Distrusted are the nodes, this one included, that lossy links keep out of every sound majority, or have kept out lately.
+// Distrusted returns the nodes, possibly including this one, whose links are lossy or recently were, so that they were in no majority with
+// sound links to each other.
 func (d *Detector) Distrusted() []string {
 	d.mu.RLock()
 	defer d.mu.RUnlock()

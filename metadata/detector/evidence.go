@@ -7,16 +7,17 @@ import (
 	"warren/metadata/state"
 )
 
-// observation is what a node finds out about itself at a tick.
+// observation is what a node measures of its own links and disk at a tick.
 type observation struct {
-	sound, lossy map[string]bool // its links
+	sound, lossy map[string]bool // the quality of its links, by peer
 	carried      int64           // see Links.Work
 	awaited      []string
 	diskFailure  string
 	stalled      time.Duration
 }
 
-// observe takes the facts of a tick into the core, and builds the report that the next heartbeats carry.
+// observe stores the observations of a tick in the core, and builds the report that the next heartbeats carry. The reports of all nodes are
+// the evidence from which verdict.go decides who is down.
 func (c *core) observe(now time.Duration, g group, o observation) {
 	c.noteGroup(now, g)
 	c.noteLinks(now, o.sound, o.lossy)
@@ -26,7 +27,7 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 	for _, name := range c.order {
 		p, n := c.peers[name], c.nodes[name]
 		up := n != nil && n.Status.Up()
-		// The word of this node is there by the time that the leader has waited long enough.
+		// A silent peer is reported early, so that the report has reached the leader when the leader's own timeout expires.
 		if c.quiet(now, p) >= max(c.t.Unreachable-2*c.t.Interval, c.t.Unreachable/2) && (up || slices.Contains(g.voters, name)) {
 			c.own.Unheard = append(c.own.Unheard, name)
 		}
@@ -70,7 +71,7 @@ func (c *core) anyReports(now time.Duration, says func(report) bool) bool {
 	return says(c.own) || slices.ContainsFunc(c.order, func(name string) bool { return c.fresh(now, name) && says(c.reportOf(name)) })
 }
 
-// evidence gathers what is known of a peer's incarnation. silence is how long this node waits for its answer.
+// evidence gathers what is known of a peer's incarnation. The peer counts as silent after silence without two-way contact.
 func (c *core) evidence(now time.Duration, g group, of state.Place, silence time.Duration) evidence {
 	p := c.peers[of.Node]
 	justElected := g.leads && now-c.elected < 2*c.t.Interval // the network may have returned only now
@@ -119,7 +120,8 @@ func (c *core) lacksContact(now time.Duration, g group, voter, node string) bool
 	return slices.Contains(c.reportOf(voter).Unheard, node)
 }
 
-// detourIntervals is for how much longer than others a node may be silent whose link to the leader may still get a detour.
+// detourIntervals is how many extra heartbeat intervals a node may be silent while its link to the leader may still get a detour through
+// another node.
 const detourIntervals = 3
 
 // lacksContactWithoutReport is lacksContact for a voter whose heartbeats have no report, as those of a node of 0.7.0 that has just started. The voter confirms the

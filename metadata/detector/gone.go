@@ -10,11 +10,11 @@ import (
 	"warren/metadata/state"
 )
 
-// gonePoll is how often a new leader looks at the nodes that have not answered.
+// gonePoll is how often a new leader checks again on the nodes that have not answered.
 const gonePoll = 10 * time.Millisecond
 
-// Gone returns, for a new leader, those of the incarnations that are to be declared down. It waits until each of the others has
-// answered a heartbeat, or ctx ends. It implements metadata/raftstore's Prober.
+// Gone is called by a new leader, and returns those of the incarnations in up that are to be declared down. It waits until each of the
+// remaining ones has answered a heartbeat, or ctx ends. It implements metadata/raftstore's Prober.
 func (d *Detector) Gone(ctx context.Context, up []state.Place) []state.DownNode {
 	then := d.cfg.Clock()
 	ctx, cancel := context.WithCancel(ctx)
@@ -38,15 +38,15 @@ func (d *Detector) Gone(ctx context.Context, up []state.Place) []state.DownNode 
 	}
 }
 
-// classify sorts the incarnations in up for Gone. down are those that are to be declared down, including an earlier incarnation of this node. open is
-// true while some other incarnation is neither down nor has been heard after then.
-func (d *Detector) classify(then time.Duration, up []state.Place) (down []condemned, open bool) {
-	all := d.condemnAbsent()
+// classify sorts the incarnations in up for Gone. down lists those that are to be declared down, including an earlier incarnation of this
+// node. open is true while some other incarnation is not down and has not been heard since the time then.
+func (d *Detector) classify(then time.Duration, up []state.Place) (down []downVerdict, open bool) {
+	all := d.absentVerdicts()
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	c := d.core
 	for _, of := range up {
-		switch i := slices.IndexFunc(all, func(n condemned) bool { return n.place() == of }); {
+		switch i := slices.IndexFunc(all, func(n downVerdict) bool { return n.place() == of }); {
 		case i >= 0:
 			down = append(down, all[i])
 		case c.nodes[of.Node] != nil && !c.nodes[of.Node].Status.Up():

@@ -4,27 +4,29 @@ import "time"
 
 // Links is what the detector needs to know of the node's links, and of the work that they carry (docs/design/network.md).
 type Links interface {
-	// Quality says whether a node's link is direct and without losses, and whether it loses many packets.
+	// Quality reports whether the link to a node is sound (direct and without packet loss), and whether it is lossy (loses many packets).
 	Quality(node string) (sound, lossy bool)
-	// Work is about how many bytes all links have carried, probes aside.
+	// Work returns roughly how many bytes all links have carried, not counting probes.
 	Work() int64
-	// Awaited are the nodes for which clients wait in vain: the members of the rings of this node's masters, and those
-	// of the lossy peers whose masters do not answer this node's publishers.
+	// Awaited returns the nodes for which clients are waiting without progress: the members of stuck rings of this node's masters, and
+	// those peers in lossy whose masters do not answer this node's publishers.
 	Awaited(lossy []string) []string
 	// BetterWithout says whether the queues gain if these nodes are declared down.
 	BetterWithout(nodes []string) bool
 }
 
-// These are counted in ticks.
+// A sound majority is a majority of the voters with sound links to each other. These constants say for how many ticks (heartbeat intervals)
+// a node must be in no sound majority before the detector acts.
 const (
-	// lossyTicks leaves a lossy link the time to take a detour.
+	// lossyTicks applies to a node with lossy links. It leaves a link the time to find a detour.
 	lossyTicks = 2
-	// outsideTicks is for a node whose links are broken in other ways. It is also the pause between two attempts.
+	// outsideTicks applies to a node whose links are broken in other ways. It is also the pause between two forced elections or forecasts.
 	outsideTicks = 4
 )
 
-// noteOutsiders counts for how many ticks each node has been in no sound majority, and records which nodes limp. The count of a silent outsider is
-// kept, because a link that flaps is silent half of the time. A node that limps at two ticks in a row is distrusted.
+// noteOutsiders counts for how many ticks each node has been in no sound majority, and records which nodes limp, which means that lossy
+// links are the cause. The count of a silent node is kept, because a link that flaps is silent half of the time. A node that limps at two
+// ticks in a row is distrusted: it gets no masters for a while.
 func (c *core) noteOutsiders(now time.Duration, voters []string) {
 	before, limped := c.outside, c.limping
 	c.outside, c.limping = map[string]int{}, map[string]bool{c.self: c.limps(now, voters)}
@@ -50,5 +52,6 @@ func (d *Detector) Limping(node string) bool {
 	return d.core.limping[node]
 }
 
-// KeepsMirrors says whether this node's masters must blame no mirror for a ring that stands still.
+// KeepsMirrors reports whether this node's masters must not drop a mirror when a ring makes no progress, because the fault may be this
+// node's or the whole cluster's.
 func (d *Detector) KeepsMirrors() bool { return d.keepMirrors.Load() }

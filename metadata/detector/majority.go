@@ -8,8 +8,8 @@ import (
 // maxNamedBytes is how much of a heartbeat each list of links may take.
 const maxNamedBytes = 4096 / 3
 
-// noteLinks builds the lists of unsound and lossy links for this node's heartbeats. A link to a peer that is not fresh is unsound. The lists end
-// where they would exceed maxNamedBytes.
+// noteLinks builds the lists of unsound and lossy links for this node's heartbeats. A link is sound if it is direct, has no packet loss,
+// and the peer is fresh (recently heard). It is lossy if it loses many packets. The lists end where they would exceed maxNamedBytes.
 func (c *core) noteLinks(now time.Duration, sound, lossy map[string]bool) {
 	c.unsound, c.lossy = nil, nil
 	room := maxNamedBytes
@@ -53,8 +53,8 @@ func (c *core) link(a, b string) (sound, lossy bool) {
 	return !slices.Contains(unsoundA, b) && !slices.Contains(unsoundB, a), slices.Contains(lossyA, b) || slices.Contains(lossyB, a)
 }
 
-// soundMajority searches for a group that contains the node with and a majority of the voters, and whose members all have sound links to each other.
-// It returns nil if there is none.
+// soundMajority searches for a sound majority that includes the node named by with: a group that contains a majority of the voters, and
+// whose members all have sound links to each other. It returns nil if there is none.
 func (c *core) soundMajority(now time.Duration, with string, voters []string) []string {
 	others := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == with || !c.fresh(now, v) })
 	missing := len(voters)/2 + 1

@@ -10,29 +10,30 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// maxHeartbeat bounds what is decoded.
+// maxHeartbeat is the size in bytes of the largest heartbeat that is decoded.
 const maxHeartbeat = 64 << 10
 
-// heartbeat is the payload between two nodes: a msgpack map, unknown fields are skipped.
+// heartbeat is the message that each node sends to every other one at each interval. It is a msgpack map, whose unknown fields are skipped.
 type heartbeat struct {
 	Incarnation uint64 `msgpack:"i"` // of the sender
 	Seq         uint64 `msgpack:"q"` // the sender's count of heartbeats; grants name it
-	Leader      string `msgpack:"l"` // whom the sender takes for the Raft leader and reaches, "" for none
+	Leader      string `msgpack:"l"` // the Raft leader, if the sender knows and reaches one; otherwise ""
 	Term        uint64 `msgpack:"t"`
 	Applied     uint64 `msgpack:"a"` // newest metadata command applied at the sender
-	// Grant: the sender will not act as master of a queue whose master the receiver's incarnation Holder is. Answers is the Seq
-	// of the receiver's heartbeat that it answers. Holder 0: no grant.
+	// Holder and Answers grant a lease: the sender promises not to take over a queue whose master is the receiver's incarnation Holder.
+	// Answers is the Seq of the receiver's heartbeat from which the lease counts. A Holder of 0 grants nothing.
 	Holder  uint64 `msgpack:"h"`
 	Answers uint64 `msgpack:"w"`
-	// Heard is the Seq of the receiver's newest heartbeat that the sender has heard, of its incarnation HeardOf. 0: none yet, or the
-	// sender is of a version that does not say.
+	// Heard is the Seq of the newest heartbeat that the sender has received from the receiver's incarnation HeardOf. Both are 0 if there is
+	// none yet, or if the sender's version does not report it.
 	HeardOf uint64 `msgpack:"o"`
 	Heard   uint64 `msgpack:"e"`
-	// Over: the sender knows that all its incarnations up to this one have ended, since it holds the data directory that they held.
+	// Over is the newest of the sender's earlier incarnations that has certainly ended. The sender knows that because it now holds their
+	// data directory.
 	Over uint64 `msgpack:"v,omitempty"`
 	// Time is the sender's reading of the cluster's time; 0: it has none yet, or is of a version that does not say.
 	Time clock.Even `msgpack:"s,omitempty"`
-	// Guess stands in for Time until the sender has one, and Wall is what its clock shows.
+	// Guess is the sender's estimate of the cluster's time, until it has Time. Wall is the sender's wall clock.
 	Guess clock.Even `msgpack:"b,omitempty"`
 	Wall  clock.Real `msgpack:"c,omitempty"`
 	// Grant and Interval are the sender's Timing in milliseconds; 0: it is of a version that does not say.
@@ -40,8 +41,8 @@ type heartbeat struct {
 	Interval int64 `msgpack:"n,omitempty"`
 	// Paused: the sender serves no clients, and will catch up with the leader before it does.
 	Paused bool `msgpack:"p,omitempty"`
-	// Unsound are the nodes that the sender does not hear well on a direct link, and Lossy those of them
-	// whose link loses many of its packets.
+	// Unsound lists the nodes to which the sender has no direct link without packet loss. Lossy lists those of them whose link loses many
+	// packets.
 	Unsound []string `msgpack:"u,omitempty"`
 	Lossy   []string `msgpack:"y,omitempty"`
 	// Report is nil from a node of 0.7.0 that has not read its metadata yet.
@@ -50,20 +51,21 @@ type heartbeat struct {
 	Ask bool `msgpack:"k"`
 }
 
-// report is a node's evidence for the verdicts of the others.
+// report is the evidence about other nodes and about its own disk that a node sends, so that its peers can decide who is down.
 type report struct {
-	// Unheard are the nodes with which it has no two-way contact, and Paused those that tell it that they have paused.
+	// Unheard lists the nodes with which the sender has no two-way contact. Paused lists the nodes whose heartbeats say that they have
+	// paused.
 	Unheard []string `msgpack:"u,omitempty"`
 	Paused  []string `msgpack:"p,omitempty"`
-	// Awaited is Links.Awaited.
+	// Awaited lists the nodes for which the sender's clients are waiting (Links.Awaited).
 	Awaited []string `msgpack:"a,omitempty"`
-	// BusyFor is for how much longer what its links have carried makes them count as busy.
+	// BusyFor is how much longer the sender's links count as busy because of their recent traffic.
 	BusyFor time.Duration `msgpack:"f,omitempty"`
-	// Slow: a call to its disk takes so long that it explains a standstill.
+	// Slow means that a call to the sender's disk takes long enough to explain why clients wait.
 	Slow bool `msgpack:"w,omitempty"`
-	// Stalled: its disk does not answer, and the receiver is to make a test write.
+	// Stalled means that the sender's disk does not answer, and asks the receiver to make a test write.
 	Stalled bool `msgpack:"s,omitempty"`
-	// ProofAge is how long ago its last test write ended; 0: it has made none lately.
+	// ProofAge is how long ago the sender's last test write ended, or 0 if it has made none lately.
 	ProofAge time.Duration `msgpack:"d,omitempty"`
 }
 

@@ -2,11 +2,12 @@ package detector
 
 import "cmp"
 
-// MajorityCure is the next step for the operator of a node without a majority.
+// MajorityCure is the advice to the operator of a node that has paused without a majority.
 const MajorityCure = "start the other nodes, or repair the network to them; only if their disks are lost for good, " +
 	"see 'warren recover --help'"
 
-// setPaused records why this node is paused; an empty reason ends the pause. When a pause begins or ends, it logs that and tells Events.Pause.
+// setPaused records why this node is paused (serves no clients); an empty reason ends the pause. cure is the advice to the operator. When a
+// pause begins or ends, setPaused logs that and calls Events.Pause.
 func (d *Detector) setPaused(why, cure string) {
 	d.mu.Lock()
 	changed := (d.paused == "") != (why == "")
@@ -25,7 +26,7 @@ func (d *Detector) setPaused(why, cure string) {
 	d.cfg.Events.Pause(why != "", why)
 }
 
-// cureOr returns what Config.Cure knows, and otherwise the usual cure.
+// cureOr returns the advice of Config.Cure if there is any, and otherwise usual.
 func (d *Detector) cureOr(usual string) string {
 	if d.cfg.Cure == nil {
 		return usual

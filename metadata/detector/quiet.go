@@ -2,8 +2,8 @@ package detector
 
 import "time"
 
-// Quiet is for how long a node has given no answer: it was not heard, or does not hear this node. For a node that was
-// never heard, that is the time since this process began.
+// Quiet returns for how long there has been no two-way contact with a node: it was not heard, or does not hear this node. For a node that
+// was never heard, that is the time since this process began.
 func (d *Detector) Quiet(node string) time.Duration {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -14,11 +14,11 @@ func (d *Detector) Quiet(node string) time.Duration {
 	return now - d.core.started
 }
 
-// lateFor is for how many intervals a node counts as late. One that is quiet for longer is not held up by this node's work.
+// lateFor is the longest silence, in heartbeat intervals, that counts as lateness. A longer silence is not caused by this node's workload.
 const lateFor = 12
 
-// late says whether the heartbeats of a node that is up, or its answers to this node's, are overdue. They share a link with the frames of
-// all queues, so that is how either end learns that the other has a backlog of them.
+// late reports whether the heartbeats of a node that is up, or its answers to this node's heartbeats, are overdue. Heartbeats share a link
+// with the frames of all queues, so lateness shows either end that the other has a backlog of frames.
 func (c *core) late(now time.Duration) bool {
 	for name, n := range c.nodes {
 		if p := c.peers[name]; p != nil && p.ever && n.Status.Up() {

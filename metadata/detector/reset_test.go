@@ -16,7 +16,7 @@ func TestNodeThatSnapshotLacksIsNotDeclaredDown(t *testing.T) {
 	}
 	d.SetNodes([]*state.Node{up("a"), up("removed"), up("silent")})
 	d.SetNodes([]*state.Node{up("a"), up("silent")})
-	down := d.core.condemn(time.Minute, group{voters: []string{"a"}, leader: "a", leads: true})
+	down := d.core.downVerdicts(time.Minute, group{voters: []string{"a"}, leader: "a", leads: true})
 	if len(down) != 1 || down[0].Node != "silent" {
 		t.Errorf("the leader declares %v down, want only the silent member", down)
 	}

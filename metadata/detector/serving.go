@@ -7,8 +7,9 @@ import (
 	"warren/metadata/state"
 )
 
-// MayServe says whether another node may have clients. One that is up may, unless it says that it is paused: it can be
-// silent to this node alone. One that was declared down may until it must have noticed that it is cut off.
+// MayServe reports whether another node may still have clients. A node that is up may, unless it says that it is paused; its silence proves
+// nothing, because it can be silent to this node alone. A node that was declared down may have clients until it must have noticed that it
+// is cut off.
 func (d *Detector) MayServe(n *state.Node) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -31,12 +32,13 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 	if n.Fenced || p.last.Paused || p.incarnation != n.Incarnation {
 		return false
 	}
-	// Its last answer may be two intervals older than the cut, and it pauses at a tick.
+	// The node's last answer may be two intervals older than the loss of contact, and it pauses only at its next tick.
 	return quiet < c.grantTo(n.Name)+3*interval
 }
 
-// noteDown is called when a node's record changes to down. If the node has been silent here for much longer than the leader waits, this node's own
-// contact does not show when it was cut off. pausesBy is then estimated from the time of the verdict.
+// noteDown is called when a node's record changes to down. If the node has been silent here for much longer than the leader waits, this
+// node's last contact does not show when the node was cut off from the others. The time by which it must have paused, pausesBy, is then
+// estimated from the time of the verdict.
 func (c *core) noteDown(now time.Duration, node string, p *peer) {
 	if c.quiet(now, p) > c.t.Unreachable+2*c.t.Interval {
 		p.pausesBy = now - c.t.Unreachable + c.grantTo(node) + 3*c.t.Interval
@@ -66,7 +68,7 @@ func (c *core) grantTo(node string) time.Duration {
 	return max(c.t.Grant, time.Duration(p.last.Grant)*time.Millisecond)
 }
 
-// resumption is how a paused node comes back. Only Run's goroutine uses it.
+// resumption tracks the catch-up with the leader that a paused node needs before it serves again. Only Run's goroutine uses it.
 type resumption struct {
 	caughtUp chan bool // the outcome of the catch-up that is under way; nil: none is
 	done     bool

@@ -7,20 +7,24 @@ import (
 )
 
 const (
-	// busyRate is from how many bytes a second a node's links count as busy: whoever waits for them may be behind a rate limit.
+	// busyRate is the traffic, in bytes a second, at which a node's links count as busy. Clients that wait for busy links may just be
+	// behind a rate limit.
 	busyRate = 100_000
-	// busyFor is how long a flood counts at most while the node's links are sound. Traffic before a fault must not excuse the fault.
+	// busyFor is the longest time for which past traffic makes sound links count as busy. Traffic from before a fault must not excuse the
+	// fault.
 	busyFor = 1500 * time.Millisecond
-	// busyWhileLossy is the same while the links are lossy. It covers the pauses that TCP makes at a rate limit.
+	// busyWhileLossy replaces busyFor while the links are lossy. It covers the pauses that TCP makes at a rate limit.
 	busyWhileLossy = 6 * time.Second
-	// slowCall is from when a disk counts as slow. A ring can wait for a few calls in a row.
+	// slowCall is the duration of a call at which a disk counts as slow. A ring can wait for a few such calls in a row.
 	slowCall = 100 * time.Millisecond
-	// probesUnderWay is by how many bytes Links.Work may fall and come back. More were lost with their link.
+	// probesUnderWay is how far, in bytes, Links.Work may drop temporarily while probes are in flight. A larger drop means that probes were
+	// lost with their link.
 	probesUnderWay = 512 << 10
 )
 
-// Work stands still if standstillTicks of the last standstillWindow ticks were standstills. That is longer than the search for a detour
-// takes, and leaves the node's masters the time to move.
+// A standstill is a tick (heartbeat interval) at which clients wait for a node, and neither busy links nor a slow disk explain that. A node
+// holds up work if standstillTicks of the last standstillWindow ticks were standstills. That is longer than the search for a detour takes,
+// and leaves the node's masters the time to move.
 const (
 	standstillTicks  = 6
 	standstillWindow = 30
@@ -39,11 +43,11 @@ func (c *core) noteTraffic(now time.Duration, carried int64) {
 	c.carried = min(max(c.carried, carried), carried+probesUnderWay)
 }
 
-// standstills has a bit for each of the last ticks, the newest lowest. It is set if clients waited for a node although its
-// links were not busy and no disk was slow. Bad links stop work in fits, so no single tick tells.
+// standstills has a bit for each of the last ticks, with the newest in the lowest bit. A bit is set if that tick was a standstill. Bad
+// links stop work intermittently, so a single tick proves nothing.
 type standstills uint32
 
-// among is how many of the last ticks were standstills.
+// among counts the standstills within the given number of most recent ticks.
 func (s standstills) among(ticks int) int { return bits.OnesCount32(uint32(s) & (1<<ticks - 1)) }
 
 // persist reports whether the newest tick was a standstill, and at least standstillTicks of the last standstillWindow ticks were.
@@ -63,7 +67,7 @@ func (c *core) noteStandstills(now time.Duration) {
 			continue
 		}
 		p.standstills <<= 1
-		// A report stands until the next is due. Beyond that, silence does not prolong the excuse.
+		// A report is valid until the next one is due. Beyond that, silence does not extend the time for which the links count as busy.
 		busy := itself.BusyFor > 0 && now < p.lastAt+c.t.Interval+itself.BusyFor
 		awaits := func(r report) bool { return slices.Contains(r.Awaited, name) }
 		if !busy && (awaits(*itself) || c.anyReports(now, awaits)) {

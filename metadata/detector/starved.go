@@ -2,10 +2,11 @@ package detector
 
 import "time"
 
-// Heartbeats share one link for both directions, but Raft needs connections that the leader opens. So a node can hear the leader
-// and get no entries from it, and would serve for ever with old users and bindings.
+// Heartbeats use one link for both directions, but Raft needs connections that the leader opens. So a node can be starved: it hears the
+// leader but gets no log entries from it. Without the check in this file, it would serve for ever with old users and bindings.
 
-// starvedAfter outlasts a connection of Raft that has to be replaced. The changes that wait for such a node still end within their 20 s.
+// starvedAfter is how long a node may lag without receiving an entry before it pauses. It is longer than the replacement of a Raft
+// connection takes, and short enough that changes which wait for such a node still end within their 20 s.
 const starvedAfter = 10 * time.Second
 
 // starvedCure is the next step for the operator of such a node.
@@ -13,7 +14,7 @@ const starvedCure = "let the leader open connections to this node: check the fir
 
 // logLag records since when this node has been behind the leader without receiving an entry. stored is the end of its log at that time.
 type logLag struct {
-	leader string // who has them; "": it lacks none
+	leader string // the leader that has entries which this node lacks; "" if it lacks none
 	stored uint64
 	since  time.Duration
 }
@@ -27,7 +28,7 @@ func (c *core) noteLogLag(now time.Duration, g group) {
 	c.logLag.leader = c.leaderAhead(now, g.stored, g.term)
 }
 
-// starved says why this node has to fall silent so that the others go on without it; "" if it does not.
+// starved returns why this node has to pause and stop its heartbeats, so that the other nodes go on without it, or "" if it need not.
 func (c *core) starved(now time.Duration) (why string) {
 	if c.logLag.leader == "" || now-c.logLag.since < starvedAfter {
 		return ""

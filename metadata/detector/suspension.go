@@ -23,8 +23,8 @@ func (d *Detector) noteTick(now time.Duration) {
 	d.stalls.ticked.Store(int64(now))
 }
 
-// AwakeSince is when, by Now, this process last woke from a stall in which the others may have declared it down; 0: never.
-// It does not wait for the detector's own goroutine to wake, and takes no lock.
+// AwakeSince returns when, by Now, this process last woke from a suspension during which it may have been declared down, or 0 if it never
+// has. It does not wait for the detector's own goroutine to wake, and takes no lock.
 func (d *Detector) AwakeSince() time.Duration {
 	if now := d.cfg.Clock(); d.suspendedAt(now) {
 		return now

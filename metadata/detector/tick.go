@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// tick gathers the facts, has the core decide, and carries that out.
+// tick runs once per heartbeat interval. It gathers observations, has the core decide, and carries the decision out: it sends heartbeats,
+// declares nodes down, replaces a failed leader, and pauses or resumes this node.
 func (d *Detector) tick() {
 	now := d.cfg.Clock()
 	d.noteTick(now)
@@ -38,7 +39,7 @@ func (d *Detector) tick() {
 	d.greet(unheard)
 	d.backoff = max(0, d.backoff-1)
 	if down := decided.down; len(down) == 1 && down[0].cause == ended {
-		d.HandleReport(down[0].place()) // it first looks for others that have died at the same moment
+		d.HandleReport(down[0].place()) // first checks for other nodes that have died at the same moment
 	} else {
 		d.declare(d.worthDeclaring(down))
 	}
@@ -71,7 +72,7 @@ func (d *Detector) observe() observation {
 		sound: map[string]bool{}, lossy: map[string]bool{}, carried: d.cfg.Links.Work(),
 		diskFailure: d.cfg.Disk.Failure(), stalled: d.cfg.Disk.Stalled(),
 	}
-	// A link forgets its losses when it tries another route, so the peers count whose links were lossy a moment ago.
+	// A link resets its loss statistics when it tries another route, so peers whose links were lossy recently count as lossy too.
 	lossy := slices.DeleteFunc(d.Distrusted(), func(node string) bool { return node == d.cfg.Self })
 	for _, name := range d.peerNames() {
 		o.sound[name], o.lossy[name] = d.cfg.Links.Quality(name)
@@ -83,7 +84,8 @@ func (d *Detector) observe() observation {
 	return o
 }
 
-// greet finds out which of the silent nodes answer on a new connection, as they do behind a wrong MTU.
+// greet finds out which of the silent nodes complete the handshake of a new connection. A node behind a wrong MTU does, because small
+// packets pass.
 func (d *Detector) greet(unheard []string) {
 	for _, node := range unheard {
 		if d.upIncarnation(node) == 0 {
@@ -101,9 +103,9 @@ func (d *Detector) greet(unheard []string) {
 	}
 }
 
-// worthDeclaring filters the leader's verdicts. Nodes that only hold up work stay in the list if the forecast says that the queues gain without
-// them. The forecast is costly, so after a negative one it rests for outsideTicks.
-func (d *Detector) worthDeclaring(down []condemned) []condemned {
+// worthDeclaring filters the leader's verdicts. Nodes that only hold up work stay in the list if a forecast (Links.BetterWithout) says that
+// the queues gain without them. The forecast is costly, so after a negative one it is not repeated for outsideTicks.
+func (d *Detector) worthDeclaring(down []downVerdict) []downVerdict {
 	var lossy []string
 	for _, n := range down {
 		if n.cause == holdsUpWork {
@@ -120,20 +122,20 @@ func (d *Detector) worthDeclaring(down []condemned) []condemned {
 }
 
 // absent removes the nodes that only hold up work from the list, in place. Those that are left are dead, unreachable or paused.
-func absent(down []condemned) []condemned {
-	return slices.DeleteFunc(down, func(n condemned) bool { return n.cause == holdsUpWork })
+func absent(down []downVerdict) []downVerdict {
+	return slices.DeleteFunc(down, func(n downVerdict) bool { return n.cause == holdsUpWork })
 }
 
-// condemnAbsent makes the leader's verdict between two ticks, without the nodes that only hold up work. It returns nil if this node does not lead,
+// absentVerdicts makes the leader's verdict between two ticks, without the nodes that only hold up work. It returns nil if this node does not lead,
 // or has just been suspended.
-func (d *Detector) condemnAbsent() []condemned {
+func (d *Detector) absentVerdicts() []downVerdict {
 	g := d.group()
-	if !g.leads || d.suspendedAt(d.cfg.Clock()) { // the next tick takes a suspension off the others' silence
+	if !g.leads || d.suspendedAt(d.cfg.Clock()) { // the next tick subtracts the suspension from the peers' silence
 		return nil
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := d.cfg.Clock()
 	d.core.noteGroup(now, g)
-	return absent(d.core.condemn(now, g))
+	return absent(d.core.downVerdicts(now, g))
 }

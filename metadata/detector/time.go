@@ -10,36 +10,37 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// What expires (messages, unused queues) has to live as long on one node as on another, whatever their clocks show: a master may move at
-// any moment, and a clock that is set must not end what is alive. So the nodes of a cluster share a time. It begins by the members'
-// clocks, goes on by each node's count of elapsed time, and is what the leader says: its heartbeats carry it, and one that takes
-// over goes on from what it was. A node that starts has only its clock, which may be wrong: it tells nobody a time until it has the cluster's.
+// Messages and unused queues must expire at the same moment on every node, whatever the nodes' clocks show: a master may move at any time,
+// and setting a clock must not make anything expire early. So the nodes of a cluster share a time. It starts from the members' clocks, and
+// advances by each node's count of elapsed time. The leader's heartbeats carry the authoritative value, and a new leader continues from its
+// own reading. A node that starts has only a guess from its clock, which may be wrong, so it sends no time until it has the cluster's.
 
 const (
-	// timeTolerance is how far the leader may seem to be behind: heartbeats take time.
+	// timeTolerance is how far the leader's time may seem to be behind, because heartbeats take time to arrive.
 	timeTolerance = 200 * time.Millisecond
-	// timeSamples is how many heartbeats must agree before this node's time is set back: a single one may have been under way for long.
+	// timeSamples is how many heartbeats must agree before this node's time is set back, since a single one may have been delayed.
 	timeSamples = 10
-	// timeWait is for how long a node that starts waits for the leader's time, and so the longest delay that it reckons with.
+	// timeWait is how long a starting node waits for the leader's time. It is also the longest delay of a heartbeat that the node allows
+	// for.
 	timeWait = 3 * time.Second
-	// guessDelay is how far the guesses of others may seem to be behind because they were under way.
+	// guessDelay is how far the guesses of other nodes may seem to be behind because their heartbeats were delayed.
 	guessDelay = 1500 * time.Millisecond
 )
 
 // sharedTime is this node's reading of the cluster's time. Readers need no lock.
 type sharedTime struct {
-	ahead atomic.Int64 // of the local count of elapsed time, in milliseconds
-	has   atomic.Bool  // it is the cluster's time, and no longer this machine's clock
+	ahead atomic.Int64 // the cluster's time minus the local elapsed time, in milliseconds
+	has   atomic.Bool  // the reading is the cluster's time, and no longer a guess from this machine's clock
 	known atomic.Bool  // the start is over: this node has led, has a prompt answer of the leader, or has given up waiting for one
 
 	mu     sync.Mutex
-	doubt  bool          // the heartbeats that have told a time may all have been held up
+	doubt  bool          // the heartbeats from which the time was taken may all have been delayed
 	led    time.Duration // when this node first led; 0: never
-	asked  time.Duration // when a node was last asked because it seemed to be behind
+	asked  time.Duration // when a node that seemed to be behind was last asked for a prompt answer
 	behind []int64       // by how much the leader's time seemed to be behind, newest last
 }
 
-// at is the time when the local count is at now.
+// at returns the cluster's time when the local elapsed time is now.
 func (t *sharedTime) at(now time.Duration) clock.Even {
 	return clock.Even(now.Milliseconds() + t.ahead.Load())
 }
@@ -75,7 +76,7 @@ func (c *core) medianGuess(now time.Duration, members []string, own clock.Even) 
 	return own.Add(median)
 }
 
-// tell is the time for a heartbeat; 0 if this node has only its clock.
+// tell returns the time to send in a heartbeat, or 0 if this node has only a guess.
 func (t *sharedTime) tell(now time.Duration) clock.Even {
 	if !t.has.Load() {
 		return 0
@@ -83,8 +84,9 @@ func (t *sharedTime) tell(now time.Duration) clock.Even {
 	return t.at(now)
 }
 
-// lead is called while this node leads, and reports whether it has the cluster's time. If no member has told a time, guess becomes that time, once
-// all members were heard or after timeout. If the time came from heartbeats that may have been delayed, lead waits for a prompt one, up to timeout.
+// lead is called while this node leads, and reports whether it has the cluster's time. If no member has sent a time, guess becomes the
+// cluster's time, once all members were heard or after timeout. If the time came from heartbeats that may have been delayed, lead returns
+// false until a prompt one arrives or timeout has passed.
 func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock.Even) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -107,7 +109,7 @@ func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock
 // time is taken at once, since no delay can make a sender seem ahead. An earlier time is taken only after timeSamples heartbeats agree, or from the
 // leader's first prompt answer. prompt means that the heartbeat was under way for at most timeTolerance.
 func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt bool) {
-	if leader && (prompt || theirs == 0) { // a leader that has no time yet tells none
+	if leader && (prompt || theirs == 0) { // a leader that has no time yet sends 0
 		defer t.known.Store(true)
 	}
 	if theirs == 0 {
@@ -119,7 +121,8 @@ func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt b
 	t.doubt = !prompt && (doubted || !t.has.Load())
 	switch {
 	case !t.has.Load():
-	case leader && prompt && !t.known.Load() && ahead < -timeTolerance.Milliseconds(): // a follower has told a time that is ahead of the leader's
+	// this node has taken a follower's time that is ahead of the leader's
+	case leader && prompt && !t.known.Load() && ahead < -timeTolerance.Milliseconds():
 	case !leader && ((t.known.Load() && !doubted) || ahead <= 1):
 		return
 	case ahead > 1: // more than rounding: no delay makes the leader seem ahead
@@ -140,16 +143,17 @@ func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt b
 	t.behind = t.behind[:0]
 }
 
-// mayBeLate reports whether a heartbeat that was under way for at most transit could seem to be behind for that reason alone. It must not
-// set the time back, nor the clock of a node that starts: the next prompt one would set it forward again, and messages would expire early.
+// mayBeLate reports whether the time in a heartbeat could seem to be behind only because the heartbeat was in flight for up to transit.
+// Such a heartbeat must not set the time back, even on a starting node. The next prompt heartbeat would set it forward again, and messages
+// would expire early.
 func (t *sharedTime) mayBeLate(now time.Duration, theirs clock.Even, transit time.Duration) bool {
 	behind := t.at(now).Sub(theirs)
 	return behind > timeTolerance.Milliseconds() && behind <= transit.Milliseconds()+1
 }
 
-// passOver records that a heartbeat's time was ignored because the heartbeat may have been delayed. It reports whether to ask the sender for a
+// ignoreDelayed records that a heartbeat's time was ignored because the heartbeat may have been delayed. It reports whether to ask the sender for a
 // prompt answer, which shows whether its time is really behind. It asks at most once per interval.
-func (t *sharedTime) passOver(now, interval time.Duration) (ask bool) {
+func (t *sharedTime) ignoreDelayed(now, interval time.Duration) (ask bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.doubt = t.doubt || !t.has.Load()
@@ -177,7 +181,7 @@ func (d *Detector) leadTime() bool {
 // memberWait is for how long a leader without the cluster's time waits for silent members.
 func (d *Detector) memberWait() time.Duration { return 2 * d.cfg.Timing.Interval }
 
-// Time is the time that all nodes of the cluster share. It flows evenly: clocks that are set do not move it.
+// Time returns the time that all nodes of the cluster share. Setting a clock does not move it.
 func (d *Detector) Time() clock.Even { return d.time.at(d.cfg.Clock()) }
 
 // SharedTime is Time, and 0 while that is only this node's guess.

@@ -8,9 +8,11 @@ import (
 	"warren/metadata/state"
 )
 
-// Every verdict on a node is made here (docs/design/verdicts.md). The other files gather the evidence and carry the verdicts out.
+// This file makes every verdict: whether a node is declared down, whether the leader is replaced, and whether this node pauses
+// (docs/design/verdicts.md). The other files gather the evidence and carry the verdicts out. A sound majority is a majority of the voters
+// whose links to each other are all direct and without packet loss.
 
-// cause is why an incarnation is declared down, in the words of the log.
+// cause is the reason for declaring an incarnation (one life of a node) down, as it is logged. stays means that there is none.
 type cause string
 
 const (
@@ -28,15 +30,15 @@ type evidence struct {
 	ended, superseded bool
 
 	refusedBy int  // voters whose connections it has refused since it was last heard
-	silent    bool // this node has waited long enough for an answer
+	silent    bool // this node's own timeout for it has expired
 	unheardBy int  // voters that have no two-way contact with it
 
-	pauseRelayed bool // a peer hears it say that it has paused
-	pauseLasts   bool // it has said so itself for a while, although a majority serves
+	pauseRelayed bool // a peer reports that it has paused, and a majority serves
+	pauseLasts   bool // it has reported its pause for a while, although a majority serves
 
 	lossy   bool // lossy links keep it out of every sound majority
-	outside bool // links that are unsound in whatever way have done so for a while
-	awaited bool // clients have waited for it for seconds, and no full link or slow disk explains that
+	outside bool // unsound links of any kind have kept it out of every sound majority for a while
+	awaited bool // clients have waited for it for seconds, and no busy link or slow disk explains that
 }
 
 // verdict decides whether an incarnation is down.
@@ -58,7 +60,7 @@ func (e evidence) verdict(majority int) cause {
 	return stays
 }
 
-// group is what this node's Raft knows.
+// group is this node's view of the Raft group at one moment.
 type group struct {
 	voters []string
 	leader string
@@ -70,7 +72,7 @@ type group struct {
 
 func (g group) majority() int { return len(g.voters)/2 + 1 }
 
-// count is for how many voters something holds.
+// count returns the number of voters for which holds is true.
 func (g group) count(holds func(voter string) bool) (n int) {
 	for _, voter := range g.voters {
 		if holds(voter) {
@@ -80,30 +82,32 @@ func (g group) count(holds func(voter string) bool) (n int) {
 	return n
 }
 
-// condemned is an incarnation that is to be declared down.
-type condemned struct {
+// downVerdict is an incarnation that is to be declared down.
+type downVerdict struct {
 	state.DownNode
 	cause cause
 }
 
 // decision is what a node does at a tick.
 type decision struct {
-	down         []condemned
+	down         []downVerdict
 	failedLeader string
-	// pause says why this node closes its clients, and cure what its operator can do. With mute it also sends no heartbeats, so
-	// that the others go on without it.
+	// pause is the reason why this node closes its clients, or "". cure is the advice to its operator. With mute, the node also sends no
+	// heartbeats, so that the other nodes go on without it.
 	pause, cure string
 	mute        bool
-	// keepMirrors: the fault is this node's or everybody's, so its masters blame no mirror for a ring that stands still.
+	// keepMirrors means that the fault is this node's or the whole cluster's, so its masters must not drop a mirror when a ring makes no
+	// progress.
 	keepMirrors bool
 }
 
 // decide makes the verdicts of a tick, after observe.
 func (c *core) decide(now time.Duration, g group) (d decision) {
-	// The first candidate may lack an entry. Unless the others stand, too, the failed leader can win again.
+	// The former leader counts too, because the first candidate may lack an entry. Unless the other voters also start elections, the failed
+	// leader can win again.
 	leader := cmp.Or(g.leader, g.former)
 	if g.leads {
-		d.down = c.condemn(now, g)
+		d.down = c.downVerdicts(now, g)
 	} else if leader != "" && leader != c.self && c.leaderFails(now, g, leader) {
 		d.failedLeader = leader
 	}
@@ -122,18 +126,18 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 	return d
 }
 
-// condemn is the leader's verdict on the incarnations that count as up. Nodes that fell silent within the same heartbeat interval
+// downVerdicts is the leader's verdict on the incarnations that count as up. Nodes that fell silent within the same heartbeat interval
 // are declared down together, so that none of them is promoted.
-func (c *core) condemn(now time.Duration, g group) []condemned {
-	down := c.condemnAfter(now, g, c.t.Unreachable)
-	if slices.ContainsFunc(down, func(n condemned) bool { return n.cause == unreachable }) {
-		return c.condemnAfter(now, g, c.t.Unreachable-c.t.Interval)
+func (c *core) downVerdicts(now time.Duration, g group) []downVerdict {
+	down := c.downVerdictsAfter(now, g, c.t.Unreachable)
+	if slices.ContainsFunc(down, func(n downVerdict) bool { return n.cause == unreachable }) {
+		return c.downVerdictsAfter(now, g, c.t.Unreachable-c.t.Interval)
 	}
 	return down
 }
 
-// condemnAfter returns the peers that count as up and are to be declared down, if a peer is taken as silent after that much silence.
-func (c *core) condemnAfter(now time.Duration, g group, silence time.Duration) (down []condemned) {
+// downVerdictsAfter returns the peers that count as up and are to be declared down. silence is the timeout after which a peer counts as silent.
+func (c *core) downVerdictsAfter(now time.Duration, g group, silence time.Duration) (down []downVerdict) {
 	for _, name := range c.order {
 		n := c.nodes[name]
 		if n == nil || !n.Status.Up() || name == c.self {
@@ -149,12 +153,12 @@ func (c *core) condemnAfter(now time.Duration, g group, silence time.Duration) (
 
 // down builds the verdict on an incarnation. The incarnation is fenced only if its end is proved. Answers is set if the node seems to be running and
 // so will rejoin, because a queue may then wait for its copy.
-func (c *core) down(now time.Duration, of state.Place, why cause) condemned {
+func (c *core) down(now time.Duration, of state.Place, why cause) downVerdict {
 	answers := why != ended && why != refuses
 	if why == unreachable {
 		answers = c.fresh(now, of.Node) || now < c.peers[of.Node].greetedUntil
 	}
-	return condemned{cause: why, DownNode: state.DownNode{
+	return downVerdict{cause: why, DownNode: state.DownNode{
 		Node: of.Node, Incarnation: of.Incarnation, Reason: state.ReasonFailure, Fenced: c.ended(of), Answers: answers,
 	}}
 }

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// ClusterCosts says what the cluster as a whole would suffer, in clauses without a full stop; nothing if it goes on.
+// ClusterCosts describes the harm that the forecast predicts for the cluster as a whole, in clauses without a full stop. It returns nothing
+// if the cluster would go on serving.
 func (o Outcome) ClusterCosts() []string {
 	switch {
 	case len(o.Cuts) > 0:
@@ -47,8 +48,8 @@ func (c Cut) cost() string {
 	return "nodes might pause and queues hang, since " + c.String()
 }
 
-// Costs is ClusterCosts and a clause for each kind of harm to queues, the worst first. Exclusive queues end with their
-// connections, which is no harm.
+// Costs returns ClusterCosts, followed by a clause for each kind of harm to queues, the worst first. Exclusive queues are left out, because
+// they are meant to end with their connections.
 func (o Outcome) Costs() []string {
 	costs := o.ClusterCosts()
 	left := o.Only(func(f Fate) bool { return !f.Before.Exclusive })
@@ -73,6 +74,7 @@ func (o Outcome) Costs() []string {
 	return costs
 }
 
+// subject names the queues as the subject of a clause: one queue by its name, and several by their number and an example.
 func subject(fates []Fate) string {
 	first := fates[0].Before
 	if len(fates) == 1 {

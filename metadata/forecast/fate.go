@@ -7,15 +7,17 @@ import (
 	"warren/metadata/state"
 )
 
-// Fate is what becomes of one queue, provided that the cluster keeps its majority.
+// Fate is the forecast for one queue, provided that the cluster keeps its majority. Before and After are the queue's records before and
+// after the simulated steps.
 type Fate struct {
 	Before *state.Queue
 	After  *state.Queue // nil: it is deleted
 	// Loses: the queue continues without confirmed messages, or their last copy is destroyed.
 	Loses bool
-	// Returns: those messages are only missing until a node is back, since a complete copy survives as a holder.
+	// Returns means that the lost messages are missing only until a node is back, since a complete copy survives as a holder (a copy that
+	// is kept for such messages).
 	Returns bool
-	// LosesHolder: a copy is destroyed that may have messages which the queue lacks already. It implies Loses.
+	// LosesHolder means that a copy is destroyed which may have messages that the queue already lacks. It implies Loses.
 	LosesHolder bool
 	// Replicated: the queue is meant to have several copies, and the cluster has the nodes for that.
 	Replicated bool
@@ -24,9 +26,10 @@ type Fate struct {
 	// Homeless: the queue's policy lists its nodes, and none of them remains.
 	Homeless bool
 
-	masterFailed bool // the node of its last master is down without having stopped in good order
+	masterFailed bool // the node of its last master is down without a clean stop
 }
 
+// conclude fills in the fate from the queue's record after the steps. destroyed lists the nodes whose copies are gone for good.
 func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Node, destroyed []string) {
 	f.After = after
 	f.Replicated = len(f.Before.Members)-len(f.Before.Holders()) > 1 || f.Before.CopiesWanted(nodesBefore) > 1
@@ -87,31 +90,31 @@ func (f Fate) WithoutQuorum() bool {
 		return false
 	case !runs(q):
 		return true
-	case q.Type != q.DeclaredType(): // it will need one as soon as the cluster has types
+	case q.Type != q.DeclaredType(): // it will need a majority once FeatureQueueTypes is enabled
 		return q.SynchronisedCopies() <= len(f.Before.Members)/2
 	default:
 		return !q.HasMinCopies()
 	}
 }
 
-// Harmed says whether a replicated queue suffers what its copies are there to prevent.
+// Harmed reports whether a replicated queue loses messages, is deleted, goes down or cannot confirm, which its copies are meant to prevent.
 func (f Fate) Harmed() bool {
 	return f.Replicated && (f.Loses || f.Deleted() || f.Stops() || f.Refuses())
 }
 
-// FailsOver says whether the queue is down since its master's node has failed, and goes on from another copy as its
-// ha-promote-on-failure asks. The cluster would have done the same unasked, had that copy been up at the failure.
+// FailsOver reports whether the queue was down because its master's node had failed, and continues from another copy as its
+// ha-promote-on-failure allows. The cluster would have done the same by itself if that copy had been up at the time of the failure.
 func (f Fate) FailsOver() bool {
 	return f.masterFailed && !runs(f.Before) && runs(f.After) && !f.Before.DeclaredType().ByMajority() &&
 		f.Before.Effective.HA().PromoteOnFailure == "always" && !f.Before.LossUnchosen()
 }
 
-// Where selects fates.
+// Where returns the fates for which holds is true.
 func (o Outcome) Where(holds func(Fate) bool) []Fate {
 	return slices.DeleteFunc(slices.Clone(o.Queues), func(f Fate) bool { return !holds(f) })
 }
 
-// Only is the outcome with the fates that are selected.
+// Only returns the outcome with only those fates for which holds is true.
 func (o Outcome) Only(holds func(Fate) bool) Outcome {
 	o.Queues = o.Where(holds)
 	return o

@@ -1,6 +1,6 @@
-// Package forecast answers one question for every tool: what happens if these nodes stop, fail, lose their disks or are
-// removed? It counts Raft's votes itself, and has the code of the state machine decide about each queue, so that the
-// answer is what the cluster would do. It is pure. See metadata.md, Forecast.
+// Package forecast answers one question for every tool: what happens if these nodes stop, fail, lose their disks or are removed? It counts
+// Raft's votes itself, and runs the state machine's own code to decide about each queue, so that the answer is what the cluster would do.
+// It is pure. See metadata.md, Forecast.
 package forecast
 
 import (
@@ -10,20 +10,20 @@ import (
 	"warren/metadata/state"
 )
 
-// Cluster is what one node knows at one moment.
+// Cluster is the input of a forecast: the state of the cluster as one node sees it at one moment.
 type Cluster struct {
 	Nodes    []*state.Node
 	Features []string
-	Queues   []*state.Queue // those in question
+	Queues   []*state.Queue // the queues that the forecast covers
 	Voters   []string
-	// VotersKnownTo are, by node, the voters as the other nodes know them. A change reaches one node after the other.
+	// VotersKnownTo maps each other node to the voters that it knows of. A change of the voters reaches the nodes at different times.
 	VotersKnownTo map[string][]string
-	// Open are the nodes that say that they serve clients. They run, even if Nodes do not have their start yet.
+	// Open lists the nodes that say that they serve clients. They are running, even if their records in Nodes do not show their start yet.
 	Open []string
 	// Silent are the nodes that the metadata count as up, but that do not answer. They count as failed.
 	Silent []string
-	// Unwritable are the nodes whose disks take no writes. They count as failed, except in a forecast about them: they
-	// still serve what they have, so their going has a cost.
+	// Unwritable lists the nodes whose disks accept no writes. They count as failed, except in a forecast about those nodes themselves:
+	// they still serve the messages that they have, so losing them has a cost.
 	Unwritable []string
 	// Stopping are the nodes that have announced their stop. They count as stopped.
 	Stopping []string
@@ -31,9 +31,9 @@ type Cluster struct {
 	Closed []string
 	// Full are the nodes that serve the clients they have, and turn others away, as at connection_max.
 	Full []string
-	// NoLogins are, by node, the login services that it cannot use.
+	// NoLogins maps a node to the login services that it cannot use.
 	NoLogins map[string][]string
-	// Protocols says, by node, of each protocol that it is configured for whether a new client of it would be served.
+	// Protocols maps a node to the protocols that it is configured for, and each protocol to whether a new client would be served.
 	Protocols map[string]map[string]bool
 	// Unasked are the nodes that could not say which protocols they are configured for. They may have any.
 	Unasked []string
@@ -44,7 +44,7 @@ type Cluster struct {
 // Cut says that one node cannot reach another, although both run.
 type Cut struct {
 	From, To string
-	// OnlyNew: the link that they have still works, but no new connection can be made, as with different cookies.
+	// OnlyNew means that the existing link still works, but no new connection can be made, as with different cookies.
 	OnlyNew bool
 }
 
@@ -58,7 +58,7 @@ func (c Cluster) Zone(zone string) (nodes []string) {
 	return nodes
 }
 
-// StoppedExcept says whether all nodes but one have stopped in good order, and none of them is back.
+// StoppedExcept reports whether all nodes except the given one have stopped cleanly, and none of them is back.
 func (c Cluster) StoppedExcept(node string) bool {
 	return !slices.ContainsFunc(c.Nodes, func(n *state.Node) bool {
 		stopped := n.Status == state.NodeStopped && !slices.Contains(c.Open, n.Name)
@@ -66,13 +66,13 @@ func (c Cluster) StoppedExcept(node string) bool {
 	})
 }
 
-// Step is something that happens to nodes.
+// Step is one simulated event, such as the stop or failure of nodes.
 type Step struct {
 	nodes []string
 	take  func(*run)
 }
 
-// Stop stops a node in good order.
+// Stop stops a node cleanly.
 func Stop(node string) Step {
 	return Step{[]string{node}, func(r *run) {
 		r.noteAwaitedVotes(node)
@@ -97,7 +97,7 @@ func LoseDisks(nodes ...string) Step {
 func Remove(node string) Step {
 	return Step{[]string{node}, func(r *run) {
 		r.stop(node)
-		r.countVotes() // the others have to decide the removal
+		r.countVotes() // the remaining nodes need a majority to commit the removal
 		r.destroyCopies(node)
 		r.Forget(node)
 		r.dropVotes(node)
@@ -112,13 +112,14 @@ func DeleteMember(queue uint64, node string) Step {
 	return Step{[]string{node}, func(r *run) { r.DeleteMember(queue, node) }}
 }
 
-// Outcome is what steps lead to.
+// Outcome is the forecast result of a series of steps.
 type Outcome struct {
 	Votes Votes // afterwards; when the majority was lost, at that moment
-	// NoMajority: the nodes that are left pause, whatever Queues says. A cluster that has no majority has none afterwards.
+	// NoMajority means that the remaining nodes pause, whatever Queues says. It is also set if the cluster had no majority before the
+	// steps.
 	NoMajority bool
-	// AwaitedVotes are the nodes that run and have no vote yet, if the majority then depends on a node that stops handing
-	// its own over. A stop can end in a kill, and a moment's wait takes that risk away, so it is a cost.
+	// AwaitedVotes lists the running nodes that have no vote yet, if without their votes the majority depends on the stopping node giving
+	// up its own. A stop can end in a kill, and a moment's wait removes that risk, so this counts as a cost.
 	AwaitedVotes []string
 	// NoService: a node that serves clients is gone afterwards, and no node that is left would take them.
 	NoService bool
@@ -128,13 +129,13 @@ type Outcome struct {
 	LostProtocol string
 	// Unwritable are the nodes that were counted as failed because of their disks.
 	Unwritable []string
-	// Cuts are those that the steps do not end. What the cluster does with one depends on who is elected, so each is a cost.
+	// Cuts lists the broken links that remain after the steps. Their effect depends on which node is elected, so each counts as a cost.
 	Cuts []Cut
-	// Queues are those that have a copy on one of the steps' nodes.
+	// Queues holds the fates of the queues that have a copy on one of the steps' nodes.
 	Queues []Fate
 }
 
-// Of takes the steps one after the other.
+// Of simulates the steps in order, and returns their outcome.
 func Of(c Cluster, steps ...Step) Outcome {
 	var touched []string
 	for _, step := range steps {
@@ -179,8 +180,8 @@ func Of(c Cluster, steps ...Step) Outcome {
 	return r.Outcome
 }
 
-// serviceLost says whether the clients of the nodes that have gone find no other. A login service that those nodes
-// could not use either is not lost with them, or its outage would forbid every stop.
+// serviceLost reports whether the clients of the departed nodes find no other node. before and after list the serving nodes. A login
+// service that the departed nodes could not use either does not count as lost, or its outage would forbid every stop.
 func (c Cluster) serviceLost(before, after []string) (lost bool, logins string) {
 	gone := slices.DeleteFunc(slices.Clone(before), func(node string) bool { return slices.Contains(after, node) })
 	open := slices.DeleteFunc(slices.Clone(after), func(node string) bool { return slices.Contains(c.Full, node) })
@@ -196,8 +197,8 @@ func (c Cluster) serviceLost(before, after []string) (lost bool, logins string) 
 	return false, ""
 }
 
-// protocolLost names a protocol that was served and is no longer, whatever keeps the other nodes from serving it.
-// One for which only a single node is configured was never meant to outlast that node.
+// protocolLost returns a protocol that was served before the steps and is not afterwards, for whatever reason, or "". It ignores a protocol
+// for which only one node is configured, since that was never meant to outlast the node.
 func (c Cluster) protocolLost(before, after []string) string {
 	for _, node := range before {
 		for _, protocol := range slices.Sorted(maps.Keys(c.Protocols[node])) {
@@ -214,7 +215,7 @@ func (c Cluster) protocolLost(before, after []string) string {
 	return ""
 }
 
-// run is a forecast while it is made.
+// run is the working state of one forecast.
 type run struct {
 	*state.Rehearsal
 	Outcome
@@ -222,7 +223,7 @@ type run struct {
 	voteless  []string // see Cluster.voteless
 	closed    []string
 	destroyed []string // nodes whose copies are gone for good
-	// disputed: the nodes disagree on who is up. One that stops may be paused, or see no need to give up its vote.
+	// disputed means that the nodes disagree on who is up. A node that stops may then be paused, or see no need to give up its vote.
 	disputed bool
 }
 
@@ -269,7 +270,8 @@ func (r *run) countVotes() {
 	r.NoMajority = len(up) > 0 && !r.Votes.Majority()
 }
 
-// destroyCopies notes the queues whose last complete copies, or whose holders, are on nodes that are down and will not bring them back.
+// destroyCopies records that the copies on these nodes, which are down, are gone for good. A queue loses messages if that destroys its last
+// complete copy, or a holder (a copy that may have messages which the queue lacks).
 func (r *run) destroyCopies(nodes ...string) {
 	r.destroyed = append(r.destroyed, nodes...)
 	survives := func(p state.Place) bool { return !slices.Contains(r.destroyed, p.Node) }
@@ -282,7 +284,7 @@ func (r *run) destroyCopies(nodes ...string) {
 			r.Queues[i].Loses, r.Queues[i].LosesHolder = true, true
 		}
 		if q.Status == state.QueueRunning {
-			continue // a master that runs has everything else, or its promotion has counted the loss
+			continue // a running master has all other messages, or its promotion has already counted the loss
 		}
 		complete := slices.DeleteFunc(slices.Clone(q.LastSynchronised), func(p state.Place) bool { return !q.Vouches(p.Node) })
 		if len(complete) > 0 && !slices.ContainsFunc(complete, survives) {

@@ -2,7 +2,7 @@ package forecast
 
 import "slices"
 
-// MaxVoters is how many nodes vote. Further ones wait for no vote, since they get none until a seat falls free.
+// MaxVoters is the maximum number of voters. Further nodes are not waiting for a vote, since they get none until a voter leaves.
 const MaxVoters = 7
 
 // Votes are the voters of the metadata's Raft group, and how many of them are up.
@@ -24,8 +24,8 @@ func countVotes(voters, up []string) Votes {
 	return votes
 }
 
-// Yielding are the voters whose votes go when self stops in good order, so that those who stay are a majority: the ones
-// that have stopped before, and self last. None go if those who stay are a majority anyway, or cannot become one.
+// Yielding returns the voters that give up their votes when self stops cleanly, so that the staying nodes are a majority: first those that
+// have stopped before, and self last. It returns none if the staying nodes are a majority anyway, or cannot become one.
 func Yielding(voters, stopped, staying []string, self string) (names []string) {
 	stay := 0
 	for _, voter := range voters {
@@ -47,7 +47,7 @@ func Yielding(voters, stopped, staying []string, self string) (names []string) {
 	return names
 }
 
-// voteless are the nodes that run and stay, and that this node or a voter does not know as voters. A vote that only the
+// voteless returns the running nodes, apart from those in going, that this node or some voter does not know as voters. A vote that only the
 // leader knows of is lost with the leader.
 func (c Cluster) voteless(going []string) (names []string) {
 	gone := slices.Concat(going, c.Silent, c.Unwritable, c.Stopping)
@@ -64,7 +64,7 @@ func (c Cluster) voteless(going []string) (names []string) {
 	return names
 }
 
-// noteAwaitedVotes notes the votes that are still to be given, if a crash of the node would cost the majority meanwhile.
+// noteAwaitedVotes sets AwaitedVotes if a crash of the stopping node would cost the majority before the pending votes are given.
 func (r *run) noteAwaitedVotes(node string) {
 	voters := slices.DeleteFunc(slices.Clone(r.voters), func(v string) bool { return slices.Contains(r.voteless, v) })
 	others := slices.DeleteFunc(r.up(), func(n string) bool { return n == node })

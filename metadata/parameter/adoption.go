@@ -5,10 +5,11 @@ import (
 	"fmt"
 )
 
-// Phase is how far a virtual host is on its way from its home to the other cluster (adoption.md, Phases).
+// Phase is the stage that the move of a virtual host between two clusters has reached (adoption.md, Phases). The home is the cluster that
+// serves the virtual host's clients.
 type Phase string
 
-// Phases, in their order. After Cutting the other cluster is the home, and the phase is Settled.
+// The phases, in order. After Cutting, the other cluster becomes the home, and the phase is Settled again.
 const (
 	Settled   Phase = "settled"
 	Preparing Phase = "preparing"
@@ -16,55 +17,57 @@ const (
 	Cutting   Phase = "cutting"
 )
 
-// Adoption is the record of a virtual host that is being taken over from another cluster. Check does not know its component: only the nodes
-// write it.
+// Adoption is the record of a virtual host that Warren is taking over from another cluster, the old cluster. It is stored as a runtime
+// parameter. Check refuses its component, because only the nodes may write it.
 type Adoption struct {
-	// URIs and Management are the old cluster's nodes, for AMQP and HTTP. They hold passwords.
+	// URIs and Management are the AMQP and HTTP addresses of the old cluster's nodes. They contain passwords.
 	URIs       []string `json:"uris"`
 	Management []string `json:"management"`
 	// MapNodes and Skip are the options with which definitions are imported.
 	MapNodes map[string]string `json:"map-nodes,omitempty"`
 	Skip     bool              `json:"skip-unsupported,omitempty"`
-	// Here: this cluster is the home, which serves the clients. Otherwise the old one is.
+	// Here means that this cluster is the home. Otherwise the old cluster is.
 	Here  bool  `json:"here"`
 	Phase Phase `json:"phase"`
-	// Withheld are the queues, sorted, whose oldest messages may have left the home. Their consumers get nothing.
+	// Withheld lists, sorted, the queues whose oldest messages may have left the home. They deliver nothing to their consumers.
 	Withheld []string `json:"withheld,omitempty"`
 
-	// The records that the first releases have stored lack the following.
+	// The fields below are missing from records that the first releases have stored.
 
-	// Return: the move has been called off. It is completed for the sake of order, and then goes the other way.
+	// Return means that the move has been called off. It is first completed, to keep the messages in order, and then reversed.
 	Return bool `json:"return,omitempty"`
-	// Handover: shovels and federation upstreams are still to be given to the home.
+	// Handover means that the shovels and federation upstreams have yet to be transferred to the home.
 	Handover bool `json:"handover,omitempty"`
-	// Imported are the definitions that Warren has from the old cluster, by kind and name. A user's value is a digest of the definition.
+	// Imported lists the definitions that Warren has imported from the old cluster, by kind and name. The value for a user is a digest of
+	// the user's definition.
 	Imported map[string]string `json:"imported,omitempty"`
 	// Cluster is the old cluster's internal_cluster_id; "" if it is not known.
 	Cluster string `json:"cluster,omitempty"`
-	// Report outlasts the node that has counted.
+	// Report is stored here so that it survives the node that has counted the messages.
 	Report MoveReport `json:"report,omitzero"`
 }
 
-// MoveReport lists the queues of a move that are not verified (adoption.md, Results).
+// MoveReport lists the queues for which a move could not verify that all messages have arrived (adoption.md, Results).
 type MoveReport struct {
 	ToWarren bool `json:"to-warren,omitempty"`
-	// Shown: an operator has got it, so the next move does not repeat it.
+	// Shown means that an operator has received the report, so the next move's report does not repeat it.
 	Shown  bool          `json:"shown,omitempty"`
 	Queues []QueueResult `json:"queues"`
 }
 
-// QueueResult is a queue that is short by a number of messages or, if that is 0, not verifiable.
+// QueueResult describes a queue that lacks Short messages after a move. If Short is 0, the queue could not be verified.
 type QueueResult struct {
 	Queue string `json:"queue"`
 	Short uint64 `json:"short,omitempty"`
-	// Risks, with commas, must be accepted for the command to succeed, and Reason says why. Without any it is a note.
+	// Risks lists, separated by commas, the risks that the operator must accept for the command to succeed, and Reason explains them.
+	// Without risks, the result is only a note.
 	Risks  string `json:"risks,omitempty"`
 	Reason string `json:"reason,omitempty"`
-	// Former: it is of an earlier move, whose report nobody has got.
+	// Former means that the result is from an earlier move, whose report no operator has received.
 	Former bool `json:"former,omitempty"`
 }
 
-// ParseAdoption reads what JSON wrote.
+// ParseAdoption decodes a value that Adoption.JSON has produced.
 func ParseAdoption(value string) (a Adoption, err error) {
 	if err := json.Unmarshal([]byte(value), &a); err != nil {
 		return a, fmt.Errorf("read the record of an adoption: %w", err)
@@ -74,14 +77,14 @@ func ParseAdoption(value string) (a Adoption, err error) {
 
 // JSON is the value of the parameter.
 func (a Adoption) JSON() string {
-	text, _ := json.Marshal(a) // texts, integers and truth values cannot fail
+	text, _ := json.Marshal(a) // marshalling strings, integers and booleans cannot fail
 	return string(text)
 }
 
 // Split says whether the messages of a queue may be in both clusters.
 func (a Adoption) Split() bool { return a.Phase == Copying || a.Phase == Cutting }
 
-// SettledAt is the record with a home that stays.
+// SettledAt returns the record with no move in progress, and with this cluster (here) or the old one as the home.
 func (a Adoption) SettledAt(here bool) Adoption {
 	a.Here, a.Phase, a.Withheld, a.Return = here, Settled, nil, false
 	return a

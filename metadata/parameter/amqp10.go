@@ -16,7 +16,7 @@ var amqp10Options = []string{
 	"hostname", "sasl", "container_id", "idle_time_out", "heartbeat", "max_frame_size", "connection_timeout", "versions",
 }
 
-// Sections are the texts that a shovel sets in the messages for a destination of AMQP 1.0.
+// Sections holds the text values that a shovel sets in the sections of each message for an AMQP 1.0 destination.
 type Sections struct {
 	Properties  object `json:"dest-properties"`
 	Application object `json:"dest-application-properties"`
@@ -26,7 +26,8 @@ type Sections struct {
 // Empty reports whether nothing is set.
 func (s Sections) Empty() bool { return len(s.Properties)+len(s.Application)+len(s.Annotations) == 0 }
 
-// TextProperties are the keys of Sections.Properties, at their positions in the section. Numbers have none.
+// TextProperties returns the keys of Sections.Properties, indexed by their positions in AMQP 1.0's properties section. The positions of
+// numeric properties hold "".
 func TextProperties() []string {
 	return []string{
 		"message_id", "user_id", "to", "subject", "reply_to", "correlation_id", "content_type", "content_encoding", "", "",
@@ -34,7 +35,8 @@ func TextProperties() []string {
 	}
 }
 
-// Ineffective has a sentence for each key of Properties that sets nothing. RabbitMQ accepts any key.
+// Ineffective returns a warning for each key of Properties that a shovel cannot set. Such keys are not refused, because RabbitMQ accepts
+// any key.
 func (s Sections) Ineffective() (notes []string) {
 	for _, key := range slices.Sorted(maps.Keys(s.Properties)) {
 		if !slices.Contains(settableProperties(), key) {
@@ -50,7 +52,7 @@ func Ineffective(component, value string) []string {
 	if component != ComponentShovel {
 		return nil
 	}
-	s, _ := ParseShovel(value) // one that cannot be read says so when it runs
+	s, _ := ParseShovel(value) // an unreadable shovel reports its error when it runs
 	return s.Sections.Ineffective()
 }
 
@@ -58,7 +60,7 @@ func settableProperties() []string {
 	return slices.DeleteFunc(TextProperties(), func(key string) bool { return key == "" })
 }
 
-// Protocol is amqp091 or amqp10.
+// Protocol returns the protocol of this end of a shovel: amqp091 or amqp10.
 func (e End) Protocol() string {
 	if e.Address != "" {
 		return amqp10
@@ -72,13 +74,13 @@ func (e End) IsQueue() bool {
 	return e.Queue != nil || begins("/queues/") || begins("/queue/") || begins("/amq/queue/")
 }
 
-// MayAddress reports whether the end's address may be that of a queue.
+// MayAddress reports whether the end's AMQP 1.0 address may refer to the named queue.
 func (e End) MayAddress(queue string) bool {
 	plain, _ := url.PathUnescape(e.Address) // older addresses are not encoded
 	return strings.HasSuffix("/"+plain, "/"+queue) || strings.HasSuffix("/"+e.Address, "/"+queue)
 }
 
-// attachTo makes it an end of AMQP 1.0, unless the address is empty.
+// attachTo sets the end's address, which makes it an AMQP 1.0 end unless the address is empty.
 func (e *End) attachTo(address string) {
 	e.Address = address
 	for i := range e.URIs {
@@ -95,11 +97,13 @@ func (o *Options) setAMQP10Defaults(u URI) {
 	if u.VHost != "" {
 		o.Hostname = "vhost:" + u.VHost
 	}
-	if parsed, err := url.Parse(u.text); err == nil && parsed.User != nil { // a token needs no name
+	if parsed, err := url.Parse(u.text); err == nil && parsed.User != nil { // a token may be given without a user name
 		o.SASL = "plain"
 	}
 }
 
+// amqp10SourceFields returns the keys that a shovel with an AMQP 1.0 source accepts, each with its validator. A validator returns an error
+// text, or "".
 func amqp10SourceFields() []field {
 	count := func(name string, v any) string {
 		if v == "queue-length" || deleteAfter(name, v) != "" {

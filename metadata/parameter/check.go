@@ -9,14 +9,14 @@ import (
 	"warren/metadata/policy"
 )
 
-// Components of parameters.
+// The components (kinds) of runtime parameters.
 const (
 	ComponentShovel      = "shovel"
 	ComponentUpstream    = "federation-upstream"
 	ComponentUpstreamSet = "federation-upstream-set"
 )
 
-// Components are those that Check knows.
+// Components returns the components that Check accepts.
 func Components() []string {
 	return []string{ComponentShovel, ComponentUpstream, ComponentUpstreamSet}
 }
@@ -45,14 +45,15 @@ func Check(component, name, value string) (string, error) {
 	return policy.CompactJSON(value)
 }
 
-// field is one member of a parameter's object. check returns a fault, or "".
+// field describes one key of a parameter's JSON object. check validates the key's value, and returns an error text or "".
 type field struct {
 	name     string
 	required bool
 	check    func(name string, v any) string
 }
 
-// checkObject returns the faults in RabbitMQ's order: unknown members, then the last field first.
+// checkObject validates a JSON object against its fields. It returns the error texts in RabbitMQ's order: first the unknown keys, and then
+// the fields from last to first.
 func checkObject(name string, v any, fields []field) []string {
 	object, ok := v.(map[string]any)
 	if list, empty := v.([]any); empty && len(list) == 0 {
@@ -87,6 +88,7 @@ func checkObject(name string, v any, fields []field) []string {
 	return faults
 }
 
+// checkSet validates a federation upstream set, which is a list of objects that each name an upstream.
 func checkSet(name string, v any) []string {
 	list, ok := v.([]any)
 	if object, empty := v.(map[string]any); empty && len(object) == 0 {
@@ -102,10 +104,11 @@ func checkSet(name string, v any) []string {
 	return faults
 }
 
+// sharedFields returns the keys that both an upstream and a member of an upstream set accept.
 func sharedFields() []field {
 	words := oneOf("no-ack", "on-publish", "on-confirm")
 	return []field{
-		{"exchange", false, short}, {"queue", false, short}, {"consumer-tag", false, short}, {"prefetch-count", false, number},
+		{"exchange", false, shortString}, {"queue", false, shortString}, {"consumer-tag", false, shortString}, {"prefetch-count", false, number},
 		{"reconnect-delay", false, number}, {"max-hops", false, number}, {"expires", false, number}, {"message-ttl", false, number},
 		{"trust-user-id", false, boolean}, {"ack-mode", false, words}, {"resource-cleanup-mode", false, oneOf("default", "never")},
 		{"ha-policy", false, text}, {"bind-nowait", false, boolean}, {"queue-type", false, oneOf("classic", "quorum")},
@@ -123,13 +126,13 @@ func shovelFields(object map[string]any) []field {
 		{"src-protocol", false, protocol}, {"dest-protocol", false, protocol}, {"dest-unroutable", false, oneOf("keep", "drop")},
 	}
 	source := []field{
-		{"src-uri", true, uris}, {"src-exchange", false, short}, {"src-exchange-key", false, short}, {"src-queue", false, short},
+		{"src-uri", true, uris}, {"src-exchange", false, shortString}, {"src-exchange-key", false, shortString}, {"src-queue", false, shortString},
 		{"src-queue-args", false, table}, {"src-consumer-args", false, table}, {"prefetch-count", false, number},
 		{"src-prefetch-count", false, number}, {"delete-after", false, deleteAfter}, {"src-delete-after", false, deleteAfter},
 		{"src-predeclared", false, boolean},
 	}
 	destination := []field{
-		{"dest-uri", true, uris}, {"dest-exchange", false, short}, {"dest-exchange-key", false, short}, {"dest-queue", false, short},
+		{"dest-uri", true, uris}, {"dest-exchange", false, shortString}, {"dest-exchange-key", false, shortString}, {"dest-queue", false, shortString},
 		{"dest-queue-args", false, table}, {"add-forward-headers", false, boolean}, {"add-timestamp-header", false, boolean},
 		{"dest-add-forward-headers", false, boolean}, {"dest-add-timestamp-header", false, boolean},
 		{"publish-properties", false, properties}, {"dest-publish-properties", false, properties}, {"dest-predeclared", false, boolean},

@@ -11,7 +11,8 @@ import (
 
 func decode(text []byte) (any, error) { return policy.DecodeJSON(string(text)) }
 
-// What a member of a parameter may be. Each returns a fault in RabbitMQ's words, or "".
+// The functions below validate the value of one key of a parameter. Each returns an error text in RabbitMQ's words, or "" if the value is
+// valid.
 
 func should(name, be string, v any) string {
 	return fmt.Sprintf("%s should be %s, actually was %s", name, be, policy.ErlangTerm(v))
@@ -40,7 +41,7 @@ func number(name string, v any) string {
 	return ""
 }
 
-// amount is a number that is not below zero; RabbitMQ takes fractions, too.
+// amount returns the value of a JSON number, and false for anything else. Fractions are allowed, because RabbitMQ accepts them.
 func amount(v any) (float64, bool) {
 	n, ok := v.(json.Number)
 	if !ok {
@@ -85,7 +86,7 @@ func table(name string, v any) string {
 	return ""
 }
 
-// uris is an address or a list of them.
+// uris accepts an AMQP 0-9-1 URI, or a list of them.
 func uris(name string, v any) string { return checkURIs(name, v, false) }
 
 func checkURIs(name string, v any, ofAMQP10 bool) string {
@@ -120,22 +121,22 @@ func checkURIs(name string, v any, ofAMQP10 bool) string {
 	return ""
 }
 
-// PublishProperties are the properties that a shovel may give its messages, with the type of each.
+// publishProperties maps each property that a shovel may set in its messages to its validator.
 var publishProperties = map[string]func(string, any) string{
-	"content_type": short, "content_encoding": short, "headers": table, "delivery_mode": mode, "priority": octet, "correlation_id": short,
-	"reply_to": short, "expiration": short, "message_id": short, "timestamp": whole, "type": short, "user_id": short, "app_id": short,
-	"cluster_id": short,
+	"content_type": shortString, "content_encoding": shortString, "headers": table, "delivery_mode": deliveryMode, "priority": octet, "correlation_id": shortString,
+	"reply_to": shortString, "expiration": shortString, "message_id": shortString, "timestamp": wholeNumber, "type": shortString, "user_id": shortString, "app_id": shortString,
+	"cluster_id": shortString,
 }
 
-// short is a name, a key or a property, for which AMQP has 255 bytes.
-func short(name string, v any) string {
+// shortString accepts a string of at most 255 bytes, which is AMQP's limit for a name, a key or a property.
+func shortString(name string, v any) string {
 	if s, _ := v.(string); len(s) > 255 {
 		return fmt.Sprintf("%s should have at most 255 bytes, actually has %d", name, len(s))
 	}
 	return text(name, v)
 }
 
-func whole(name string, v any) string {
+func wholeNumber(name string, v any) string {
 	if n, ok := v.(json.Number); ok {
 		if _, err := n.Int64(); err != nil {
 			return should(name, "a whole number", v)
@@ -144,7 +145,7 @@ func whole(name string, v any) string {
 	return number(name, v)
 }
 
-func mode(name string, v any) string {
+func deliveryMode(name string, v any) string {
 	if n, ok := amount(v); !ok || n != 1 && n != 2 {
 		return should(name, "1 or 2", v)
 	}

@@ -13,13 +13,15 @@ import (
 // docs/decisions/0010-sending-ahead.md explains why that is safe.
 
 const (
-	// slowWrite is the duration of a write from which on it pays to send entries ahead.
+	// slowWrite is the disk write time above which it pays to send entries ahead.
 	slowWrite = time.Millisecond
-	// largestAhead is the size in bytes of the most entries that one request sends ahead. Raft sends each entry a second time.
+	// largestAhead is the maximum size in bytes of the entries that one request sends ahead. It is limited because Raft sends each entry a
+	// second time.
 	largestAhead = 64 << 10
 )
 
-// aheadLog is the log that Raft writes to. Only Raft's main loop calls StoreLogs, so its fields need no lock.
+// aheadLog wraps the log that Raft writes to, and sends new entries to the followers before it stores them. Only Raft's main loop calls
+// StoreLogs, so its fields need no lock.
 type aheadLog struct {
 	raft.LogStore
 	store     *Store
@@ -34,7 +36,7 @@ func newAheadLog(s *Store) *aheadLog {
 func (l *aheadLog) StoreLogs(entries []*raft.Log) error {
 	sent := l.sendAhead(entries)
 	err := l.LogStore.StoreLogs(entries)
-	if err != nil && sent { // the next leader may commit the entries
+	if err != nil && sent { // the followers may have the entries, so the next leader may still commit them
 		return fmt.Errorf("%w: %w", raft.ErrLeadershipLost, err)
 	}
 	return err
@@ -98,14 +100,14 @@ func (l *aheadLog) sendTo(member raft.Server, request raft.AppendEntriesRequest)
 	})
 }
 
-// aheadFollower holds the entries that are to be sent ahead to one follower. One request is under way at a time, so that the batches
-// arrive in order. Entries that the follower has refused stay, and go with the next batch: Raft's own request for them may not
-// have arrived by then, and the follower would refuse that batch, too.
+// aheadFollower holds the entries that are to be sent ahead to one follower. One request is in flight at a time, so that the batches arrive
+// in order. Entries that the follower has refused are kept and sent again with the next batch. Otherwise the follower would refuse that
+// batch too, if Raft's own request for the earlier entries had not arrived by then.
 type aheadFollower struct {
 	mu       sync.Mutex
 	unstored raft.AppendEntriesRequest // the entries that the follower is not known to have
 	due      bool                      // entries were added since the last request was taken
-	sending  bool                      // a goroutine takes the requests
+	sending  bool                      // a goroutine is sending the requests
 }
 
 // add adds the entries of a request. It reports whether the caller has to start the goroutine that takes the requests.
@@ -124,7 +126,7 @@ func (f *aheadFollower) add(next raft.AppendEntriesRequest) (start bool) {
 	return start
 }
 
-// take returns the request that is due. If none is, the goroutine that has called take must end.
+// take returns the next request to send. If no entries were added since the last call, due is false, and the calling goroutine must end.
 func (f *aheadFollower) take() (request raft.AppendEntriesRequest, due bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -10,12 +10,12 @@ import (
 // QueueCounts holds a number for ordinary queues and one for the queues of MQTT sessions, which have a limit of their own.
 type QueueCounts struct{ Ordinary, Sessions int }
 
-// capacity keeps the number of queues within a limit. The limit is the leader's configuration, which Apply cannot know, so the
-// leader refuses before it proposes.
+// capacity enforces the cluster's limits on the number of queues. The limits come from the leader's configuration, which Apply cannot know,
+// so the leader refuses a declaration before it proposes it.
 type capacity struct {
 	mu    sync.Mutex
-	limit QueueCounts // 0: none
-	// pending has the queues that the commands under way declare, each with the number of its declarations.
+	limit QueueCounts // 0 means no limit
+	// pending counts, for each queue, the declarations that are in flight.
 	pending map[queueName]int
 }
 
@@ -35,7 +35,8 @@ func (s *Store) LimitSessions(most int) {
 	s.capacity.limit.Sessions = most
 }
 
-// reserveQueues makes room for the queues that a command creates, until release is called, or refuses the command.
+// reserveQueues counts the queues that a command declares against the limits until release is called, or refuses the command if they do not
+// fit.
 func (s *Store) reserveQueues(cmd state.Command) (release func(), refused *state.Error) {
 	declared := state.Declarations(cmd)
 	if len(declared) == 0 {

@@ -15,14 +15,14 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 )
 
-// errDamaged: a file of the metadata cannot be what was written.
+// errDamaged means that a file of the metadata differs from what was written.
 var errDamaged = errors.New("the file is damaged")
 
 // smallestFile is the size of a log without entries: four pages.
 const smallestFile = 4 * 4096
 
-// checkFile reads the whole log file before it is used. The library that reads it panics, in goroutines of its own too, where
-// it meets damage; here that becomes one error. A file that is not there yet is fine. It must not be open.
+// checkFile reads the whole log file before it is used, because bbolt panics on damage, even in goroutines of its own. checkFile turns such
+// damage into an error. A missing file is no error. The file must not be open.
 func checkFile(path string) (err error) {
 	file, err := os.Stat(path)
 	switch {
@@ -33,7 +33,7 @@ func checkFile(path string) (err error) {
 	case file.Mode().IsRegular() && file.Size() < smallestFile:
 		return fmt.Errorf("%w: it is cut short to %d bytes", errDamaged, file.Size())
 	}
-	// A file that was cut short is mapped beyond its end: reading there is a fault.
+	// A truncated file is memory-mapped beyond its end, so reading there causes a fault.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -46,13 +46,13 @@ func checkFile(path string) (err error) {
 		return errors.New("another process uses it")
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum), errors.Is(err, bolterrors.ErrVersionMismatch):
 		return fmt.Errorf("%w: %w", errDamaged, err)
-	case err != nil && strings.Contains(err.Error(), "file size too small"): // with larger pages; the error has no type
+	case err != nil && strings.Contains(err.Error(), "file size too small"): // a truncated file with larger pages; the error has no type
 		return fmt.Errorf("%w: %w", errDamaged, err)
 	case err != nil:
 		return err
 	}
 	defer db.Close()
-	if file, err = os.Stat(path); err != nil { // with the lock, the size is final
+	if file, err = os.Stat(path); err != nil { // the size cannot change now that the file is locked
 		return err
 	}
 	return db.View(func(tx *bbolt.Tx) error {
@@ -97,7 +97,7 @@ func checkBucket(name []byte, b *bbolt.Bucket) error {
 		if last != nil && bytes.Compare(last, k) >= 0 {
 			return fmt.Errorf("%w: the entries of %q are not in order", errDamaged, name)
 		}
-		if v == nil || (stable && !knownKey(k)) { // without a value it is marked as a bucket
+		if v == nil || (stable && !knownKey(k)) { // a nil value marks a nested bucket
 			return fmt.Errorf("%w: it has an unknown key %.40q", errDamaged, k)
 		}
 		last = k

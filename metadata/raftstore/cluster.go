@@ -12,21 +12,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Two groups with nodes of the same names must never exchange a vote or an entry: each message of Raft names the cluster that it
-// comes from, behind the sender's address.
+// Two clusters whose nodes have the same names must never exchange a vote or a log entry. So each Raft message carries its cluster's ID,
+// appended to the sender's address.
 
-// clusterMark stands between the address and the id.
+// clusterMark separates the address from the cluster's ID.
 const clusterMark = '#'
 
 // errForeign answers a message from another cluster.
 var errForeign = errors.New("this node belongs to another cluster")
 
-// clusterID is what a Store knows of its cluster.
+// clusterID holds the ID of the cluster that this node belongs to, and the node's progress towards joining one.
 type clusterID struct {
 	mu      sync.Mutex
-	id      string // "": in none, or not known yet
+	id      string // "" if the node is in no cluster, or does not know the ID yet
 	forming bool
-	waiting string // what the node waits for before it can be in one
+	waiting string // what the node waits for before it can join a cluster
 }
 
 func (c *clusterID) get() string {
@@ -109,8 +109,8 @@ func (t *transport) foreign(cmd any) bool {
 	return own != "" && len(theirs) > 0 && own != string(theirs)
 }
 
-// learnCluster is a Subscriber that stores the cluster's id from the state. A node lacks the id if its directory is of a release that
-// stored none.
+// learnCluster is a Subscriber that stores the cluster's id from the state. A node lacks the id if its directory was written by a release
+// that stored none.
 func (s *Store) learnCluster(uint64, time.Time, []state.Change) {
 	id := ""
 	s.View(func(st *state.State) { id = st.ClusterID() })

@@ -7,8 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft takes a snapshot after a number of entries. But one entry may change every queue, and a node that starts applies all entries since
-// the snapshot. So a snapshot is also taken after heavyChanges changes, when they have ended, and after ten times as many in any case.
+// Raft takes a snapshot after a fixed number of entries. But one entry may change every queue, and a node that starts must apply all
+// entries since the snapshot. So a snapshot is also taken after heavyChanges changes of objects once the burst has ended, and after ten
+// times as many in any case. compactPause is the interval between the checks.
 const (
 	heavyChanges = 50_000
 	compactPause = 5 * time.Second

@@ -18,15 +18,17 @@ import (
 	"warren/metadata/state"
 )
 
-// The same log gives the same state on every node. If it does not (memory that lost a bit, files that were altered with care), nodes
-// would give different answers for ever. So each node keeps hashes of its state at indexes that are the same everywhere, and the leader
-// compares them now and then. What most nodes have is right.
+// The same log must give the same state on every node. If it does not, for example after a bit flip in memory or a careful edit of the
+// files, the nodes would give different answers for ever. So each node keeps hashes of its state, called marks, at indexes that are the
+// same on all nodes, and the leader compares them periodically. The state that most nodes have counts as correct.
 
 const (
-	// markEvery: a state is hashed before the command that crosses a multiple of this. On a quiet cluster the present states are compared.
+	// markEvery is the distance between marks: the state is hashed before the command whose index crosses a multiple of it. On a quiet
+	// cluster the present states are compared.
 	markEvery = 4096
 	marksKept = 4
-	// healAgain is how soon a node may take its metadata anew once more because its state differs: a defect could make it differ again.
+	// healAgain is the minimum time between two occasions on which a node discards its metadata because its state differs. Without it, a
+	// bug could make the node do so for ever.
 	healAgain = time.Hour
 )
 
@@ -40,7 +42,7 @@ type marks struct {
 func (m *marks) put(index uint64, image *state.Image) {
 	data, err := image.Encode()
 	if err != nil {
-		return // a snapshot will complain
+		return // the next snapshot will report the error
 	}
 	sum := sha256.Sum256(data)
 	m.mu.Lock()
@@ -84,7 +86,7 @@ func (s *Store) compareLoop(ctx context.Context) {
 	}
 }
 
-// compare asks all nodes that run the same version for their marks, and tells those whose state differs from that of most.
+// compare asks all nodes that run the same version for their marks, and notifies each node whose state differs from the majority's.
 func (s *Store) compare(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
@@ -114,7 +116,7 @@ func (s *Store) compare(ctx context.Context) {
 		why := fmt.Sprintf("at index %d its state differs from that of most nodes", index)
 		for _, node := range odd {
 			s.log.Error("metadata of a node differ from those of the others", "peer", node, "index", index)
-			if err := s.tellOdd(ctx, node, why); err != nil {
+			if err := s.notifyDiverged(ctx, node, why); err != nil {
 				s.log.Warn("could not tell the node that its metadata differ", "peer", node, "error", err)
 			}
 		}
@@ -144,8 +146,8 @@ func (s *Store) marksOf(ctx context.Context, node string) (map[uint64][]byte, er
 	return rep.Marks, err
 }
 
-// tellOdd tells a node, which may be this one, that its state differs from that of the majority.
-func (s *Store) tellOdd(ctx context.Context, node, why string) error {
+// notifyDiverged tells a node, which may be this one, that its state differs from that of the majority.
+func (s *Store) notifyDiverged(ctx context.Context, node, why string) error {
 	if node == s.cfg.Self {
 		s.differs(why)
 		return nil

@@ -2,15 +2,15 @@ package raftstore
 
 import "time"
 
-// SinceLeader is for how long this node has not heard a leader, 0 if it leads. ever is false if it has heard none since
-// it started.
+// SinceLeader returns how long ago this node last heard from a leader, or 0 if it leads. ever is false if it has heard from none since it
+// started.
 func (s *Store) SinceLeader() (since time.Duration, ever bool) {
 	if s.IsLeader() {
 		return 0, true
 	}
 	last := s.raft.LastContact()
 	if heard := s.trans.lastHeartbeat.Load(); heard != nil && heard.After(last) {
-		last = *heard // Raft may be waiting for the disk
+		last = *heard // Raft's own LastContact lags while Raft waits for the disk
 	}
 	if last.IsZero() {
 		return 0, false

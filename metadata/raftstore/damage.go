@@ -9,10 +9,11 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// DamageError: what is on disk is not what was written. The node can get all of it from the others once Config.Dir is empty.
+// DamageError reports that the metadata on disk differ from what was written. The node can fetch all metadata from the other nodes once
+// Config.Dir is empty.
 type DamageError struct {
 	Where string // the file or directory
-	What  string // the part of it
+	What  string // the damaged part
 	Err   error
 }
 
@@ -34,14 +35,14 @@ func (s *checked) hasData() (bool, error) {
 	return len(all) > 0, err
 }
 
-// scrubEvery is how often a running node reads its files.
+// scrubEvery is how often a running node verifies its files.
 const scrubEvery = time.Hour
 
-// mostEntries is how many entries from the end of the log verify reads at most.
-const mostEntries = 100_000
+// maxVerifiedEntries is how many entries from the end of the log verify reads at most.
+const maxVerifiedEntries = 100_000
 
-// verify reads everything and compares it with its checksums. It may run while Raft uses the files. The error is a *DamageError, or
-// the file cannot be read.
+// verify reads the snapshots and the log, and checks them against their checksums. It may run while Raft uses the files. It returns a
+// *DamageError for damage, and another error if a file cannot be read.
 func (s *checked) verify() error { return s.verifyEntries(true) }
 
 // verifyEntries checks the snapshots, and the log from its end backwards. Every entry after the newest snapshot must be there. The entries that the
@@ -51,7 +52,7 @@ func (s *checked) verifyEntries(trailing bool) error {
 	if err != nil {
 		return fmt.Errorf("list the metadata snapshots: %w", err)
 	}
-	behind := uint64(0) // what a snapshot holds
+	behind := uint64(0) // the last index that the newest snapshot covers
 	if len(all) > 0 {
 		behind = all[0].Index
 	}
@@ -64,7 +65,7 @@ func (s *checked) verifyEntries(trailing bool) error {
 		return fmt.Errorf("read the metadata log: %w", err)
 	}
 	var entry raft.Log
-	for i := last; i > 0 && (i > behind || (trailing && i >= first)) && last-i < mostEntries; i-- {
+	for i := last; i > 0 && (i > behind || (trailing && i >= first)) && last-i < maxVerifiedEntries; i-- {
 		switch err := s.GetLog(i, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound) && i > behind:
 			if now, lerr := s.List(); lerr == nil && len(now) > 0 && now[0].Index >= i {
@@ -84,8 +85,9 @@ func (s *checked) verifyEntries(trailing bool) error {
 // condemnedKey is the key in the stable store under which noteDamage records why the disk must not be used again.
 var condemnedKey = []byte("Condemned")
 
-// check wraps a disk in checksums and verifies all that it holds. It repairs the term and the vote from their copies where it can. The error is a
-// *DamageError, also for a disk that an earlier run has condemned, or says that the disk cannot be read.
+// check wraps a disk in checksums and verifies all that it holds. It repairs the term and the vote from their redundant copies where it
+// can. It returns a *DamageError for damage, including damage that an earlier run has recorded under condemnedKey, and another error if the
+// disk cannot be read.
 func check(disk Disk, cfg Config) (*checked, error) {
 	s := &checked{Disk: disk, dir: cfg.Dir, copyOnly: cfg.Identified}
 	why, err := disk.Get(condemnedKey)
@@ -98,7 +100,7 @@ func check(disk Disk, cfg Config) (*checked, error) {
 	if err := s.verify(); err != nil {
 		return nil, err
 	}
-	// Without the cluster's id, an earlier version may have written since.
+	// If no cluster id is stored, an earlier version, which does not update the copies, may have used the disk since.
 	repaired, err := s.repairStable(cfg.Cluster == "")
 	if len(repaired) > 0 {
 		cfg.Logger.Error("corrupt data on disk repaired from its copy", "path", cfg.Dir, "what", repaired)
@@ -106,7 +108,8 @@ func check(disk Disk, cfg Config) (*checked, error) {
 	return s, err
 }
 
-// absent says whether an error of a stable store means that there is no such key; hashicorp/raft goes by the text, too.
+// absent reports whether an error of a stable store means that the key does not exist. Like hashicorp/raft, it also recognises the error by
+// its text.
 func absent(err error) bool {
 	return err != nil && (errors.Is(err, raftboltdb.ErrKeyNotFound) || err.Error() == "not found")
 }

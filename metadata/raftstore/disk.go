@@ -13,15 +13,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Disk keeps a node's part of the group: its log, its votes and its snapshots. Everything is durable when a method returns.
+// Disk stores a node's Raft log, votes and snapshots. A write is durable when its method returns.
 type Disk interface {
 	raft.LogStore
 	raft.StableStore
 	raft.SnapshotStore
 	io.Closer
-	// Applied notes, without a sync, that the log must reach this entry when it is opened again.
+	// Applied records, without a sync, that the entry at index has been applied. A log that ends before this entry at the next start has
+	// lost its end.
 	Applied(index uint64) error
-	// Upgrade says that no version before 0.6 will read the disk.
+	// Upgrade tells the disk that no version before 0.6 will read it, so it may use newer formats.
 	Upgrade()
 }
 
@@ -32,7 +33,8 @@ type files struct {
 	applied *watermark
 }
 
-// OpenFiles opens the files in dir, which is made if it is not there. Errors: a *DamageError, or what could not be opened.
+// OpenFiles opens the Raft files in dir, which it creates if necessary. It returns a *DamageError for damaged files, and another error if a
+// file cannot be opened.
 func OpenFiles(dir string, log hclog.Logger) (Disk, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open metadata: %w", err)
@@ -94,10 +96,10 @@ func syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// asideSuffix is what the name of a directory gets that is set aside.
+// asideSuffix is appended to the name of a damaged directory when it is set aside.
 const asideSuffix = ".damaged"
 
-// SetAside moves a directory with damaged files out of the way, in the place of one that was set aside before, and returns where it is.
+// SetAside renames a directory with damaged files, and returns its new path. It replaces a directory that was set aside earlier.
 func SetAside(dir string) (to string, err error) {
 	to = dir + asideSuffix
 	if err := os.RemoveAll(to); err != nil {
@@ -107,7 +109,7 @@ func SetAside(dir string) (to string, err error) {
 		return "", fmt.Errorf("set the damaged metadata aside: %w", err)
 	}
 	now := time.Now()
-	if err := os.Chtimes(to, now, now); err != nil { // tells when; see healAgain
+	if err := os.Chtimes(to, now, now); err != nil { // records when it was set aside; see healAgain
 		return "", fmt.Errorf("set the damaged metadata aside: %w", err)
 	}
 	return to, nil

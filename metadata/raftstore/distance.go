@@ -11,15 +11,15 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// Raft's timeouts are those of nodes that are near each other. This file stretches them by the measured round trips and writes,
-// and keeps the leadership near the majority (docs/design/metadata.md, Distance).
+// Raft's default timeouts suit nodes that are near each other. This file stretches them by the measured round trips and disk writes, and
+// keeps the leadership near the majority (docs/design/metadata.md, Distance).
 
 const (
 	// distanceStep is the least round trip that counts, so that the jitter of a busy machine changes nothing.
 	distanceStep = 50 * time.Millisecond
-	// tripsPerDial are the round trips of a message that needs a new connection.
+	// tripsPerDial is the number of round trips for a message that needs a new connection.
 	tripsPerDial = 6
-	// distantFor is for how long a leader is far from the majority before it looks for a better one.
+	// distantFor is how long a leader must be far from the majority before it looks for a better placed successor.
 	distantFor = 10 * time.Second
 )
 
@@ -49,7 +49,7 @@ func (s *Store) adaptTimeouts() {
 		default:
 		}
 	})()
-	for retry.SleepOr(s.ctx, tendPause, changed) {
+	for retry.SleepOr(s.ctx, maintainPause, changed) {
 		var farthest time.Duration
 		for _, voter := range s.Voters() {
 			farthest = max(farthest, s.roundTrip(voter))
@@ -73,9 +73,9 @@ func (s *Store) adaptTimeouts() {
 	}
 }
 
-// distantFollowers keeps a leader from stepping down only because its majority is far away. Raft's leader lease cannot be changed at run time, so
-// the transport reports heartbeats to distant followers as answered while they are under way. That is safe, because reads rely on Store.verify and
-// not on the lease.
+// distantFollowers keeps a leader from stepping down only because its majority is far away. Raft's leader lease cannot be changed at run
+// time, so the transport reports heartbeats to distant followers as answered while they are in flight. That is safe, because reads rely on
+// Store.verify and not on the lease.
 type distantFollowers struct {
 	lease     time.Duration
 	roundTrip func(node string) time.Duration
@@ -84,7 +84,7 @@ type distantFollowers struct {
 	last map[raft.ServerID]*heartbeat
 }
 
-// heartbeat is one that is under way to a distant follower, or the last one.
+// heartbeat is the newest heartbeat to a distant follower, which may still be in flight.
 type heartbeat struct {
 	term uint64
 	done chan struct{}

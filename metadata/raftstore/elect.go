@@ -19,7 +19,8 @@ type knownLeader struct {
 	challenged atomic.Bool
 }
 
-// FormerLeader is the leader that a candidate has made this node forget. It is "" once the node has a leader again, or stands itself.
+// FormerLeader returns the leader that this node has forgotten because a candidate asked for its vote. It returns "" once the node has a
+// leader again, or is a candidate itself.
 func (s *Store) FormerLeader() string {
 	leader, _ := s.Leader()
 	last := s.lastLeader.Load()
@@ -29,10 +30,10 @@ func (s *Store) FormerLeader() string {
 	return last.name
 }
 
-// ElectNow starts an election at once if this node is the voter next by name after the leader that is known to be dead
-// (metadata.md, Failure detection), and says whether it did. The others stand one after the other if they have heard of no new
-// leader: the first cannot win if it lacks an entry that another has. The caller must be sure that the leader's process is gone;
-// if it is not, the election costs a change of leader and nothing else.
+// ElectNow replaces a leader that is known to be dead (metadata.md, Failure detection). If this node is the next voter after that leader in
+// the order of names, it starts an election at once and returns true. The other voters start elections one after the other unless they have
+// heard of a new leader, because the first cannot win if it lacks an entry that another voter has. The caller should be sure that the
+// leader's process has ended. If it has not, the only cost is a change of leader.
 func (s *Store) ElectNow(dead string) bool {
 	leader, _ := s.Leader()
 	ms, err := s.Members()
@@ -43,10 +44,10 @@ func (s *Store) ElectNow(dead string) bool {
 	for next := nextVoter(ms, dead); next != s.cfg.Self; next = nextVoter(ms, next) {
 		rank++
 		if rank > len(ms) {
-			return false // no voter
+			return false // this node is not a voter
 		}
 	}
-	if leader == "" { // another voter stands already
+	if leader == "" { // another voter is already a candidate
 		rank = max(rank, 1)
 	}
 	if rank > 0 {

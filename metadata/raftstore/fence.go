@@ -12,8 +12,8 @@ var ErrDeclaredDown = errors.New("the proposing node has been declared down")
 
 type whileUpKey struct{}
 
-// WhileUp returns a context whose proposals the leader takes only while it counts a node as up. Nobody waits for a node
-// that is down when rights are taken away, so whatever such a node has authorised may rest on rights that are gone.
+// WhileUp returns a context whose proposals the leader accepts only while it counts the given node as up. A revocation of permissions does
+// not wait for a node that is down, so such a node may have authorised a command with permissions that no longer exist.
 func WhileUp(ctx context.Context, node string) context.Context {
 	return context.WithValue(ctx, whileUpKey{}, node)
 }

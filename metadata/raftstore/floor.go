@@ -6,8 +6,8 @@ import (
 	"warren/metadata/state"
 )
 
-// atFloor reports whether the metadata have reached the floor. Until then, the Store writes and promises nothing that the release which has
-// written its files would not understand.
+// atFloor reports whether the metadata have reached the floor, the set of feature flags that this release takes for granted. Until then,
+// the Store writes nothing that the older release of its files would not understand, and grants no read leases (promises).
 func (s *Store) atFloor() (reached bool) {
 	s.View(func(st *state.State) { reached = st.AtFloor() })
 	return reached

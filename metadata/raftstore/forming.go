@@ -15,7 +15,7 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// Standing is how far a node is with its cluster.
+// Standing says whether a node belongs to a cluster, and whether it has the cluster's metadata.
 type Standing uint8
 
 const (
@@ -23,34 +23,35 @@ const (
 	Empty Standing = iota + 1
 	// Begun: it took part in forming a cluster, and knows of no leader yet.
 	Begun
-	// Settled: it belongs to a cluster with a history.
+	// Settled: it belongs to an established cluster, and has its metadata.
 	Settled
 	// Orphaned: it belongs to a cluster, but has none of its metadata: they were lost, or have not arrived yet.
 	Orphaned
 )
 
-// Answer is what a node says about itself to one that looks for its cluster.
+// Answer describes a node to a peer that is looking for its cluster.
 type Answer struct {
 	Standing Standing
 	Cluster  string // id of its cluster; "" if it has none, or does not know it yet
-	// Members are those that the cluster began with, for a node that has begun.
+	// Members lists the founding members of the cluster. It is set only with Begun.
 	Members []string
 }
 
-// Claim is what an empty node knows of a cluster that has called it. The zero value lets it form a new one.
+// Claim tells an empty node whether an existing cluster has contacted it and counts it as a member. The zero value lets the node form a new
+// cluster.
 type Claim struct {
-	Via     *Peer  // a member that lets it in
-	Waiting string // why no member can let it in yet
-	Early   bool   // no call has come, but one may still be under way
+	Via     *Peer  // a member that can admit the node
+	Waiting string // why no member can admit the node yet
+	Early   bool   // no cluster has contacted the node, but it is too early to be sure
 }
 
 const (
-	// formWarnAfter is for how long it is ordinary that the peers of a new cluster have not been started yet.
+	// formWarnAfter is how long a node waits for the peers of a new cluster before it logs a warning.
 	formWarnAfter = 5 * time.Minute
 	formPause     = 50 * time.Millisecond // between two rounds of questions
 	askTimeout    = time.Second           // for one peer's answer, at first
-	maxAskTimeout = 8 * time.Second       // for one that is far away: no round trip is measured yet
-	enterTimeout  = 3 * time.Second       // for being let into a cluster, which takes a leader
+	maxAskTimeout = 8 * time.Second       // for a distant peer, as no round trip is measured yet
+	enterTimeout  = 3 * time.Second       // for being admitted to a cluster, which needs a leader
 )
 
 var (
@@ -58,8 +59,8 @@ var (
 	errHeld       = errors.New("this node is still checking whether its disk is up to date")
 )
 
-// gate keeps the group's messages from a node that lost its disk: it has forgotten what it voted for and what it confirmed to
-// have, so a vote of it could elect a leader that lacks committed entries. It is let in anew, without a vote, first.
+// gate keeps Raft's messages from a node that has lost its disk. Such a node has forgotten its votes and the entries that it has
+// acknowledged, so its vote could elect a leader that lacks committed entries. It must first be admitted again, as a non-voter.
 type gate struct {
 	mu       sync.Mutex
 	open     bool
@@ -87,7 +88,7 @@ func (g *gate) set(open, voteless bool) {
 	g.open, g.voteless = open, voteless
 }
 
-// passes says whether a message may reach Raft; configured asks whether the node has a configuration.
+// passes reports whether a message may reach Raft. configured reports whether the node has a Raft configuration.
 func (g *gate) passes(cmd any, configured func() bool) bool {
 	g.mu.Lock()
 	open, voteless := g.open && !g.held, g.voteless
@@ -102,7 +103,7 @@ func (g *gate) passes(cmd any, configured func() bool) bool {
 	return true
 }
 
-// Answer says how far this node is with its cluster.
+// Answer returns this node's Standing and cluster, for a peer that is looking for its cluster.
 func (s *Store) Answer() Answer {
 	a := Answer{Cluster: s.cluster.get()}
 	switch last := s.raft.LastIndex(); {
@@ -114,7 +115,7 @@ func (s *Store) Answer() Answer {
 		a.Members = s.MemberNames()
 		a.Standing = Begun
 		if len(a.Members) == 1 {
-			a.Standing = Settled // it needs nobody, and lets others in as soon as it leads
+			a.Standing = Settled // a sole member needs no peers, and admits others as soon as it leads
 		}
 	default:
 		a.Standing = Settled
@@ -122,11 +123,11 @@ func (s *Store) Answer() Answer {
 	return a
 }
 
-// Standing is how far this node is with its cluster.
+// Standing reports whether this node belongs to a cluster and has its metadata.
 func (s *Store) Standing() Standing { return s.Answer().Standing }
 
-// form finds the cluster of an empty node: it is let into that of a peer, or forms a new one with the others. A new one is formed only
-// when every peer has said that it is empty, too: one that does not answer may have the data of a cluster that exists.
+// form finds a cluster for an empty node: the node joins a peer's cluster, or forms a new one with its peers. A new cluster is formed only
+// when every peer has answered that it is empty too, because a silent peer may have the data of an existing cluster.
 func (s *Store) form() {
 	peers := s.startingList()
 	began := time.Now()
@@ -147,7 +148,7 @@ func (s *Store) form() {
 		}
 		if now != said && now.reason != "" && s.ctx.Err() == nil {
 			said = now
-			s.sayDelay(now)
+			s.logDelay(now)
 		}
 		if !retry.Sleep(s.ctx, formPause) {
 			return
@@ -155,17 +156,17 @@ func (s *Store) form() {
 	}
 }
 
-// delay is what keeps an empty node from being in a cluster.
+// delay describes why an empty node is not in a cluster yet.
 type delay struct {
-	reason   string // with the cure
-	ordinary string // if it happens at every first start: the reason alone
+	reason   string // the reason, and what the operator can do
+	ordinary string // the reason alone; set only if the delay is normal at a first start
 }
 
 // delayed makes a delay that is not ordinary, and so is logged as a warning.
 func delayed(format string, args ...any) delay { return delay{reason: fmt.Sprintf(format, args...)} }
 
-// sayDelay logs why this node is not in a cluster yet, and makes that the answer of Waiting.
-func (s *Store) sayDelay(d delay) {
+// logDelay logs why this node is not in a cluster yet, and makes that the answer of Waiting.
+func (s *Store) logDelay(d delay) {
 	if d.ordinary != "" {
 		s.log.Info("this node has no data and waits for its peers", "reason", d.ordinary)
 	} else {
@@ -187,7 +188,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 		return false, delayed("its data directory belongs to cluster %q, but %s is in cluster %q; to let it join that one, move the "+
 			"data directory away", own, r.settled.Name, r.cluster)
 	case via != nil:
-		if err := s.enter(*via, enterTimeout+3*r.took); err != nil { // two questions, each on a new connection
+		if err := s.enter(*via, enterTimeout+3*r.took); err != nil { // allows for two requests, each on a new connection
 			d := delayed("%s belongs to a cluster, which has not admitted this node yet: %v", via.Name, err)
 			d.ordinary = d.reason
 			return false, d
@@ -214,7 +215,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 			"need the same cluster_formation.classic_config.nodes", r.begun.Name, r.members, names(peers))
 	case r.begun != nil:
 		return s.bootstrap(peers, r.cluster)
-	case peers[0].Name != s.cfg.Self && s.cfg.Ask != nil: // one of them draws the id
+	case peers[0].Name != s.cfg.Self && s.cfg.Ask != nil: // only the first peer chooses the cluster's id
 		reason := peers[0].Name + " is about to form a cluster"
 		return false, delay{reason, reason}
 	}
@@ -245,7 +246,7 @@ func (s *Store) enter(via Peer, timeout time.Duration) error {
 	return nil
 }
 
-// startingList is the list of peers with this node in it, by name.
+// startingList returns the configured peers and this node, sorted by name.
 func (s *Store) startingList() []Peer {
 	peers := slices.Clone(s.cfg.Peers)
 	if !slices.ContainsFunc(peers, func(p Peer) bool { return p.Name == s.cfg.Self }) {
@@ -266,7 +267,7 @@ func names(peers []Peer) (all []string) {
 type round struct {
 	settled, begun *Peer // the first by name, if there is one
 	cluster        string
-	members        []string // that begun began with
+	members        []string // the founding members that begun has reported
 	orphaned       []string
 	silent         []string
 	took           time.Duration
@@ -324,7 +325,7 @@ func (s *Store) bootstrap(peers []Peer, id string) (done bool, _ delay) {
 		}
 		conf.Servers = append(conf.Servers, srv)
 	}
-	// Until the id is on disk this node counts as empty: another one would go on without it.
+	// This node answers that it is empty until the id is on disk. Otherwise a peer would bootstrap without the id.
 	s.cluster.setForming(true)
 	defer s.cluster.setForming(false)
 	if votes && s.cfg.Founding != nil {

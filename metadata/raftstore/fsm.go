@@ -14,13 +14,14 @@ import (
 	"warren/metadata/state"
 )
 
-// Subscriber is told of a command's changes. at is when the leader took the command, by its clock, and zero for a Reset.
+// Subscriber is called with the changes of each command. at is when the leader appended the command, by the leader's clock; it is zero for
+// a Reset.
 type Subscriber func(index uint64, at time.Time, changes []state.Change)
 
-// fsm is the state behind its lock, and those who follow it.
+// fsm is Raft's state machine. It holds the state, the lock that guards it, and the subscribers to its changes.
 //
-// Lock order: notify, then mu. notify is held over an apply and its callbacks, so that a subscriber sees every change once and in
-// order; mu alone guards the state, so that callbacks may read it.
+// Lock order: notify, then mu. notify is held during an apply and its callbacks, so that a subscriber sees every change once and in order.
+// mu alone guards the state, so that callbacks may read it.
 type fsm struct {
 	// mark is given an image of the state before a command that crosses a multiple of markEvery. It must not block.
 	mark func(index uint64, image *state.Image)
@@ -32,23 +33,23 @@ type fsm struct {
 
 	mu sync.RWMutex
 	st *state.State
-	// made has, by the hash of a route, the index of the entry that made the route. Routes without an entry came with the snapshot at the index
-	// restored.
+	// made maps the hash of a route (a queue, exchange or binding) to the index of the entry that created it. A route that is not in made
+	// came with the snapshot whose index is restored.
 	made     map[uint64]uint64
 	seed     maphash.Seed
 	restored uint64
 
 	rights   atomic.Uint64 // see Store.RightsChanged
 	changed  atomic.Int64  // changes since the last snapshot
-	progress progress      // a command counts only once the subscribers, the failure detector among them, know of it
+	progress progress      // advances only after the subscribers, including the failure detector, have seen a command
 }
 
 func newFSM() *fsm {
 	return &fsm{st: state.New(), made: map[uint64]uint64{}, seed: maphash.MakeSeed()}
 }
 
-// execute applies a command to the state; notify is held. A lengthy command is applied to a clone that then replaces the state, because the readers
-// of the links look at the state, and heartbeats would wait behind them.
+// execute applies a command to the state; notify is held. A lengthy command is applied to a clone that then replaces the state. Otherwise
+// the goroutines that read from other nodes would block on the state's lock, and delay heartbeats.
 func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	if at := l.Index - l.Index%markEvery; f.st.Index() < at && f.mark != nil {
 		f.mark(at, f.st.Image())
@@ -69,14 +70,14 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	return r, changes
 }
 
-// noteIndexes records that the entry at index has made or removed routes, or may have taken rights away, for MadeAt and RightsChanged. mu is held,
-// so that whoever sees a route or a right also sees its index.
+// noteIndexes records that the entry at index has created or removed routes, or may have revoked permissions, for MadeAt and RightsChanged.
+// mu is held, so that a reader that sees the change also sees its index.
 func (f *fsm) noteIndexes(index uint64, changes []state.Change) {
 	for _, c := range changes {
 		switch route, removed, ok := c.Route(); {
 		case ok && !removed:
 			f.made[maphash.Comparable(f.seed, route)] = index
-		case ok && f.made[maphash.Comparable(f.seed, route)] != index: // else the entry may have replaced it
+		case ok && f.made[maphash.Comparable(f.seed, route)] != index: // the same entry may have created the route again
 			delete(f.made, maphash.Comparable(f.seed, route))
 		}
 	}
@@ -85,15 +86,15 @@ func (f *fsm) noteIndexes(index uint64, changes []state.Change) {
 	}
 }
 
-// MadeAt is an entry that a node must have applied to know a route which exists: the one that made it, or this node's
-// snapshot if it is older than that.
+// MadeAt returns an index that a node must have applied to know an existing route. That is the index of the entry that created the route,
+// or of this node's snapshot if the route is older than the snapshot.
 func (s *Store) MadeAt(route state.Route) uint64 {
 	s.fsm.mu.RLock()
 	defer s.fsm.mu.RUnlock()
 	return max(s.fsm.made[maphash.Comparable(s.fsm.seed, route)], s.fsm.restored)
 }
 
-// RightsChanged is the newest command applied here that may have taken a right away.
+// RightsChanged returns the index of the newest command applied here that may have revoked a permission.
 func (s *Store) RightsChanged() uint64 { return s.fsm.rights.Load() }
 
 // Apply implements raft.FSM; the value is a state.Result.

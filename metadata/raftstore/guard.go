@@ -2,8 +2,8 @@ package raftstore
 
 import "github.com/hashicorp/raft"
 
-// Guarded makes a Disk refuse new snapshots while inPlace fails. hashicorp/raft would create their directory, and all above it,
-// where the node's volume was mounted before.
+// Guarded returns a Disk that refuses new snapshots while inPlace returns an error, as when the node's volume is no longer mounted.
+// Otherwise hashicorp/raft would create the snapshot directory and its parents under the empty mount point.
 func Guarded(d Disk, inPlace func() error) Disk { return guarded{d, inPlace} }
 
 type guarded struct {

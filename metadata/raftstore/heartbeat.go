@@ -6,9 +6,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hashicorp/raft handles heartbeats beside its main loop, so that they do not wait for the disk. That changes the term under a
-// leader that is about to write, and two entries then get the same index and term (docs/design/metadata.md, The Raft library).
-// So the transport answers heartbeats itself, and Raft learns of them on its main loop.
+// hashicorp/raft handles heartbeats outside its main loop, so that they do not wait for the disk. A heartbeat can then change the term
+// while a leader is about to write, and two entries get the same index and term (docs/design/metadata.md, The Raft library). So the
+// transport answers heartbeats itself, and passes them to Raft's main loop afterwards.
 
 // SetHeartbeatHandler implements raft.Transport. Raft's own handler is never called.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {
@@ -33,7 +33,7 @@ func (t *transport) answerHeartbeat(rpc raft.RPC) {
 		t.lastHeartbeat.Store(new(time.Now()))
 		select {
 		case t.heard <- raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}:
-		default: // Raft has yet to take an earlier one
+		default: // an earlier heartbeat is still waiting for Raft
 		}
 	}
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}

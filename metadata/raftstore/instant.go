@@ -8,11 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft dates an entry by the leader's clock, which may be wrong. So the entry's extensions have the cluster's
-// real time as well: instantMark, and Unix milliseconds in decimal digits.
+// instantMark begins the timestamp in a log entry's extensions, and is followed by Unix milliseconds in decimal digits. Raft's own
+// timestamp comes from the leader's clock, which may be wrong, so each entry also carries the cluster's real time (Config.RealTime).
 const instantMark = "t"
 
-// instant returns the extension that dates a new entry with the cluster's real time. It is nil below the floor, or without Config.RealTime.
+// instant returns the extension that dates a new entry with the cluster's real time. It is nil without Config.RealTime, and while an older
+// release may still read the log (atFloor).
 func (s *Store) instant() []byte {
 	if !s.atFloor() || s.cfg.RealTime == nil {
 		return nil

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// prepareAttempts bounds how often the leader matches names anew because policies or queues changed meanwhile.
+	// prepareAttempts limits how often the leader matches names against policies again because policies or queues have changed meanwhile.
 	prepareAttempts = 10
 	// matchTimeout bounds the matching of one policy against all names of a vhost.
 	matchTimeout = 5 * time.Second
@@ -25,24 +25,24 @@ const (
 	timePerMatch = 100 * time.Microsecond
 	// enqueueTimeout bounds the wait for a place in Raft's queue.
 	enqueueTimeout = 5 * time.Second
-	// serveTimeout bounds a request at the leader; the asking node repeats it.
+	// serveTimeout limits how long the leader works on a request. The asking node then retries.
 	serveTimeout = 30 * time.Second
-	// timePerByte is added for a large request: to repeat one makes more work for a leader that is slow already.
+	// timePerByte extends serveTimeout for a large request, because a retry makes more work for a leader that is already slow.
 	timePerByte = 10 * time.Microsecond
 )
 
-// leading is what this node knows of leadership, its own and others'.
+// leading tracks whether this node is ready to serve as leader, and notifies listeners when the leader changes.
 type leading struct {
 	mu      sync.Mutex
-	ready   chan struct{} // closed once this node leads and has taken the term's first steps
+	ready   chan struct{} // closed once this node leads and has completed firstSteps
 	isReady bool
 	// term is the term in which this node last completed the first steps of a leader.
 	term      atomic.Uint64
 	listeners map[int]func()
 	next      int
 
-	// gate orders the commands that are matched against policies. Each takes one unit. A change of policies that is tried again takes all units, so
-	// that no object is created while it is matched.
+	// gate orders the commands that are matched against policies. Each acquires one unit. A change of policies that is being retried
+	// acquires all units, so that no object is created while it is matched.
 	gate *semaphore.Weighted
 }
 
@@ -109,7 +109,7 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 	obs := make(chan raft.Observation, 64)
 	o := raft.NewObserver(obs, false, func(o *raft.Observation) bool {
 		seen, ok := o.Data.(raft.LeaderObservation)
-		if seen.LeaderID != "" { // here, since the channel drops observations
+		if seen.LeaderID != "" { // stored in the filter, since the channel may drop observations
 			s.lastLeader.Store(&knownLeader{name: string(seen.LeaderID)})
 		}
 		return ok
@@ -137,7 +137,7 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 					s.takeOver(term)
 					steps.Go(func() { s.compareLoop(term) })
 					steps.Go(func() { s.leadFromNearby(term) })
-					s.tend(term)
+					s.maintainMembers(term)
 				})
 			}
 		}
@@ -168,7 +168,7 @@ func (s *Store) firstSteps(ctx context.Context) error {
 	if err := s.await(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) }); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
-	s.holders(nil) // the promises of its predecessor run out from now on
+	s.holders(nil) // starts waiting out the read leases (promises) of the previous leader
 	var up []state.Place
 	first := false
 	s.View(func(st *state.State) {
@@ -202,8 +202,8 @@ func (s *Store) firstSteps(ctx context.Context) error {
 	return nil
 }
 
-// commit has Raft commit a prepared command, and returns the result of applying it. Before a command that may remove something, it withdraws the
-// promises. If ctx ends first, the command may still be committed.
+// commit has Raft commit a prepared command, and returns the result of applying it. Before a command that may remove something, it
+// withdraws the nodes' read leases (promise.go). If ctx ends first, the command may still be committed.
 func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request) (state.Result, error) {
 	data, err := state.Encode(cmd, req)
 	if err != nil {
@@ -216,7 +216,7 @@ func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request
 			defer resume()
 		}
 		f = s.raft.ApplyLog(raft.Log{Data: data, Extensions: s.instant()}, enqueueTimeout)
-		_ = f.Error() // await reads it again; no promise is given until it is known, even if ctx ends
+		_ = f.Error() // waits for the outcome even if ctx ends, so that no lease is granted before it is known
 		return f
 	})
 	if err != nil {
@@ -230,12 +230,13 @@ func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request
 	return r, nil
 }
 
-// serve answers a request of this node or another one. Every node answers the requests about marks, differing states, promises and distance. For all
-// others, a node that does not lead answers Retry. Reads and ordinary proposals wait for the leader's first steps.
+// serve answers a request from this node or another one. Any node answers the requests about state hashes (marks), differing states, read
+// leases (promises) and distance. For all other requests, a node that does not lead answers Retry. Reads and ordinary proposals wait until
+// the leader has completed firstSteps.
 func (s *Store) serve(ctx context.Context, req request) reply {
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout+time.Duration(len(req.Data))*timePerByte)
 	defer cancel()
-	switch { // what any node answers
+	switch { // requests that any node answers
 	case req.Kind == kindMarks:
 		return reply{Marks: s.marks.all(s.fsm)}
 	case req.Kind == kindDiffers:
@@ -291,11 +292,11 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	return reply{Failed: fmt.Sprintf("unknown request %d", req.Kind)}
 }
 
-// passOn answers a request to remove or demote the leader itself: it hands the leadership over, and has the request repeated at the successor. If
-// the leader alone stored that change and stopped, no leader could be elected again. hashicorp/raft would not let it stand, and it would refuse the
-// other voters for their shorter logs.
+// passOn answers a request to remove or demote the leader itself: it hands the leadership over, and has the request retried at the
+// successor. If only the leader stored that change and then stopped, no leader could be elected again: hashicorp/raft would not let that
+// node be a candidate, and the node would refuse its vote to the others because their logs are shorter.
 func (s *Store) passOn(ctx context.Context) reply {
-	if err := s.StepDown(ctx, s.Voters()); err != nil && !unsettled(err) {
+	if err := s.StepDown(ctx, s.Voters()); err != nil && !isRetryable(err) {
 		return reply{Failed: "the leader keeps its vote: " + err.Error()}
 	}
 	return reply{Retry: true}
@@ -306,14 +307,14 @@ func configured(err error) reply {
 	switch {
 	case err == nil:
 		return reply{}
-	case unsettled(err):
+	case isRetryable(err):
 		return reply{Retry: true}
 	}
 	return reply{Failed: err.Error()}
 }
 
-// unsettled says whether the same request may get another answer from another leader, or later.
-func unsettled(err error) bool {
+// isRetryable reports whether an error is temporary, so that a retry may succeed later or at another leader.
+func isRetryable(err error) bool {
 	for _, e := range []error{raft.ErrNotLeader, raft.ErrLeadershipLost, raft.ErrLeadershipTransferInProgress, raft.ErrAbortedByRestore,
 		raft.ErrEnqueueTimeout, raft.ErrRaftShutdown, ErrClosed, context.DeadlineExceeded, context.Canceled} {
 		if errors.Is(err, e) {
@@ -323,8 +324,9 @@ func unsettled(err error) bool {
 	return false
 }
 
-// lead prepares and commits a command. A change of policies is matched against all objects of its vhost: at first while others
-// are created, and if that made it stale, while they are held back. Commands that need no preparation wait for nobody.
+// lead prepares and commits a command at the leader. A change of policies is matched against all objects of its vhost. The first attempt
+// runs concurrently with declarations. If a declaration makes it stale, the further attempts hold declarations back. A command that needs
+// no preparation never waits.
 func (s *Store) lead(ctx context.Context, data []byte) reply {
 	cmd, req, _, err := state.Decode(data)
 	if err != nil || cmd == nil {
@@ -361,7 +363,7 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 			return reply{Failed: fmt.Sprintf("wait for the change of a policy: %v", err)}, false
 		}
 		defer s.leading.gate.Release(part)
-		gather() // what was there before the gate opened may be old
+		gather() // the state may have changed during the wait for the gate
 	}
 	ready := cmd
 	if p != nil {
@@ -369,12 +371,12 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 		defer cancel()
 		var err error
 		if ready, err = p.Complete(ctx.Err); err != nil {
-			return unprepared(err), false
+			return preparationFailure(err), false
 		}
 	}
 	r, err := s.commit(ctx, ready, req)
 	switch {
-	case err != nil && unsettled(err):
+	case err != nil && isRetryable(err):
 		return reply{Retry: true}, false
 	case err != nil:
 		return reply{Failed: err.Error()}, false
@@ -382,8 +384,8 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 	return reply{Result: r}, p != nil && errors.Is(r.Refusal(), state.ErrStale)
 }
 
-// unsupported refuses a command that belongs to a feature flag which is not enabled (upgrades.md): a node that does not know it
-// could not go on.
+// unsupported refuses a command whose feature flag is not enabled (upgrades.md), because a node that does not know the command would have
+// to stop. It also refuses to enable a flag that some node does not support.
 func (s *Store) unsupported(cmd state.Command) (rep reply, refused bool) {
 	var names []string
 	if flag := state.FeatureOf(cmd); flag != "" {
@@ -407,8 +409,8 @@ func (s *Store) unsupported(cmd state.Command) (rep reply, refused bool) {
 	return rep, rep.Refused != nil
 }
 
-// unprepared turns an error of matching names against policies into a reply.
-func unprepared(err error) reply {
+// preparationFailure turns an error of matching names against policies into a reply.
+func preparationFailure(err error) reply {
 	var invalid *policy.ValidationError
 	var refused *state.Error
 	switch {

@@ -16,7 +16,7 @@ import (
 // "recent" with one write, and from there to bbolt in bulk.
 type logFiles struct {
 	*prefetchingBolt
-	path string // of recent
+	path string // of the file "recent"
 	// enabled is true once Upgrade has allowed the file "recent".
 	enabled atomic.Bool
 	// pending holds the entries that are in the file "recent" and not yet in bbolt. Readers need no lock, because they look here first, and move
@@ -24,12 +24,12 @@ type logFiles struct {
 	pending atomic.Pointer[[]*raft.Log]
 
 	writing sync.Mutex
-	onDisk  bool         // recent may exist
-	recent  *durableFile // nil unless this process has made it
+	onDisk  bool         // the file "recent" may exist
+	recent  *durableFile // nil unless this process has created the file
 	used    int64        // slots with pending entries
 }
 
-// keyRecent is 1 in bbolt while the file may have entries, so that its loss shows.
+// keyRecent is a key in bbolt whose value is 1 while the file "recent" may have entries, so that the loss of that file is detected.
 var keyRecent = []byte("Recent")
 
 // openLog combines bbolt with the entries in the file "recent" at path. If bolt was only just created, that file belongs to another log and is
@@ -100,7 +100,7 @@ func (l *logFiles) StoreLogs(entries []*raft.Log) error {
 		return l.move(entries)
 	}
 	if err := l.recent.write(slot, l.used*slotSize); err != nil {
-		return l.retire(entries...) // the slot may have been written all the same
+		return l.retire(entries...) // the slot may have been written despite the error
 	}
 	l.used++
 	l.pending.Store(new(append(*l.pending.Load(), entries...)))
@@ -117,7 +117,7 @@ func (l *logFiles) begin(entries []*raft.Log) error {
 	if err := l.retire(entries...); err != nil {
 		return err
 	}
-	l.recent, _ = createRecent(l.path) // on a disk without room for it, bbolt does the work alone
+	l.recent, _ = createRecent(l.path) // if the disk has no room for the file, all entries go to bbolt
 	l.onDisk = l.recent != nil
 	if l.onDisk && l.Set(keyRecent, []byte{1}) != nil {
 		l.closeRecent()
@@ -159,7 +159,8 @@ func (l *logFiles) closeRecent() {
 	}
 }
 
-// DeleteRange implements raft.LogStore. Before bbolt's end is cut off, the file goes, or its slots would bring that end back.
+// DeleteRange implements raft.LogStore. Before it cuts off the end of the log in bbolt, it removes the file "recent", whose slots would
+// otherwise bring those entries back.
 func (l *logFiles) DeleteRange(from, to uint64) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()

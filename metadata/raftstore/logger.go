@@ -13,14 +13,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// repeatAfter is when a complaint that goes on is logged again above debug, maxComplaints how many are remembered.
+// repeatAfter is how long a repeated complaint is logged only at debug level. maxComplaints is how many complaints are remembered.
 const (
 	repeatAfter   = time.Minute
 	maxComplaints = 256
 )
 
-// complaints are the lines that raft repeats several times a second for as long as a peer is away or behind, each with the key of what names
-// the peer ("": there is none).
+// complaints are the lines that raft repeats several times a second while a peer is away or behind. Each maps to the key of the argument
+// that names the peer, or to "" if there is none.
 var complaints = map[string]string{
 	"failed to heartbeat to":                                   "peer",
 	"failed to appendEntries to":                               "peer",
@@ -31,12 +31,12 @@ var complaints = map[string]string{
 	"Election timeout reached, restarting election":            "",
 }
 
-// sink hands hashicorp's log lines to slog. Its chatter about every vote and pipeline goes to debug, snapshots do not; a complaint
-// that is repeated goes there, too, but for one a minute and peer.
+// sink passes hashicorp/raft's log lines to slog. Routine lines about votes and pipelines are logged at debug level, and those about
+// snapshots at info level. A repeated complaint is logged above debug level only once a minute for each peer.
 type sink struct {
 	log *slog.Logger
-	// over: the Store is closed. Connections of a transport that is closed complain for a moment; nobody shall take that for the reason
-	// why the node ended.
+	// over is set when the Store is closed, and suppresses all further lines. The connections of a closed transport log errors for a
+	// moment, which could be mistaken for the reason why the node stopped.
 	over *atomic.Bool
 	now  func() time.Time
 
@@ -51,7 +51,8 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	}
 	to := slog.LevelDebug
 	switch {
-	case level >= hclog.Warn && strings.Contains(fmt.Sprint(args...), errClosedGate.Error()): // the peer says so itself, if it matters
+	// a peer that has not joined yet logs that itself, if it matters
+	case level >= hclog.Warn && strings.Contains(fmt.Sprint(args...), errClosedGate.Error()):
 	case s.repeated(msg, args):
 	case msg == "failed to make requestVote RPC": // usual while nodes start; a peer that is away gets a warning of its own
 		to = slog.LevelInfo
@@ -63,7 +64,8 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	s.log.Log(context.Background(), to, "raft: "+msg, args...)
 }
 
-// repeated says whether a line is a complaint that was logged less than repeatAfter ago; if not, it is taken to be logged now.
+// repeated reports whether a line is a complaint that was logged less than repeatAfter ago. For a complaint that was not, it records the
+// present time.
 func (s *sink) repeated(msg string, args []any) bool {
 	key, ok := complaints[msg]
 	if !ok {

@@ -15,16 +15,17 @@ import (
 	"warren/metadata/state"
 )
 
-// MaxVoters is how many nodes vote; more are non-voters and move up when seats fall free (metadata.md, Reads and writes).
+// MaxVoters is the maximum number of voters. Further nodes are non-voters, and get a vote when there are fewer voters (metadata.md, Reads
+// and writes).
 const MaxVoters = forecast.MaxVoters
 
-// tendPause is how often the leader compares the group's configuration with the nodes of the state.
-const tendPause = 300 * time.Millisecond
+// maintainPause is how often the leader compares the group's configuration with the nodes of the state.
+const maintainPause = 300 * time.Millisecond
 
-// tend runs while this node leads: it gives a vote to members that are up, takes over addresses that changed, and forgets
-// nodes that have left the group, so that configuration and state do not disagree for longer than a moment.
-func (s *Store) tend(ctx context.Context) {
-	tick := time.NewTicker(tendPause)
+// maintainMembers keeps Raft's configuration and the state consistent while this node leads. It gives a vote to members that are up, updates changed
+// addresses, and forgets nodes that have left the group.
+func (s *Store) maintainMembers(ctx context.Context) {
+	tick := time.NewTicker(maintainPause)
 	defer tick.Stop()
 	said := ""
 	for {
@@ -33,28 +34,28 @@ func (s *Store) tend(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		err := s.tendOnce(ctx)
+		err := s.maintainMembersOnce(ctx)
 		text := ""
 		if err != nil {
 			text = err.Error()
 		}
-		if err != nil && text != said && !unsettled(err) && ctx.Err() == nil {
+		if err != nil && text != said && !isRetryable(err) && ctx.Err() == nil {
 			s.log.Warn("could not update the members of the metadata group, trying again", "error", err)
 		}
 		said = text
 	}
 }
 
-// voteTimeout bounds AwaitVote: the leader gives one vote in each tendPause.
-const voteTimeout = 10 * tendPause
+// voteTimeout bounds AwaitVote: the leader gives one vote in each maintainPause.
+const voteTimeout = 10 * maintainPause
 
-// LacksVote says whether this node does not vote although a seat is free.
+// LacksVote reports whether this node is a non-voter although there are fewer than MaxVoters voters.
 func (s *Store) LacksVote() bool {
 	voters := s.Voters()
 	return len(voters) < MaxVoters && !slices.Contains(voters, s.cfg.Self)
 }
 
-// AwaitVote waits while this node, which is up, lacks its vote, but a few seconds at most.
+// AwaitVote waits until this node, which is up, has got its vote, but for a few seconds at most.
 func (s *Store) AwaitVote(ctx context.Context) {
 	leader, _ := s.Leader()
 	waiting, cancel := context.WithTimeout(ctx, voteTimeout+2*tripsPerDial*s.cfg.RoundTrip(leader))
@@ -64,15 +65,15 @@ func (s *Store) AwaitVote(ctx context.Context) {
 	}
 }
 
-// tendOnce takes one step to bring Raft's configuration in line with the state. It demotes a surplus voter, gives a vote to a member that is fit for
+// maintainMembersOnce takes one step to bring Raft's configuration in line with the state. It demotes a surplus voter, gives a vote to a member that is fit for
 // it, or updates an address. If none of these is needed, it forgets the nodes that have left the group.
-func (s *Store) tendOnce(ctx context.Context) error {
-	if voters := s.Voters(); len(voters) > MaxVoters { // a node of another zone has got a vote
+func (s *Store) maintainMembersOnce(ctx context.Context) error {
+	if voters := s.Voters(); len(voters) > MaxVoters { // a node of an under-represented zone has been given an extra vote
 		surplus := placement.SurplusVoter(voters, s.cfg.Self, s.placement())
 		s.log.Info("node gives its vote up, so that the voters are spread over the zones", "node", surplus)
 		return s.serve(ctx, request{Kind: kindDemote, Name: surplus}).err()
 	}
-	fit := s.fitToVote(ctx) // first, since the members may change while it asks
+	fit := s.fitToVote(ctx) // first, since the members may change during its requests
 	members, err := s.Members()
 	if err != nil {
 		return err
@@ -103,9 +104,10 @@ func (s *Store) tendOnce(ctx context.Context) error {
 	return s.forgetDeparted(ctx, members, nodes)
 }
 
-// fitToVote returns the member that should get a vote next, or "". That is a member that is up and confirms that it has metadata, if a seat is free
-// or its zone has too few voters. The member is asked because one that has lost its disk may still count as up. Such a member casts no vote until a
-// leader has sent it the configuration, so a group that needed its vote would never get a leader.
+// fitToVote returns the member that should get a vote next, or "". That is a member that is up and confirms that it has metadata, provided
+// that there are fewer than MaxVoters voters or its zone has too few. The member is asked because one that has lost its disk may still
+// count as up. Such a member casts no vote until a leader has sent it the configuration, so a group that needed its vote would never get a
+// leader.
 func (s *Store) fitToVote(ctx context.Context) string {
 	members, err := s.Members()
 	if err != nil {
@@ -146,8 +148,8 @@ func (s *Store) addressOf(m Member) string {
 	return m.Addr
 }
 
-// forgetDeparted proposes ForgetNode for nodes that are no members of the group any more. The group's configuration is changed
-// first when a node leaves, and a node that joins is a member of the group before it is one of the state.
+// forgetDeparted proposes ForgetNode for nodes that are in the state but no longer in Raft's configuration. Such a node has left, because
+// the configuration changes before the state both when a node leaves and when it joins.
 func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*state.Node) error {
 	for _, n := range nodes {
 		if n.Status.Up() || slices.ContainsFunc(members, func(m Member) bool { return m.Name == n.Name }) {
@@ -164,15 +166,15 @@ func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*s
 	return nil
 }
 
-// awaitsForgetting reports whether the state still has a record of a node that forgetDeparted is going to forget. If the node were admitted before
-// that, its queues would wait for its lost disk, and would not be decided as the recovery has announced.
+// awaitsForgetting reports whether the state still has a record of a node that forgetDeparted is going to forget. If the node were admitted
+// before that, its queues would wait for its lost disk, instead of continuing as the cluster's recovery has told the operator.
 func (s *Store) awaitsForgetting(name string) (awaits bool) {
 	s.View(func(st *state.State) { _, awaits = st.Node(name) })
 	return awaits
 }
 
-// Admit lets a node in that is empty: as a member without a vote, which it gets once it is up. A member of that name
-// loses its vote until then.
+// Admit adds an empty node to the group as a non-voter. The node gets a vote once it is up. If it is a member already, it loses its vote
+// until then.
 func (s *Store) Admit(ctx context.Context, p Peer) error {
 	if err := s.changeMember(ctx, request{Kind: kindAdmit, Name: p.Name, Addr: p.Addr}); err != nil {
 		return fmt.Errorf("admit %s to the metadata group: %w", p.Name, err)
@@ -197,7 +199,8 @@ func (s *Store) admit(ctx context.Context, req request) reply {
 	}
 	if slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name }) {
 		s.log.Warn("member of the metadata group has lost its disk; adding it again", "node", req.Name)
-		// It stays a member: one that is none for a moment may be forgotten, with the queues that only it had.
+		// The node is demoted and not removed. If it were no member even for a moment, it could be forgotten, together with the queues that
+		// only it had.
 		if err := s.await(ctx, func() raft.Future { return s.raft.DemoteVoter(id, 0, enqueueTimeout) }); err != nil {
 			return configured(err)
 		}
@@ -228,8 +231,8 @@ func (s *Store) knows(ctx context.Context, req request) reply {
 	return reply{Yes: slices.ContainsFunc(ms, func(m Member) bool { return m.Name == req.Name })}
 }
 
-// StepDown hands leadership, if this node has it, to one of the nodes named that votes, and returns when another leads or none
-// of them could take it.
+// StepDown hands the leadership, if this node has it, to one of the voters in to. It returns when another node leads, or with an error if
+// none of them could take over.
 func (s *Store) StepDown(ctx context.Context, to []string) error {
 	if !s.IsLeader() {
 		return nil
@@ -286,9 +289,9 @@ func (s *Store) askToStand(ctx context.Context, to Member) error {
 	return nil
 }
 
-// Yield is what a node does last before it stops in good order, when others go on: where they would lose their majority by
-// its end, it gives up its vote, and so do members that stopped in good order before it. They get their votes back when
-// they are up again. This node must not lead (StepDown).
+// Yield is a node's last step before a clean stop while other nodes stay up. If the staying nodes would lose their majority by the stop,
+// this node gives up its vote, and so do the members that have stopped cleanly before it. They get their votes back when they are up again.
+// This node must not lead (StepDown).
 func (s *Store) Yield(ctx context.Context, staying []string) error {
 	var stopped []string
 	s.View(func(st *state.State) {

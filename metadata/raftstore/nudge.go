@@ -9,7 +9,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// nudge tells a follower that the entry with this index and term is committed; see the package comment.
+// nudge tells a follower at once that the entry with this index and term is committed. Without it, a follower in a quiet group would learn
+// that only after Raft's CommitTimeout. The package comment has the details.
 type nudge struct{ index, term uint64 }
 
 // nudgeLater hands a nudge to nudgeLoop without blocking. If another nudge still waits there, only the one with the higher index is kept.
@@ -55,12 +56,12 @@ func (s *Store) nudgeLoop() {
 	}
 }
 
-// nudgePeer has at most one message to a follower under way.
+// nudgePeer sends the nudges to one follower, with at most one message in flight.
 type nudgePeer struct {
 	mu     sync.Mutex
 	busy   bool
 	next   nudge
-	newest uint64 // index
+	newest uint64 // index of the newest nudge accepted
 }
 
 // send has a nudge sent to the follower in the background, unless a newer one was accepted before. While one is under way, only the newest further
@@ -92,10 +93,11 @@ func (p *nudgePeer) send(s *Store, srv raft.Server, n nudge, wg *sync.WaitGroup)
 	})
 }
 
-// lastNudgeDelay is the longest delay between the attempts of a nudge. After that, Raft's own message is due.
+// lastNudgeDelay is the longest delay between the attempts of a nudge. After that, Raft's own message is about to be sent anyway.
 const lastNudgeDelay = 32 * time.Millisecond
 
-// repeatNudge sends a nudge until the follower has the entry. A majority commits, so the others may get it a moment later.
+// repeatNudge retries a nudge until the follower has the entry. An entry is committed once a majority has it, so this follower may get it a
+// moment later.
 func (s *Store) repeatNudge(srv raft.Server, n nudge) {
 	backoff := retry.Backoff{First: 500 * time.Microsecond, Max: 2 * lastNudgeDelay}
 	for s.sendNudge(srv, n) {

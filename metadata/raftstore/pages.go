@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// bbolt checks its tree of pages when it opens a file for writing, and panics in a goroutine of its own if that is damaged. It follows a
-// cycle for ever. So the tree is checked here first.
+// bbolt checks its tree of pages when it opens a file for writing. If the tree is damaged, bbolt panics in a goroutine of its own, or
+// follows a cycle for ever. So this file checks the tree first.
 
 // The layout of bbolt's file format 2, in the machine's byte order.
 const (
@@ -21,7 +21,7 @@ const (
 	bucketHeader = 16 // root page (8), sequence (8); if the root is 0, the bucket's only page follows
 )
 
-// metaPage is what one of the file's first two pages says. bbolt uses the one with the higher transaction.
+// metaPage is the content of one of the file's first two pages. bbolt uses the one with the higher transaction number.
 type metaPage struct {
 	pageSize    uint64
 	root        uint64 // the page that lists the buckets
@@ -78,7 +78,7 @@ func (t *pageTree) read(id uint64) ([]byte, error) {
 	return content, nil
 }
 
-// check checks a page and all below it. Their keys ascend from low on, and are below high unless that is nil.
+// check checks a page and all pages below it. Their keys must ascend, be at least low, and be below high unless high is nil.
 func (t *pageTree) check(id uint64, low, high []byte) error {
 	page, err := t.read(id)
 	if err != nil {
@@ -87,7 +87,7 @@ func (t *pageTree) check(id uint64, low, high []byte) error {
 	return t.checkContent(page, id, low, high)
 }
 
-// checkContent is check for a page that has been read. One that stands inside a bucket's value has the id 0.
+// checkContent is check for a page that has been read. A page that is inlined in a bucket's value has the id 0.
 func (t *pageTree) checkContent(page []byte, id uint64, low, high []byte) (err error) {
 	elements, ok := readElements(page)
 	if !ok || binary.NativeEndian.Uint64(page) != id {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// progress holds the index of the newest applied command, and the callers that wait for later ones. A waiter is woken only when its own index is
-// reached. If every command woke all waiters, hundreds of proposals would take the processors from the node's heartbeats.
+// progress holds the index of the newest applied command, and the callers that wait for later ones. A waiter is woken only when its own
+// index is reached. If every command woke all waiters, hundreds of proposals would starve the node's heartbeats of processor time.
 type progress struct {
 	applied atomic.Uint64 // heartbeats read it without the lock
 

@@ -13,9 +13,9 @@ import (
 	"warren/metadata/state"
 )
 
-// With its answer to a catch-up the leader may promise that, for a while, it commits nothing that takes something
-// away (state.OnlyAdds) before it has told the asking node. So long, what that node finds in its state does exist, and
-// it need not ask again (docs/design/metadata.md, Declarations that change nothing).
+// A promise is a read lease. A node catches up by asking the leader for its newest applied index. With the answer, the leader may promise
+// that for a short time it will commit no removal (see state.OnlyAdds) without first telling that node. While the promise lasts, every
+// object in the node's state still exists, so the node need not ask again (docs/design/metadata.md, Declarations that change nothing).
 const (
 	// longestPromise is how long a node that falls silent can delay a removal.
 	longestPromise = time.Second
@@ -39,27 +39,27 @@ func (s *Store) promiseFor(node string) time.Duration {
 	return min(max(cmp.Or(2*s.cfg.Interval(of), longestPromise), shortPromise), longestPromise)
 }
 
-// trust is what a node knows of the promise that it holds. until is the end of that promise, by Config.Clock.
+// trust is a node's record of the promise that it holds. until is the end of that promise, by Config.Clock.
 type trust struct {
 	question retry.Question
 
 	mu        sync.Mutex
-	begun     uint64 // counts catch-ups
-	finished  uint64 // the newest of them that succeeded
-	withdrawn uint64 // promises to catch-ups up to this one do not hold
+	begun     uint64 // number of catch-ups begun
+	finished  uint64 // number of the newest catch-up that succeeded
+	withdrawn uint64 // promises that answer catch-ups up to this number are void
 	until     time.Duration
 }
 
-// promises is what the leader knows of the promises that it has given, or has inherited from its predecessor.
+// promises is the leader's record of the promises that it has given, or has inherited from its predecessor.
 type promises struct {
 	mu       sync.Mutex
 	term     uint64               // in which the promises of earlier leaders were last taken over
 	until    map[string]time.Time // by node
-	removals int                  // commands under way that may take something away
+	removals int                  // commands in flight that may remove something
 }
 
-// Refresh returns when everything that this node's state has did exist at some moment of the call. Unlike after
-// CatchUp, the state may lack what was added lately. Callers share their questions to the leader.
+// Refresh waits until every object in this node's state is known to have existed at some moment during the call. Unlike after CatchUp, the
+// state may lack recent additions. Concurrent callers share one request to the leader.
 func (s *Store) Refresh(ctx context.Context) error {
 	t := &s.trust
 	t.mu.Lock()
@@ -96,8 +96,8 @@ func (s *Store) askPromise(ctx context.Context) error {
 	return nil
 }
 
-// isWorthIt says whether there is a leader whose promise would still have half of its time when it arrives. A node that
-// is farther away would gain little, and delay every removal.
+// isWorthIt reports whether there is a leader whose promise would still have half of its time left when it arrives. A node that is farther
+// away would gain little from a promise, and would delay every removal.
 func (s *Store) isWorthIt(promise time.Duration) bool {
 	leader, _ := s.Leader()
 	return leader != "" && s.cfg.RoundTrip(leader) < trusted(promise)/2
@@ -114,7 +114,7 @@ func (s *Store) renewPromises() {
 		next := time.Now().Add(longestPromise / 2)
 		if serves && s.isWorthIt(wanted) {
 			next = time.Now().Add(trusted(wanted) / 2)
-			ctx, cancel := context.WithTimeout(s.ctx, wanted) // a later promise has run out
+			ctx, cancel := context.WithTimeout(s.ctx, wanted) // a promise that came later would have expired
 			_ = s.trust.question.Ask(ctx, func() bool { return false }, func() error { return s.askPromise(ctx) })
 			cancel()
 		}
@@ -132,7 +132,7 @@ func (s *Store) fresh(before uint64) bool {
 	return t.finished > before || s.cfg.Clock() < t.until
 }
 
-// end gives up the promise that is held, and one that is on its way.
+// end gives up the present promise, and any promise that is still in flight.
 func (t *trust) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -140,7 +140,7 @@ func (t *trust) end() {
 	t.until = 0
 }
 
-// promise gives a node a promise if it may have one, and returns for how long. The leadership must be verified afterwards.
+// promise grants a node a promise if it may have one, and returns its duration, or 0. The caller must verify its leadership afterwards.
 func (s *Store) promise(node string, wanted time.Duration) (kept time.Duration) {
 	if node == "" || !s.atFloor() || !s.isUp(node) {
 		return 0
@@ -184,8 +184,9 @@ func (s *Store) withdraw(cmd state.Command) (resume func()) {
 	}
 }
 
-// holders returns the nodes that may still rely on a promise, with its end. At the first call in a term, every node that is up counts as a holder,
-// because a new leader does not know its predecessor's promises. If cmd declares processes ended, those are left out.
+// holders returns the nodes that may still rely on a promise, with the time at which each promise ends. At the first call in a term, every
+// node that is up counts as a holder, because a new leader does not know its predecessor's promises. If cmd is a NodesDown, the nodes that
+// it declares fenced are left out.
 func (s *Store) holders(cmd state.Command) map[string]time.Time {
 	p := &s.promises
 	p.mu.Lock()
@@ -228,7 +229,7 @@ func (s *Store) withdrawFrom(node string, until time.Time) {
 		defer p.mu.Unlock()
 		return p.until[node].Equal(until)
 	}
-	ctx, cancel := context.WithCancel(s.ctx) // a call would outlast a deadline
+	ctx, cancel := context.WithCancel(s.ctx) // cancelled by a timer, because a call would outlast a deadline
 	defer cancel()
 	defer time.AfterFunc(time.Until(until), cancel).Stop()
 	_ = retry.While(ctx, held, func(ctx context.Context) error {

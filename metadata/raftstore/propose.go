@@ -17,18 +17,18 @@ import (
 // retryPause is how long a proposal waits before it looks for a leader again.
 const retryPause = 10 * time.Millisecond
 
-// Propose has a command executed, from any node: it is prepared and committed by the leader, found again and repeated while
-// there is none, and executed once however often it is repeated. It returns the replicated result when it has been applied on
-// this node. A refusal is in Result.Err (also as error by Result.Refusal), with a nil error.
+// Propose executes a command from any node. The leader prepares and commits it. Propose retries until a leader answers, and the command is
+// executed only once however often it is retried. Propose returns the result when the command has been applied on this node. A refusal is
+// returned in Result.Err (or by Result.Refusal), with a nil error.
 //
-// The error is ctx's when it ended first (the command may still be executed later), ErrClosed, a *policy.ValidationError for a
-// pattern that does not compile, or a *state.Error with CodePattern or CodeForgotten.
+// The error is ctx's if ctx ended first, in which case the command may still be executed later. Other errors are ErrClosed, a
+// *policy.ValidationError for a pattern that does not compile, and a *state.Error with CodePattern or CodeForgotten.
 func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	return s.twins.once(ctx, cmd, func() (state.Result, error) { return s.propose(ctx, cmd) })
 }
 
-// propose waits for a place among the proposals in flight, checks the command's feature flags, and proposes it. If only a repeated copy's
-// CodeRefusedBefore comes back, it proposes the command anew to learn the reason.
+// propose waits for a free slot among the proposals in flight, checks the command's feature flags, and proposes it. If a retry is answered
+// with CodeRefusedBefore, which does not give the reason, it makes a new request to learn the reason.
 func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	slots := s.slots
 	if state.Urgent(cmd) {
@@ -67,7 +67,7 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 		return state.Result{}, err
 	}
 	began := time.Now()
-	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd), WhileUp: mustBeUp(ctx), verdict: s.judgesOthers(cmd)})
+	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd), WhileUp: mustBeUp(ctx), verdict: s.declaresOthersDown(cmd)})
 	if err != nil {
 		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, err)
 	}
@@ -80,22 +80,22 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 	return rep.Result, nil
 }
 
-// leavesOut reports whether a command only takes mirrors out of views. Such a command promotes no mirror, so it need not wait for a new leader's
-// first steps, which take seconds if the old leader is silent.
+// leavesOut reports whether a command only takes mirrors out of views. Such a command promotes no mirror, so it need not wait for a new
+// leader's firstSteps, which take seconds if the old leader is silent.
 func leavesOut(cmd state.Command) bool {
 	_, down := cmd.(*state.NodesDown)
 	return state.Urgent(cmd) && !down
 }
 
-// judgesOthers says whether a command declares another node down. That is the leader's verdict, and ends with its leadership: its
-// evidence is old after an election, and the next leader gathers its own.
-func (s *Store) judgesOthers(cmd state.Command) bool {
+// declaresOthersDown reports whether a command declares another node down. Only the leader may propose that, and the proposal is not forwarded to
+// its successor: the evidence is out of date after an election, and the next leader gathers its own.
+func (s *Store) declaresOthersDown(cmd state.Command) bool {
 	down, ok := cmd.(*state.NodesDown)
 	return ok && slices.ContainsFunc(down.Nodes, func(n state.DownNode) bool { return n.Node != s.cfg.Self })
 }
 
-// NodesDown proposes the command of that name; a refusal comes back as a *state.Error. With Leader, IsLeader, Applied, Voters and
-// ElectNow it makes the Store what metadata/detector needs of Raft.
+// NodesDown proposes state.NodesDown, and returns a refusal as a *state.Error. It is one of the methods by which metadata/detector uses
+// Raft, with Leader, IsLeader, Applied, Voters and ElectNow.
 func (s *Store) NodesDown(ctx context.Context, down []state.DownNode) error {
 	r, err := s.Propose(ctx, &state.NodesDown{Nodes: down})
 	if err != nil {
@@ -104,14 +104,14 @@ func (s *Store) NodesDown(ctx context.Context, down []state.DownNode) error {
 	return r.Refusal()
 }
 
-// CatchUp waits until this node has applied everything that was committed when it was called: what a node does before it
-// proposes its NodeUp.
+// CatchUp waits until this node has applied everything that was committed when it was called. A node calls it before it proposes its
+// NodeUp.
 func (s *Store) CatchUp(ctx context.Context) error {
 	_, err := s.catchUp(ctx, request{Kind: kindRead})
 	return err
 }
 
-// catchUp returns the leader's answer to a read, once this node has applied what that names.
+// catchUp sends a read request to the leader, and returns the reply once this node has applied the index in it.
 func (s *Store) catchUp(ctx context.Context, read request) (reply, error) {
 	rep, err := s.ask(ctx, read)
 	if err != nil {
@@ -120,13 +120,13 @@ func (s *Store) catchUp(ctx context.Context, read request) (reply, error) {
 	return rep, s.WaitApplied(ctx, rep.Result.Index)
 }
 
-// answerer is a leader that has answered a request, and an entry that it had applied then.
+// answerer records the leader that last answered a request, and an index that it had applied by then.
 type answerer struct {
 	node    string
 	applied uint64
 }
 
-// AppliedBy is an entry that a node has applied, as its last answer as leader has shown; 0 if none is known.
+// AppliedBy returns an index that a node is known to have applied, from its last answer as leader, or 0 if none is known.
 func (s *Store) AppliedBy(node string) uint64 {
 	if last := s.answerer.Load(); last != nil && last.node == node {
 		return last.applied
@@ -144,7 +144,7 @@ func (s *Store) AddVoter(ctx context.Context, p Peer) error {
 
 // RemoveMember takes a node out of the group. Repeating it is harmless.
 func (s *Store) RemoveMember(ctx context.Context, name string) error {
-	if leader, _ := s.Leader(); leader == name { // unlike a removal, this request may be repeated at its successor
+	if leader, _ := s.Leader(); leader == name { // demoting makes it step down and, unlike a removal, may be retried at its successor
 		if _, err := s.ask(ctx, request{Kind: kindDemote, Name: name}); err != nil {
 			return fmt.Errorf("remove %s from the metadata group: %w", name, err)
 		}
@@ -163,8 +163,8 @@ func (s *Store) RemoveMember(ctx context.Context, name string) error {
 
 var errInDoubt = errors.New("the metadata leader did not say whether that was done; look at cluster_status, and try again if it was not")
 
-// changeMember sends a change of the members once, to a leader that has just answered. Raft's log does not say which request made such a
-// change, so a repeat could undo what somebody else has done since. Error: errInDoubt.
+// changeMember sends a change of the members exactly once, to a leader that has just answered. Raft's log does not say which request made
+// such a change, so a retry could undo what somebody else has done since. It returns errInDoubt if the outcome is unknown.
 func (s *Store) changeMember(ctx context.Context, req request) error {
 	if _, err := s.ask(ctx, request{Kind: kindKnows, Name: req.Name}); err != nil {
 		return err
@@ -198,16 +198,17 @@ type request struct {
 	Data []byte `msgpack:"d"`
 	Name string `msgpack:"n"`
 	Addr string `msgpack:"a"`
-	// Early: the command need not wait for a new leader's first steps.
+	// Early means that the command need not wait for a new leader's firstSteps.
 	Early bool `msgpack:"e,omitempty"`
 	// WhileUp is the node that must be up for the command to be taken.
 	WhileUp string `msgpack:"u,omitempty"`
-	// Asker was in Term after its read began. Promise is for how long Name wants one.
+	// These fields are for kindRead. Asker is the reading node, and Term is its Raft term after the read began. Promise is the duration of
+	// the read lease that the node Name asks for.
 	Asker   string        `msgpack:"q,omitempty"`
 	Term    uint64        `msgpack:"t,omitempty"`
 	Promise time.Duration `msgpack:"p,omitempty"`
 
-	verdict bool // it is never forwarded; see judgesOthers
+	verdict bool // the request must not be forwarded; see declaresOthersDown
 }
 
 // reply is the answer to a request. Retry means that the outcome is unknown and the request should be repeated: the node does not lead, is not
@@ -221,7 +222,7 @@ type reply struct {
 	Yes     bool              `msgpack:"y,omitempty"`
 	Marks   map[uint64][]byte `msgpack:"m,omitempty"`
 	Down    bool              `msgpack:"w,omitempty"` // see request.WhileUp
-	// Promise is for how long the leader keeps the one that Yes gives; 0: shortPromise.
+	// Promise is the duration of the read lease that Yes grants; 0 means shortPromise.
 	Promise  time.Duration `msgpack:"p,omitempty"`
 	Distance time.Duration `msgpack:"x,omitempty"` // see Store.toMajority
 }
@@ -243,7 +244,7 @@ func (r reply) err() error {
 	return nil
 }
 
-// ask brings a request to whoever leads, until it is answered or ctx ends.
+// ask sends a request to the leader, and retries until it is answered or ctx ends.
 func (s *Store) ask(ctx context.Context, req request) (reply, error) {
 	for {
 		rep := s.askOnce(ctx, req)
@@ -276,7 +277,7 @@ func (s *Store) askOnce(ctx context.Context, req request) reply {
 	case leader == "":
 		return reply{Retry: true}
 	}
-	// An attempt ends when the leader that it went to is no longer the one, since a paused node answers nothing.
+	// The attempt is cancelled when the leader changes, since a frozen node would never answer.
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := s.leading.onChange(cancel)

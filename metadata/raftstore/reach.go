@@ -8,31 +8,31 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// reachEvery is how often a leader tries to reach a member that does not answer.
+// reachEvery is how often a leader retries a member that does not answer.
 const reachEvery = 50 * time.Millisecond
 
-// AppendEntries implements raft.Transport. Raft itself doubles the pause after each failure, up to ten seconds: a node that was
-// away for a while would be back for as long again before the leader speaks to it. So a failure is not told to Raft while this
-// node leads and the member belongs to the cluster; it is tried again at a fixed pace instead. Heartbeats have a pace of their own.
+// AppendEntries implements raft.Transport. Raft doubles its pause after each failure, up to ten seconds, so a node that returns could wait
+// that long for the leader's next message. Therefore a failure is not reported to Raft while this node leads and the member belongs to the
+// cluster. The message is retried every reachEvery instead. Heartbeats are not retried here, because they have their own pace.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 {
 		return t.heartbeat(id, to, args, resp)
 	}
 	try := func() error { return t.appendEntries(id, to, args, resp) }
-	return insist(try, func() bool { return t.leads(args.Term, id) })
+	return retryWhile(try, func() bool { return t.leads(args.Term, id) })
 }
 
 // appendEntries sends one AppendEntries and waits for the answer. Unlike AppendEntries, it repeats the message only for dead pooled connections.
 func (t *transport) appendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	return pastDeadConnections(func() error { return t.NetworkTransport.AppendEntries(id, to, args, resp) })
+	return retryOnDeadConnection(func() error { return t.NetworkTransport.AppendEntries(id, to, args, resp) })
 }
 
 // maxPooled is how many idle connections to a member are kept: for entries, entries that are sent ahead, heartbeats, nudges and verifications.
 const maxPooled = 5
 
-// pastDeadConnections repeats a message at once whose connection was dead. Nobody reads an idle connection, so those to
-// a member that has restarted stay in the pool. Raft's messages may all be repeated.
-func pastDeadConnections(send func() error) error {
+// retryOnDeadConnection calls send again at once if its connection turns out to be dead. Nobody reads from an idle connection, so the
+// connections to a member that has restarted stay in the pool. All of Raft's messages may be repeated.
+func retryOnDeadConnection(send func() error) error {
 	err := send()
 	for left := maxPooled; left > 0 && connectionEnded(err); left-- {
 		err = send()
@@ -49,9 +49,9 @@ func connectionEnded(err error) bool {
 	return errors.Is(err, io.EOF) || errors.As(err, &brokenError{})
 }
 
-// InstallSnapshot implements raft.Transport. What is read from data is gone, so it is begun only once the member answers.
+// InstallSnapshot implements raft.Transport. data can be read only once, so the transfer begins only when the member answers.
 func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	err := insist(func() error {
+	err := retryWhile(func() error {
 		hello := raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term}
 		return t.appendEntries(id, to, &hello, &raft.AppendEntriesResponse{})
 	}, func() bool { return t.leads(args.Term, id) })
@@ -61,8 +61,8 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, arg
 	return t.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
 }
 
-// insist calls try at each reachEvery until it succeeds or wanted returns false, and then returns the last error.
-func insist(try func() error, wanted func() bool) error {
+// retryWhile calls try at each reachEvery until it succeeds or wanted returns false, and then returns the last error.
+func retryWhile(try func() error, wanted func() bool) error {
 	for {
 		err := try()
 		if err == nil || !wanted() {

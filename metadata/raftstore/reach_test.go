@@ -14,7 +14,7 @@ func TestInsist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, gone := range []time.Duration{0, time.Second, 10 * time.Minute} {
 			began := time.Now()
-			err := insist(func() error {
+			err := retryWhile(func() error {
 				if time.Since(began) < gone {
 					return away
 				}
@@ -25,7 +25,7 @@ func TestInsist(t *testing.T) {
 			}
 		}
 		began := time.Now()
-		err := insist(func() error { return away }, func() bool { return time.Since(began) < time.Second })
+		err := retryWhile(func() error { return away }, func() bool { return time.Since(began) < time.Second })
 		if !errors.Is(err, away) || time.Since(began) > time.Second+reachEvery {
 			t.Errorf("a leader that is none any more gives up after %v: %v", time.Since(began), err)
 		}

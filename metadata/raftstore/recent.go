@@ -18,15 +18,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The file "recent" has slots, each with the entries of one append (docs/decisions/0009-recent-entries.md):
+// The file "recent" holds the newest log entries, so that an append needs only one write. It consists of slots, each with the entries of
+// one append (docs/decisions/0009-recent-entries.md):
 //
 //	slot:  head, head, body, body
 //	head:  a CRC-32C of the rest and of the body, slotVersion, and the size of the body in 4 bytes
 //	body:  the entries as a MessagePack list
 //
-// Both stand twice, because a flipped bit in the last slot would pass for a torn write, and undo a change that was confirmed.
-// No append shares a page with another one, which a power failure could tear. None reaches into the next slot, where a client's
-// bytes could pass for entries.
+// Head and body are stored twice, because a flipped bit in the last slot would otherwise look like a torn write, and undo a change that was
+// acknowledged. No two appends share a page, because a power failure could tear that page. No append extends into the next slot, where a
+// client's bytes could be mistaken for entries.
 const (
 	recentName  = "recent"
 	slotVersion = 1
@@ -73,7 +74,7 @@ func slotBody(slot []byte, number int64) (body []byte, whole bool) {
 	return body, bytes.Equal(head[:sumSize], checksum(head[sumSize:], body))
 }
 
-// readRecent returns the entries that follow an index. Error: a *DamageError if some are missing before others.
+// readRecent returns the entries in the file whose indexes are above after. It returns a *DamageError if they have a gap.
 func readRecent(path string, after uint64) (entries []*raft.Log, _ error) {
 	content, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

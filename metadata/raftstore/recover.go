@@ -12,7 +12,7 @@ import (
 	"warren/metadata/state"
 )
 
-// stored is the group as it lies on the disk of a node that does not run.
+// stored gives access to the Raft files of a stopped node.
 type stored struct {
 	*checked
 	conf  *raft.Config
@@ -37,8 +37,8 @@ func openStored(dir, self, addr string) (*stored, error) {
 	return &stored{log, conf, trans}, nil
 }
 
-// Verify reads the files of a node that does not run as Open would, from Config.Dir, Cluster and Identified. It may
-// repair them. Errors: a *DamageError, or what could not be opened.
+// Verify checks the files of a stopped node as Open would, and may repair them. Its arguments are Config.Dir, Cluster and Identified. It
+// returns a *DamageError for damage, and another error if a file cannot be opened.
 func Verify(dir, cluster string, identified bool) error {
 	disk, err := OpenFiles(dir, hclog.NewNullLogger())
 	if err != nil {
@@ -48,8 +48,8 @@ func Verify(dir, cluster string, identified bool) error {
 	return errors.Join(err, disk.Close())
 }
 
-// StoredMembers are the members of the group as they lie on the disk of a node that does not run, from Config.Dir, Self and
-// Addr; none if it has no data.
+// StoredMembers returns the members of the Raft group as recorded on the disk of a stopped node, or none if the node has no data. Its
+// arguments are Config.Dir, Self and Addr.
 func StoredMembers(dir, self, addr string) ([]Member, error) {
 	s, err := openStored(dir, self, addr)
 	if err != nil {
@@ -86,9 +86,9 @@ func RecoveredTerm(dir string) (uint64, error) {
 	return snapshots[0].Term, nil
 }
 
-// Found makes a node without data, which does not run, the only member of a new group.
+// Found founds a new Raft group whose only member is a stopped node without data.
 func Found(dir, self, addr string) error {
-	// A term that it heard of may be there, with which Raft would not begin.
+	// The directory may hold a term that the node has heard of, with which Raft would refuse to bootstrap.
 	if err := os.RemoveAll(dir); err != nil {
 		return fmt.Errorf("create a metadata group: %w", err)
 	}
@@ -108,8 +108,9 @@ func sole(self, addr string) raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(self), Address: raft.ServerAddress(addr)}}}
 }
 
-// Recover makes a node that does not run the only member of its group, under a new cluster ID, with all that its log holds,
-// committed or not, which it returns. What the others decided without it is lost: only for when they never come back.
+// Recover makes a stopped node the only member of its Raft group, under a new cluster ID. It applies all entries of the node's log,
+// committed or not, and returns the resulting state. Decisions that the other nodes made without this node are lost, so Recover is only for
+// when they will never return.
 func Recover(dir, self, addr, clusterID string) (*state.State, error) {
 	s, err := openStored(dir, self, addr)
 	if err != nil {
@@ -123,8 +124,8 @@ func Recover(dir, self, addr, clusterID string) (*state.State, error) {
 	return f.st, nil
 }
 
-// recoveringFSM gives the snapshot that the recovery ends with another cluster ID, so that the old cluster, should it come back,
-// is not taken for this one.
+// recoveringFSM writes another cluster ID into the snapshot that ends the recovery, so that the old cluster, should it come back, is not
+// mistaken for this one.
 type recoveringFSM struct {
 	*fsm
 	clusterID string

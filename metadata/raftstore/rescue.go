@@ -20,16 +20,16 @@ import (
 	"warren/metadata/state"
 )
 
-// Remains is what can be read of damaged files (backup.md, Damaged metadata). No node runs on it.
+// Remains holds the metadata that can still be read from damaged files (backup.md, Damaged metadata). A node never runs on them.
 type Remains struct {
 	// Base is the newest snapshot that can be read, or an empty state. Entries are the commands after it, in order.
 	Base    *state.State
 	Entries []RemainingEntry
-	// Term is that of the last entry. Lost counts the entries that are in neither.
+	// Term is the term of the last entry. Lost counts the entries that are neither in Base nor in Entries.
 	Term, Lost uint64
 }
 
-// RemainingEntry is a command whose checksum fits.
+// RemainingEntry is a command whose checksum matches.
 type RemainingEntry struct {
 	Index uint64
 	Data  []byte
@@ -37,11 +37,12 @@ type RemainingEntry struct {
 	AfterGap bool
 }
 
-// ReadRemains changes nothing in dir, and does not rely on the structure of its log file. What cannot be read counts as lost.
+// ReadRemains salvages the readable metadata in dir. It changes nothing, and does not rely on the structure of the log file. Entries that
+// cannot be read count as lost.
 func ReadRemains(dir string) Remains {
 	r := Remains{Base: state.New()}
 	at, end := r.readSnapshots(filepath.Join(dir, "snapshots"))
-	file, _ := os.ReadFile(filepath.Join(dir, "raft.db")) // it returns what came before an error
+	file, _ := os.ReadFile(filepath.Join(dir, "raft.db")) // after an error, the bytes read so far are used
 	recent, _ := os.ReadFile(filepath.Join(dir, recentName))
 	entries := findEntries(append(file, recent...))
 	for _, index := range slices.Sorted(maps.Keys(entries)) {
@@ -81,18 +82,18 @@ func (r *Remains) readSnapshots(dir string) (at, end uint64) {
 // beyond that.
 func readSnapshot(dir string) *state.State {
 	read := func(name string) []byte {
-		content, _ := os.ReadFile(filepath.Join(dir, name)) // the checksums tell
+		content, _ := os.ReadFile(filepath.Join(dir, name)) // a read error shows as a wrong checksum
 		return content
 	}
 	description, data := read("meta.json"), read("state.bin")
 	if sum, err := strconv.ParseUint(string(bytes.TrimSpace(read(sumName))), 16, 32); err == nil {
-		mendBit(description, sum^uint64(crc32.Checksum(description, castagnoli)), crc32.Castagnoli)
+		repairBit(description, sum^uint64(crc32.Checksum(description, castagnoli)), crc32.Castagnoli)
 	}
 	var meta struct{ CRC []byte }
 	if json.Unmarshal(description, &meta) != nil || len(meta.CRC) != crc64.Size {
 		return nil
 	}
-	if !mendBit(data, binary.BigEndian.Uint64(meta.CRC)^crc64.Checksum(data, crc64.MakeTable(crc64.ECMA)), crc64.ECMA) {
+	if !repairBit(data, binary.BigEndian.Uint64(meta.CRC)^crc64.Checksum(data, crc64.MakeTable(crc64.ECMA)), crc64.ECMA) {
 		return nil
 	}
 	s, err := state.Load(data)
@@ -102,10 +103,10 @@ func readSnapshot(dir string) *state.State {
 	return s
 }
 
-// mendBit repairs a single flipped bit in data, and reports whether data are whole afterwards. difference is the stored CRC xor the computed one.
+// repairBit repairs a single flipped bit in data, and reports whether data are whole afterwards. difference is the stored CRC xor the computed one.
 // For a single bit, the difference depends only on that bit's distance from the end, so the bit can be found.
-func mendBit(data []byte, difference, polynomial uint64) bool {
-	if bits.OnesCount64(difference) <= 1 { // the bit is one of the stored CRC
+func repairBit(data []byte, difference, polynomial uint64) bool {
+	if bits.OnesCount64(difference) <= 1 { // no bit is flipped, or the flipped bit is in the stored CRC
 		return true
 	}
 	effect := uint64(1)
@@ -129,8 +130,8 @@ func findEntries(file []byte) map[uint64]*raft.Log {
 	for at := bytes.Index(file, entryStart); at >= 0; at = bytes.Index(file, entryStart) {
 		l, size := new(raft.Log), len(entryStart)
 		d := codec.NewDecoderBytes(file[at:], &codec.MsgpackHandle{})
-		if d.Decode(l) == nil && mendEntry(l) {
-			size = d.NumBytesRead() // what a client has put into a command is no entry
+		if d.Decode(l) == nil && repairEntry(l) {
+			size = d.NumBytesRead() // skips the whole entry, so that a client's bytes inside it are not taken for an entry
 			if other := found[l.Index]; other == nil || other.Term < l.Term {
 				found[l.Index] = l
 			}
@@ -140,8 +141,8 @@ func findEntries(file []byte) map[uint64]*raft.Log {
 	return found
 }
 
-// mendEntry reports whether an entry fits its checksum, after it has repaired at most one flipped bit in the entry.
-func mendEntry(l *raft.Log) bool {
+// repairEntry reports whether an entry fits its checksum, after it has repaired at most one flipped bit in the entry.
+func repairEntry(l *raft.Log) bool {
 	if len(l.Extensions) < len(sumMark)+sumSize {
 		return false
 	}
@@ -150,7 +151,7 @@ func mendEntry(l *raft.Log) bool {
 	head := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, l.Index), l.Term), byte(l.Type))
 	summed := slices.Concat(head, l.Data, own)
 	difference := binary.BigEndian.Uint32(l.Extensions[sumAt:]) ^ binary.BigEndian.Uint32(entrySum(l, own))
-	if !mendBit(summed, uint64(difference), crc32.Castagnoli) {
+	if !repairBit(summed, uint64(difference), crc32.Castagnoli) {
 		return false
 	}
 	l.Index, l.Term = binary.BigEndian.Uint64(summed), binary.BigEndian.Uint64(summed[8:])

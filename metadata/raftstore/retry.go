@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// refusedPause is how long a write that the disk refused waits before it is tried again.
+// refusedPause is the pause before a failed disk write is retried.
 const refusedPause = 100 * time.Millisecond
 
-// Retrying makes the writes of a Disk wait while the disk is full or fails: hashicorp/raft gives up the process if it cannot store its vote. A
-// disk that fails is like one that hangs (Store.Stalled): the other nodes go on without this one. makeRoom gives back space that is reserved
-// for a full disk; true: there was some.
+// Retrying returns a Disk that retries its writes while the disk is full or failing, because hashicorp/raft ends the process if it cannot
+// store its vote. A failing disk then looks like one that hangs (Store.Stalled), and the other nodes go on without this node. makeRoom
+// frees the space that is reserved for a full disk, and reports whether there was any.
 func Retrying(d Disk, makeRoom func() bool, log *slog.Logger) Disk {
 	return &retrying{Disk: d, makeRoom: makeRoom, log: log, over: make(chan struct{})}
 }
@@ -26,13 +26,13 @@ type retrying struct {
 	Disk
 	makeRoom func() bool
 	log      *slog.Logger
-	failing  atomic.Bool   // and the log says so
+	failing  atomic.Bool   // a write has failed, and that was logged
 	over     chan struct{} // closed by giveUp
 	once     sync.Once
 }
 
-// giveUp makes the writes that wait return as if they had succeeded. The node's messages must not reach other nodes afterwards, because they could
-// vouch for what is not on disk.
+// giveUp makes the waiting writes return as if they had succeeded. The node's Raft messages must not reach other nodes afterwards, because
+// they could acknowledge entries or votes that are not on disk.
 func (d *retrying) giveUp() { d.once.Do(func() { close(d.over) }) }
 
 // write repeats f until the disk takes it. Every error counts as the disk's, since bbolt hides the cause when its file cannot grow.
@@ -59,7 +59,8 @@ func (d *retrying) write(f func() error) error {
 	}
 }
 
-// Applied implements Disk. A single node applies an entry whose write was given up, and its next start must not miss that one.
+// Applied implements Disk. It records nothing after giveUp: a cluster of one node applies an entry whose write was given up, and the next
+// start must not expect that entry in the log.
 func (d *retrying) Applied(index uint64) error {
 	select {
 	case <-d.over:

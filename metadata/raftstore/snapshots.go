@@ -15,7 +15,7 @@ import (
 // keptSnapshots is how many snapshots a node keeps.
 const keptSnapshots = 2
 
-// snapshots is hashicorp/raft's store of snapshots, with a checksum over what describes each.
+// snapshots is hashicorp/raft's snapshot store, with an added checksum of each snapshot's meta.json.
 type snapshots struct {
 	*raft.FileSnapshotStore
 	dir string
@@ -40,7 +40,7 @@ type snapshotSink struct {
 
 // Close implements raft.SnapshotSink.
 func (s *snapshotSink) Close() error {
-	if s.closed { // by the state machine, and again by hashicorp/raft
+	if s.closed { // the state machine closes it, and then hashicorp/raft does
 		return nil
 	}
 	s.closed = true
@@ -61,8 +61,8 @@ func (s *snapshotSink) Close() error {
 	return nil
 }
 
-// List implements raft.SnapshotStore. It reads them all: hashicorp/raft would pass over one that it cannot read, and take an older one.
-// The error is a *DamageError, or the directory cannot be read.
+// List implements raft.SnapshotStore. It verifies every snapshot that is kept, because hashicorp/raft would skip an unreadable one and take
+// an older one. It returns a *DamageError for damage, and another error if the directory cannot be read.
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	kept, _, err := s.names()
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *snapshots) names() (kept, surplus []string, err error) {
 		case !e.IsDir():
 		case filepath.Ext(one.id) == ".tmp":
 			surplus = append(surplus, one.id)
-		case err != nil: // its age is unknown, so it has to be whole
+		case err != nil: // its age is unknown, so it is kept and verified
 			kept = append(kept, one.id)
 		default:
 			whole = append(whole, one)
@@ -119,7 +119,7 @@ func (s *snapshots) names() (kept, surplus []string, err error) {
 	return kept, surplus, nil
 }
 
-// removeSurplus removes what a crash has left of old and unfinished snapshots. No snapshot may be under way.
+// removeSurplus removes the old and unfinished snapshots that a crash has left behind. No snapshot may be in progress.
 func (s *snapshots) removeSurplus() error {
 	_, surplus, err := s.names()
 	for _, id := range surplus {
@@ -140,10 +140,10 @@ func (s *snapshots) verifyOne(id string) error {
 	if len(sum) > 0 && string(sum) != fmt.Sprintf("%x", checksum(meta)) {
 		return errors.New("the checksum of meta.json does not match")
 	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) { // one of an earlier version has none
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // snapshots of earlier versions have no checksum file
 		return err
 	}
-	_, state, err := s.Open(id) // which compares the state with its checksum
+	_, state, err := s.Open(id) // Open verifies the checksum of the state
 	if err != nil {
 		return err
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A follower's log may end in entries that were never committed. hashicorp/raft keeps them when it installs a snapshot, and
-// goes on trusting them. This file adds the rules of the Raft paper that it lacks.
+// A follower's log may end in entries that were never committed. hashicorp/raft keeps them when it installs a snapshot, and goes on
+// trusting them. This file adds the rules of the Raft paper that the library lacks.
 
 // position names an entry.
 type position struct{ index, term uint64 }
@@ -23,7 +23,7 @@ func (t *transport) amend(cmd any) {
 		req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
 		previous := position{req.PrevLogEntry, req.PrevLogTerm}
 		if previous == t.offered && previous.index <= t.raft.Load().AppliedIndex() {
-			req.PrevLogEntry, req.PrevLogTerm = 0, 0 // what is applied matches the log of every later leader
+			req.PrevLogEntry, req.PrevLogTerm = 0, 0 // applied entries match the log of every later leader
 		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A disk may hang instead of failing: a write does not return, for seconds or for ever. Raft's main loop stands still with it, but a
-// leader's heartbeats go on, so its followers would wait for it as long as the disk hangs. So nothing leaves a node whose disk hangs
-// while theirs work, and they elect another leader.
+// A disk may hang instead of failing: a write does not return, for seconds or for ever. Raft's main loop then blocks, but a leader's
+// heartbeats go on, so its followers would wait for as long as the disk hangs. Therefore a node sends no Raft requests while its disk hangs
+// and the other nodes' disks work, so that they elect another leader.
 
 // stallTimeout is how long a write may take before the node gives up leading.
 const stallTimeout = 2 * time.Second
@@ -24,7 +24,7 @@ var errStalled = errors.New("this node's disk does not respond")
 
 // writes tracks the disk writes that are under way, so that a disk that hangs is noticed.
 type writes struct {
-	hang sync.RWMutex // a test that holds it has the disk hang
+	hang sync.RWMutex // a test locks it to simulate a hanging disk
 
 	mu    sync.Mutex
 	next  int
@@ -61,7 +61,8 @@ func (w *writes) longest() (d time.Duration) {
 	return d
 }
 
-// Stalled is for how long the disk has not answered the oldest write that is under way, 0 if none is. Config.Stalled counts, too.
+// Stalled returns how long the oldest unfinished disk write has been waiting, or 0 if there is none. It includes the writes that
+// Config.Stalled reports.
 func (s *Store) Stalled() time.Duration {
 	d := s.disk.writes.longest()
 	if s.cfg.Stalled != nil {
@@ -127,8 +128,8 @@ func (q *questions) begin() bool {
 	return !q.closed
 }
 
-// close refuses further questions, and waits for the open ones for at most stallTimeout. It runs before Raft's shutdown, which leaves some questions
-// unanswered for ever.
+// close refuses further calls of await, and waits up to stallTimeout for the open ones. It runs before Raft's shutdown, after which some
+// futures are never answered.
 func (q *questions) close() {
 	q.mu.Lock()
 	q.closed = true

@@ -26,67 +26,71 @@ type Peer struct {
 // Prober asks nodes whether they are still the incarnation that counts as up. A new leader calls it before any other change
 // of a queue goes through (metadata.md, NodesDown).
 type Prober interface {
-	// Gone returns those of the incarnations that do not answer, ready to be closed in one command. It must answer for the
-	// calling node itself, too. ctx ends with the leadership.
+	// Gone returns those of the incarnations in up that do not answer, for one NodesDown command. up may include the calling node itself.
+	// ctx ends with the leadership.
 	Gone(ctx context.Context, up []state.Place) []state.DownNode
 }
 
-// Config is what Open needs. Zero durations and counts take the defaults that are named.
+// Config configures Open. A zero duration or count takes the default that its comment names.
 type Config struct {
 	Dir    string // for the log and the snapshots; made if it is not there
 	Self   string // this node's name
 	Addr   string // the inter-node address under which the others reach this node
 	Stream Stream
-	// Peers is the list that a new cluster begins with, this node among them, the same on each of its nodes. Empty: a
-	// cluster of this node alone. It is looked at only while Dir is empty.
+	// Peers lists the founding nodes of a new cluster, including this one, and must be the same on each of them. If it is empty, this node
+	// forms a cluster alone. It is used only while Dir is empty.
 	Peers []Peer
 	// JoinOnly: an empty node that is not among Peers waits until one of them is in a cluster, and forms none with them.
 	JoinOnly bool
-	// Cluster is the id of the cluster that this node belongs to, as far as known. A node that has it and an empty Dir forms no other.
+	// Cluster is the id of this node's cluster, if it is known. A node with an id and an empty Dir never forms a new cluster.
 	Cluster string
-	// Identified: the first release, which writes no checksums, has not used Dir since this node was last up.
+	// Identified means that the first release, which writes no checksums, has not used Dir since this node was last up.
 	Identified bool
 	// SetCluster remembers the id for the next start; it must be on disk when SetCluster returns. May be nil.
 	SetCluster func(id string) error
-	// Founding is called before this node becomes a voter of a new cluster. From then on, a copy of Dir is an old disk. May be nil.
+	// Founding is called before this node becomes a voter of a new cluster. From then on, an earlier copy of Dir is out of date. May be
+	// nil.
 	Founding func() error
 	// Join: an empty node waits to be added to a cluster (AddVoter) and forms none of its own.
 	Join bool
-	// Hold: a node that was a member before neither votes nor asks for votes before Release is called: its caller finds out first
-	// whether its disk is older than what it vouched for since. An empty node is not held.
+	// Hold keeps a node that has data from voting and from asking for votes until Release is called. Meanwhile the caller checks whether
+	// the disk is an old copy that lacks entries or votes which the node has acknowledged. An empty node is not held.
 	Hold bool
-	// Shunned are nodes that the group was recovered without (Recover): what they say is not heard while they are no members.
+	// Shunned lists the nodes without which the group was recovered (Recover). Their messages are refused while they are not members.
 	Shunned []string
 	// Barred reports whether a member's release is too old for this one. Raft exchanges no messages with such a member. May be nil.
 	Barred func(node string) bool
 	// Ask asks a peer for its Answer. May be nil where all nodes are known to be new.
 	Ask func(ctx context.Context, p Peer) (Answer, error)
-	// Enter asks a peer, which belongs to a cluster, to let this empty node in (Admit), and returns the cluster's id. Needed with Ask.
+	// Enter asks a peer that belongs to a cluster to admit this empty node (Admit), and returns the cluster's id. It is required if Ask is
+	// set.
 	Enter func(ctx context.Context, via Peer) (cluster string, err error)
 	// Claim says whether a cluster that is not among Peers counts this empty node as its member. May be nil.
 	Claim func(context.Context) Claim
-	// AddressOf is where a node is reached now, "" if nobody said other than the group's configuration. May be nil.
+	// AddressOf returns a node's present address, or "" if only the address in Raft's configuration is known. May be nil.
 	AddressOf func(node string) string
 	// Forward carries a request to the HandleForward of another node and brings back its answer.
 	Forward func(ctx context.Context, node string, req []byte) ([]byte, error)
 	Prober  Prober
-	// StandPause is how long each further voter leaves the one before it to win the election after a leader that died. If that one
-	// needs longer to store its vote, the votes may split, and the next election waits for the timeout.
+	// StandPause is the time between the elections that the voters start in turn after a leader has died (ElectNow). If a candidate needs
+	// longer to store its vote, the votes may split, and the next election waits for the timeout.
 	StandPause time.Duration
 	// OpenDisk opens what Dir holds. Default: OpenFiles.
 	OpenDisk func(dir string, log hclog.Logger) (Disk, error)
-	// Stalled is for how long the node's other files have not been written, though they should: a node that cannot write its messages does
-	// not lead. May be nil.
+	// Stalled returns how long a write to the node's other files has been waiting, because a node that cannot write its messages must not
+	// lead. May be nil.
 	Stalled func() time.Duration
-	// StalledAlone is how much of a stall counts, because the others could have gone on meanwhile. Default: all of it.
+	// StalledAlone returns the part of a stall during which the other nodes could have gone on. Only that part counts against this node.
+	// Default: the whole stall.
 	StalledAlone func() time.Duration
-	// Damaged is told, at most once, that the files turned out to be damaged while they are in use. The Store goes on with what it has in
-	// memory; it has to be closed soon, and the next Open fails with a *DamageError. It must not block. May be nil.
+	// Damaged is called, at most once, if the files are found to be damaged while they are in use. The Store goes on with the state in
+	// memory, but has to be closed soon, and the next Open fails with a *DamageError. Damaged must not block. May be nil.
 	Damaged func(error)
-	// Init is what the first leader of a new cluster proposes, with the id that its nodes agreed on: that of the first peer by name.
+	// Init is the command that the first leader of a new cluster proposes. Its ID is replaced by the one that the nodes have agreed on,
+	// which is that of the first peer by name.
 	Init   *state.InitCluster
 	Logger *slog.Logger
-	// Clock is positive, and should run on while the machine sleeps. Default: Go's monotonic clock.
+	// Clock returns a positive, monotonic time, which should keep advancing while the machine sleeps. Default: Go's monotonic clock.
 	Clock func() time.Duration
 	// RealTime dates the entries that this node appends. May be nil.
 	RealTime func() time.Time
@@ -94,28 +98,28 @@ type Config struct {
 	RoundTrip func(node string) time.Duration
 	// Committed, if not nil, is told how long each proposal of this node took until it was applied here.
 	Committed func(took time.Duration)
-	// Interval is the time between the failure detector's heartbeats at an incarnation of a node, this one included. Its
-	// promises last for two of them. Default, and if it is not known: 0.
+	// Interval returns the failure detector's heartbeat interval for an incarnation of any node, or 0 if it is not known, which is the
+	// default. That node's read leases (promises) last for two intervals.
 	Interval func(state.Place) time.Duration
 
 	HeartbeatTimeout  time.Duration // a follower without news of the leader stands for election after 1 to 2 times this; 700 ms
 	LeaderLease       time.Duration // a leader that reaches no majority steps down after this; 500 ms
 	SnapshotThreshold uint64        // entries between snapshots; 8192
 	TrailingLogs      uint64        // entries kept behind a snapshot; 4096
-	SnapshotInterval  time.Duration // how often to look; 30 s
+	SnapshotInterval  time.Duration // how often Raft checks whether a snapshot is needed; 30 s
 	CompareEvery      time.Duration // how often the leader compares the states of all nodes; 10 min
 }
 
 // ErrClosed: the Store is closed.
 var ErrClosed = errors.New("raftstore: closed")
 
-// maxInFlight bounds the proposals of one node that wait for an answer; more wait for a place.
+// maxInFlight limits the unanswered proposals of one node. Further proposals wait for a free slot.
 const maxInFlight = 512
 
-// maxUrgent is the same for urgent proposals (state.Urgent), which do not wait behind the others.
+// maxUrgent is the separate limit for urgent proposals (state.Urgent), which do not wait behind the others.
 const maxUrgent = 64
 
-// Store is one node's part of the metadata group. Its methods may be called from any goroutine.
+// Store is one node's member of the Raft group that replicates the metadata. Its methods may be called from any goroutine.
 type Store struct {
 	cfg       Config
 	log       *slog.Logger
@@ -150,12 +154,12 @@ type Store struct {
 	transfers sync.Map // by member: the last term in which Raft was asked to hand it the leadership
 	nudges    chan nudge
 	over      *atomic.Bool // Close was called; see sink
-	mute      atomic.Bool  // what the others hear is not on disk: they hear nothing
+	mute      atomic.Bool  // writes were given up, so no Raft message may leave; see giveUpWrites
 }
 
-// Open starts the node's part of the group, and forms the cluster if Dir is empty and no peer has one. It returns before
-// there is a leader. It reads all files first. Errors: a *DamageError, after which SetAside lets the node get everything from the
-// others; or what could not be opened, as when another process uses Dir.
+// Open verifies the node's Raft files, starts Raft, and forms the cluster if Dir is empty and no peer has one. It returns before there is a
+// leader. After a *DamageError, SetAside lets the node fetch everything from the other nodes. Other errors mean that a file could not be
+// opened, as when another process uses Dir.
 func Open(cfg Config) (*Store, error) {
 	cfg = cfg.withDefaults()
 	over := new(atomic.Bool)
@@ -269,7 +273,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Release ends what Config.Hold began. Repeating it is harmless.
+// Release lets a node that Config.Hold has held take part in Raft. Repeating it is harmless.
 func (s *Store) Release() { s.trans.gate.hold(false) }
 
 // Close stops this node's Raft and waits for everything that the Store has started. The node stays a member of the group. Callers of Propose get
@@ -287,8 +291,8 @@ func (s *Store) Close() error {
 	return errors.Join(err, terr, s.disk.Close())
 }
 
-// View calls fn with the state under a read lock. fn must be quick and must not call Propose, Subscribe or View. What the state
-// hands out may be kept.
+// View calls fn with the state under a read lock. fn must be quick and must not call Propose, Subscribe or View. The records that the state
+// returns may be kept.
 func (s *Store) View(fn func(*state.State)) { s.fsm.view(fn) }
 
 // Subscribe calls fn at once with a Reset, and from then on with every change, in order, before Propose returns for it on
@@ -320,7 +324,7 @@ func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
 func (s *Store) Leader() (node string, term uint64) {
 	_, id := s.raft.LeaderWithID()
 	if string(id) == s.cfg.Self && s.hangs() {
-		return "", s.raft.CurrentTerm() // the others are about to elect one
+		return "", s.raft.CurrentTerm() // the other nodes are about to elect a new leader
 	}
 	return string(id), s.raft.CurrentTerm()
 }
@@ -348,7 +352,7 @@ func (s *Store) Members() ([]Member, error) {
 	return out, nil
 }
 
-// MemberNames are those of the voters and the other members.
+// MemberNames returns the names of all members, including non-voters.
 func (s *Store) MemberNames() (names []string) {
 	ms, err := s.Members()
 	if err != nil {
@@ -374,7 +378,7 @@ func (s *Store) Voters() (names []string) {
 	return names
 }
 
-// ServerAddr implements raft.ServerAddressProvider: where a member is reached now, with its name.
+// ServerAddr implements raft.ServerAddressProvider. It returns a member's present address, prefixed with its name.
 func (s *Store) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	for _, srv := range s.raft.GetConfiguration().Configuration().Servers { // Members costs too much for every heartbeat
 		if srv.ID == id {
@@ -385,7 +389,8 @@ func (s *Store) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", fmt.Errorf("%s is not a member", id)
 }
 
-// shuns says whether a message comes from a node that the group was recovered without.
+// shuns reports whether a message must be refused, because its sender's release is too old (Config.Barred) or the group was recovered
+// without the sender (Config.Shunned).
 func (s *Store) shuns(cmd any) bool {
 	h, ok := cmd.(raft.WithRPCHeader)
 	if !ok {

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The log's entries, the term, the vote and the snapshots carry checksums, so that a node notices when its disk returns something else
-// than what was written. An earlier version reads all of it, and writes without checksums; what has none is believed.
+// The log's entries, the term, the vote and the snapshots carry checksums, so that a node notices when its disk returns something other
+// than what was written. An earlier version can read all of this, but writes without checksums, so data without a checksum are trusted.
 //
 //	log entry     Extensions end in sumMark and a CRC-32C of index, term, type, data and the extensions before
 //	term, vote    beside each key K, in the same bucket, K+".sum": the value and its CRC-32C, written first; K itself is for earlier versions
@@ -44,7 +44,7 @@ func entrySum(l *raft.Log, extensions []byte) []byte {
 	return checksum(append(head, byte(l.Type)), l.Data, extensions)
 }
 
-// splitSum parts an entry's extensions from its checksum, nil if it has none.
+// splitSum separates an entry's own extensions from its checksum. sum is nil if the entry has none.
 func splitSum(extensions []byte) (own, sum []byte) {
 	at := len(extensions) - sumSize - len(sumMark)
 	if at < 0 || !bytes.Equal(extensions[at:at+len(sumMark)], sumMark) {
@@ -56,12 +56,12 @@ func splitSum(extensions []byte) (own, sum []byte) {
 // checked is a Disk with checksums.
 type checked struct {
 	Disk
-	dir     string // for messages
+	dir     string // for error messages
 	writes  writes
-	appends [2]atomic.Int64 // how long the last ones took
-	// copyOnly: no earlier version will read the disk, so that terms and votes need to be written once only.
+	appends [2]atomic.Int64 // durations of the last two appends
+	// copyOnly means that no earlier version will read the disk, so terms and votes are written only as the checksummed copy.
 	copyOnly bool
-	// damaged is told of an entry that cannot be believed. It must not block. May be nil.
+	// damaged is called for each damaged entry that is read. It must not block. May be nil.
 	damaged func(error)
 }
 
@@ -73,7 +73,7 @@ func (s *checked) StoreLogs(logs []*raft.Log) error {
 	out := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		with := *l
-		own, _ := splitSum(l.Extensions) // a leader of a version that does not take it off passes it on
+		own, _ := splitSum(l.Extensions) // a leader of an older version forwards its checksum with the entry
 		with.Extensions = bytes.Join([][]byte{own, entrySum(l, own)}, sumMark)
 		out[i] = &with
 	}
@@ -100,7 +100,7 @@ func (s *checked) GetLog(index uint64, l *raft.Log) error {
 		switch {
 		case l.Index != index:
 			err = fmt.Errorf("found entry %d instead", l.Index)
-		case sum == nil && len(own) >= len(sumMark)+sumSize: // nothing so long has ever been written without a checksum
+		case sum == nil && len(own) >= len(sumMark)+sumSize: // no version has written such long extensions without a checksum
 			err = errors.New("the mark of its checksum is altered")
 		case sum != nil && !bytes.Equal(sum, entrySum(l, own)):
 			err = errors.New("its checksum does not match")
@@ -171,7 +171,7 @@ func (s *checked) DeleteRange(first, last uint64) error {
 // sumKey returns the key under which the copy of a value is stored with its checksum.
 func sumKey(key []byte) []byte { return append(bytes.Clone(key), ".sum"...) }
 
-// stableKeys are those of hashicorp/raft, in the order in which it first writes them.
+// stableKeys are the keys that hashicorp/raft keeps in the stable store, in the order in which it first writes them.
 var stableKeys = []string{"CurrentTerm", voteTermKey, voteCandidateKey}
 
 // repairStable compares the term and the vote with their checksummed copies, makes both agree, and returns the keys that it has restored from a

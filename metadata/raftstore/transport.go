@@ -15,8 +15,8 @@ import (
 // Stream carries Raft's connections: a listener and a dialer whose connections are authenticated by the caller.
 type Stream interface {
 	net.Listener
-	// Dial connects to a node at its inter-node address (host:port). It fails if another node answers there, which would be counted as
-	// two voters; node is "" if any may.
+	// Dial connects to a node at its inter-node address (host:port). It fails if a different node answers there, because that node would be
+	// counted as two voters. If node is "", any node may answer.
 	Dial(node, addr string, timeout time.Duration) (net.Conn, error)
 }
 
@@ -25,7 +25,7 @@ type layer struct {
 	Stream
 	addr   addr
 	hangs  func() bool // whether this node's disk hangs
-	mute   func() bool // whether nothing may leave any more
+	mute   func() bool // whether all sending must stop; see Store.mute
 	barred func(node string) bool
 }
 
@@ -68,7 +68,8 @@ func (c barrableConn) Write(b []byte) (int, error) {
 
 func (l layer) Addr() net.Addr { return l.addr }
 
-// nameMark stands between the name of a node and its address where Raft's transport knows addresses only.
+// nameMark separates a node's name from its address. Both are joined into one raft.ServerAddress, because Raft passes only the address to
+// Dial.
 const nameMark = "|"
 
 type addr string
@@ -91,11 +92,11 @@ type transport struct {
 	done       chan struct{}
 	distant    distantFollowers
 
-	heard         chan raft.RPC // a heartbeat that is answered, and that Raft has yet to take
+	heard         chan raft.RPC // an answered heartbeat that Raft has yet to receive
 	lastHeartbeat atomic.Pointer[time.Time]
 	offered       position     // the end of the last snapshot that a leader has sent
 	voteTime      atomic.Int64 // how long the last vote for this node took, while there is no leader
-	standsBack    atomic.Int32 // above 0, it is another voter's turn to stand, and a second candidate would split the votes
+	standsBack    atomic.Int32 // above 0 while it is another voter's turn to be the candidate; a second one would split the votes
 
 	mu         sync.Mutex // orders the start of a heartbeat and the closing of stop
 	heartbeats sync.WaitGroup
@@ -108,7 +109,7 @@ func newTransport(n *raft.NetworkTransport, configured func() bool) *transport {
 	return t
 }
 
-// start begins to pass messages on; Raft must be there.
+// start begins to pass incoming messages to r.
 func (t *transport) start(r *raft.Raft) {
 	t.raft.Store(r)
 	t.started = true
@@ -140,9 +141,9 @@ func (t *transport) run() {
 	}
 }
 
-// answersOldSnapshot confirms a snapshot that this node is past, without installing it. A leader sends one if it still replicates
-// to a member that was removed and added again. hashicorp/raft would go back to the snapshot's members, and stay there, since it
-// reads a change of them only when the entry is appended.
+// answersOldSnapshot acknowledges a snapshot that is older than this node's state, without installing it. A leader sends such a snapshot if
+// it still replicates to a member that was removed and added again. hashicorp/raft would revert to the snapshot's configuration and keep
+// it, since it reads a change of the members only when the entry is appended.
 func (t *transport) answersOldSnapshot(rpc raft.RPC) bool {
 	r := t.raft.Load()
 	req, is := rpc.Command.(*raft.InstallSnapshotRequest)
@@ -197,7 +198,7 @@ func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *r
 		return errHeld
 	}
 	began := time.Now()
-	err := pastDeadConnections(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
+	err := retryOnDeadConnection(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
 	if err == nil && resp.Granted {
 		t.voteTime.Store(int64(time.Since(began)))
 	}
@@ -212,15 +213,15 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args
 	if t.standsBack.Load() > 0 {
 		return errors.New("another voter stands for election first")
 	}
-	return pastDeadConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
+	return retryOnDeadConnection(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
 }
 
 // TimeoutNow implements raft.Transport.
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return pastDeadConnections(func() error { return t.NetworkTransport.TimeoutNow(id, to, args, resp) })
+	return retryOnDeadConnection(func() error { return t.NetworkTransport.TimeoutNow(id, to, args, resp) })
 }
 
-// raftTimeout limits what one member waits for another.
+// raftTimeout limits how long one member waits for another.
 const raftTimeout = 5 * time.Second
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -232,13 +233,14 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	return pipeline{p}, nil
 }
 
-// pipeline ends where hashicorp/raft would wait for ever. When a follower refuses an entry, raft takes no more answers; if it is about to
-// send another entry at that moment, it waits until somebody takes one, and that follower gets nothing any more.
+// pipeline works around a deadlock in hashicorp/raft by closing the pipeline after a timeout. When a follower refuses an entry, raft stops
+// reading the pipeline's responses. If it is about to send another entry at that moment, it blocks until a response is read, and that
+// follower never gets another entry.
 type pipeline struct{ raft.AppendPipeline }
 
 // AppendEntries implements raft.AppendPipeline.
 func (p pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	late := time.AfterFunc(2*raftTimeout, func() { _ = p.Close() }) // sending and the answer before it may take that long
+	late := time.AfterFunc(2*raftTimeout, func() { _ = p.Close() }) // sending and the previous response may each take raftTimeout
 	defer late.Stop()
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
@@ -258,10 +260,10 @@ func (t *transport) close() error {
 	return t.NetworkTransport.Close()
 }
 
-// timeoutNow makes this node's Raft start an election as if the leader had asked it to (hashicorp/raft's leadership
-// transfer), so that the others vote although they have heard of a leader not long ago. It gives up if Raft takes no message,
-// as while the disk fails: the node's stop waits for the caller, and a late election would only depose the next leader.
-// It reports whether Raft has taken the message.
+// timeoutNow makes this node's Raft start an election as if the leader had asked it to (hashicorp/raft's leadership transfer), so that the
+// other voters vote although they have recently heard from a leader. It reports whether Raft has accepted the message. It gives up if Raft
+// accepts no message in time, as while the disk fails, because the node's shutdown waits for the caller, and a late election would only
+// depose the next leader.
 func (t *transport) timeoutNow(h raft.RPCHeader) bool {
 	resp := make(chan raft.RPCResponse, 1)
 	select {

@@ -18,7 +18,7 @@ type twins struct {
 // firstTwin is the proposal that its later twins wait for.
 type firstTwin struct {
 	done     chan struct{}
-	executed uint64 // its index; 0 if it was refused or its fate is unknown
+	executed uint64 // its Raft index; 0 if it was refused or its outcome is unknown
 }
 
 // once calls propose, unless a twin of cmd is under way. In that case it waits for the twin, and calls propose only if the twin has failed.

@@ -12,11 +12,10 @@ import (
 	"warren/metadata/state"
 )
 
-// A leader may answer a read only if no other node had been elected when the read began. hashicorp/raft's VerifyLeader
-// does not show that: it counts members without a vote, and the answers to heartbeats that were sent before the call.
-// So the leader asks the voters itself.
+// A leader may answer a read only if no other node had been elected when the read began. hashicorp/raft's VerifyLeader does not prove that,
+// because it counts non-voters, and the answers to heartbeats that were sent before the call. So the leader asks the voters itself.
 
-// verifications are a leader's questions whether voters are still in its term.
+// verifications tracks a leader's checks that the voters are still in its term.
 type verifications struct {
 	begun atomic.Uint64 // counts calls of verify
 
@@ -30,7 +29,7 @@ type confirmation struct {
 	last     atomic.Pointer[confirmed]
 }
 
-// confirmed says that a voter was in a term after so many verifications had begun.
+// confirmed records that a voter was still in term after the verification with the number begun had started.
 type confirmed struct{ term, begun uint64 }
 
 // of returns the confirmation of a voter, which it creates at the first use.
@@ -108,8 +107,8 @@ func (s *Store) confirms(ctx context.Context, voter Member, wanted confirmed) bo
 	}) == nil && answered()
 }
 
-// read is the leader's answer to a catch-up: the newest applied index, and a promise if one is wanted and possible. It answers Retry unless a
-// majority confirms the leadership.
+// read is the leader's answer to a catch-up: the newest applied index, and a read lease (promise) if one is wanted and possible. It answers
+// Retry unless a majority confirms the leadership.
 func (s *Store) read(ctx context.Context, req request) reply {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -8,11 +8,11 @@ const (
 	voteCandidateKey = "LastVoteCand"
 )
 
-// orderedVotes stores the candidate of a vote before its term. In Raft's order, a crash between the two leaves the new term with
-// the previous candidate, who would then get the vote however short its log is. Only Raft's main loop writes.
+// orderedVotes stores the candidate of a vote before its term. Raft stores the term first, so a crash between the two writes would leave
+// the new term with the previous candidate, who would then get the vote however short its log is. Only Raft's main loop writes.
 type orderedVotes struct {
 	raft.StableStore
-	term uint64 // of the vote whose candidate comes next; 0: it is stored already
+	term uint64 // term of the vote, held back until its candidate is stored; 0 if it was stored directly
 }
 
 // SetUint64 implements raft.StableStore. A node's first vote keeps Raft's order, which repairStable expects.

@@ -12,9 +12,10 @@ import (
 	"warren/metadata/state"
 )
 
-// No checksum shows that a log has lost its end: after damage to a header, bbolt silently opens the transaction before. So with
-// the floor, a file beside the log names the newest entry that has changed the state. That entry is committed and on disk, so
-// the log or a snapshot must reach it. The file is not synced: an older or unreadable one only proves less.
+// No checksum shows that a log has lost its end: after damage to a header, bbolt silently opens the previous transaction. So a file beside
+// the log, the watermark, names the newest entry that has changed the state. That entry is committed and on disk, so the log or a snapshot
+// must reach it. The file is written only once no older release will use the directory (atFloor). It is not synced, because an old or
+// unreadable watermark only proves less. Its content:
 //
 //	watermarkVersion, the index in 8 bytes, a CRC-32C of both
 
@@ -24,7 +25,7 @@ const (
 	watermarkSize    = 1 + 8 + sumSize
 )
 
-// watermark is that file. One goroutine uses it at a time.
+// watermark is the file with the newest applied index. One goroutine uses it at a time.
 type watermark struct {
 	path  string
 	file  *os.File // nil until the first write

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Read access. Every method below may be called while no Apply runs (the owner's lock); what it returns is immutable and
-// may be kept.
+// This file has the methods that read the state. They may be called only while Apply is not running, which the owner of the State ensures
+// with its lock. The records that they return are immutable and may be kept.
 
 // Index is the Raft index of the newest command applied.
 func (s *State) Index() uint64 { return s.index }
@@ -131,12 +131,13 @@ func HashPasswordWith(algorithm string, salt [4]byte, password string) []byte {
 	case HashMD5:
 		h = md5.New()
 	}
-	_, _ = h.Write(append(salt[:], password...)) // a hash takes everything
+	_, _ = h.Write(append(salt[:], password...)) // writing to a hash never fails
 	return h.Sum(salt[:])
 }
 
-// CheckPassword says whether the password fits; never if the user has none, nor if it is empty, as in RabbitMQ: users whom a certificate
-// names are given an empty one. It does not take the time of the comparison into account: the hash is salted.
+// CheckPassword reports whether the password is the user's. It returns false if the user has no password. As in RabbitMQ, it also refuses
+// the empty password, which is given to users who log in by certificate. The comparison need not take constant time, because the hash is
+// salted.
 func (u *User) CheckPassword(password string) bool {
 	algorithm := u.HashingAlgorithm()
 	return algorithm != "" && password != "" && slices.Equal(u.PasswordHash, HashPasswordWith(algorithm, [4]byte(u.PasswordHash), password))

@@ -15,7 +15,8 @@ const (
 // Beyond that, the oldest request is answered with CodeForgotten.
 const RequestWindow = maxRemembered
 
-// session holds the results of one series of proposals, so that a repeated proposal gets the result of its first copy.
+// session holds the results of one proposing process's requests, so that a retried request gets the result of its first application instead
+// of being executed twice.
 type session struct {
 	ID    uint64   `msgpack:"i"`
 	Used  uint64   `msgpack:"u"` // index of its newest command
@@ -29,9 +30,9 @@ type answer struct {
 	Result Result `msgpack:"r"`
 }
 
-// Apply executes the command that Raft committed at index. The result and the changes are the same on every node. A refusal
-// (Result.Err) is a normal result and changes nothing. It panics on a command that this version cannot read, because going on
-// would make replicas differ; one that carries the skip bit is passed over.
+// Apply executes the command that Raft committed at index. The result and the changes are the same on every node. A refusal (Result.Err) is
+// a normal result and changes nothing. Apply panics on a command that this version cannot read, because continuing would make the replicas
+// differ. An unknown command that carries the skip bit is ignored instead.
 func (s *State) Apply(index uint64, data []byte) (Result, []Change) {
 	cmd, req, skip, err := Decode(data)
 	if err != nil {
@@ -53,7 +54,7 @@ func (s *State) Apply(index uint64, data []byte) (Result, []Change) {
 	return r, changes
 }
 
-// execute runs a decoded command. It has the commands about nodes, queues and policies, and passes the others on.
+// execute runs a decoded command. It handles the commands about nodes, queues and policies, and passes all others to executeTopology.
 func (s *State) execute(index uint64, cmd Command) Result {
 	switch c := cmd.(type) {
 	case *InitCluster:
@@ -132,8 +133,8 @@ func (s *State) execute(index uint64, cmd Command) Result {
 	return s.executeTopology(index, cmd)
 }
 
-// executeTopology runs the commands that execute does not have, mostly those about exchanges, bindings, virtual hosts and users. It panics on a
-// command that no function handles.
+// executeTopology runs the commands that execute does not handle, mostly those about exchanges, bindings, virtual hosts and users. It
+// panics on a command that no function handles.
 func (s *State) executeTopology(index uint64, cmd Command) Result {
 	switch c := cmd.(type) {
 	case *DeclareExchange:
@@ -201,9 +202,9 @@ func (s *State) repeated(req Request) (r Result, ok bool) {
 	return Result{}, false
 }
 
-// remember stores a request's result for its later copies, and forgets the results that the proposer no longer needs or that exceed maxRemembered. A
-// refusal is stored too, because a copy can be committed after the proposer was told of the refusal, and must not succeed then. A stale command is
-// the exception: the leader prepares it again under the same request.
+// remember stores a request's result for later duplicates of the request, and forgets the results that the proposer no longer needs or that
+// exceed maxRemembered. A refusal is stored too, because a duplicate can be committed after the proposer was told of the refusal, and must
+// not succeed then. A refusal with CodeStale is not stored, because the leader prepares the command again under the same request.
 func (s *State) remember(req Request, r Result) {
 	if req.Session == 0 {
 		return

@@ -7,7 +7,7 @@ import (
 	"warren/metadata/placement"
 )
 
-// rule is the queue's mirroring policy as placement sees it.
+// rule returns the queue's mirroring policy in the form that package placement takes.
 func (q *Queue) rule() placement.Rule {
 	if q.Exclusive {
 		return placement.Rule{} // never mirrored, whatever matches (metadata.md, Effective policy)
@@ -26,8 +26,8 @@ func (q *Queue) copies() []placement.Copy {
 	return out
 }
 
-// MoveTo is the node to which the master should be moved (mirroring.md, planned moves) because the policy does not list its
-// own; ok is false if it shall stay. fit says whether a node takes masters.
+// MoveTo returns the node to which the master should be moved because the policy does not list the master's present node (mirroring.md,
+// planned moves). ok is false if the master should stay. fit reports whether a node accepts masters.
 func (q *Queue) MoveTo(fit func(node string) bool) (node string, ok bool) {
 	if q.Status != QueueRunning {
 		return "", false
@@ -36,7 +36,8 @@ func (q *Queue) MoveTo(fit func(node string) bool) (node string, ok bool) {
 	return placement.MoveTo(q.rule(), q.Master, targets)
 }
 
-// CopiesWanted is how many copies the queue's policy asks for, the master included, as far as there are nodes for them: up or not.
+// CopiesWanted returns how many copies the queue's policy asks for, including the master. The number is limited by the eligible nodes,
+// whether they are up or not.
 func (q *Queue) CopiesWanted(nodes []*Node) int {
 	all := make([]placement.Node, len(nodes))
 	for i, n := range nodes {
@@ -89,7 +90,8 @@ func (s *State) assign(q *Queue) {
 		if rule.Mode != placement.ModeExactly {
 			q.Members[i].Leaving = false
 		}
-		// A stand-in inherits the place of its original, or that of another member if the original has returned first.
+		// A stand-in becomes an ordinary member when the member that it replaces is gone. If that member has returned, the stand-in may
+		// still fill another vacant place.
 		original := q.member(m.Replaces)
 		if m.Replaces != "" && (original == nil || release8 && original.State != MemberAway && q.seats() < rule.Count) {
 			q.Members[i].Replaces, q.Members[i].Filled = "", m.Filled && release8
@@ -103,9 +105,9 @@ func (s *State) lostForGood(q *Queue) bool {
 	return q.Status == QueueDown && !q.Durable && s.dropsLostTransientQueues()
 }
 
-// publish stores q, a changed clone, as the queue's record. It sorts the members, updates the voters, the reserve and the late copies, and raises
-// the view version if the view has changed. A queue that is lost for good is deleted instead. damaged are members that have reported incomplete
-// copies, and so leave the reserve.
+// publish stores q, a changed clone, as the queue's record. It sorts the members, updates the voters, the reserve (see keepReserve) and the
+// late copies (see LateCopy), and raises the view version if the view has changed. A queue that is lost for good is deleted instead.
+// damaged lists the members that have reported incomplete copies, and so leave the reserve.
 func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 	slices.SortStableFunc(q.Members, func(a, b Member) int {
 		if (a.State == MemberUp) != (b.State == MemberUp) {
@@ -209,7 +211,7 @@ func candidates(ms []Member) []placement.Candidate {
 	return out
 }
 
-// always reports whether the policy lets an unsynchronised member be promoted when the master is lost for that reason. As in RabbitMQ,
+// always reports whether the policy lets an unsynchronised member be promoted when the master is lost for the given reason. As in RabbitMQ,
 // ha-promote-on-failure: when-synced also forbids what ha-promote-on-shutdown: always would allow.
 func (q *Queue) always(reason Reason) bool {
 	ha := q.Effective.HA()
@@ -244,7 +246,7 @@ func (q *Queue) promote(node string, loss bool) {
 	q.Fallbacks, q.MasterForgotten = nil, false
 	q.Epoch++
 	m := q.member(node)
-	m.Synchronised = true // the master is what the others are measured by
+	m.Synchronised = true // the master's copy is synchronised by definition
 	m.Leaving, m.Temporary, m.Holder = false, false, false
 	if loss {
 		q.LastLossEpoch = q.Epoch

@@ -1,10 +1,11 @@
 package state
 
-// FeatureBackup is the flag for restores of backups, whose progress a queue keeps in its table of origins.
+// FeatureBackup is the feature flag for restoring backups. A queue records the progress of a restore in its table of origins (the sources
+// of its publishes).
 const FeatureBackup = "warren_backup"
 
-// restoreGroupSize gives a quorum queue or stream that is being restored the number of members that it had in the other cluster. A size of 0 changes
-// nothing.
+// restoreGroupSize gives a quorum queue or stream that is being restored from a backup the number of members that it had in the original
+// cluster. A size of 0 changes nothing.
 func (s *State) restoreGroupSize(q *Queue, size int) {
 	if size <= 0 || !q.Type.ByMajority() {
 		return
@@ -19,7 +20,7 @@ func (s *State) restoreGroupSize(q *Queue, size int) {
 // help.
 func (q *Queue) LacksMembers() bool { return !q.Type.ByMajority() && q.MinCopies() > len(q.Members) }
 
-// OwesHistory reports whether a binding has not got the whole history of its x-recent-history exchange yet.
+// OwesHistory reports whether the stored messages of an x-recent-history exchange have yet to be replayed to this binding's destination.
 func (s *State) OwesHistory(b *Binding) bool {
 	_, owed := tableGet(&s.replays, bindingKey(b))
 	return owed

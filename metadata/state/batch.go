@@ -8,11 +8,11 @@ import (
 // numBatch is the number of Batch; see command.go.
 const numBatch = 100
 
-// Batch executes many commands about the copies of queues in one entry of the log. Each part is done or refused by itself
-// (Result.Part). A queue changes at most once in a batch, so that its members see every view and epoch.
+// Batch executes many commands about the copies of queues in one entry of the Raft log. Each command, called a part, succeeds or is refused
+// independently (Result.Part). A queue changes at most once in a batch, so that its members see every view and epoch.
 type Batch struct {
-	Commands [][]byte `msgpack:"c"` // each as Encode lays it out, with no Request
-	// Urgent: all parts are urgent.
+	Commands [][]byte `msgpack:"c"` // each encoded by Encode, with a zero Request
+	// Urgent is set if every part is urgent; see the function Urgent.
 	Urgent bool `msgpack:"u"`
 }
 
@@ -86,7 +86,8 @@ func (s *State) batch(index uint64, c *Batch) Result {
 	return Result{Parts: string(codes)}
 }
 
-// Part is the refusal of the i-th command of a Batch, which is about that queue; nil if it was done.
+// Part returns the refusal of the i-th command of a Batch, or nil if that command succeeded. queue is the ID of the command's queue, and is
+// used in the error.
 func (r Result) Part(i int, queue uint64) error {
 	if i >= len(r.Parts) || r.Parts[i] == 0 {
 		return r.Refusal()
@@ -94,7 +95,8 @@ func (r Result) Part(i int, queue uint64) error {
 	return &Error{Code: Code(r.Parts[i]), Kind: KindQueue, Name: formatID(queue), Detail: "the command does not fit the queue's record"}
 }
 
-// Urgent says whether publishers wait for a command because a node has failed. It does not queue behind other proposals.
+// Urgent reports whether publishers are waiting for a command because a node has failed. An urgent command does not queue behind other
+// proposals.
 func Urgent(cmd Command) bool {
 	switch c := cmd.(type) {
 	case *NodesDown, *LeaveOutMirror:
@@ -105,7 +107,7 @@ func Urgent(cmd Command) bool {
 	return false
 }
 
-// manyObjects is from how many objects on a walk over all of them takes long enough to delay heartbeats.
+// manyObjects is the number of queues and bindings at which a walk over all of them takes long enough to delay heartbeats.
 const manyObjects = 2000
 
 // Lengthy says whether applying an encoded command may take long, because it is large or concerns all objects of a large cluster. The

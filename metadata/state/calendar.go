@@ -4,7 +4,8 @@ import "warren/metadata/base/clock"
 
 const numBeginEra = 210
 
-// BeginEra (FeatureRelease6) records how far the nodes' clocks are from the cluster's even time (docs/design/time.md).
+// BeginEra (FeatureRelease6) records the offset between the nodes' wall clocks and the cluster's even time, a time that does not jump when
+// a clock is set (docs/design/time.md). An era is a period in which one offset applies. This one begins at From.
 type BeginEra struct {
 	From   clock.Even `msgpack:"f"`
 	Offset int64      `msgpack:"o"`
@@ -12,7 +13,7 @@ type BeginEra struct {
 
 func (*BeginEra) number() uint16 { return numBeginEra }
 
-// Calendar is empty before FeatureRelease6.
+// Calendar returns the eras that BeginEra has recorded. It is empty before FeatureRelease6.
 func (s *State) Calendar() clock.Calendar { return s.calendar }
 
 func (s *State) beginEra(index uint64, c *BeginEra) Result {

@@ -1,47 +1,48 @@
 package state
 
-// ChangeKind names a Change.
+// ChangeKind says what a Change is about, and thereby which of its fields are set.
 type ChangeKind uint8
 
 const (
-	// NodeChanged: Node is the new record, OldNode the one before (nil: new).
+	// NodeChanged sets Node to the new record, and OldNode to the previous one or, for a new node, to nil.
 	NodeChanged ChangeKind = iota + 1
-	// QueueCreated: Queue.
+	// QueueCreated sets Queue.
 	QueueCreated
-	// QueueChanged: Queue is the new record, OldQueue the one before. A raised LastLossEpoch is a loss to log and count.
+	// QueueChanged sets Queue to the new record and OldQueue to the previous one. If LastLossEpoch has risen, the node should log and count
+	// a loss of messages.
 	QueueChanged
-	// QueueDeleted: OldQueue.
+	// QueueDeleted sets OldQueue.
 	QueueDeleted
-	// ExchangeCreated, ExchangeChanged (its policy), ExchangeDeleted: Exchange.
+	// ExchangeCreated, ExchangeChanged and ExchangeDeleted set Exchange. An exchange changes when its policy does.
 	ExchangeCreated
 	ExchangeChanged
 	ExchangeDeleted
-	// BindingAdded, BindingRemoved: Binding.
+	// BindingAdded and BindingRemoved set Binding.
 	BindingAdded
 	BindingRemoved
-	// PoliciesChanged: of Vhost; the queues concerned have their own QueueChanged.
+	// PoliciesChanged means that the policies of Vhost have changed. Each affected queue has its own QueueChanged.
 	PoliciesChanged
-	// VhostCreated, VhostDeleted: Vhost.
+	// VhostCreated and VhostDeleted set Vhost.
 	VhostCreated
 	VhostDeleted
-	// UsersChanged: users or permissions. User is one that was deleted.
+	// UsersChanged means that users or permissions have changed. User is set if a user was deleted.
 	UsersChanged
-	// NodeForgotten: OldNode left the cluster.
+	// NodeForgotten means that OldNode was removed from the cluster.
 	NodeForgotten
-	// ParametersChanged: runtime parameters of Vhost.
+	// ParametersChanged means that runtime parameters of Vhost have changed.
 	ParametersChanged
-	// Reset: everything may have changed (a snapshot was installed): reconcile with the whole state.
+	// Reset means that a snapshot was installed, so anything may have changed. The node must reconcile with the whole state.
 	Reset
-	// TracingStarted, TracingStopped: in Vhost.
+	// TracingStarted and TracingStopped set Vhost.
 	TracingStarted
 	TracingStopped
 	// GlobalsChanged: a global parameter was set or cleared.
 	GlobalsChanged
 	// FeaturesChanged: feature flags were enabled.
 	FeaturesChanged
-	// SubscriptionRemoved: Binding was that of MQTT clients, who have not asked for its removal.
+	// SubscriptionRemoved means that Binding was a subscription of MQTT clients, and that somebody other than those clients removed it.
 	SubscriptionRemoved
-	// CalendarChanged: another era has begun.
+	// CalendarChanged means that a BeginEra command has recorded a new clock offset.
 	CalendarChanged
 )
 
@@ -58,11 +59,12 @@ type Change struct {
 	Binding  *Binding
 }
 
-// Route names a queue, an exchange or a binding: something without which a node would drop messages.
+// Route identifies a queue, an exchange or a binding. A node that has not yet learnt of such an object would drop the messages that are
+// routed through it.
 type Route struct {
 	vhost, name            string
 	kind                   Kind
-	source, key, arguments string // of a binding, which leads to name
+	source, key, arguments string // set only for a binding, whose destination is name
 	bound                  bool
 }
 
@@ -74,7 +76,8 @@ func (b *Binding) Route() Route {
 	return Route{b.Vhost, b.Destination, b.Kind, b.Source, b.RoutingKey, string(b.Arguments), true}
 }
 
-// Route is what a change has made or removed; ok is false if it is about something else.
+// Route returns the queue, exchange or binding that the change has created, altered or removed. ok is false if the change is about
+// something else.
 func (c Change) Route() (r Route, removed, ok bool) {
 	switch c.Kind {
 	case QueueCreated:
@@ -89,7 +92,7 @@ func (c Change) Route() (r Route, removed, ok bool) {
 	return r, false, false
 }
 
-// DeclaredRoute is what a command declares, if it is one queue, exchange or binding.
+// DeclaredRoute returns the queue, exchange or binding that a command declares. ok is false for any other command.
 func DeclaredRoute(cmd Command) (r Route, ok bool) {
 	switch c := cmd.(type) {
 	case *DeclareQueue:

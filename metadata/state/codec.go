@@ -26,14 +26,14 @@ const (
 	headerBytes   = 3
 )
 
-// Request makes a repeated proposal harmless: a command with the Session and Seq of one that was applied gets that one's
-// result. The zero Request is not remembered.
+// Request identifies a proposal, so that retrying it is harmless: a command with the Session and Seq of an applied command gets the earlier
+// result. The zero Request is not deduplicated.
 type Request struct {
 	// Session is the proposing process's random number, not 0.
 	Session uint64 `msgpack:"s"`
 	// Seq counts that process's proposals from 1.
 	Seq uint64 `msgpack:"q"`
-	// Lowest is the lowest Seq that it may still repeat; results below are forgotten.
+	// Lowest is the lowest Seq that the process may still retry. The results of lower numbers are forgotten.
 	Lowest uint64 `msgpack:"l"`
 }
 
@@ -82,7 +82,7 @@ func newEncoder(b *bytes.Buffer) *msgpack.Encoder {
 	return enc
 }
 
-// newCommand is an empty command of that number, nil if there is none.
+// newCommand returns an empty command of the type with that number, or nil if the number is unknown.
 func newCommand(number uint16) Command {
 	t, ok := commandTypes[number]
 	if !ok {

@@ -1,9 +1,11 @@
 package state
 
-// Command is one change of the state. The types below are all there are.
+// Command is one change of the replicated metadata. It is proposed to Raft, and State.Apply executes it on every node. Only this package
+// defines commands. A Code in a command's comment is a refusal that the command can get, and a feature flag in brackets is the flag that a
+// field or command needs. The package comment defines the terms.
 type Command interface{ number() uint16 }
 
-// Numbers of the commands: given by hand, never changed, never given twice.
+// These numbers identify the commands in the Raft log. They are assigned by hand, and are never changed or reused.
 const (
 	numInitCluster          = 1
 	numNodeUp               = 2
@@ -41,34 +43,36 @@ const (
 type InitCluster struct {
 	ID           string `msgpack:"id"` // unique name of the cluster, chosen at random by the proposer
 	Name         string `msgpack:"n"`  // cluster name that users see
-	User         string `msgpack:"u"`  // guest
+	User         string `msgpack:"u"`  // name of the first user, normally guest
 	PasswordHash []byte `msgpack:"p"`  // HashPassword(salt, "guest")
-	// Features are the flags that the new cluster begins with: a cluster is formed by nodes of one version.
+	// Features are the flags that the new cluster begins with. They can be enabled at once, because a cluster is formed by nodes of one
+	// version.
 	Features []string `msgpack:"f,omitempty"`
-	// Default, if set, says what the vhost and the user are instead of "/", an administrator and all permissions. It is left
-	// out where it says just that, so that a log which has it not is read by every version.
+	// Default, if set, replaces the standard initial data: the vhost "/" and an administrator with all permissions. It is omitted when it
+	// would say just that, so that every version can read the log.
 	Default *InitialData `msgpack:"d,omitempty"`
 }
 
-// InitialData is the first vhost with its user, or with None no vhost and no user: definitions will bring them.
+// InitialData describes the first vhost and its user. With None, neither is created, because imported definitions will supply them.
 type InitialData struct {
 	None       bool       `msgpack:"n,omitempty"`
 	Vhost      string     `msgpack:"v,omitempty"`
 	Tags       []string   `msgpack:"t,omitempty"` // sorted
-	Permission Permission `msgpack:"p"`           // its patterns
+	Permission Permission `msgpack:"p"`           // the user's permission patterns
 }
 
-// NodeUp brings a node's new incarnation: proposed by the node only when its stores are recovered, its links are up and it
-// has applied the log that it found. An older incarnation that still counts as up is closed first, as by NodesDown, with reason
-// failure, and fenced if Before says that it has ended (before FeatureIdentity: always). Refused with CodeStale if Incarnation is not above the newest
-// known; repeating the same incarnation while it is up changes nothing.
+// NodeUp announces a new incarnation of a node. The node proposes it only when its stores are recovered, its links are up and it has
+// applied the log that it found. If an older incarnation still counts as up, it is first declared down as by NodesDown, with ReasonFailure.
+// It counts as fenced if Before says that it has ended (before FeatureIdentity, always). The command is refused with CodeStale if
+// Incarnation is not above the newest known one. Repeating it for an incarnation that is up changes nothing.
 type NodeUp struct {
 	Node        string    `msgpack:"n"`
 	Incarnation uint64    `msgpack:"i"`
 	Addresses   Addresses `msgpack:"a"`
 	Versions    Versions  `msgpack:"v"`
 	Witness     bool      `msgpack:"w"`
-	// Before is the newest earlier incarnation that the node knows to have ended, since it holds the data directory that that one held.
+	// Before is the newest earlier incarnation that has certainly ended. The node knows that because it now holds that incarnation's data
+	// directory.
 	Before uint64 `msgpack:"b,omitempty"`
 }
 
@@ -88,35 +92,35 @@ func (r Reason) String() string {
 	return "failure"
 }
 
-// DownNode is one node that went down. Fenced: its process is known to be gone, so leases need not run out.
+// DownNode is one node that went down. Fenced means that its process is known to have ended, so nobody need wait for its leases to expire.
 type DownNode struct {
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
 	Reason      Reason `msgpack:"r"`
 	Fenced      bool   `msgpack:"f"`
-	// Answers (FeatureRelease6): the node runs and can be reached, so it is about to rejoin.
+	// Answers (FeatureRelease6) means that the node is running and reachable, so it is about to rejoin.
 	Answers bool `msgpack:"a,omitempty"`
 }
 
-// NodesDown closes all incarnations that were found gone together (metadata.md, Commands): for all queues at once their
-// members become away, promotions are decided, views and epochs raised; exclusive queues owned through them and
-// transient queues that are left without a master are deleted. Entries that are not up with that incarnation are ignored; if none is,
-// the command is refused with CodeStale.
+// NodesDown declares down all incarnations that were found to be gone at the same time (metadata.md, Commands). In one step for all queues,
+// it marks the members on those nodes as away, promotes new masters, and raises view versions and epochs. It deletes the exclusive queues
+// of those nodes' connections, and transient queues that are left without a master. An entry whose node is not up with that incarnation is
+// ignored. If all entries are ignored, the command is refused with CodeStale.
 type NodesDown struct {
 	Nodes []DownNode `msgpack:"n"`
 }
 
-// MirrorReady lets a joining member into the view as its youngest, not synchronised. The master's node proposes it when
-// the mirror's store is open and has offered what it has. CodeStale if the member is not joining with that incarnation;
-// CodeQueueDown if there is no master.
+// MirrorReady adds a joining member to the view, as the youngest member and unsynchronised. The master's node proposes it when the mirror
+// has opened its store and reported which messages it has. It is refused with CodeStale if the member is not joining with that incarnation,
+// and with CodeQueueDown if there is no master.
 type MirrorReady struct {
 	Queue       uint64 `msgpack:"q"`
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
 }
 
-// MirrorSynchronised makes a member count as synchronised. The master's node proposes it. CodeStale if the member or the
-// view has changed: look again and propose again.
+// MirrorSynchronised marks a member as synchronised. The master's node proposes it. It is refused with CodeStale if the member or the view
+// has changed; the proposer then checks the new record and proposes again.
 type MirrorSynchronised struct {
 	Queue       uint64 `msgpack:"q"`
 	Node        string `msgpack:"n"`
@@ -125,38 +129,48 @@ type MirrorSynchronised struct {
 	View        uint64 `msgpack:"v"` // the queue's ViewVersion
 }
 
-// MirrorUnsynchronised takes back what a member vouched for (damage, an empty disk, a raised baseline). From a mirror: it
-// counts as unsynchronised. From the named master, which then has not acted: the promotion table chooses again, and the
-// old one leaves the view unless it is itself chosen. From one of LastSynchronised of a queue that is down: it is no longer one
-// of them; when the last one is gone, the promotion table decides as for none synchronised.
+// MirrorUnsynchronised reports that a member's copy is incomplete after all, because of damage, an empty disk or a raised baseline. The
+// effect depends on the member:
+//
+// A mirror is marked as unsynchronised.
+//
+// A newly named master reports this before it acts. The promotion table then chooses again, and the member leaves the view unless it is
+// chosen again.
+//
+// A member in LastSynchronised of a queue that is down is removed from that list. When the list is empty, the promotion table decides as if
+// no member were synchronised.
 type MirrorUnsynchronised struct {
 	Queue       uint64 `msgpack:"q"`
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
 	JoinIndex   uint64 `msgpack:"j"`
 	Reason      string `msgpack:"r"` // for the log
-	// Unwritten (FeatureUnwritten): the copy was never written. It stays one of LastSynchronised, behind the others; see Queue.Vouches.
+	// Unwritten (FeatureUnwritten) means that the copy was never written to disk. The member stays in LastSynchronised, but ranks behind
+	// the others; see Queue.Vouches.
 	Unwritten bool `msgpack:"u,omitempty"`
-	// Written (FeatureUnwritten): the copy has messages, though not all. Then none that was never written is whole.
+	// Written (FeatureUnwritten) means that the copy has some messages, though not all. That proves that every copy which was never written
+	// is incomplete.
 	Written bool `msgpack:"w,omitempty"`
-	// UnlessLast (FeatureRelease3): CodeStale if the member is the master and no other is synchronised. Its copy can
-	// go on without what its disk has lost, which none that would be chosen in its place can. The same holds for the last
-	// one that vouches for a queue that is down; the others are noted in Queue.Torn.
+	// UnlessLast (FeatureRelease3) has the command refused with CodeStale if the member is the master and no other member is synchronised.
+	// Its copy can continue without the messages that its disk has lost, and no other member would be a better choice. The same applies to
+	// the last member that vouches for a queue that is down. Other members of such a queue that report with UnlessLast are recorded in
+	// Queue.Torn.
 	UnlessLast bool `msgpack:"l,omitempty"`
 }
 
-// RecoverQueue lets a member of LastSynchronised, whose node is up again, go on with a queue that is down, from its own
-// disk, as the only member of a new view and under a new epoch. CodeStale if the epoch, the incarnation or the status is another.
-// docs/design/recovery.md says which member proposes it, and when.
+// RecoverQueue revives a queue that is down from the disk of a member in LastSynchronised whose node is up again. That member becomes
+// master under a new epoch, and is the only member of a new view. The command is refused with CodeStale if the epoch, the incarnation or
+// the queue's status does not match. docs/design/recovery.md says which member proposes it, and when.
 type RecoverQueue struct {
 	Queue       uint64 `msgpack:"q"`
 	Epoch       uint64 `msgpack:"e"` // the queue's present epoch
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
-	// Compared (FeatureRelease5) are the nodes whose histories are no longer than this copy's, which ends before the position Next.
+	// Compared (FeatureRelease5) lists the nodes whose copies were found to be no longer than this one. Next is the first position after
+	// the end of this copy.
 	Compared []string `msgpack:"c,omitempty"`
 	Next     uint64   `msgpack:"x,omitempty"`
-	// Proven (FeatureRelease5): one of those copies, or this one, has not been through a power failure, so it has forgotten nothing.
+	// Proven (FeatureRelease5) means that this copy or a compared one has not been through a power failure, and so has lost no writes.
 	Proven bool `msgpack:"p,omitempty"`
 }
 
@@ -169,8 +183,9 @@ type MasterActing struct {
 	Incarnation uint64 `msgpack:"i"`
 }
 
-// TransferMaster names another synchronised member master (mirroring.md, planned moves): epoch+1, the view stays. Epoch is
-// the one that the old master ended; CodeStale if it is no longer the present one or To is not a synchronised member.
+// TransferMaster makes another synchronised member the master (mirroring.md, planned moves). The epoch grows by one, and the view stays.
+// Epoch is the epoch that the old master has ended. The command is refused with CodeStale if Epoch is no longer the present one, or if To
+// is not a synchronised member.
 type TransferMaster struct {
 	Queue uint64 `msgpack:"q"`
 	Epoch uint64 `msgpack:"e"`
@@ -185,8 +200,9 @@ type KeepMaster struct {
 	Node  string `msgpack:"n"` // the master that resumes
 }
 
-// DropMirror takes a mirror that holds up the ring out of the view; it stays assigned and comes back by MirrorReady.
-// CodeStale for the master, for another view or join index; CodeLastSynchronised for the last synchronised member.
+// DropMirror takes a mirror that stalls the ring out of the view. The mirror remains a member, and returns by MirrorReady. The command is
+// refused with CodeStale for the master, or if View or JoinIndex does not match, and with CodeLastSynchronised for the last synchronised
+// member.
 type DropMirror struct {
 	Queue     uint64 `msgpack:"q"`
 	Node      string `msgpack:"n"`
@@ -201,18 +217,19 @@ type ReplaceMirror struct {
 	Node  string `msgpack:"n"` // the member that is away
 }
 
-// MoveMirror has a mirror give its place to another node, without a moment with fewer copies (ha-mode exactly): the node gets a copy now, and
-// the mirror leaves when as many others are synchronised as the policy asks for. CodeStale if From is not a mirror in the view, or if another
-// one is leaving already; CodeNoNode if To has a copy or may not get one.
+// MoveMirror moves a mirror to another node without ever reducing the number of copies (ha-mode exactly). To gets a copy now, and From
+// leaves when as many other members are synchronised as the policy asks for. The command is refused with CodeStale if From is not a mirror
+// in the view or another mirror is already leaving, and with CodeNoNode if To has a copy or may not get one.
 type MoveMirror struct {
 	Queue uint64 `msgpack:"q"`
 	From  string `msgpack:"f"`
 	To    string `msgpack:"t"`
 }
 
-// PromoteMirror is an operator's decision about a queue that is down (metadata.md, promotion): a member whose node is up goes on
-// from its own disk. One of LastSynchronised loses nothing, as by RecoverQueue; of any other it counts as a loss. CodeStale if the
-// epoch, the incarnation or the status is another, or if the member was never in a view and so holds nothing.
+// PromoteMirror is an operator's order to revive a queue that is down from the disk of a member whose node is up (metadata.md, promotion).
+// If the member is in LastSynchronised, nothing is lost, as with RecoverQueue. Otherwise the promotion is recorded as a loss. The command
+// is refused with CodeStale if the epoch, the incarnation or the queue's status does not match, or if the member was never in a view and so
+// has no messages.
 type PromoteMirror struct {
 	Queue       uint64 `msgpack:"q"`
 	Epoch       uint64 `msgpack:"e"` // the queue's present epoch
@@ -220,8 +237,9 @@ type PromoteMirror struct {
 	Incarnation uint64 `msgpack:"i"`
 }
 
-// DeclareQueue creates a queue, or finds the same one (Result.Created is false). Policy, Operator and PolicyVersion are
-// filled in by Prepare. A queue that differs: CodeInequivalent; exclusive to another connection: CodeLocked; down: CodeQueueDown.
+// DeclareQueue creates a queue, or finds an equivalent one (Result.Created is false). Prepare fills in Match and PolicyVersion. The command
+// is refused with CodeInequivalent if the existing queue differs, with CodeLocked if it is exclusive to another connection, and with
+// CodeQueueDown if it is down.
 type DeclareQueue struct {
 	Vhost          string     `msgpack:"v"`
 	Name           string     `msgpack:"n"`
@@ -230,7 +248,7 @@ type DeclareQueue struct {
 	Exclusive      bool       `msgpack:"x"`
 	Owner          Owner      `msgpack:"ow"` // the declaring connection, always set
 	Arguments      []byte     `msgpack:"g"`
-	Compared       []Argument `msgpack:"c"`  // sorted by key
+	Compared       []Argument `msgpack:"c"`  // the arguments that a redeclaration must match, sorted by key
 	Node           string     `msgpack:"nd"` // where the client is connected (client-local)
 	Locator        string     `msgpack:"l"`  // x-queue-master-locator; "" if absent
 	DefaultLocator string     `msgpack:"dl"` // configured; "" is client-local
@@ -252,14 +270,14 @@ type Match struct {
 	HasOperator bool   `msgpack:"ho"`
 }
 
-// DeleteQueue deletes a queue and its bindings. The proposer (the master) has decided if-unused and if-empty. ID 0 means
-// whatever queue has that name; another ID than the present one is CodeNotFound.
+// DeleteQueue deletes a queue and its bindings. The proposer, the queue's master, has already checked if-unused and if-empty. An ID of 0
+// stands for whichever queue has that name. Any other ID that is not the queue's is refused with CodeNotFound.
 type DeleteQueue struct {
 	Vhost string `msgpack:"v"`
 	Name  string `msgpack:"n"`
 	ID    uint64 `msgpack:"id"`
-	Owner Owner  `msgpack:"ow"` // the deleting connection; zero: the broker itself or an operator, exclusive or not
-	// Expired: the queue ends by its own rule, and not by anybody's decision.
+	Owner Owner  `msgpack:"ow"` // the deleting connection; zero for the broker itself or an operator, who may delete exclusive queues too
+	// Expired means that the queue is deleted automatically, as by x-expires, and not at somebody's request.
 	Expired bool `msgpack:"x,omitempty"`
 }
 
@@ -301,7 +319,7 @@ type Bind struct {
 type Unbind struct {
 	Binding Binding `msgpack:"b"`
 	Owner   Owner   `msgpack:"ow"`
-	// Foreign (FeatureRelease5): if the binding is a subscription of MQTT, its client has not asked for this.
+	// Foreign (FeatureRelease5) means that, if the binding is an MQTT subscription, somebody other than its client is removing it.
 	Foreign bool `msgpack:"f,omitempty"`
 }
 
@@ -321,8 +339,8 @@ type ClearPolicy struct {
 	Plan     Plan   `msgpack:"pl"`
 }
 
-// Plan is what a change of policies does to the objects of a vhost: those whose matching policy becomes another one, and the
-// versions of both sets that this was computed from.
+// Plan lists the queues and exchanges of a vhost that match a different policy after a change of policies. PolicyVersion and ObjectVersion
+// are the versions of the vhost's policies and objects from which the plan was computed.
 type Plan struct {
 	PolicyVersion uint64          `msgpack:"pv"`
 	ObjectVersion uint64          `msgpack:"ov"`

@@ -5,9 +5,9 @@ import "fmt"
 // numMarkDeparting is the number of MarkDeparting; see command.go.
 const numMarkDeparting = 140
 
-// MarkDeparting (FeatureRelease3) says that a node which is not up is about to be removed, or takes that back. The log
-// orders the marks, so that of two removals at the same time the later one knows of the earlier. A start of the node
-// ends its mark. CodeNotFound, or CodeInUse while the node is up.
+// MarkDeparting (FeatureRelease3) marks a node that is not up as about to be removed, or clears the mark. The Raft log orders the marks, so
+// the later of two concurrent removals sees the earlier one. The mark is also cleared when the node starts. The command is refused with
+// CodeNotFound for an unknown node, and with CodeInUse while the node is up.
 type MarkDeparting struct {
 	Node string `msgpack:"n"`
 	On   bool   `msgpack:"o"`

@@ -9,7 +9,7 @@ import (
 	"warren/metadata/policy"
 )
 
-// The queues that MQTT needs (docs/design/mqtt.md).
+// Names of the queues, bindings and arguments in which MQTT keeps its state (docs/design/mqtt.md).
 
 const (
 	// SessionPrefix begins the names of the queues of sessions and of shared subscriptions.
@@ -18,19 +18,20 @@ const (
 	FanOutPrefix = "amq.mqtt.qos0."
 	// RetainedTable holds the retained messages of a virtual host.
 	RetainedTable = "amq.mqtt.retained"
-	// SessionTable holds its wills, and how far its exchanges with QoS 2 have come.
+	// SessionTable holds the wills of a virtual host's MQTT sessions, and the progress of their QoS 2 handshakes.
 	SessionTable = "amq.mqtt.sessions"
 
-	// MarkKey is the key of a binding to a session's queue that is only a note, if it has one of the three arguments below.
+	// MarkKey is the routing key of a mark: a binding to a session's queue that routes nothing and only stores a fact about the session. A
+	// mark has one of the three arguments below.
 	MarkKey = "$share"
-	// ArgMarkShared names a group that the session is in.
+	// ArgMarkShared names a shared subscription that the session has joined.
 	ArgMarkShared = "x-mqtt-shared"
-	// ArgMarkPaired stands at each queue of a session that has two.
+	// ArgMarkPaired marks each queue of a session that has two queues.
 	ArgMarkPaired = "x-mqtt-paired"
 	// ArgMarkRetained (FeatureRelease6) lists subscriptions whose retained messages the client has not acknowledged.
 	ArgMarkRetained = "x-mqtt-retained"
 
-	// ArgCopies is how many copies a classic queue has unless a policy has an ha-mode for it.
+	// ArgCopies is the queue argument that sets the number of copies of a classic queue. A policy with an ha-mode overrides it.
 	ArgCopies = "x-warren-copies"
 
 	// SessionLimit is the configuration key that limits the queues of sessions, and the Key of its refusal.
@@ -39,7 +40,8 @@ const (
 	numSetArguments = 150
 )
 
-// IsTable says whether a name is that of a queue which keeps the last message of each key, and has no consumers.
+// IsTable reports whether a name is that of one of MQTT's tables. A table is a queue that keeps the last message for each key and has no
+// consumers.
 func IsTable(name string) bool { return name == RetainedTable || name == SessionTable }
 
 // IsTable reports whether the queue is one of MQTT's tables. It needs both the name and ArgMirrored, which only versions with tables set.
@@ -58,7 +60,7 @@ func (b *Binding) IsMark(arguments map[string]any) bool {
 // SessionQueueCount is how many of the cluster's queues are those of sessions.
 func (s *State) SessionQueueCount() int { return s.sessionQueues }
 
-// SessionLimitError refuses the declaration of a session's queue in a cluster that has as many as it may.
+// SessionLimitError returns the refusal to declare a session's queue in a cluster that has reached SessionLimit.
 func SessionLimitError(name string, limit int) *Error {
 	return &Error{Code: CodeLimit, Kind: KindQueue, Name: name, Key: SessionLimit, Detail: strconv.Itoa(limit)}
 }
@@ -70,7 +72,7 @@ func declaredCopies(compared []Argument) int {
 	return min(max(n, 0), maxGroupSize)
 }
 
-// withCopies adds the keys for so many copies to a policy that has no ha-mode.
+// withCopies adds the mirroring keys for the given number of copies to a policy that has no ha-mode.
 func withCopies(d policy.Definition, copies int) policy.Definition {
 	out := append(withoutMirroring(d), policy.Entry{Key: "ha-mode", Value: `"exactly"`},
 		policy.Entry{Key: "ha-params", Value: strconv.Itoa(copies)}, policy.Entry{Key: "ha-sync-mode", Value: `"automatic"`})
@@ -78,13 +80,14 @@ func withCopies(d policy.Definition, copies int) policy.Definition {
 	return out
 }
 
-// SetArguments replaces the arguments of a queue: a client chooses its session's expiry anew with each connection.
-// CodeNotFound; CodeInvalid if the queue would get another type.
+// SetArguments replaces the arguments of a queue. It exists because an MQTT client chooses its session's expiry anew with each connection.
+// It is refused with CodeNotFound, or with CodeInvalid if the queue's type would change.
 type SetArguments struct {
 	Queue     uint64     `msgpack:"q"`
 	Arguments []byte     `msgpack:"g"`
 	Compared  []Argument `msgpack:"c"`
-	// OnlyLonger: nothing changes unless the queue would expire later. The members of a group ask at the same time.
+	// OnlyLonger makes the command change nothing unless the queue would then expire later. The members of a shared subscription set their
+	// expiries concurrently.
 	OnlyLonger bool `msgpack:"l,omitempty"`
 }
 

@@ -4,8 +4,9 @@ import "slices"
 
 const numDismissReserve = 220
 
-// DismissReserve (FeatureRelease6) ends a queue's reserve, which has missed a purge or an operator's removal and would undo it
-// (recovery.md, The reserve). CodeStale if the queue is down, or the epoch is another.
+// DismissReserve (FeatureRelease6) empties a queue's reserve: the members that have left the view but still hold every confirmed message
+// (recovery.md, The reserve). The master proposes it when those members have missed a purge or an operator's removal of messages, which a
+// recovery from their copies would undo. It is refused with CodeStale if the queue is down or is in another epoch.
 type DismissReserve struct {
 	Queue uint64 `msgpack:"q"`
 	Epoch uint64 `msgpack:"e"` // of the master that proposes it
@@ -19,9 +20,9 @@ func (s *State) dismissReserve(c *DismissReserve) Result {
 		return r
 	}
 	if q.Status != QueueRunning || q.Epoch != c.Epoch {
-		return unfit(q, "the master of epoch %d does not run it", c.Epoch)
+		return staleForQueue(q, "the master of epoch %d does not run it", c.Epoch)
 	}
-	// A queue that has just continued from disk still has its reserve among these.
+	// A queue that has just been revived from disk still lists its reserve in LastSynchronised.
 	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return q.InReserve(p.Node) })
 	q.Reserve = nil
 	s.putQueue(q)

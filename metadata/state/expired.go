@@ -5,12 +5,12 @@ import "slices"
 // MaxExpired is how many expired queues the cluster remembers.
 const MaxExpired = 100_000
 
-// ExpiredQueues are the IDs of the last durable queues that have ended by their own rule: by x-expires, with their last
-// consumer, or with their MQTT session. Backups need not be kept for those. The caller must not change the result.
+// ExpiredQueues returns the IDs of the most recent durable queues that were deleted automatically: by x-expires, with their last consumer,
+// or with their MQTT session. Backups need not be kept for such queues. The caller must not change the result.
 func (s *State) ExpiredQueues() []uint64 { return slices.Clip(s.expired) }
 
-// noteExpired adds a durable queue that ends by its own rule to ExpiredQueues. A queue that is down is left out, because it may hold messages that
-// nobody could get. The list is only appended to, so images may share it.
+// noteExpired adds a durable queue that is being deleted automatically to ExpiredQueues. A queue that is down is left out, because it may
+// hold messages that no consumer could fetch. The list is only appended to, so an Image may share it.
 func (s *State) noteExpired(q *Queue) {
 	if !q.Durable || q.Exclusive || q.Status == QueueDown || !s.listsExpiredQueues() {
 		return

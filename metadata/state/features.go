@@ -2,8 +2,8 @@ package state
 
 import "slices"
 
-// Feature flags (upgrades.md). A command that an older version does not know belongs to a flag, and is only proposed once
-// that is enabled, which every node of the cluster has to support.
+// Feature flags (upgrades.md). Each comment says what the flag enables. A command that an older version does not know belongs to a flag,
+// and is proposed only once that flag is enabled. A flag can be enabled only if every node of the cluster supports it.
 const (
 	// FeatureOperators: limits, topic permissions, global parameters, changes of users and vhosts, promotion by an operator.
 	FeatureOperators = "warren_operators"
@@ -13,10 +13,10 @@ const (
 	FeatureQuorum = "warren_quorum_as_mirrored"
 	// FeatureQueueTypes: a queue's record has its type, quorum queues confirm by majority, and policies apply by type.
 	FeatureQueueTypes = "warren_queue_types"
-	// FeatureIdentity: both ends of a connection between nodes, or of a tool, prove who they are; the handshake of older versions, which
-	// somebody in between can relay, is refused.
+	// FeatureIdentity: both ends of a connection between nodes, or between a tool and a node, authenticate each other. The handshake of
+	// older versions, which a man in the middle can relay, is refused.
 	FeatureIdentity = "warren_identity"
-	// FeatureEncryptedLinks: nodes refuse a link in clear text where they want it encrypted.
+	// FeatureEncryptedLinks: a node that is configured to encrypt its links refuses a link in clear text.
 	FeatureEncryptedLinks = "warren_encrypted_links"
 	// FeatureMoves: mirrors that give their place to another node.
 	FeatureMoves = "warren_move_mirrors"
@@ -31,7 +31,8 @@ const (
 	FeatureImport = "warren_import"
 	// FeatureAdoption: virtual hosts that are taken over from another cluster; exchanges of type x-recent-history.
 	FeatureAdoption = "warren_adoption"
-	// FeatureReplay: a binding from an x-recent-history exchange is owed the history until its replay is complete.
+	// FeatureReplay: the metadata record a new binding from an x-recent-history exchange until the exchange's history has been replayed to
+	// it.
 	FeatureReplay = "warren_replay_history"
 	// FeatureTransient: a transient queue is deleted when it has no master any more, whatever mirrors are left.
 	FeatureTransient = "warren_transient"
@@ -112,7 +113,8 @@ func (s *State) Unsupported(feature string) (node string, ok bool) {
 	return "", false
 }
 
-// FeatureOf is the flag above the floor that has to be enabled before the command may be proposed; "" if none has to be.
+// FeatureOf returns the feature flag that must be enabled before the command may be proposed, or "" if there is none. It ignores the flags
+// of the floor (FloorFeatures), which are always enabled.
 func FeatureOf(cmd Command) string {
 	switch cmd.(type) {
 	case *AddStandIn, *ReadmitCopy, *NotePurge, *GiveBack:

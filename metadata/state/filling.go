@@ -6,9 +6,11 @@ import (
 	"warren/metadata/placement"
 )
 
-// Under manual synchronisation, only a mirror that a new policy or a new node adds waits for an operator. Any other copy is owed the backlog:
-// one that was synchronised, the successor of such a copy, one whose node was down when the queue was declared, and one in whose absence
-// the master has confirmed on a single disk. Member.Filled marks such a member, and Queue.Vacancies counts such places while they have none.
+// This file decides which mirrors are filled with a queue's backlog without an operator's request. Under manual synchronisation, only a
+// mirror that a new policy or a new node adds waits for an operator. Any other copy is "owed the backlog", which means that the master
+// fills it automatically. That applies to a copy that was once synchronised, the successor of such a copy, a copy whose node was down when
+// the queue was declared, and a copy in whose absence the master has confirmed on a single disk. Member.Filled marks such a member.
+// Queue.Vacancies counts the places that are owed the backlog but have no member at present.
 
 // FillsUnasked reports whether the master copies the queue's backlog to a member without an operator's request.
 func (q *Queue) FillsUnasked(m Member) bool {
@@ -32,9 +34,9 @@ func (s *State) noteVacancies(q *Queue) {
 	}
 }
 
-// vacate notes that a member has lost its place with its node. Its successor is owed what the member was owed. Only under ha-mode exactly
-// does a successor follow for certain. Under other modes, a mirror that waits for sync_queue is the successor, since new hosts often join
-// before the old ones leave.
+// vacate records that the member m has lost its place because its node is gone. If m was owed the backlog, so is its successor. Only under
+// ha-mode exactly is a successor certain to be added. Under other modes, a mirror that waits for sync_queue counts as the successor, since
+// new hosts often join before the old ones leave.
 func (s *State) vacate(q *Queue, m Member) {
 	if !m.Filled || m.Temporary || q.Type.ByMajority() || !s.FeatureEnabled(FeatureRelease8) {
 		return

@@ -14,7 +14,7 @@ const numRaiseFloor = 73
 
 var floorFeatures = slices.DeleteFunc(SupportedFeatures(), func(name string) bool { return name == FeatureRelease8 })
 
-// FloorFeatures are the flags of FloorRelease, sorted.
+// FloorFeatures returns the flags of FloorRelease, sorted.
 func FloorFeatures() []string { return slices.Clone(floorFeatures) }
 
 // AtFloor reports whether all flags of the floor are enabled. No node comes up before they are.
@@ -25,8 +25,8 @@ func SupportsFloor(features []string) bool {
 	return !slices.ContainsFunc(floorFeatures, func(name string) bool { return !slices.Contains(features, name) })
 }
 
-// RaiseFloor converts a stopped cluster of an older release. It has the effect of EnableFeature, but ignores which flags the nodes have named last,
-// because a host that is lost would otherwise block the conversion for good. A repeated RaiseFloor changes nothing.
+// RaiseFloor converts a stopped cluster of an older release. It has the effect of EnableFeature, but does not check which flags the nodes
+// last announced, because a lost host would otherwise block the conversion for good. A repeated RaiseFloor changes nothing.
 type RaiseFloor struct {
 	// Names are the flags of the floor. They are in the command so that it keeps its meaning when a later release has a higher floor.
 	Names []string `msgpack:"n"`

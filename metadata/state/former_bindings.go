@@ -5,18 +5,20 @@ import (
 	"slices"
 )
 
-// AMQP cannot list the bindings of a queue, so the cluster remembers those that a shovel has to remove after an edit.
+// A shovel that reads from an exchange binds a queue to it. When an edit changes the exchange or the key, the shovel must remove the old
+// binding. AMQP cannot list the bindings of a queue, so the cluster remembers these former bindings.
 
-// mostFormer bounds Parameter.Former. The oldest are kept: while the list grows, the shovel does not run, and makes no binding.
-const mostFormer = 64
+// maxFormerBindings limits the length of Parameter.Former. The oldest entries are kept, because the list grows only while the shovel does not run,
+// and so makes no new binding.
+const maxFormerBindings = 64
 
-// SourceBinding is what a shovel reads from an exchange.
+// SourceBinding is the exchange and the binding key from which a shovel reads.
 type SourceBinding struct {
 	Exchange string `msgpack:"x" json:"src-exchange"`
 	Key      string `msgpack:"k" json:"src-exchange-key"`
 }
 
-// SourceBindingOf reads the value of a shovel. Exchange is empty if the source is a queue.
+// SourceBindingOf extracts the source from a shovel's JSON definition. Exchange is empty if the source is a queue.
 func SourceBindingOf(value string) (b SourceBinding) {
 	_ = json.Unmarshal([]byte(value), &b) // a shovel that cannot be read binds nothing
 	return b
@@ -27,7 +29,7 @@ func SourceBindingOf(value string) (b SourceBinding) {
 func formerBindings(was *Parameter, c *SetParameter) (former []SourceBinding) {
 	now := SourceBindingOf(c.Value)
 	for _, b := range slices.Concat(was.Former, c.Former, []SourceBinding{SourceBindingOf(was.Value)}) {
-		if b.Exchange != "" && b != now && !slices.Contains(former, b) && len(former) < mostFormer {
+		if b.Exchange != "" && b != now && !slices.Contains(former, b) && len(former) < maxFormerBindings {
 			former = append(former, b)
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// A copy whose history has diverged from its queue's quarantines the messages that the queue may lack, and its node then publishes them again
-// (docs/design/recovery.md, Diverged copies). The queue's record says which of those messages must not come: the ones that another node has given
-// back, and the ones that were purged.
+// A copy whose history has diverged from its queue's quarantines the messages that the queue may lack, and its node then publishes them
+// again, or gives them back (docs/design/recovery.md, Diverged copies). The queue's record lists the messages that must not be given back:
+// those that another node has already given back, and those that were purged.
 
 // Numbers of the commands; see command.go.
 const (
@@ -15,8 +15,8 @@ const (
 	numGiveBack  = 253
 )
 
-// MaxSpans is how many spans Queue.GivenBack keeps. The oldest are forgotten, so their messages may come twice. It also limits
-// the runs of positions in Purge.Spared.
+// MaxSpans is how many spans Queue.GivenBack keeps. The oldest are forgotten, so their messages may be given back twice. It also limits the
+// number of spans in Purge.Spared.
 const MaxSpans = 1000
 
 // Span names the messages to which the master of one epoch gave the positions from First to Last. Diverged copies have different messages at the
@@ -78,8 +78,9 @@ type NotePurge struct {
 	Purge Purge  `msgpack:"p"`
 }
 
-// GiveBack (FeatureRelease8) makes a node the one that returns quarantined messages to a queue, and adds Spans to the messages that have returned.
-// With Done, another node may follow. CodeInUse while another node that is up returns messages.
+// GiveBack (FeatureRelease8) makes Giver the only node that may return quarantined messages to a queue, and records that the messages in
+// Spans have returned. Done releases that role for another node. The command is refused with CodeInUse while another node that is up has
+// the role.
 type GiveBack struct {
 	Queue uint64 `msgpack:"q"`
 	Giver Place  `msgpack:"g"`
@@ -90,8 +91,8 @@ type GiveBack struct {
 func (*NotePurge) number() uint16 { return numNotePurge }
 func (*GiveBack) number() uint16  { return numGiveBack }
 
-// MayGetMessagesBack reports whether a copy outside the view may hold messages that could return to the queue, so that a purge must be recorded.
-// After a loss that is so for good, since the messages may be on a volume that no node has mounted.
+// MayGetMessagesBack reports whether a copy outside the view may hold messages that could return to the queue, so that a purge must be
+// recorded. After a loss this stays true for good, since the messages may be on a volume that no node has mounted.
 func (q *Queue) MayGetMessagesBack() bool {
 	absent := slices.ContainsFunc(q.Members, func(m Member) bool { return m.JoinIndex > 0 && m.State != MemberUp })
 	return q.Durable && (absent || q.LastLossEpoch > 0 || len(q.Late) > 0 || q.LateMessages() > 0)
@@ -99,7 +100,7 @@ func (q *Queue) MayGetMessagesBack() bool {
 
 // Settled reports whether a quarantined message must not return to the queue, because it has returned already or was purged.
 func (q *Queue) Settled(epoch, position uint64) bool {
-	if epoch == 0 { // the copy has forgotten which epoch gave the position out, so the message may be any
+	if epoch == 0 { // the copy does not know which epoch assigned the position, so the message cannot be identified
 		return false
 	}
 	has := func(s Span) bool { return s.Contains(epoch, position) }

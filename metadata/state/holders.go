@@ -54,9 +54,9 @@ func (s *State) readmitCopy(index uint64, c *ReadmitCopy) Result {
 	}
 	n, known := tableGet(&s.nodes, c.Node)
 	if !known || !n.Status.Up() || n.Incarnation != c.Incarnation || q.member(c.Node) != nil || !q.KeepsHolders() {
-		return unfit(q, "%s/%d cannot become a holder", c.Node, c.Incarnation)
+		return staleForQueue(q, "%s/%d cannot become a holder", c.Node, c.Incarnation)
 	}
-	// Nobody knows any more when the copy was in the view, so it counts from the queue's creation.
+	// The copy's original JoinIndex is no longer known, so the index of the queue's creation, which is its ID, is used.
 	q.Members = append(q.Members, Member{
 		Node: c.Node, Incarnation: c.Incarnation, JoinIndex: q.ID, State: MemberJoining, Temporary: true, Holder: true,
 	})

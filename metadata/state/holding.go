@@ -7,8 +7,9 @@ import (
 	"warren/metadata/policy"
 )
 
-// An x-delayed-message exchange has a queue of its own, in which messages wait until they are due (docs/design/delayed.md). It is created
-// with the exchange, by one Import, and deleted with it. An x-recent-history exchange has one, too, for its last messages.
+// A holding queue is an internal queue in which an exchange stores messages. An x-delayed-message exchange has one in which messages wait
+// until they are due (docs/design/delayed.md), and an x-recent-history exchange has one for its most recent messages. The queue is created
+// with its exchange, by one Import, and deleted with it.
 
 // DelayedExchange is the type of exchanges that hold messages back.
 const DelayedExchange = "x-delayed-message"
@@ -19,7 +20,7 @@ const HistoryExchange = "x-recent-history"
 const (
 	historyPrefix = "amq.history."
 	holdingPrefix = "amq.delayed."
-	// ArgHolding marks the queue; only declare.HoldingQueue sets it as a compared argument.
+	// ArgHolding is the argument that marks a holding queue and names its exchange. Only declare.HoldingQueue puts it into Queue.Compared.
 	ArgHolding = "x-warren-holds-for"
 )
 
@@ -32,7 +33,8 @@ func HistoryQueue(exchange string) string { return historyPrefix + exchange }
 // IsHistoryQueue says whether a name is that of the queue of an x-recent-history exchange.
 func IsHistoryQueue(name string) bool { return strings.HasPrefix(name, historyPrefix) }
 
-// IsHoldingQueue says whether a name is that of an exchange's own queue, of either kind, or of a table. No routing leads there.
+// IsHoldingQueue reports whether a name is that of an exchange's holding queue, of either kind, or of an MQTT table (IsTable). No exchange
+// routes messages to such a queue.
 func IsHoldingQueue(name string) bool {
 	return strings.HasPrefix(name, holdingPrefix) || IsHistoryQueue(name) || IsTable(name)
 }
@@ -54,8 +56,8 @@ func (q *Queue) HoldsFor() (exchange string, ok bool) {
 	return a.Text, ok
 }
 
-// mirroredForAll returns the effective policy of a holding queue whose policies say d. Only the ha- keys of d apply. Without an ha-mode, the queue
-// has a mirror on every node, since nobody knows yet to which queues its messages will go.
+// mirroredForAll returns the effective policy of a holding queue, given the definition d of its matching policies. Only the ha- keys of d
+// apply. Without an ha-mode, the queue has a mirror on every node, since nobody knows yet to which queues its messages will go.
 func mirroredForAll(d policy.Definition) policy.Definition {
 	out := slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return !strings.HasPrefix(e.Key, "ha-") })
 	if _, said := out.Raw("ha-mode"); !said {

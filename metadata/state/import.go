@@ -9,28 +9,28 @@ import (
 // numImport is the number of Import; see command.go.
 const numImport = 81
 
-// Import makes many changes in one step, or none of them: if one is refused, its refusal is the Result. Policies come before the exchanges
-// and queues that they may match. Vhosts, and the matches of what is declared, are filled in by Prepare.
+// Import executes many commands atomically: if one is refused, nothing changes, and that refusal is the Result. Policies must come before
+// the exchanges and queues that they may match. Prepare fills in Vhosts, and the matching policies of the declared queues and exchanges.
 type Import struct {
-	Commands [][]byte    `msgpack:"c"` // each as Encode lays it out, with no Request
+	Commands [][]byte    `msgpack:"c"` // each encoded by Encode, with a zero Request
 	Vhosts   []VhostPlan `msgpack:"v"`
 
-	decoded []Command // Commands, once they were needed: the leader goes through them several times
+	decoded []Command // cache of the decoded Commands, which the leader reads several times
 }
 
-// VhostPlan is what an Import needs to know of a virtual host in which it declares something or sets policies.
+// VhostPlan holds the precomputed policy matches for one virtual host in which an Import declares objects or sets policies.
 type VhostPlan struct {
 	Name string `msgpack:"n"`
-	// Plan holds the versions of the virtual host before the import, 0 if it did not exist, and what the import's policies do to the
-	// objects that were there.
+	// Plan holds the versions of the virtual host before the import (0 if it did not exist), and the new matches of its existing objects
+	// under the import's policies.
 	Plan Plan `msgpack:"p"`
-	// Rematch: the import sets policies here.
+	// Rematch is set if the import sets policies in this virtual host, so that the existing objects are matched again.
 	Rematch bool `msgpack:"r"`
 }
 
 func (*Import) number() uint16 { return numImport }
 
-// ImportedObjects is how many commands an Import holds, and 0 for any other command. Time limits grow with it.
+// ImportedObjects returns how many commands an Import holds, and 0 for any other command. Callers extend their timeouts in proportion.
 func ImportedObjects(cmd Command) int {
 	if c, ok := cmd.(*Import); ok {
 		return len(c.Commands)
@@ -81,7 +81,7 @@ func (s *State) importAll(index uint64, c *Import) Result {
 		}
 	}
 	before := s.Image()
-	first := declarations(cmds)
+	first := firstDeclaration(cmds)
 	r := s.importPart(index, cmds[:first])
 	if r.Err == nil {
 		for _, v := range c.Vhosts {
@@ -97,7 +97,7 @@ func (s *State) importAll(index uint64, c *Import) Result {
 	return r
 }
 
-// importFits refuses an import whose matches were made from other policies or objects than there are now.
+// importFits refuses an import if the virtual host's policies or objects have changed since its matches were computed.
 func (s *State) importFits(v *VhostPlan) (Result, bool) {
 	var now Vhost
 	if is, ok := largeGet(&s.vhosts, v.Name); ok {
@@ -111,8 +111,8 @@ func (s *State) importFits(v *VhostPlan) (Result, bool) {
 	return Result{}, true
 }
 
-// declarations returns the position of the first command that declares a queue or an exchange, or len(cmds) if there is none.
-func declarations(cmds []Command) int {
+// firstDeclaration returns the position of the first command that declares a queue or an exchange, or len(cmds) if there is none.
+func firstDeclaration(cmds []Command) int {
 	for i, cmd := range cmds {
 		switch cmd.(type) {
 		case *DeclareQueue, *DeclareExchange:
@@ -170,31 +170,32 @@ func (s *State) policyVersion(vhost string) uint64 {
 // newQueueID returns the ID for a queue that is created at index. That is the index, unless an import of several queues has used up that ID.
 func (s *State) newQueueID(index uint64) uint64 { return max(index, s.lastQueue+1) }
 
-// HadQueue reports whether the ID lies in the past: a queue with that ID exists, was deleted, or will never exist. Otherwise it may still be
-// created.
+// HadQueue reports whether an ID can no longer be given to a new queue: a queue with that ID exists, was deleted, or will never exist.
+// Otherwise such a queue may still be created.
 func (s *State) HadQueue(id uint64) bool { return id <= max(s.index, s.lastQueue) }
 
 // Trial executes the commands of an import on a copy of the metadata, one by one, to find all that would be refused.
 type Trial struct{ s *State }
 
-// NewTrial begins with the content of an image.
+// NewTrial returns a Trial that starts from the content of an image.
 func NewTrial(im *Image) *Trial {
 	t := &Trial{im.State()}
 	t.s.index++
 	return t
 }
 
-// Do executes a command, and says whether it made something new. A refusal, a *Error, changes nothing.
+// Do executes a command, and reports whether it created an object. If the command is refused, the error is a *Error and nothing changes.
 func (t *Trial) Do(cmd Command) (created bool, err error) {
 	r := t.s.importOne(t.s.index, cmd)
 	t.s.changes, t.s.touched = nil, nil
 	return r.Created, r.Refusal()
 }
 
-// State is the content as it is now.
+// State returns the trial's state after the commands so far.
 func (t *Trial) State() *State { return t.s }
 
-// gatherImport takes what an import needs of the state: all of it, since it may create virtual hosts and policies for what it declares.
+// gatherImport captures the state that is needed to prepare an import. That is the whole state, since the import may itself create the
+// virtual hosts and policies of the objects that it declares.
 func gatherImport(c *Import, s *State) *Preparation { return &Preparation{cmd: c, image: s.Image()} }
 
 // completeImport computes the matches of an Import. It tries the commands before the first declaration on a copy of the state, and matches the
@@ -206,15 +207,15 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 	}
 	trial := NewTrial(p.image)
 	plans := planned(cmds, trial.s)
-	first := declarations(cmds)
+	first := firstDeclaration(cmds)
 	for _, cmd := range cmds[:first] {
-		_, _ = trial.Do(cmd) // what is refused here is refused by Apply, too
+		_, _ = trial.Do(cmd) // Apply will refuse the same commands, and report the error
 	}
 	all := map[string]rules{}
 	for i := range plans {
 		v, ok := largeGet(&trial.s.vhosts, plans[i].Name)
 		if !ok {
-			continue // Apply says so
+			continue // Apply will refuse the import for the missing virtual host
 		}
 		one := &Preparation{vhost: v, policies: trial.s.Policies(v.Name, false), operators: trial.s.Policies(v.Name, true), check: p.check}
 		one.byType = trial.s.hasQueueTypes()
@@ -241,7 +242,7 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 	return out, err
 }
 
-// planned are the virtual hosts in which something is declared or policies are set, with their versions.
+// planned returns an empty plan, with the present versions, for each virtual host in which the commands declare an object or set a policy.
 func planned(cmds []Command, s *State) (plans []VhostPlan) {
 	at := map[string]int{}
 	for _, cmd := range cmds {
@@ -271,7 +272,7 @@ func planned(cmds []Command, s *State) (plans []VhostPlan) {
 	return plans
 }
 
-// matchDeclared fills in the matches of what is declared.
+// matchDeclared fills in the matching policies of the queues and exchanges that the commands declare.
 func matchDeclared(cmds []Command, all map[string]rules, check func() error) (err error) {
 	for _, cmd := range cmds {
 		if err := check(); err != nil {

@@ -10,26 +10,30 @@ import (
 	"warren/metadata/policy"
 )
 
-// What the cluster remembers of the job that a parameter asks for, whichever node runs it (metadata.md, Jobs).
+// A job is the work that a runtime parameter defines, such as a shovel or a federation upstream, and its runner is the node that does the
+// work. This file has the facts about a job that must survive a change of its runner (metadata.md, Jobs).
 
 const numNoteProgress = 115
 
-// Position is how far a shovel has come.
+// Position records a shovel's progress.
 type Position struct {
-	// Source names the stream in which Next is the first offset that has not been moved; "": the source is no stream.
+	// Source names the stream that the shovel reads, or is "" if the source is not a stream. Next is the first offset that has not been
+	// moved.
 	Source string `msgpack:"s,omitempty"`
 	Next   int64  `msgpack:"n,omitempty"`
-	// Last is a fingerprint of the message before Next, which tells the stream from a later one of its name; 0: unknown.
+	// Last is a fingerprint of the message before Next, or 0 if that is unknown. It distinguishes the stream from a later stream of the
+	// same name.
 	Last uint64 `msgpack:"l,omitempty"`
-	// Moved counts the messages towards src-delete-after. A new value of the parameter starts it again.
+	// Moved counts the messages towards src-delete-after. It is reset when the parameter gets a new value.
 	Moved int64 `msgpack:"m,omitempty"`
 }
 
 // UnknownPosition stands for the position of a shovel that may have read from its queue without noting how far.
 func UnknownPosition(queue string) Position { return Position{Source: "unknown in " + queue} }
 
-// NoteProgress is from a node that runs or ran the job of a parameter's Version, as the runner of a Term. The present
-// runner sets the position; an earlier one can only advance it. CodeNotFound: the parameter.
+// NoteProgress records the progress of a job. Version is the version of the parameter that the proposing node runs or ran, and Term is that
+// node's term as the runner. The present runner sets the position; an earlier runner can only advance it. The command is refused with
+// CodeNotFound if the parameter does not exist.
 type NoteProgress struct {
 	Vhost     string    `msgpack:"v"`
 	Component string    `msgpack:"c"`
@@ -37,7 +41,8 @@ type NoteProgress struct {
 	Version   uint64    `msgpack:"x"`
 	Term      uint64    `msgpack:"t"`
 	Position  *Position `msgpack:"p,omitempty"`
-	// Began: the runner starts a job that has Crashes. Steady: the job has run for long enough to be no danger to its node.
+	// Began means that the runner is starting a job that has crashed a node before (Parameter.Crashes). Steady means that the job has run
+	// for long enough to be no danger to its node.
 	Began  bool `msgpack:"b,omitempty"`
 	Steady bool `msgpack:"s,omitempty"`
 	// Unbound: the shovel's queue has none of its Former bindings any more.
@@ -76,15 +81,16 @@ func (s *State) noteProgress(c *NoteProgress) Result {
 	if present && c.Steady {
 		now.Crashes, now.OnTrial = 0, false
 	}
-	tablePut(&s.parameters, parameterKey(&now), &now) // no Change: the jobs of the nodes stay the same
+	tablePut(&s.parameters, parameterKey(&now), &now) // no Change is reported, because no node has to start or stop a job
 	return Result{}
 }
 
-// SiteOf is what stands for this cluster in the names of the queues that a parameter's job has at other brokers.
+// SiteOf returns the site of a parameter: the name that stands for this cluster in the names of the queues that the parameter's job
+// declares at other brokers.
 func (s *State) SiteOf(p *Parameter) string { return cmp.Or(p.Site, s.clusterName) }
 
-// TaggedSite is the site of a cluster that has the name of its first node. Clusters that were set up from the same files have the
-// same such name, so the beginning of the cluster's ID is added as a tag.
+// TaggedSite returns the site of a cluster that is named after its first node. Clusters that were set up from the same files share such a
+// name, so the beginning of the cluster's ID is appended as a tag.
 func TaggedSite(name, id string) string { return fmt.Sprintf("%s~%.8s", name, id) }
 
 var taggedSite = regexp.MustCompile(`^(.*@.*)~[0-9a-f]{8}$`)
@@ -98,9 +104,9 @@ func PlainSite(site string) (name string, ok bool) {
 	return parts[1], true
 }
 
-// OwnSite tells this cluster from others: it is the name that an operator has given the cluster, or else a TaggedSite. With
-// FeatureRelease8, it is the site of each new shovel and upstream. The metadata do not record whether the first name came from the
-// configuration, so any first name counts as a node's that has the form of one.
+// OwnSite returns a name that distinguishes this cluster from others: the name that an operator has given the cluster, or else a
+// TaggedSite. With FeatureRelease8, it is the site of each new shovel and upstream. The metadata do not record whether the cluster's
+// initial name came from the configuration, so any initial name with an "@" is taken for a node's name.
 func (s *State) OwnSite() string {
 	if _, renamed := tableGet(&s.globals, ClusterNameParameter); renamed || !strings.Contains(s.clusterName, "@") {
 		return s.clusterName
@@ -108,7 +114,7 @@ func (s *State) OwnSite() string {
 	return TaggedSite(s.clusterName, s.clusterID)
 }
 
-// Recreation is the command that makes a parameter again in another cluster, with its queues and its position.
+// Recreation returns the command that recreates a parameter in another cluster, with the same queue names and the same position.
 func (s *State) Recreation(p *Parameter) *SetParameter {
 	return &SetParameter{
 		Vhost: p.Vhost, Component: p.Component, Name: p.Name, Value: p.Value, Site: s.SiteOf(p), Position: p.Position, Former: p.Former,
@@ -131,17 +137,17 @@ func (s *State) rename(name string) {
 	s.clusterName = name
 }
 
-// crashed reports whether the end of a parameter's runner counts as a crash of its job: the runner's process has ended for certain without an
-// orderly stop. After the first crash, only a runner counts that had begun the job, because when all nodes restart, each is named in turn before its
-// death is known.
+// crashed reports whether the end of a parameter's runner counts as a crash of its job, which requires that the runner's process has
+// certainly ended without an orderly stop. After the first crash, it counts only if the runner had begun the job. The reason is that when
+// all nodes restart, each is made the runner in turn before its death is known.
 func (s *State) crashed(p *Parameter) bool {
 	n, known := tableGet(&s.nodes, p.Runner.Node)
 	died := known && n.Status == NodeDown && n.Fenced && n.Incarnation == p.Runner.Incarnation
 	return died && (p.Crashes == 0 || p.OnTrial)
 }
 
-// ArgMirrored marks a classic queue that is mirrored on all nodes unless a policy has an ha-mode for it. A shovel
-// declares its queue so: it must outlast any node, and must not make publishers wait for a majority.
+// ArgMirrored marks a classic queue that is mirrored on all nodes unless a policy has an ha-mode for it. A shovel declares its queue with
+// this argument, because the queue must outlast any node and must not make publishers wait for a majority.
 const ArgMirrored = "x-warren-mirrored"
 
 // markedMirrored reports whether a queue's arguments have ArgMirrored.

@@ -17,7 +17,7 @@ type largeTable[K cmp.Ordered, V any] struct {
 	size   int
 }
 
-// largeLeaf is the index of the leaf that holds k, or would hold it. There is at least one leaf.
+// largeLeaf returns the index of the leaf that holds k, or would hold it. The table must not be empty.
 func largeLeaf[K cmp.Ordered, V any](t *largeTable[K, V], k K) int {
 	return max(sort.Search(len(t.leaves), func(i int) bool { return t.leaves[i].keys[0] > k })-1, 0)
 }
@@ -116,7 +116,7 @@ func countUnder[V any](t *largeTable[string, V], prefix string) (n int) {
 	return n
 }
 
-// tableUnshare gives the table memory of its own.
+// tableUnshare copies the table's slices, so that a change does not affect the table that t was copied from.
 func tableUnshare[K cmp.Ordered, V any](t *table[K, V]) {
 	t.keys, t.vals = slices.Clone(t.keys), slices.Clone(t.vals)
 }
@@ -162,7 +162,7 @@ func (s *State) Clone() *State {
 // QueueCount is how many queues the cluster has.
 func (s *State) QueueCount() int { return s.queues.size }
 
-// expectChanges makes room for the changes of so many queues: a failover would wait while the lists grow.
+// expectChanges preallocates room for changes to the given number of queues, so that a failover is not delayed by growing the lists.
 func (s *State) expectChanges(queues int) {
 	if s.touched == nil {
 		s.changes, s.touched = slices.Grow(s.changes, queues), make(map[uint64]int, queues)

@@ -2,7 +2,9 @@ package state
 
 import "slices"
 
-// What the record of a queue that has continued from disk remembers of the copies that were not there (docs/design/recovery.md).
+// When a queue that is down is revived from one member's disk, the copies of absent nodes cannot be compared with it, and may hold further
+// messages. This file records these late copies in the queue's record, and counts the extra messages that they turn out to have
+// (docs/design/recovery.md).
 
 // Numbers of the commands; see command.go.
 const (
@@ -10,16 +12,18 @@ const (
 	numClaimSalvage = 161
 )
 
-// LateCopy is a copy that was not compared when its queue continued from disk. It may have a longer end.
+// LateCopy is a copy that was not compared when its queue was revived from disk. It may have messages beyond the position at which the
+// queue continued.
 type LateCopy struct {
 	Node string `msgpack:"n"`
-	// Epoch is the one with which the queue continued, and Next its first position; 0: that is not known.
+	// Epoch is the epoch in which the queue continued. Next is the first position of that epoch, or 0 if it is not known.
 	Epoch uint64 `msgpack:"e"`
 	Next  uint64 `msgpack:"x,omitempty"`
-	// Proven is RecoverQueue's: a compared copy has had no power failure. Alone: only one copy was there.
+	// Proven is copied from RecoverQueue, and means that a compared copy has had no power failure. Alone means that only one copy was
+	// available.
 	Proven bool `msgpack:"p,omitempty"`
 	Alone  bool `msgpack:"a,omitempty"`
-	// Behind: it was not synchronised.
+	// Behind means that the late copy was not synchronised.
 	Behind bool `msgpack:"b,omitempty"`
 	// Again (FeatureRelease8) is the epoch of the newest further recovery that the copy has missed, or 0. The copy may have followed
 	// the queue in between, without becoming synchronised.
@@ -35,23 +39,23 @@ func (l LateCopy) Concerns(epoch uint64) bool {
 	return !l.Behind || epoch+1 == l.Epoch
 }
 
-// LateEnd is how many messages a late copy had beyond the end from which its queue continued in an epoch.
+// LateEnd counts the messages that a late copy had beyond the position at which its queue continued in Epoch.
 type LateEnd struct {
 	Epoch    uint64 `msgpack:"e"`
 	Messages uint64 `msgpack:"m"`
 }
 
-// CountLateEnd counts the messages that a late copy has quarantined as in doubt. Several copies can have the same end, so
-// the longest of each epoch counts.
+// CountLateEnd records how many messages a late copy has quarantined as in doubt. Several copies can have the same extra messages, so only
+// the highest count of each epoch is kept.
 type CountLateEnd struct {
 	Queue uint64  `msgpack:"q"`
 	End   LateEnd `msgpack:"e"`
-	// Salvaged, if it is not 0, stands in place of End: so many of those messages were published again.
+	// Salvaged, if it is not 0, is the number of such messages that were published again. End is then ignored.
 	Salvaged uint64 `msgpack:"s"`
 }
 
-// ClaimSalvage makes a node the only one of Queue.Missed. Only nodes of 0.7.0 and older propose it, and their logs must
-// still replay. CodeStale if the node is not among them.
+// ClaimSalvage reduces Queue.Missed to the given node. Only nodes of 0.7.0 and older propose it, but their logs must still replay. It is
+// refused with CodeStale if the node is not in Queue.Missed.
 type ClaimSalvage struct {
 	Queue uint64 `msgpack:"q"`
 	Node  string `msgpack:"n"`
@@ -80,7 +84,7 @@ func (q *Queue) LateCopy(node string) (late LateCopy, ok bool) {
 	return LateCopy{}, false
 }
 
-// LateMessages is how many messages have returned too late in the queue's life, and were not salvaged.
+// LateMessages returns how many extra messages late copies have reported during the queue's life, less those that were published again.
 func (q *Queue) LateMessages() (n uint64) {
 	for _, end := range q.LateEnds {
 		n += end.Messages
@@ -102,7 +106,7 @@ func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	m := q.member(c.Node)
 	m.State, m.JoinIndex = MemberUp, index
 	q.promote(c.Node, false)
-	q.GivenBack = nil // the disk may have forgotten or damaged those messages, and another node may still have them
+	q.GivenBack = nil // the disk may have lost or damaged the messages that were given back, and another node may still have them
 }
 
 // continueWithLoss revives a queue that is down with a member that does not vouch for it, and records the loss.
@@ -172,7 +176,7 @@ func (s *State) claimSalvage(c *ClaimSalvage) Result {
 		return r
 	}
 	if !slices.Contains(q.Missed, c.Node) {
-		return unfit(q, "it does not miss the store of %s", c.Node)
+		return staleForQueue(q, "it does not miss the store of %s", c.Node)
 	}
 	q.Missed = []string{c.Node}
 	s.putQueue(q)

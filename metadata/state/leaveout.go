@@ -15,7 +15,8 @@ type LeaveOutMirror struct {
 
 func (*LeaveOutMirror) number() uint16 { return numLeaveOutMirror }
 
-// CanSpare says whether the queue has enough synchronised copies without the one on a node: two, and as many as a confirm needs.
+// CanSpare reports whether the queue has enough synchronised copies without the mirror on a node: at least two, and at least as many as a
+// confirm needs.
 func (q *Queue) CanSpare(node string) bool {
 	others := 0
 	for _, m := range q.Members {
@@ -34,7 +35,7 @@ func (s *State) leaveOutMirror(index uint64, c *LeaveOutMirror) Result {
 	m := q.member(c.Node)
 	switch {
 	case m == nil || m.State != MemberUp || m.JoinIndex != c.JoinIndex || q.Epoch != c.Epoch:
-		return unfit(q, "%s joined at %d is not in the view of epoch %d", c.Node, c.JoinIndex, c.Epoch)
+		return staleForQueue(q, "%s joined at %d is not in the view of epoch %d", c.Node, c.JoinIndex, c.Epoch)
 	case !q.CanSpare(c.Node):
 		return Result{Queue: q.ID, Err: &Error{Code: CodeLastSynchronised, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Have: c.Node}}
 	}

@@ -12,22 +12,23 @@ const (
 	numEnableFeature = 72
 )
 
-// SetDraining puts a node into maintenance, or takes it out: it keeps what it has, and gets no new mirrors and no masters. It is
-// kept over a restart of the node. CodeNotFound for a node that is not known.
+// SetDraining puts a node into maintenance, or takes it out again. A node in maintenance keeps its copies, but gets no new mirrors and no
+// masters. The setting survives a restart of the node. The command is refused with CodeNotFound for an unknown node.
 type SetDraining struct {
 	Node string `msgpack:"n"`
 	On   bool   `msgpack:"o"`
 }
 
-// ForgetNode takes a node that is not up out of every queue and forgets it. A queue that waits for it is given to another
-// at once: to a member of the last synchronised set whose node is up, or else as the promotion table says; a queue that
-// nobody else has a copy of is deleted with its bindings, as with RabbitMQ. CodeNotFound, or CodeInUse while the node is up.
+// ForgetNode removes a node that is not up from the cluster and from every queue. A queue that is down and waits for the node passes at
+// once to a member of LastSynchronised whose node is up, or else to the member that the promotion table chooses. As in RabbitMQ, a queue of
+// which no other node has a copy is deleted with its bindings. The command is refused with CodeNotFound for an unknown node, and with
+// CodeInUse while the node is up.
 type ForgetNode struct {
 	Node string `msgpack:"n"`
 }
 
-// EnableFeature enables feature flags for good. Refused with CodeFeature if a node of the cluster does not support one; Detail
-// names both.
+// EnableFeature enables feature flags for good. It is refused with CodeFeature if a node of the cluster does not support one of them. The
+// refusal names the flag and the node.
 type EnableFeature struct {
 	Names []string `msgpack:"n"`
 	// Vhosts is filled in by Prepare if FeatureQueueTypes is among the names: it changes which policies apply.
@@ -102,8 +103,8 @@ func (s *State) reassign(index uint64) {
 	}
 }
 
-// ForgottenIncarnation is the highest incarnation of a node that was forgotten. A new node must begin above it: it may have that node's
-// name, and the others take a lower incarnation for one that has ended.
+// ForgottenIncarnation returns the highest incarnation of any node that was forgotten. A new node must begin above it, because it may reuse
+// that node's name, and other nodes would take a lower incarnation for one that has ended.
 func (s *State) ForgottenIncarnation() uint64 { return s.forgotten }
 
 func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
@@ -140,7 +141,7 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	forgotten, _ := was.Member(node)
 	s.vacate(q, forgotten)
 	q.recallTorn()
-	if q.Status == QueueDown && q.member(q.Master) == nil && !s.inherit(index, q) {
+	if q.Status == QueueDown && q.member(q.Master) == nil && !s.reviveWithoutMaster(index, q) {
 		heir, ok := q.heir()
 		if !ok {
 			s.spareHoldingSources(was)
@@ -149,7 +150,7 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 		}
 		q.Master, q.MasterForgotten = heir, s.notesForgottenMaster()
 	}
-	if len(q.Empty) > 0 { // it may have waited for that node
+	if len(q.Empty) > 0 { // the queue may have been waiting for the forgotten node
 		s.reviveUnvouched(index, q)
 	}
 	s.assign(q)
@@ -166,9 +167,9 @@ func (s *State) assignAgain(index uint64, was *Queue) {
 	}
 }
 
-// inherit tries to revive a queue whose last master is forgotten. It takes a member that vouches and is up, or, if no member vouches any more, the
+// reviveWithoutMaster tries to revive a queue whose last master is forgotten. It takes a member that vouches and is up, or, if no member vouches any more, the
 // one that the policy allows with a loss. It returns false if the queue stays down.
-func (s *State) inherit(index uint64, q *Queue) bool {
+func (s *State) reviveWithoutMaster(index uint64, q *Queue) bool {
 	for _, p := range q.LastSynchronised {
 		if m := q.member(p.Node); m != nil && m.State == MemberJoining && q.Vouches(p.Node) {
 			s.continueFromDisk(index, q, &RecoverQueue{Node: m.Node})

@@ -5,7 +5,9 @@ import (
 	"slices"
 )
 
-// The members of queues that confirm by majority (docs/design/metadata.md, Quorum queues).
+// This file manages the members of quorum queues and streams, which confirm only while a majority of their voters is synchronised
+// (docs/design/metadata.md, Quorum queues). A queue's members are called its group, and Queue.Voters is the number of which the majority is
+// taken.
 
 // Numbers of the commands; see command.go.
 const (
@@ -13,20 +15,22 @@ const (
 	numDeleteMember = 91
 )
 
-// AddMember gives a node a copy of a quorum queue or stream, whose group grows by one. Result.Created is false if the node has one already.
-// CodeInvalid for a classic queue, CodeNoNode if the node may not get a copy, CodeQueueDown.
+// AddMember gives a node a copy of a quorum queue or stream, whose group grows by one. Result.Created is false if the node has a copy
+// already. The command is refused with CodeInvalid for a classic queue, with CodeNoNode if the node may not get a copy, and with
+// CodeQueueDown if the queue has no master.
 type AddMember struct {
 	Queue uint64 `msgpack:"q"`
 	Node  string `msgpack:"n"`
 }
 
-// DeleteMember takes a node's copy of a quorum queue or stream away; the group shrinks by one. A node without a copy changes nothing.
-// CodeInUse for the master, which has to be moved first; CodeInvalid for a classic queue, the last member, and a group that a policy keeps at
-// its size; CodeQueueDown; CodeStale for another View.
+// DeleteMember removes a node's copy of a quorum queue or stream, whose group shrinks by one. It changes nothing if the node has no copy.
+// It is refused with CodeInUse for the master, which has to be moved first, and with CodeInvalid for a classic queue, for the last member,
+// and if a policy keeps the group at its size. It is also refused with CodeQueueDown if the queue has no master, and with CodeStale if View
+// does not match.
 type DeleteMember struct {
 	Queue uint64 `msgpack:"q"`
 	Node  string `msgpack:"n"`
-	// View (FeatureRelease3) is the version of the view in which the removal was found to be safe; 0: any will do.
+	// View (FeatureRelease3) is the version of the view in which the removal was found to be safe. 0 accepts any view.
 	View uint64 `msgpack:"v,omitempty"`
 }
 
@@ -185,7 +189,7 @@ func (s *State) deleteMember(index uint64, c *DeleteMember) Result {
 	}
 	switch {
 	case c.View != 0 && c.View != q.ViewVersion:
-		return unfit(q, "view is %d, not %d", q.ViewVersion, c.View)
+		return staleForQueue(q, "view is %d, not %d", q.ViewVersion, c.View)
 	case len(q.Members) == 1:
 		return groupRefusal(q, CodeInvalid, "the last node cannot be removed")
 	case c.Node == q.Master:

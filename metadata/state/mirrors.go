@@ -17,8 +17,8 @@ func (s *State) onQueue(id uint64) (*Queue, Result, bool) {
 	return q.clone(), Result{Queue: id}, true
 }
 
-// unfit refuses a command as stale, because it does not fit the queue's present record.
-func unfit(q *Queue, what string, args ...any) Result {
+// staleForQueue refuses a command as stale, because it does not fit the queue's present record.
+func staleForQueue(q *Queue, what string, args ...any) Result {
 	r := stale(KindQueue, q.Vhost, q.Name, what, args...)
 	r.Queue = q.ID
 	return r
@@ -34,10 +34,10 @@ func (s *State) mirrorReady(index uint64, c *MirrorReady) Result {
 	}
 	m := q.member(c.Node)
 	if m == nil || m.State != MemberJoining || m.Incarnation != c.Incarnation {
-		return unfit(q, "%s/%d is not joining", c.Node, c.Incarnation)
+		return staleForQueue(q, "%s/%d is not joining", c.Node, c.Incarnation)
 	}
 	m.State, m.JoinIndex, m.Synchronised = MemberUp, index, false
-	q.LastSynchronised = nil // its master proposed this, so it has acted
+	q.LastSynchronised = nil // the master proposed this command, so it has acted
 	s.publish(index, q)
 	return r
 }
@@ -49,17 +49,17 @@ func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
 	}
 	m := q.member(c.Node)
 	if m == nil || m.State != MemberUp || m.Incarnation != c.Incarnation || m.JoinIndex != c.JoinIndex {
-		return unfit(q, "%s/%d joined at %d is not in the view", c.Node, c.Incarnation, c.JoinIndex)
+		return staleForQueue(q, "%s/%d joined at %d is not in the view", c.Node, c.Incarnation, c.JoinIndex)
 	}
 	if q.ViewVersion != c.View {
-		return unfit(q, "view is %d, not %d", q.ViewVersion, c.View)
+		return staleForQueue(q, "view is %d, not %d", q.ViewVersion, c.View)
 	}
 	if m.Synchronised {
 		return r
 	}
 	m.Synchronised, m.Holder = true, false
 	if s.FeatureEnabled(FeatureRelease8) {
-		s.forgetLate(q) // before the copy can lose its place, or it would ask for one again
+		s.forgetLate(q) // must precede assign: a late copy that lost its place would ask to be readmitted
 	}
 	s.assign(q) // surplus copies may go now
 	q.admitVoters()
@@ -67,6 +67,9 @@ func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
 	return r
 }
 
+// mirrorUnsynchronised handles a member's report that its copy is incomplete. The effect depends on whether the queue is down and on
+// whether the member is the master; see MirrorUnsynchronised. A member vouches for a queue if it is in LastSynchronised, the members that
+// had every confirmed message when the queue went down.
 func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Result {
 	q, r, ok := s.onQueue(c.Queue)
 	if !ok {
@@ -74,14 +77,14 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 	}
 	m := q.member(c.Node)
 	if m == nil || m.State == MemberAway || m.Incarnation != c.Incarnation || m.JoinIndex != c.JoinIndex {
-		return unfit(q, "%s/%d joined at %d has no place", c.Node, c.Incarnation, c.JoinIndex)
+		return staleForQueue(q, "%s/%d joined at %d has no place", c.Node, c.Incarnation, c.JoinIndex)
 	}
 	damaged := []string{c.Node}
 	switch {
 	case c.Unwritten:
 		return s.noteUnwritten(index, q, *m)
 	case q.Status == QueueDown && c.UnlessLast && q.Vouches(c.Node) && q.OthersUnwritten(c.Node):
-		return unfit(q, "%s has the last synchronised copy", c.Node)
+		return staleForQueue(q, "%s has the last synchronised copy", c.Node)
 	case q.Status == QueueDown:
 		q.noteTorn(c)
 		if c.Written {
@@ -93,9 +96,9 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 		s.reviveUnvouched(index, q)
 		s.assign(q)
 	case c.Node == q.Master && c.UnlessLast && m.Synchronised && synchronisedUp(q) == 1 && len(q.LastSynchronised) == 0:
-		return unfit(q, "%s has the last synchronised copy", c.Node)
+		return staleForQueue(q, "%s has the last synchronised copy", c.Node)
 	case c.Node == q.Master && c.UnlessLast && len(q.LastSynchronised) > 0:
-		q.takeDown() // it was revived and has not acted, so it reports again as one of those who vouch
+		q.takeDown() // the revived master has not acted yet, so it will report again as a member of LastSynchronised
 	case c.Node == q.Master:
 		s.chooseAgain(q, m)
 	default:
@@ -119,11 +122,11 @@ func (s *State) chooseAgain(q *Queue, m *Member) {
 	if len(q.LastSynchronised) > 0 {
 		q.forgetVoucher(node)
 		if len(q.LastSynchronised) > 0 {
-			q.takeDown() // it was revived, and others of those who vouched are left
+			q.takeDown() // the queue was revived, and other members still vouch for it
 			return
 		}
 	}
-	s.succeed(q, q.always(ReasonFailure), func() []Place { return nil })
+	s.promoteSuccessor(q, q.always(ReasonFailure), func() []Place { return nil })
 	if old := q.member(node); q.Status == QueueRunning && q.Master != node {
 		old.State = MemberJoining
 	}
@@ -137,11 +140,11 @@ func (s *State) recoverQueue(index uint64, c *RecoverQueue) Result {
 	m := q.member(c.Node)
 	switch {
 	case q.Status != QueueDown || q.Epoch != c.Epoch:
-		return unfit(q, "it is %s in epoch %d", q.Status, q.Epoch)
+		return staleForQueue(q, "it is %s in epoch %d", q.Status, q.Epoch)
 	case m == nil || m.State != MemberJoining || m.Incarnation != c.Incarnation:
-		return unfit(q, "%s/%d is not up", c.Node, c.Incarnation)
+		return staleForQueue(q, "%s/%d is not up", c.Node, c.Incarnation)
 	case !q.Vouches(c.Node):
-		return unfit(q, "%s was not synchronised", c.Node)
+		return staleForQueue(q, "%s was not synchronised", c.Node)
 	}
 	s.continueFromDisk(index, q, c)
 	s.assign(q)
@@ -157,11 +160,11 @@ func (s *State) promoteMirror(index uint64, c *PromoteMirror) Result {
 	m := q.member(c.Node)
 	switch {
 	case q.Status != QueueDown || q.Epoch != c.Epoch:
-		return unfit(q, "it is %s in epoch %d", q.Status, q.Epoch)
+		return staleForQueue(q, "it is %s in epoch %d", q.Status, q.Epoch)
 	case m == nil || m.State != MemberJoining || m.Incarnation != c.Incarnation:
-		return unfit(q, "%s/%d is not up", c.Node, c.Incarnation)
+		return staleForQueue(q, "%s/%d is not up", c.Node, c.Incarnation)
 	case m.JoinIndex == 0:
-		return unfit(q, "%s was never in a view", c.Node)
+		return staleForQueue(q, "%s was never in a view", c.Node)
 	}
 	if q.Vouches(c.Node) {
 		s.continueFromDisk(index, q, &RecoverQueue{Node: c.Node})
@@ -181,7 +184,7 @@ func (s *State) masterActing(index uint64, c *MasterActing) Result {
 	}
 	m, running := q.MasterMember()
 	if !running || q.Epoch != c.Epoch || m.Node != c.Node || m.Incarnation != c.Incarnation {
-		return unfit(q, "%s/%d is not its master in epoch %d", c.Node, c.Incarnation, c.Epoch)
+		return staleForQueue(q, "%s/%d is not its master in epoch %d", c.Node, c.Incarnation, c.Epoch)
 	}
 	if len(q.LastSynchronised) == 0 {
 		return r
@@ -204,9 +207,9 @@ func (s *State) transferMaster(index uint64, c *TransferMaster) Result {
 	m := q.member(c.To)
 	switch {
 	case q.Status != QueueRunning || q.Epoch != c.Epoch:
-		return unfit(q, "it is %s in epoch %d, not %d", q.Status, q.Epoch, c.Epoch)
+		return staleForQueue(q, "it is %s in epoch %d, not %d", q.Status, q.Epoch, c.Epoch)
 	case m == nil || m.State != MemberUp || !m.Synchronised || c.To == q.Master:
-		return unfit(q, "%s is not a synchronised mirror", c.To)
+		return staleForQueue(q, "%s is not a synchronised mirror", c.To)
 	}
 	q.promote(c.To, false)
 	s.assign(q)
@@ -220,7 +223,7 @@ func (s *State) keepMaster(c *KeepMaster) Result {
 		return r
 	}
 	if q.Status != QueueRunning || q.Master != c.Node || q.Epoch+1 != c.Epoch {
-		return unfit(q, "its master is %s in epoch %d", q.Master, q.Epoch)
+		return staleForQueue(q, "its master is %s in epoch %d", q.Master, q.Epoch)
 	}
 	q.promote(c.Node, false)
 	s.putQueue(q)
@@ -235,11 +238,11 @@ func (s *State) dropMirror(index uint64, c *DropMirror) Result {
 	m := q.member(c.Node)
 	switch {
 	case m == nil || m.State != MemberUp || m.JoinIndex != c.JoinIndex || q.ViewVersion != c.View:
-		return unfit(q, "%s joined at %d is not in view %d", c.Node, c.JoinIndex, c.View)
+		return staleForQueue(q, "%s joined at %d is not in view %d", c.Node, c.JoinIndex, c.View)
 	case m.Synchronised && synchronisedUp(q) == 1:
 		return Result{Queue: q.ID, Err: &Error{Code: CodeLastSynchronised, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Have: c.Node}}
 	case c.Node == q.Master:
-		return unfit(q, "%s is the master", c.Node)
+		return staleForQueue(q, "%s is the master", c.Node)
 	}
 	m.State, m.Synchronised = MemberJoining, false
 	s.publish(index, q)
@@ -264,7 +267,7 @@ func (s *State) moveMirror(index uint64, c *MoveMirror) Result {
 	m := q.member(c.From)
 	if q.Status != QueueRunning || q.rule().Mode != placement.ModeExactly || m == nil || m.State != MemberUp || c.From == q.Master ||
 		slices.ContainsFunc(q.Members, func(o Member) bool { return o.Leaving }) {
-		return unfit(q, "%s is not a mirror that can leave", c.From)
+		return staleForQueue(q, "%s is not a mirror that can leave", c.From)
 	}
 	n, known := tableGet(&s.nodes, c.To)
 	if !known || n.Status != NodeRunning || n.Witness || q.member(c.To) != nil {

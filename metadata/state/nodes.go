@@ -7,6 +7,8 @@ import (
 	"warren/metadata/placement"
 )
 
+// nodeUp records a new incarnation (life) of a node, after declaring the previous one down if it still counts as up. The node's copies
+// begin to rejoin their queues, and queues that are down may be revived.
 func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 	old, known := tableGet(&s.nodes, c.Node)
 	if known && c.Incarnation <= old.Incarnation {
@@ -116,7 +118,7 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 				masterGone = d
 			} else if m.JoinIndex == 0 || unfilled {
 				s.vacate(q, m)
-				continue // it has nothing that would be worth keeping its place for
+				continue // its copy has no messages for which to keep its place
 			}
 			m.State, m.Synchronised = MemberAway, false
 		}
@@ -126,7 +128,7 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	if masterGone != nil {
 		always := q.always(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason)
 		deferred := always && s.deferPromotion(q, was, down)
-		s.succeed(q, always && !deferred, was.vouching)
+		s.promoteSuccessor(q, always && !deferred, was.vouching)
 		if q.Status == QueueDown && !q.Durable && !slices.ContainsFunc(was.View(), func(v ViewMember) bool {
 			return closed(down, v.Node, v.Incarnation) == nil
 		}) {
@@ -141,9 +143,9 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	s.publish(index, q)
 }
 
-// succeed names the next master by the promotion table; always allows an unsynchronised one. If no member qualifies, it takes the queue down, and
-// the members that vouching returns become its LastSynchronised.
-func (s *State) succeed(q *Queue, always bool, vouching func() []Place) {
+// promoteSuccessor promotes the next master by the promotion table. always allows an unsynchronised member to be promoted. If no member qualifies,
+// the queue goes down, and the members that vouching returns become its LastSynchronised.
+func (s *State) promoteSuccessor(q *Queue, always bool, vouching func() []Place) {
 	node, loss, ok := placement.Promote(candidates(q.byAge(MemberUp)), always)
 	if ok {
 		q.promote(node, loss)
@@ -182,7 +184,8 @@ func closed(down []DownNode, node string, incarnation uint64) *DownNode {
 	return nil
 }
 
-// forgetFormerVouchers ends the wait for nodes that are no longer members. Releases before 0.7 could leave such records.
+// forgetFormerVouchers removes nodes that are no longer members from LastSynchronised, so that the queue does not wait for them. Releases
+// before 0.7 could leave such entries.
 func (s *State) forgetFormerVouchers(q *Queue) {
 	if len(q.LastSynchronised) > 0 && s.forgetsFormerVouchers() {
 		q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return q.member(p.Node) == nil })

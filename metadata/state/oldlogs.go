@@ -5,15 +5,17 @@ import (
 	"slices"
 )
 
-// The rules for replaying old logs. A log must give the state that it gave under the release that wrote it, and a directory of any release may still
-// hold entries of the first one, since a snapshot is made only every few thousand entries. So each rule that a flag below the floor has introduced
-// holds only from the entry on that has enabled the flag. In a cluster that serves, all of these rules hold.
+// This file has the conditions under which old Raft logs replay correctly. A log must produce the same state as under the release that
+// wrote it. A data directory of any release may still hold entries of the first release, since a snapshot is made only every few thousand
+// entries. So a rule that a feature flag introduced applies only from the entry that enabled the flag, even if the flag is now part of the
+// floor (the flags that every supported release has). Each method below reports whether one such rule, which its comment states, applies
+// yet. In a cluster that serves clients, all of them do.
 
 // remembersRefusals: a repeated copy of a refused request is refused again.
 func (s *State) remembersRefusals() bool { return s.FeatureEnabled(FeatureRelease3) }
 
-// keepsCopiesOfDownNodes: placement gives up no copy while listed nodes are down, and a raised policy keeps a mirror that was to leave. A revived queue
-// keeps all copies until its master has acted.
+// keepsCopiesOfDownNodes: placement drops no copy while nodes that the policy lists are down, and a raised ha-params keeps a mirror that
+// was to leave. A revived queue keeps all copies until its master has acted.
 func (s *State) keepsCopiesOfDownNodes() bool { return s.FeatureEnabled(FeatureRelease7) }
 
 // dropsLostTransientQueues: a transient queue without a master is deleted.
@@ -25,7 +27,7 @@ func (s *State) notesFilledStandIns() bool { return s.FeatureEnabled(FeatureRele
 // awaitsCompleteCopy: a queue whose policy has not chosen a loss waits for a complete copy after a failure of its master.
 func (s *State) awaitsCompleteCopy() bool { return s.FeatureEnabled(FeatureRelease3) }
 
-// listsExpiredQueues: the state lists the queues that have ended by their own rule.
+// listsExpiredQueues: the state lists the queues that were deleted automatically (ExpiredQueues).
 func (s *State) listsExpiredQueues() bool { return s.FeatureEnabled(FeatureRelease4) }
 
 // sparesHoldingSources: an auto-delete exchange with waiting messages outlives a queue that is lost.
@@ -55,7 +57,7 @@ func (s *State) doubtsReplacedIncarnations() bool { return s.FeatureEnabled(Feat
 // forgetsFormerVouchers: a queue does not wait for nodes that are no longer its members.
 func (s *State) forgetsFormerVouchers() bool { return s.FeatureEnabled(FeatureRelease7) }
 
-// keepsFormerBindings: a shovel remembers the bindings that edits have taken from it.
+// keepsFormerBindings: a shovel remembers the source bindings of its earlier definitions.
 func (s *State) keepsFormerBindings() bool { return s.FeatureEnabled(FeatureRelease3) }
 
 // countsCrashes: a shovel or upstream counts the nodes that have crashed while they ran it.
@@ -76,11 +78,11 @@ func (s *State) defersPromotions() bool { return s.FeatureEnabled(FeatureRelease
 // keepsBufferSources: the queue of a shovel or a link remembers the exchanges that it was bound to.
 func (s *State) keepsBufferSources() bool { return s.FeatureEnabled(FeatureRelease3) }
 
-// hasSeals: the global parameter of a seal is a seal.
+// hasSeals: the global parameter that seals the cluster against clients takes effect.
 func (s *State) hasSeals() bool { return s.FeatureEnabled(FeatureRelease5) }
 
-// noticesQueuesThatWentAlong: a holding queue that a command has already deleted is not stored again by that command.
-func (s *State) noticesQueuesThatWentAlong() bool { return s.FeatureEnabled(FeatureRelease3) }
+// skipsDeletedQueues: a holding queue that a command has already deleted is not stored again by that command.
+func (s *State) skipsDeletedQueues() bool { return s.FeatureEnabled(FeatureRelease3) }
 
 // notesRemovedSubscriptions: an MQTT session records that it has lost a subscription.
 func (s *State) notesRemovedSubscriptions() bool { return s.FeatureEnabled(FeatureRelease5) }
@@ -93,13 +95,13 @@ func (s *State) notesEmptyCopies() bool {
 	return s.FeatureEnabled(FeatureUnwritten) && s.FeatureEnabled(FeatureRelease3)
 }
 
-// KeepsPositions reports whether shovels record their positions. It is for those who read the directory of a stopped node.
+// KeepsPositions reports whether shovels record their positions. It is for code that reads the data directory of a stopped node.
 func (s *State) KeepsPositions() bool { return s.FeatureEnabled(FeatureRelease3) }
 
-// NotesRecovery reports whether Image.Recovered applies. It is for those who rewrite the directory of a stopped node.
+// NotesRecovery reports whether Image.Recovered applies. It is for code that rewrites the data directory of a stopped node.
 func (s *State) NotesRecovery() bool { return s.FeatureEnabled(FeatureRelease3) }
 
-// What follows converts a state when these rules begin to hold.
+// The functions below convert the existing state when a flag is enabled and its rules begin to apply.
 
 // switchOn enables flags, and converts the state to their rules.
 func (s *State) switchOn(index uint64, names []string, plans []VhostPlan) Result {

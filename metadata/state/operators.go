@@ -19,21 +19,21 @@ const (
 	numSetUserPassword      = 64
 )
 
-// Limit is one limit of a vhost or a user; a negative value is none.
+// Limit is one limit of a vhost or a user. A negative value means no limit.
 type Limit struct {
 	Name  string `msgpack:"n"`
 	Value int64  `msgpack:"v"`
 }
 
-// Names of the limits that are kept to.
+// Names of the limits that Warren enforces.
 const (
-	// LimitConnections: of a vhost or a user, over the whole cluster. Kept by the nodes that accept connections.
+	// LimitConnections limits the connections of a vhost or a user over the whole cluster. The nodes that accept connections enforce it.
 	LimitConnections = "max-connections"
-	// LimitQueues: of a vhost. DeclareQueue is refused with CodeLimit.
+	// LimitQueues limits the queues of a vhost. At the limit, DeclareQueue is refused with CodeLimit.
 	LimitQueues = "max-queues"
-	// LimitBytes (FeatureRelease5): of a vhost. Its publishers are blocked while its queues hold more.
+	// LimitBytes (FeatureRelease5) limits the bytes in the queues of a vhost. Above the limit, the vhost's publishers are blocked.
 	LimitBytes = "max-bytes"
-	// LimitChannels: of a user, over the whole cluster.
+	// LimitChannels limits the channels of a user over the whole cluster.
 	LimitChannels = "max-channels"
 )
 
@@ -43,7 +43,7 @@ type Limits struct {
 	Limits []Limit `msgpack:"l"`
 }
 
-// Get is the limit of that name; ok is false where there is none.
+// Get returns the limit of that name. ok is false if there is no such limit. l may be nil.
 func (l *Limits) Get(name string) (value int64, ok bool) {
 	if l == nil {
 		return 0, false
@@ -56,8 +56,8 @@ func (l *Limits) Get(name string) (value int64, ok bool) {
 	return 0, false
 }
 
-// TopicPermission is which routing keys a user may publish with to a topic exchange, and bind with from it: two regular
-// expressions. A user without one for an exchange may use any key. Immutable.
+// TopicPermission holds two regular expressions: Write for the routing keys with which a user may publish to a topic exchange, and Read for
+// the keys with which the user may bind to it. A user who has no TopicPermission for an exchange may use any key. Immutable.
 type TopicPermission struct {
 	User     string `msgpack:"u"`
 	Vhost    string `msgpack:"v"`
@@ -72,7 +72,8 @@ type Global struct {
 	Value string `msgpack:"v"`
 }
 
-// PutVhost creates a virtual host, or gives one that exists this description, these tags and this type (Result.Created).
+// PutVhost creates a virtual host, or updates the description, tags and default queue type of an existing one. Result.Created says which
+// has happened.
 type PutVhost struct {
 	Name             string   `msgpack:"n"`
 	Description      string   `msgpack:"d"`
@@ -80,14 +81,14 @@ type PutVhost struct {
 	DefaultQueueType string   `msgpack:"q"`
 }
 
-// SetVhostLimits replaces the limits of a vhost; none removes them. CodeNotFound: the vhost.
+// SetVhostLimits replaces the limits of a vhost; an empty list removes them. It is refused with CodeNotFound if the vhost does not exist.
 type SetVhostLimits struct {
 	Vhost  string  `msgpack:"v"`
 	Limits []Limit `msgpack:"l"`
 }
 
-// SetUserLimits changes the limits of a user: those named replace the ones of the same name, and Clear are removed; with All, all
-// are removed first. CodeNotFound: the user.
+// SetUserLimits changes the limits of a user. Limits replace the limits of the same names, and the limits named in Clear are removed. With
+// All, all limits are removed first. It is refused with CodeNotFound if the user does not exist.
 type SetUserLimits struct {
 	User   string   `msgpack:"u"`
 	Limits []Limit  `msgpack:"l"`
@@ -95,12 +96,14 @@ type SetUserLimits struct {
 	All    bool     `msgpack:"a"`
 }
 
-// SetTopicPermission sets a user's topic permission for an exchange, which need not exist. CodeNotFound: vhost or user.
+// SetTopicPermission sets a user's topic permission for an exchange, which need not exist. It is refused with CodeNotFound if the vhost or
+// the user does not exist.
 type SetTopicPermission struct {
 	Permission TopicPermission `msgpack:"p"`
 }
 
-// ClearTopicPermission removes a user's topic permission for one exchange, or with All for all of a vhost; there may be none.
+// ClearTopicPermission removes a user's topic permission for one exchange, or with All for every exchange of a vhost. It is no error if
+// there is none.
 type ClearTopicPermission struct {
 	User     string `msgpack:"u"`
 	Vhost    string `msgpack:"v"`
@@ -114,7 +117,8 @@ type SetGlobalParameter struct {
 	Value string `msgpack:"v"`
 	// Text is the value of a cluster_name as users see it.
 	Text string `msgpack:"t"`
-	// Once refuses the command with CodeExists if the parameter has the value already, and with it the Import that it is part of.
+	// Once has the command refused with CodeExists if the parameter already has that value. An Import that contains the command then fails
+	// too.
 	Once bool `msgpack:"o,omitempty"`
 }
 
@@ -123,13 +127,14 @@ type ClearGlobalParameter struct {
 	Name string `msgpack:"n"`
 }
 
-// SetUserTags replaces a user's tags; CodeNotFound.
+// SetUserTags replaces a user's tags. It is refused with CodeNotFound if the user does not exist.
 type SetUserTags struct {
 	Name string   `msgpack:"n"`
 	Tags []string `msgpack:"t"`
 }
 
-// SetUserPassword replaces a user's password hash, an empty one takes the password away; CodeNotFound.
+// SetUserPassword replaces a user's password hash; an empty hash removes the password. It is refused with CodeNotFound if the user does not
+// exist.
 type SetUserPassword struct {
 	Name         string `msgpack:"n"`
 	PasswordHash []byte `msgpack:"p"`
@@ -191,7 +196,8 @@ func (s *State) executeOperator(index uint64, cmd Command) (r Result, ok bool) {
 // ClusterNameParameter is the global parameter that is the cluster's name.
 const ClusterNameParameter = "cluster_name"
 
-// SyncThroughputParameter is the global parameter that limits synchronisations: see SyncThroughput. Operators know its name.
+// SyncThroughputParameter is the global parameter that limits the bandwidth for synchronising mirrors; see SyncThroughput. Operators use
+// this name.
 const SyncThroughputParameter = "warren_sync_throughput"
 
 // SyncThroughput is how many bytes a second each node may send for all its synchronisations together; 0: no limit.
@@ -202,7 +208,7 @@ func (s *State) SyncThroughput() uint64 {
 	}
 	n, err := strconv.ParseUint(g.Value, 10, 64)
 	if err != nil {
-		return 0 // it was set by a node that did not know its meaning
+		return 0 // a node that did not know this parameter has accepted an invalid value
 	}
 	return n
 }

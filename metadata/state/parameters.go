@@ -12,8 +12,9 @@ const (
 	numReplaceParameter = 67
 )
 
-// Parameter is a runtime parameter of a virtual host, such as a shovel; Value is JSON that package parameter has accepted. Limits
-// and operator policies, which RabbitMQ keeps as parameters, too, have records of their own. Immutable.
+// Parameter is a runtime parameter of a virtual host, such as a shovel. The work that it defines is its job, and the node that does that
+// work is its runner. Value is JSON that package parameter has validated. Limits and operator policies, which RabbitMQ also keeps as
+// parameters, have records of their own. Immutable.
 type Parameter struct {
 	Vhost     string `msgpack:"v"`
 	Component string `msgpack:"c"`
@@ -21,28 +22,29 @@ type Parameter struct {
 	Value     string `msgpack:"j"`
 	// Version is the Raft index of the SetParameter that gave the value.
 	Version uint64 `msgpack:"x"`
-	// Runner is the one node that does what the parameter asks for; zero while no node can.
+	// Runner is the one node that runs the job. It is zero while no node can.
 	Runner Place `msgpack:"r"`
 	// Term is the Raft index at which the runner was named.
 	Term uint64 `msgpack:"t"`
-	// Doubt: the runner before may still run, until its leases have ended.
+	// Doubt means that the previous runner may still be at work until its leases have expired.
 	Doubt bool `msgpack:"d,omitempty"`
-	// Site is the name that the cluster had when the parameter was first set, or its TaggedSite (FeatureRelease8). "": the site is
-	// the cluster's present name. See SiteOf.
+	// Site stands for this cluster in the names of the job's queues at other brokers. It is the name that the cluster had when the
+	// parameter was first set, or its TaggedSite (FeatureRelease8). "" means the cluster's present name. See SiteOf.
 	Site string `msgpack:"s,omitempty"`
-	// Position is nil until a runner has noted one.
+	// Position is the progress of a shovel. It is nil until a runner has recorded one.
 	Position *Position `msgpack:"p,omitempty"`
-	// Crashes is how many runners in a row have died before they found the job steady.
+	// Crashes counts the runners in a row that died before the job had run long enough to count as harmless (NoteProgress.Steady).
 	Crashes int `msgpack:"k,omitempty"`
-	// OnTrial: the runner has begun the job after those crashes.
+	// OnTrial means that the present runner has started the job after those crashes.
 	OnTrial bool `msgpack:"o,omitempty"`
-	// Former (FeatureRelease3) are the bindings that edits have taken from a shovel, until a runner has removed them from its queue.
+	// Former (FeatureRelease3) lists the source bindings of a shovel's earlier definitions, until a runner has removed them from the
+	// shovel's queue.
 	Former []SourceBinding `msgpack:"f,omitempty"`
-	// Sources (FeatureRelease5) are where the job has, or may still have, a queue of its own.
+	// Sources (FeatureRelease5) lists the sources at which the job has, or may still have, a queue of its own.
 	Sources []JobSource `msgpack:"q,omitempty"`
 }
 
-// SetParameter sets or replaces a parameter (Result.Created); CodeNotFound: the vhost.
+// SetParameter creates or replaces a parameter; Result.Created says which. It is refused with CodeNotFound if the vhost does not exist.
 type SetParameter struct {
 	Vhost     string `msgpack:"v"`
 	Component string `msgpack:"c"`
@@ -54,15 +56,16 @@ type SetParameter struct {
 	Former   []SourceBinding `msgpack:"f,omitempty"`
 }
 
-// ReplaceParameter is SetParameter for a parameter that still has a Version and a Term, or with both 0 does not exist: otherwise CodeStale.
+// ReplaceParameter is a conditional SetParameter. It is refused with CodeStale unless the parameter still has the given Version and Term.
+// If both are 0, the parameter must not exist.
 type ReplaceParameter struct {
 	Set     SetParameter `msgpack:"s"`
 	Version uint64       `msgpack:"x"`
 	Term    uint64       `msgpack:"t"`
 }
 
-// ClearParameter removes a parameter; CodeNotFound if there is none. With a Term it is from the runner, which has done what was asked for:
-// CodeStale if it is not the runner of that value any more.
+// ClearParameter removes a parameter, and is refused with CodeNotFound if there is none. A runner that has finished its job sets Version
+// and Term. The command is then refused with CodeStale if the parameter has got another value or another runner.
 type ClearParameter struct {
 	Vhost     string `msgpack:"v"`
 	Component string `msgpack:"c"`
@@ -217,7 +220,7 @@ func (s *State) Parameter(vhost, component, name string) (*Parameter, bool) {
 // Parameters are a vhost's runtime parameters by component and name.
 func (s *State) Parameters(vhost string) []*Parameter { return tableUnder(&s.parameters, key(vhost)) }
 
-// AllParameters are those of all vhosts.
+// AllParameters returns the runtime parameters of all vhosts.
 func (s *State) AllParameters() []*Parameter { return tableAll(&s.parameters) }
 
 // Component and name of the parameter that a vhost has while it is taken over from another cluster (adoption.md, The record).
@@ -226,7 +229,7 @@ const (
 	AdoptionName      = "vhost"
 )
 
-// Adoption is that parameter; nil if the vhost has none.
+// Adoption returns the parameter that records a vhost's adoption from another cluster, or nil if there is none.
 func (s *State) Adoption(vhost string) *Parameter {
 	p, _ := s.Parameter(vhost, ComponentAdoption, AdoptionName)
 	return p

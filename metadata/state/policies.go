@@ -43,8 +43,8 @@ func (s *State) planFits(vhost, name string, p Plan) (Result, bool) {
 	return Result{}, true
 }
 
-// replan gives every object of the vhost its new effective policy, and every queue its new mirrors, in one command.
-// A match that names a policy that is gone counts as none; only a proposer with a defect sends one.
+// replan applies a Plan after a change of policies: it gives every queue and exchange of the vhost its new effective policy, and every
+// queue its new mirrors. A match that names a missing policy counts as no match; only a faulty proposer sends one.
 func (s *State) replan(index uint64, vhost string, p Plan) {
 	v, _ := largeGet(&s.vhosts, vhost)
 	now := *v
@@ -62,7 +62,7 @@ func (s *State) replan(index uint64, vhost string, p Plan) {
 		}
 		q.setEffective(s.effectiveOrNone(vhost, q.match(), func(m Match) { q.setMatch(m) }))
 		if s.policiesReviveQueues() {
-			s.reviveUnvouched(index, q) // the policy may allow that now
+			s.reviveUnvouched(index, q) // the new policy may allow a queue that is down to continue with a loss
 		}
 		s.assign(q)
 		if !slices.Equal(was.Members, q.Members) || was.match() != q.match() || !slices.Equal(was.Effective, q.Effective) {

@@ -8,8 +8,9 @@ import (
 	"warren/metadata/policy"
 )
 
-// Preparation is the leader's part of a command that needs names matched against policies: what it needs of the state,
-// gathered under the owner's lock, and then completed without it.
+// Preparation matches the names of queues and exchanges against the patterns of policies before the leader proposes a command, because
+// Apply runs no regular expressions. Gather captures the necessary state under the lock of the State's owner, and Complete does the
+// matching without that lock.
 type Preparation struct {
 	cmd       Command
 	policies  []*Policy
@@ -17,14 +18,14 @@ type Preparation struct {
 	vhost     *Vhost
 	queues    []*Queue
 	exchanges []*Exchange
-	image     *Image // of an import, or where FeatureQueueTypes is enabled
-	byType    bool   // policies with keys of other types of queues are passed over
+	image     *Image // the whole state; set only for an import, or when FeatureQueueTypes is being enabled
+	byType    bool   // a policy is skipped for a type of queue that does not support its keys
 	check     func() error
 	edit      *policyEdit // nil unless the command sets or clears one policy
 }
 
-// Rematches says whether cmd changes policies: if an object is created between Gather and its commit, it is refused as stale,
-// so the leader holds such commands back meanwhile (metadata/raftstore).
+// Rematches reports whether cmd may change the policies of existing objects. Such a command is refused as stale if an object is created
+// between Gather and its commit, so the leader holds declarations back meanwhile (metadata/raftstore).
 func Rematches(cmd Command) bool {
 	switch cmd.(type) {
 	case *SetPolicy, *ClearPolicy, *Import, *EnableFeature, *RaiseFloor:
@@ -33,7 +34,7 @@ func Rematches(cmd Command) bool {
 	return false
 }
 
-// Gather takes what cmd needs from the state; nil if it needs no preparation.
+// Gather captures the part of the state that is needed to prepare cmd. It returns nil if cmd needs no preparation.
 func Gather(cmd Command, s *State) *Preparation {
 	var vhost string
 	switch c := cmd.(type) {
@@ -56,7 +57,7 @@ func Gather(cmd Command, s *State) *Preparation {
 	}
 	v, ok := largeGet(&s.vhosts, vhost)
 	if !ok {
-		return nil // Apply says so
+		return nil // Apply will refuse the command for the missing virtual host
 	}
 	p := &Preparation{cmd: cmd, vhost: v, policies: s.Policies(vhost, false), operators: s.Policies(vhost, true)}
 	p.byType = s.hasQueueTypes()
@@ -74,9 +75,9 @@ func gatherFeatures(cmd Command, names []string, s *State) *Preparation {
 	return &Preparation{cmd: cmd, image: s.Image()}
 }
 
-// Complete matches, and returns the command with the result filled in (a copy). It calls check before each name, and ends with its
-// error. Other errors: a *policy.ValidationError for a pattern that does not compile, and *Error with CodePattern for one that
-// takes too long on some name.
+// Complete matches the names against the policies, and returns a copy of the command with the matches filled in. It calls check before each
+// name, and stops with check's error. It returns a *policy.ValidationError for a pattern that does not compile, and a *Error with
+// CodePattern for a pattern that times out on a name.
 func (p *Preparation) Complete(check func() error) (Command, error) {
 	p.check = check
 	switch c := p.cmd.(type) {
@@ -138,7 +139,7 @@ func (p *Preparation) change(operator bool, name string, replacement ...*Policy)
 type policyEdit struct {
 	name       string
 	operator   bool
-	priorities map[string]int64 // of the policies of its kind, before the change
+	priorities map[string]int64 // by name, of the policies or operator policies before the change
 }
 
 // rematch returns an object's match after the edit, given its match m before. It runs only the patterns whose result does not follow from m: that of
@@ -172,7 +173,7 @@ func without(ps []*Policy, name string) []*Policy {
 	return slices.DeleteFunc(slices.Clone(ps), func(p *Policy) bool { return p.Name == name })
 }
 
-// rules are the sorted rules of both kinds of policies, for each kind of object.
+// rules holds the compiled policies and operator policies for each kind of object, in the order of their priority.
 type rules struct {
 	user, operator map[policy.ApplyTo][]policy.Rule
 }
@@ -227,7 +228,7 @@ func tooLong(name string, err error) error {
 	return &Error{Code: CodePattern, Kind: KindPolicy, Name: name, Detail: err.Error()}
 }
 
-// plan matches every object of the vhost, and keeps those whose match becomes another one.
+// plan matches every queue and exchange of the vhost, and returns those whose match changes.
 func (p *Preparation) plan() (Plan, error) {
 	plan := Plan{PolicyVersion: p.vhost.PolicyVersion, ObjectVersion: p.vhost.ObjectVersion}
 	m, err := p.matcher()

@@ -5,8 +5,9 @@ import "fmt"
 // numProtect is the number of the command; see command.go.
 const numProtect = 80
 
-// Protect keeps a queue, or with an empty Queue a vhost, from being deleted by clients and operators, or with On false no longer. A queue
-// that deletes itself cannot be protected: CodeInvalid. CodeNotFound.
+// Protect protects a queue from deletion by clients and operators, or the whole vhost if Queue is empty. If On is false, it removes the
+// protection. It is refused with CodeInvalid for an auto-delete or exclusive queue, and with CodeNotFound if the vhost or the queue does
+// not exist.
 type Protect struct {
 	Vhost string `msgpack:"v"`
 	Queue string `msgpack:"q"`

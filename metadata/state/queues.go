@@ -63,7 +63,7 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 	}
 	nodes := s.placementNodes()
 	if c.Exclusive {
-		locator = placement.ClientLocal // stays with its client
+		locator = placement.ClientLocal // an exclusive queue stays on its client's node
 	}
 	master, ok := placement.Master(q.rule(), locator, c.Node, c.Seed, nodes)
 	if !ok {
@@ -82,8 +82,8 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 	return nil
 }
 
-// Redeclare is the answer to a declaration of a queue that is there: whether it is the same, or what differs, with RabbitMQ's
-// words and in its order: access, state, flags, arguments. It changes nothing.
+// Redeclare answers the declaration of a queue that already exists. It returns success if the declaration is equivalent, and otherwise the
+// first difference. The wording and the order of the checks are RabbitMQ's: access, state, flags, arguments. It changes nothing.
 func Redeclare(q *Queue, c *DeclareQueue) Result {
 	otherOwner := q.Exclusive && q.Owner != c.Owner
 	if q.Exclusive != c.Exclusive || otherOwner {
@@ -181,7 +181,7 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 	if q.Protected {
 		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: protectedText}}
 	}
-	expiredUnderSeal := c.Expired && q.Durable && s.Seal().Set() // its master had not heard of the seal
+	expiredUnderSeal := c.Expired && q.Durable && s.Seal().Set() // the master proposed the expiry before it learnt that the cluster is sealed
 	if s.holds(q) || expiredUnderSeal {
 		return refused(CodeInUse, KindQueue, c.Vhost, c.Name)
 	}

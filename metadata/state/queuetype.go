@@ -18,12 +18,12 @@ const (
 	Stream  QueueType = "stream"
 )
 
-// queueTraits is what a type means for the metadata. The arguments and properties that it allows are in package declare.
+// queueTraits describes how the metadata treat a type of queue. The arguments and properties that the type allows are in package declare.
 type queueTraits struct {
 	name     string
 	policies policy.ApplyTo
-	// sizeArgument names how many members a new queue has. A type that has one confirms by majority, whatever policies say; a type that
-	// has none is replicated by ha-mode.
+	// sizeArgument is the queue argument that sets the initial number of members. A type that has such an argument confirms by majority,
+	// whatever the policies say. A type that has none is replicated by ha-mode.
 	sizeArgument string
 	defaultSize  int
 }
@@ -34,10 +34,10 @@ var queueTypes = map[QueueType]queueTraits{
 	Stream:  {name: "stream", policies: policy.ApplyToStreams, sizeArgument: "x-initial-cluster-size", defaultSize: maxGroupSize},
 }
 
-// ArgQueueType is the argument that names a queue's type. It is a compared argument, unless it names the classic queue.
+// ArgQueueType is the argument that names a queue's type. It is in Queue.Compared unless it names the classic type.
 const ArgQueueType = "x-queue-type"
 
-// maxGroupSize is more than there are nodes.
+// maxGroupSize exceeds any number of nodes, so a group of this size has a member on every node.
 const maxGroupSize = 1000
 
 // ParseQueueType reads the name of a type, as clients and operators write it.
@@ -56,7 +56,7 @@ func (t QueueType) String() string { return queueTypes[t].name }
 // ByMajority reports whether a confirm of such a queue means that a majority of its members has the message on disk.
 func (t QueueType) ByMajority() bool { return queueTypes[t].sizeArgument != "" }
 
-// PolicyKind is the apply-to of policies for this type alone.
+// PolicyKind returns the apply-to value of policies that apply only to this type.
 func (t QueueType) PolicyKind() policy.ApplyTo { return queueTypes[t].policies }
 
 // DeclaredType is the type that the queue was declared with. It differs from Type only for a quorum queue of a cluster that has not enabled
@@ -95,7 +95,8 @@ func (q *Queue) Replicas() []string {
 	return all
 }
 
-// PolicyDefinition is what the queue's policies say, without the mirroring keys that stand for its type in Effective.
+// PolicyDefinition returns the definition that the queue's policies give it. Unlike Effective, it omits the mirroring keys that are derived
+// from the type of a quorum queue or stream.
 func (q *Queue) PolicyDefinition() policy.Definition {
 	if !q.Type.ByMajority() {
 		return q.Effective
@@ -108,18 +109,18 @@ func withoutMirroring(d policy.Definition) policy.Definition {
 	return slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return strings.HasPrefix(e.Key, "ha-") })
 }
 
-// setEffective sets the effective policy from what the policies say. The replication that the queue's type demands is written as mirroring
-// keys, so that placement, promotion and synchronisation have one form of rule for all types.
+// setEffective sets the effective policy from d, the merged definition of the queue's policies. The replication that the queue's type
+// demands is written as mirroring keys, so that placement, promotion and synchronisation have one form of rule for all types.
 func (q *Queue) setEffective(d policy.Definition) {
 	_, holding := q.HoldsFor()
 	_, mirrored := d.Raw("ha-mode")
 	switch size := declaredSize(q.Compared); {
-	case q.IsTable(): // a policy for all queues must not take copies from what all sessions need
+	case q.IsTable(): // a catch-all policy must not reduce the copies of an MQTT table, which all sessions need
 		q.Effective = mirroredForAll(nil)
 	case holding:
 		q.Effective = mirroredForAll(d)
 	case q.Type.ByMajority():
-		if n, ok := d.Int("initial-cluster-size"); ok && n > 0 && len(q.Members) == 0 { // it is being declared
+		if n, ok := d.Int("initial-cluster-size"); ok && n > 0 && len(q.Members) == 0 { // the queue is being declared
 			q.GroupSize = int(min(n, maxGroupSize))
 			q.Voters = min(q.Voters, q.GroupSize)
 		}

@@ -9,7 +9,7 @@ const NoQuota = -1
 // command checks them.
 type Quotas struct {
 	Vhosts int
-	// Parameters are by component; one that is missing has no limit.
+	// Parameters holds the limit for each component of runtime parameters. A missing component has no limit.
 	Parameters map[string]int
 }
 
@@ -26,11 +26,11 @@ func (q Quotas) Limits(cmd Command) bool {
 	return false
 }
 
-// Check refuses a command that would create an object beyond a quota; nil: it would not.
+// Check returns the refusal of a command that would create an object beyond a quota, or nil.
 func (q Quotas) Check(s *State, cmd Command) *Error {
 	all := []Command{cmd}
 	if c, ok := cmd.(*Import); ok {
-		all, _ = c.decode() // Apply refuses one that cannot be read
+		all, _ = c.decode() // Apply deals with an import that cannot be decoded
 	}
 	created := map[string]map[string]bool{} // the keys of new objects, by the setting that limits them
 	for _, one := range all {

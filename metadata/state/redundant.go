@@ -1,7 +1,7 @@
 package state
 
-// Redundant reports whether a command would succeed without changing anything, and what its result would be. It knows
-// the commands that clients repeat all day, and says false of all others.
+// Redundant reports whether a command would succeed without changing anything, and what its result would be. It recognises only the
+// commands that clients repeat frequently, and returns false for all others.
 func (s *State) Redundant(cmd Command) (r Result, redundant bool) {
 	switch c := cmd.(type) {
 	case *DeclareQueue:
@@ -23,14 +23,14 @@ func (s *State) Redundant(cmd Command) (r Result, redundant bool) {
 	return r, redundant && r.Err == nil
 }
 
-// OnlyAdds reports whether every command that is redundant before cmd is so after it, too. It knows the commands that
-// are frequent or urgent, and says false of all others.
+// OnlyAdds reports whether every command that is Redundant before cmd is still redundant after it. It recognises only frequent or urgent
+// commands, and returns false for all others.
 func OnlyAdds(cmd Command) bool {
 	switch c := cmd.(type) {
 	case *DeclareQueue, *DeclareExchange, *Bind, *SetHadConsumers, *LeaveOutMirror, *MirrorReady, *MirrorSynchronised:
 		return true
 	case *PutUser, *DeleteUser, *SetUserPassword, *SetUserTags, *SetPermission, *ClearPermission, *SetTopicPermission,
-		*ClearTopicPermission: // rights end at once, and no declaration is redundant because of them
+		*ClearTopicPermission: // revocations take effect at once, and whether a declaration is redundant does not depend on permissions
 		return true
 	case *DropMirror, *NoteProgress:
 		return true
@@ -40,13 +40,13 @@ func OnlyAdds(cmd Command) bool {
 	return false
 }
 
-// Twin is the same for commands of which only the first that succeeds has an effect, however late the others come.
+// Twin is the key that twins share. Twins are commands of which only the first to succeed has an effect, however late the others arrive.
 type Twin struct {
 	command uint16
 	queue   uint64
 }
 
-// TwinOf reports whether a command can have twins, and what they share.
+// TwinOf returns a command's Twin key, and reports whether the command can have twins.
 func TwinOf(cmd Command) (Twin, bool) {
 	switch c := cmd.(type) {
 	case *DeleteQueue:

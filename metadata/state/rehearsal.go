@@ -2,11 +2,11 @@ package state
 
 import "warren/metadata/placement"
 
-// Rehearsal is a private copy of the nodes and of some queues, on which changes are tried out with the code of Apply.
-// Package forecast is built on it.
+// Rehearsal is a private copy of the records of all nodes and of some queues. It simulates failures and operators' commands with the same
+// code as Apply. Package forecast is built on it.
 type Rehearsal struct{ s *State }
 
-// NewRehearsal begins with the records given. They are shared, and stay as they are.
+// NewRehearsal returns a Rehearsal that starts from the given records. It shares the records, and does not change them.
 func NewRehearsal(nodes []*Node, features []string, queues []*Queue) *Rehearsal {
 	s := New()
 	s.features = features
@@ -27,7 +27,7 @@ func (r *Rehearsal) nextIndex() uint64 {
 	return r.s.index
 }
 
-// Close takes those of the nodes down that are up, all together.
+// Close declares the named nodes down, all at once. Nodes that are not up are ignored.
 func (r *Rehearsal) Close(reason Reason, names ...string) {
 	var down []DownNode
 	for _, name := range names {
@@ -48,7 +48,7 @@ func (r *Rehearsal) Drain(node string) {
 // Forget removes a node that is not up.
 func (r *Rehearsal) Forget(node string) { r.s.forgetNode(r.nextIndex(), &ForgetNode{Node: node}) }
 
-// DeleteMember takes a node's copy of a quorum queue or stream away, after moving a master that is there. What Apply
+// DeleteMember removes a node's copy of a quorum queue or stream. If that copy is the master, the master is moved first. A step that Apply
 // would refuse changes nothing.
 func (r *Rehearsal) DeleteMember(queue uint64, node string) {
 	q, known := largeGet(&r.s.queues, queue)
@@ -75,8 +75,8 @@ func (q *Queue) NewHome(nodes []placement.Node) (node string, ok bool) {
 	return placement.StandIn(q.copies(), nodes)
 }
 
-// Recover makes a node a cluster of its own: all nodes end together, it starts again, and the others are forgotten.
-// hasCopies is false if it has another disk than the one that the records speak of.
+// Recover simulates the recovery of the cluster from the node self alone: all nodes fail together, self starts again, and the other nodes
+// are forgotten. hasCopies is false if self starts on a different disk, without the copies that the records list for it.
 func (r *Rehearsal) Recover(self string, hasCopies bool) {
 	s := r.s
 	var names []string
@@ -101,7 +101,7 @@ func (r *Rehearsal) Recover(self string, hasCopies bool) {
 		}
 	}
 	for _, name := range names {
-		r.Forget(name) // it is refused for the node that is up
+		r.Forget(name) // refused for self, which is up
 	}
 	for _, q := range largeAll(&s.queues) {
 		s.recoverQueue(r.nextIndex(), &RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: self, Incarnation: up.Incarnation})

@@ -2,12 +2,12 @@ package state
 
 import "slices"
 
-// A policy may allow the promotion of an unsynchronised mirror. That is put off while a complete copy is about to return
-// (docs/design/verdicts.md, A complete copy that returns).
+// A policy may allow the promotion of an unsynchronised mirror, which loses messages. That promotion is deferred while a copy with all
+// confirmed messages is about to return (docs/design/verdicts.md, A complete copy that returns).
 
-// deferPromotion decides whether a durable queue without a synchronised mirror waits instead of promoting a mirror with a loss. It waits if the node
-// of a complete copy is up, or was declared down but still answers. The mirrors of the view are then recorded as Fallbacks. q has just lost its
-// master by down, and was is its record before that.
+// deferPromotion decides whether a durable queue without a synchronised mirror waits instead of promoting a mirror with a loss. It waits if
+// the node of a complete copy is up, or was declared down but still answers. The mirrors of the view are then recorded as Fallbacks. down
+// lists the failed nodes, among them q's master, and was is the queue's record before the failure.
 func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
 	if !q.Durable || synchronisedUp(q) > 0 || !s.defersPromotions() {
 		return false

@@ -1,7 +1,8 @@
 package state
 
-// A new binding from an x-recent-history exchange is owed the exchange's history. The debt is recorded with the binding, so that a bind
-// which is repeated after a failure can tell a complete replay from an interrupted one.
+// An x-recent-history exchange replays its stored messages, its history, to the destination of each new binding. Until that is done, the
+// metadata record the binding as owed the history, so that a bind which is retried after a failure can distinguish a complete replay from
+// an interrupted one.
 
 const numReplayHistory = 135
 
@@ -9,12 +10,12 @@ const numReplayHistory = 135
 type ReplayStep uint8
 
 const (
-	// ReplayClaim adds the binding, as Bind does. Result.Created says that Owner has to replay the history: the binding is new, or its replay
-	// was interrupted. CodeInUse while a connection of a node that is up replays it.
+	// ReplayClaim adds the binding, as Bind does. Result.Created means that Owner has to replay the history, because the binding is new or
+	// its replay was interrupted. It is refused with CodeInUse while a connection on a node that is up is replaying it.
 	ReplayClaim ReplayStep = iota + 1
-	// ReplaySeize is ReplayClaim without regard to another connection.
+	// ReplaySeize is like ReplayClaim, but takes the replay over even from a connection on a node that is up.
 	ReplaySeize
-	// ReplayRelease leaves Owner's replay to the next claim.
+	// ReplayRelease gives up Owner's claim, so that the next claimant replays the history.
 	ReplayRelease
 	// ReplayFinish records that the destination has the history.
 	ReplayFinish
@@ -32,7 +33,7 @@ func (*ReplayHistory) number() uint16 { return numReplayHistory }
 // replay is a binding that is still owed its history. Immutable.
 type replay struct {
 	Binding Binding `msgpack:"b"`
-	Owner   Owner   `msgpack:"ow"` // zero: no connection replays it
+	Owner   Owner   `msgpack:"ow"` // the connection that is replaying the history; zero if there is none
 }
 
 // ReplayReleases are the commands that release the replays which connections of an incarnation have claimed.

@@ -2,12 +2,12 @@ package state
 
 import "fmt"
 
-// Result is what a command came to, the same on every node.
+// Result is the outcome of a command. It is the same on every node.
 type Result struct {
 	Index   uint64 `msgpack:"i"` // Raft index of the entry that decided it
-	Err     *Error `msgpack:"e"` // refusal; nil: done
+	Err     *Error `msgpack:"e"` // the refusal; nil on success
 	Queue   uint64 `msgpack:"q"` // DeclareQueue, DeleteQueue: the queue's ID
-	Created bool   `msgpack:"c"` // Declare…: it did not exist before
+	Created bool   `msgpack:"c"` // for a declaration: the object did not exist before
 	// Parts has a byte for each command of a Batch: the Code of its refusal, or 0.
 	Parts string `msgpack:"p,omitempty"`
 }
@@ -16,22 +16,22 @@ type Result struct {
 type Code uint8
 
 const (
-	// CodeStale: it was computed from something that has changed since; look again.
+	// CodeStale: the command was computed from state that has changed since; the proposer should read the state again.
 	CodeStale Code = iota + 1
 	CodeNotFound
 	CodeExists
-	// CodeInequivalent: declared again with another value of Key (AMQP 406).
+	// CodeInequivalent: the object was declared again with another value of Error.Key (AMQP 406).
 	CodeInequivalent
 	// CodeLocked: the queue is exclusive to another connection (AMQP 405).
 	CodeLocked
 	// CodeQueueDown: the queue has no master now (AMQP 404, RabbitMQ's text for an inaccessible home node).
 	CodeQueueDown
 	CodeInUse
-	// CodeLastSynchronised: the member may not be dropped.
+	// CodeLastSynchronised: the member may not be dropped, because too few synchronised copies would remain.
 	CodeLastSynchronised
-	// CodeNoNode: there is no node that could carry it.
+	// CodeNoNode: no node can take a copy of the queue.
 	CodeNoNode
-	// CodeInvalid: the command contradicts itself; Detail says how.
+	// CodeInvalid: the command is not allowed; Detail says why.
 	CodeInvalid
 	// CodeForgotten: the outcome of a repeated proposal is no longer known.
 	CodeForgotten
@@ -41,18 +41,18 @@ const (
 	CodeLimit
 	// CodeFeature: the feature flag Name is not enabled, or not supported; Detail says where.
 	CodeFeature
-	// CodeRefusedBefore: an earlier copy of the request was refused. A proposer that has missed the reason makes a new request.
+	// CodeRefusedBefore: this is a retry of a request that was refused. A proposer that has missed the reason makes a new request.
 	CodeRefusedBefore
 )
 
-// Error is a refusal. Compare with errors.Is against the Err… values (only the Code counts), read its fields with
-// errors.As. Error() is RabbitMQ's text where RabbitMQ has one, without the AMQP reply code's name in front.
+// Error is the refusal of a command. errors.Is compares it with the Err… values by Code alone, and errors.As gives access to its fields.
+// Its text is RabbitMQ's where RabbitMQ has one, without the name of the AMQP reply code in front.
 type Error struct {
 	Code   Code   `msgpack:"c"`
 	Kind   Kind   `msgpack:"k"`
 	Name   string `msgpack:"n"`
 	Vhost  string `msgpack:"v"`
-	Key    string `msgpack:"y"` // CodeInequivalent
+	Key    string `msgpack:"y"` // CodeInequivalent: the property that differs; CodeLimit: the setting of a cluster-wide limit
 	Have   string `msgpack:"h"` // CodeInequivalent: the present value as RabbitMQ prints it; CodeQueueDown: the last master
 	Want   string `msgpack:"w"` // CodeInequivalent: the value received
 	Detail string `msgpack:"d"`
@@ -118,7 +118,7 @@ func (e *Error) Error() string {
 	return where + ": " + e.Detail
 }
 
-// Refusal is Err as an error; nil if the command was done.
+// Refusal returns Err as an error, or nil if the command succeeded.
 func (r Result) Refusal() error {
 	if r.Err == nil {
 		return nil

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// How the names of the queues begin in which the messages of an exchange wait for a shovel or a federation link.
+// These prefixes begin the names of buffers: the queues in which the messages of an exchange wait for a shovel or a federation link.
 const (
 	ShovelBuffer     = "shovel: "
 	FederationBuffer = "federation: "
 )
 
-// mostSources bounds Queue.Sources. A shovel's or link's queue has one source, unless somebody edits the shovel.
-const mostSources = 64
+// maxBufferSources bounds Queue.Sources. A shovel's or link's queue has one source, unless somebody edits the shovel.
+const maxBufferSources = 64
 
-// IsBuffer says whether a queue has the name of a shovel's or a link's.
+// IsBuffer reports whether a name is that of the queue of a shovel or a federation link.
 func IsBuffer(queue string) bool {
 	return strings.HasPrefix(queue, ShovelBuffer) || strings.HasPrefix(queue, FederationBuffer)
 }
@@ -27,7 +27,7 @@ func (s *State) noteSource(b *Binding) {
 		return
 	}
 	was, ok := s.Queue(b.Vhost, b.Destination)
-	if !ok || slices.Contains(was.Sources, b.Source) || len(was.Sources) == mostSources {
+	if !ok || slices.Contains(was.Sources, b.Source) || len(was.Sources) == maxBufferSources {
 		return
 	}
 	q := was.clone()
@@ -47,26 +47,26 @@ func (s *State) SourcesOf(vhost, queue string) (sources []string) {
 	return slices.Compact(sources)
 }
 
-// restoreSources gives a restored queue the Sources that it had in the other cluster, up to mostSources.
+// restoreSources gives a restored queue the Sources that it had in the other cluster, up to maxBufferSources.
 func (s *State) restoreSources(q *Queue, sources []string) {
 	if s.keepsBufferSources() {
-		q.Sources = sources[:min(len(sources), mostSources)]
+		q.Sources = sources[:min(len(sources), maxBufferSources)]
 	}
 }
 
-// MayRevoke says whether a command can take a right from somebody who has it now.
+// MayRevoke reports whether a command can take away access that a user has now.
 func (s *State) MayRevoke(cmd Command) bool {
 	switch c := cmd.(type) {
 	case *DeleteUser, *DeleteVhost, *ClearPermission:
 		return true
 	case *PutUser:
 		was, ok := s.User(c.User.Name)
-		return ok && (!bytes.Equal(was.PasswordHash, c.User.PasswordHash) || lacksOne(c.User.Tags, was.Tags))
+		return ok && (!bytes.Equal(was.PasswordHash, c.User.PasswordHash) || lostATag(c.User.Tags, was.Tags))
 	case *SetUserPassword:
 		return true
 	case *SetUserTags:
 		was, ok := s.User(c.Name)
-		return ok && lacksOne(c.Tags, was.Tags)
+		return ok && lostATag(c.Tags, was.Tags)
 	case *SetPermission:
 		was, ok := s.Permission(c.Permission.User, c.Permission.Vhost)
 		return ok && *was != c.Permission
@@ -80,8 +80,8 @@ func (s *State) MayRevoke(cmd Command) bool {
 	return false
 }
 
-// MayRepeatRevocation reports whether a command overwrites a user or a permission that exists. It may be the repetition of a command that has taken
-// a right away, although MayRevoke sees no difference any more.
+// MayRepeatRevocation reports whether a command overwrites an existing user or permission. Such a command may be the retry of a revocation
+// that was already applied, for which MayRevoke returns false.
 func (s *State) MayRepeatRevocation(cmd Command) (set bool) {
 	switch c := cmd.(type) {
 	case *PutUser:
@@ -94,7 +94,7 @@ func (s *State) MayRepeatRevocation(cmd Command) (set bool) {
 	return set
 }
 
-// lacksOne reports whether one of the tags in was is missing from now.
-func lacksOne(now, was []string) bool {
+// lostATag reports whether one of the tags in was is missing from now.
+func lostATag(now, was []string) bool {
 	return slices.ContainsFunc(was, func(tag string) bool { return !slices.Contains(now, tag) })
 }

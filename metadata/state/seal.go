@@ -10,17 +10,18 @@ const numSwapSeal = 190
 // SealParameter is the global parameter that holds the Seal. Its prefix keeps it out of exports and backups.
 const SealParameter = "warren_backup_seal"
 
-// Seal keeps a cluster from serving while another site does, or is about to (standby.md, The seal). The zero value: there is none.
+// Seal keeps a cluster from serving clients while another site serves them, or is about to (standby.md, The seal). The zero value means
+// that the cluster is not sealed.
 type Seal struct {
 	Role string `json:"role" msgpack:"r"`
-	// Standby is the ID of the directory whose take-over has set it.
+	// Standby is the ID of the standby directory whose take-over has set the seal.
 	Standby string `json:"standby" msgpack:"s"`
 	// Partner is the ID of the other cluster, and PartnerNode one of its nodes.
 	Partner     string `json:"partner" msgpack:"p"`
 	PartnerNode string `json:"partner_node" msgpack:"n"`
 }
 
-// The roles of a sealed cluster.
+// The roles of a sealed cluster: it is taking over from its partner, is handing over to it, or has been replaced by it.
 const (
 	SealFilling    = "filling"
 	SealLeaving    = "leaving"
@@ -41,8 +42,8 @@ func (s Seal) Why() string {
 	return fmt.Sprintf("the cluster of %s has taken over", s.PartnerNode)
 }
 
-// SwapSeal (FeatureRelease5) replaces the seal Was by Now; a zero Seal stands for none. It changes nothing if the seal is Now already, and is
-// refused with CodeStale if the seal is neither.
+// SwapSeal (FeatureRelease5) is a compare-and-swap of the seal from Was to Now; a zero Seal stands for none. It changes nothing if the seal
+// is Now already, and is refused with CodeStale if the seal is neither.
 type SwapSeal struct {
 	Was Seal `msgpack:"w"`
 	Now Seal `msgpack:"n"`
@@ -66,12 +67,12 @@ func (s *State) swapSeal(c *SwapSeal) Result {
 	case now != c.Was:
 		return stale(KindParameter, "", SealParameter, "somebody else has changed the seal")
 	case c.Now.Set():
-		value, _ := json.Marshal(c.Now) // strings cannot fail
+		value, _ := json.Marshal(c.Now) // marshalling strings cannot fail
 		tablePut(&s.globals, SealParameter, &Global{Name: SealParameter, Value: string(value)})
 	default:
 		tableDel(&s.globals, SealParameter)
 	}
-	// Consumers that a seal has closed did not leave, so their auto-delete queues wait for them.
+	// Consumers that a seal has disconnected did not leave by choice, so their auto-delete queues must wait for them.
 	for _, was := range largeAll(&s.queues) {
 		if was.HadConsumers && was.Durable {
 			q := was.clone()

@@ -6,8 +6,8 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// CheckSizes refuses a command that would store something beyond the limits of package bounds, with CodeInvalid. Proposers call it, Apply
-// does not: nodes of 0.7.0 must come to the same result, and old logs must replay.
+// CheckSizes refuses, with CodeInvalid, a command that would store something larger than the limits of package bounds. Proposers call it.
+// Apply does not, because nodes of 0.7.0 must come to the same result, and old logs must replay.
 func CheckSizes(cmd Command) error {
 	switch c := cmd.(type) {
 	case *DeclareQueue:
@@ -36,7 +36,7 @@ func CheckSizes(cmd Command) error {
 		return checkObject(KindUser, c.Permission.User, checkPatterns(c.Permission.Write, c.Permission.Read),
 			bounds.Bytes("the name of the exchange", c.Permission.Exchange, bounds.ShortName))
 	case *SetGlobalParameter:
-		if c.Name == ClusterNameParameter { // every client is sent it in its first frame
+		if c.Name == ClusterNameParameter { // the name is sent to every client in the first frame
 			return checkObject(KindParameter, c.Name, bounds.Bytes("the cluster name", c.Text, bounds.Name))
 		}
 		return checkObject(KindParameter, c.Name, bounds.JSON("the value", c.Value))

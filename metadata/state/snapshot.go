@@ -29,7 +29,7 @@ type snapshot struct {
 	Operators   []*Policy     `msgpack:"operators"`
 	Queues      []*Queue      `msgpack:"queues"`
 	Sessions    []session     `msgpack:"sessions"`
-	// Absent where there are none, as an older version wrote it.
+	// The fields below are omitted when empty, which gives the bytes that an older version wrote.
 	Topics      []*TopicPermission `msgpack:"topics,omitempty"`
 	VhostLimits []*Limits          `msgpack:"vhost_limits,omitempty"`
 	UserLimits  []*Limits          `msgpack:"user_limits,omitempty"`
@@ -70,7 +70,8 @@ func (im *Image) WithClusterID(id string) *Image {
 	return im
 }
 
-// Recovered marks the image's queues as older than a recovery (raftstore.Recover).
+// Recovered sets Queue.Recovered on all of the image's queues, because they may lack messages after the cluster's recovery
+// (raftstore.Recover).
 func (im *Image) Recovered() *Image {
 	queues := make([]*Queue, len(im.snap.Queues))
 	for i, q := range im.snap.Queues {
@@ -102,8 +103,8 @@ func Load(data []byte) (*State, error) {
 	return snap.state(), nil
 }
 
-// State returns a state that begins with the image's content. Commands may be tried on it: the one that the image was taken of does not
-// change.
+// State returns a new state with the image's content. Commands may be tried on it without changing the state from which the image was
+// taken.
 func (im *Image) State() *State { return im.snap.state() }
 
 // state builds a State, with its derived indexes and counts, from the lists of a snapshot. The records are shared.

@@ -4,21 +4,21 @@ import "slices"
 
 const numNoteSource = 176
 
-// mostJobSources bounds Parameter.Sources. An upstream has one for each federated exchange.
-const mostJobSources = 10_000
+// maxJobSources bounds Parameter.Sources. An upstream has one for each federated exchange.
+const maxJobSources = 10_000
 
-// JobSource is a definition under which a job may have declared a queue at its source. Whichever node runs the job
-// after an edit can reach that queue by it.
+// JobSource is a definition under which a job (a shovel or a federation link) may have declared a queue at its source broker. It is kept so
+// that the node that runs the job after an edit can still reach that queue.
 type JobSource struct {
-	// Value is the parameter's.
+	// Value is the parameter's value at that time.
 	Value string `msgpack:"j"`
-	// A link also has its federated Exchange, and the Member of a set of upstreams, if any.
+	// Exchange and Member are set only for a federation link. They name the federated exchange, and the member of an upstream set, if any.
 	Exchange string `msgpack:"x,omitempty"`
 	Member   string `msgpack:"m,omitempty"`
 }
 
-// NoteSource (FeatureRelease5) adds a source to Parameter.Sources, or removes one that has been Cleaned. CodeNotFound: the
-// parameter; CodeInvalid: it has too many.
+// NoteSource (FeatureRelease5) adds a source to Parameter.Sources, or removes it if Cleaned is set. It is refused with CodeNotFound if the
+// parameter does not exist, and with CodeInvalid if the parameter has too many sources.
 type NoteSource struct {
 	Vhost     string    `msgpack:"v"`
 	Component string    `msgpack:"c"`
@@ -39,9 +39,9 @@ func (s *State) noteSourceOfJob(c *NoteSource) Result {
 	if !c.Cleaned {
 		now.Sources = append(now.Sources, c.Source)
 	}
-	if len(now.Sources) > mostJobSources {
+	if len(now.Sources) > maxJobSources {
 		return Result{Err: &Error{Code: CodeInvalid, Kind: KindParameter, Vhost: c.Vhost, Name: c.Name, Detail: "it has too many sources"}}
 	}
-	tablePut(&s.parameters, parameterKey(&now), &now) // no Change: the jobs of the nodes stay the same
+	tablePut(&s.parameters, parameterKey(&now), &now) // no Change is reported, because no node has to start or stop a job
 	return Result{}
 }

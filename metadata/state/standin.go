@@ -41,7 +41,7 @@ func (s *State) addStandIn(index uint64, c *AddStandIn) Result {
 		return r
 	}
 	if q.Status != QueueRunning || q.ViewVersion != c.View || len(q.View()) != 1 || !q.ConfirmsOnTwoDisks() {
-		return unfit(q, "its master is not alone in view %d", c.View)
+		return staleForQueue(q, "its master is not alone in view %d", c.View)
 	}
 	node, ok := s.FreeNode(q)
 	if !ok {
@@ -82,7 +82,7 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 	release8 := s.FeatureEnabled(FeatureRelease8)
 	away, _ := q.Member(c.Node)
 	if !q.NeedsReplacement(away) || (release8 && q.HasAllCopiesUp()) {
-		return unfit(q, "%s is not away without a stand-in", c.Node)
+		return staleForQueue(q, "%s is not away without a stand-in", c.Node)
 	}
 	filled := away.Filled && release8
 	if m := q.temporaryUp(); m != nil {
@@ -140,8 +140,8 @@ func (q *Queue) reviewStandIns() {
 	for m := q.temporaryUp(); m != nil && q.seats() < rule.Count; m = q.temporaryUp() {
 		m.Temporary = false
 	}
-	// A member that is owed the backlog takes a free place even while it is away. Otherwise placement would give that place to a new mirror,
-	// which waits for sync_queue.
+	// A member that is to be filled with the backlog automatically (Filled) takes a free place even while it is away. Otherwise placement
+	// would give that place to a new mirror, which waits for sync_queue.
 	for i, m := range q.Members {
 		if m.Temporary && m.Filled && q.seats() < rule.Count {
 			q.Members[i].Temporary = false

@@ -6,9 +6,10 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// State is the replicated metadata of a cluster. See the package documentation for who may call what when.
+// State is the replicated metadata of a cluster. Only Apply changes it, and it is not safe for concurrent use. The trailing comment on a
+// table lists the parts of its key.
 type State struct {
-	index       uint64 // of the newest command applied
+	index       uint64 // Raft index of the newest command applied
 	clusterID   string
 	clusterName string
 	nodes       table[string, *Node]
@@ -17,7 +18,7 @@ type State struct {
 	permissions largeTable[string, *Permission] // vhost, user
 	exchanges   largeTable[string, *Exchange]   // vhost, name
 	bindings    largeTable[string, *Binding]    // vhost, source, kind, destination, routing key, arguments
-	replays     table[string, *replay]          // as bindings
+	replays     table[string, *replay]          // keyed like bindings
 	policies    table[string, *Policy]          // vhost, name
 	operators   table[string, *Policy]          // vhost, name
 	queues      largeTable[uint64, *Queue]
@@ -33,22 +34,22 @@ type State struct {
 	expired     []uint64                  // see ExpiredQueues
 	calendar    clock.Calendar
 
-	// Derived, not in snapshots.
-	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, then as above
+	// The fields below are derived from those above, and are not in snapshots.
+	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, source, routing key, arguments
 	queueNames largeTable[string, uint64]   // vhost, name
-	replicas   map[string]int               // places per node; only looked up
-	masters    map[string]int               // masters per node; only looked up
+	replicas   map[string]int               // copies per node; never iterated, as map order is random
+	masters    map[string]int               // masters per node; never iterated
 
 	sessionQueues int // see IsSessionQueue
 
 	changes []Change
-	touched map[uint64]int // queue ID → its place in changes; only looked up
+	touched map[uint64]int // queue ID → its position in changes; never iterated
 }
 
 // New is the empty state, before the first command.
 func New() *State { return &State{replicas: map[string]int{}, masters: map[string]int{}} }
 
-// putQueue publishes a new version of a queue. now must be complete and is not written to afterwards.
+// putQueue stores a new record of a queue, and reports the change. now must be complete, and must not be written to afterwards.
 func (s *State) putQueue(now *Queue) {
 	was, _ := largeGet(&s.queues, now.ID)
 	s.recount(was, now)
@@ -58,7 +59,7 @@ func (s *State) putQueue(now *Queue) {
 	}
 	if i, ok := s.touched[now.ID]; ok {
 		s.changes[i].Queue = now
-		if s.changes[i].Kind == QueueDeleted { // see wentAlong
+		if s.changes[i].Kind == QueueDeleted { // only in old logs: a holding queue that this command has deleted is stored again
 			s.changes[i].Kind = QueueChanged
 		}
 		return
@@ -70,14 +71,14 @@ func (s *State) putQueue(now *Queue) {
 	s.touch(now.ID, Change{Kind: kind, Vhost: now.Vhost, Queue: now, OldQueue: was})
 }
 
-// wentAlong reports whether a holding queue has been deleted while a command walks through all queues. That happens when the deletion of another
-// queue takes an auto-delete exchange and its holding queue along.
+// wentAlong reports whether a holding queue was deleted earlier in the present command's walk over all queues. That happens when the
+// deletion of another queue removes an auto-delete exchange, and with it the exchange's holding queue.
 func (s *State) wentAlong(q *Queue) bool {
 	if !IsHoldingQueue(q.Name) {
 		return false
 	}
 	_, exists := largeGet(&s.queues, q.ID)
-	return !exists && s.noticesQueuesThatWentAlong()
+	return !exists && s.skipsDeletedQueues()
 }
 
 // dropQueue deletes a queue and the bindings to it.
@@ -192,7 +193,7 @@ func (s *State) putBinding(b *Binding) {
 // protected.
 func (s *State) dropBinding(b *Binding) {
 	if _, ok := largeGet(&s.bindings, bindingKey(b)); !ok {
-		return // gone already by the deletion of its source
+		return // already removed with its source exchange
 	}
 	s.dropBindingAlone(b)
 	x, ok := largeGet(&s.exchanges, key(b.Vhost, b.Source))

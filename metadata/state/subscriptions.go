@@ -2,12 +2,12 @@ package state
 
 import "strings"
 
-// A session's subscriptions are bindings, which others can remove. Its queue remembers that until the client has
-// been told (docs/design/mqtt.md, Removed subscriptions).
+// An MQTT session's subscriptions are bindings, which other clients and operators can remove. The session's queue records such a removal
+// until the session's client has been told (docs/design/mqtt.md, Removed subscriptions).
 
 const numMendSession = 175
 
-// MendSession (FeatureRelease5) clears Queue.Incomplete. CodeNotFound.
+// MendSession (FeatureRelease5) clears Queue.Incomplete. It is refused with CodeNotFound if the queue does not exist.
 type MendSession struct {
 	Queue uint64 `msgpack:"q"`
 }

@@ -39,7 +39,7 @@ func tableDel[K cmp.Ordered, V any](t *table[K, V], k K) {
 	}
 }
 
-// tableAll is a copy, so that the caller may change the table while it walks.
+// tableAll returns a copy of all values in the order of their keys, so that the caller may change the table while it iterates.
 func tableAll[K cmp.Ordered, V any](t *table[K, V]) []V { return slices.Clone(t.vals) }
 
 // key joins parts so that keys sort as the parts do and no two lists of parts share one: each part ends with 0x00 0x01, and

@@ -55,7 +55,7 @@ func (s *State) deleteVhost(c *DeleteVhost) Result {
 		s.dropQueue(q)
 	}
 	for _, x := range s.Exchanges(c.Name) {
-		if now, ok := largeGet(&s.exchanges, key(x.Vhost, x.Name)); ok { // not gone already as an auto-delete exchange
+		if now, ok := largeGet(&s.exchanges, key(x.Vhost, x.Name)); ok { // it may already have been auto-deleted
 			s.dropExchange(now)
 		}
 	}

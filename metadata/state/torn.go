@@ -2,11 +2,12 @@ package state
 
 import "slices"
 
-// A copy is torn if it was synchronised and its disk has lost messages that it can name. It stands back while a whole copy
-// may return. If none does, it can continue the queue as its history, so that the other copies are asked for the rest.
+// A copy is torn if it was synchronised, and its disk has lost messages whose positions it knows. While its queue is down, a torn copy does
+// not vouch for the queue (is not in LastSynchronised), because a complete copy may still return. If none does, the queue continues from
+// the torn copy, and the other copies are asked for the missing messages.
 
-// noteTorn updates q.Torn when a copy stops vouching for a queue that is down. The copy is torn if it has vouched, and its report says that it could
-// continue as the last copy. The same report may come twice, because a copy repeats it until it has seen it applied.
+// noteTorn updates q.Torn when a copy stops vouching for a queue that is down. The copy is torn if it has vouched, and its report says that
+// it could continue as the last copy. The same report may come twice, because a copy repeats the report until it has seen it applied.
 func (q *Queue) noteTorn(report *MirrorUnsynchronised) {
 	vouched := hasPlace(q.LastSynchronised, report.Node) || slices.Contains(q.Torn, report.Node)
 	q.Torn = slices.DeleteFunc(slices.Clone(q.Torn), func(node string) bool { return node == report.Node })

@@ -14,7 +14,8 @@ const (
 	EventExchange = "amq.rabbitmq.event"
 )
 
-// SetTracing turns the firehose of a virtual host on or off, on all nodes. CodeNotFound.
+// SetTracing turns the firehose (message tracing) of a virtual host on or off, on all nodes. It is refused with CodeNotFound if the virtual
+// host does not exist.
 type SetTracing struct {
 	Vhost string `msgpack:"v"`
 	On    bool   `msgpack:"o"`

@@ -2,21 +2,21 @@ package state
 
 import "warren/metadata/policy"
 
-// NodeStatus is what the cluster thinks of a node.
+// NodeStatus is a node's status as the cluster has recorded it.
 type NodeStatus uint8
 
 const (
 	// NodeRunning: its incarnation is up; it may carry masters and mirrors.
 	NodeRunning NodeStatus = iota + 1
-	// NodeDraining: up, keeps what it has, gets no new mirrors (metadata.md, Placement).
+	// NodeDraining: it is up and in maintenance; it keeps its copies, but gets no new mirrors (metadata.md, Placement).
 	NodeDraining
-	// NodeStopped: it went down in good order (NodesDown with ReasonShutdown).
+	// NodeStopped: it shut down cleanly (NodesDown with ReasonShutdown).
 	NodeStopped
 	// NodeDown: it was declared down (NodesDown with ReasonFailure).
 	NodeDown
 )
 
-// String is the word that lists show.
+// String returns the word that operators see in listings.
 func (s NodeStatus) String() string {
 	switch s {
 	case NodeRunning:
@@ -41,7 +41,7 @@ type Addresses struct {
 	AMQPS     string `msgpack:"t,omitempty"` // AMQP over TLS; for lists only
 }
 
-// Versions is what a node can speak (upgrades.md).
+// Versions lists the software version of a node, and the protocol versions and feature flags that it supports (upgrades.md).
 type Versions struct {
 	Software    string   `msgpack:"s"`
 	ProtocolMin uint32   `msgpack:"l"`
@@ -52,20 +52,20 @@ type Versions struct {
 // Node is one node of the cluster. Immutable.
 type Node struct {
 	Name        string     `msgpack:"n"`
-	Incarnation uint64     `msgpack:"i"` // the newest one; grows with every NodeUp
+	Incarnation uint64     `msgpack:"i"` // number of the node's newest life; grows with every NodeUp
 	Addresses   Addresses  `msgpack:"a"`
 	Versions    Versions   `msgpack:"v"`
 	Status      NodeStatus `msgpack:"s"`
 	Since       uint64     `msgpack:"x"` // Raft index of the last change of Status
 	Fenced      bool       `msgpack:"f"` // down or stopped: the process is known to be gone
-	// Replaced is an earlier incarnation that this one took the place of although it may not have ended; 0: there is none.
+	// Replaced is an earlier incarnation that this one has superseded although it may still be running, or 0.
 	Replaced uint64 `msgpack:"rp,omitempty"`
 	Witness  bool   `msgpack:"w"` // votes, carries no queues
-	// Draining: an operator put it into maintenance; kept while it is not up.
+	// Draining means that an operator has put the node into maintenance. It stays set while the node is not up.
 	Draining bool `msgpack:"dr,omitempty"`
-	// Departing is the index of the MarkDeparting with which its removal began; 0: none has.
+	// Departing is the Raft index of the MarkDeparting with which the node's removal began, or 0.
 	Departing uint64 `msgpack:"de,omitempty"`
-	// Zone names the nodes that may fail together with this one (SetZone).
+	// Zone is the node's failure domain: nodes of one zone may fail together (SetZone).
 	Zone string `msgpack:"z,omitempty"`
 }
 
@@ -90,8 +90,8 @@ type Vhost struct {
 // User is a user with a salted hash as RabbitMQ stores it. Immutable.
 type User struct {
 	Name string `msgpack:"n"`
-	// PasswordHash is the 4-byte salt followed by the hash of salt + password, by SHA-256, or by SHA-512 or MD5 if it was
-	// imported so (its length tells); empty: no password login.
+	// PasswordHash is the 4-byte salt followed by the hash of salt + password. The hash is SHA-256, or SHA-512 or MD5 for an imported user;
+	// the length shows which. If it is empty, the user cannot log in with a password.
 	PasswordHash []byte   `msgpack:"p"`
 	Tags         []string `msgpack:"t"`
 }
@@ -105,8 +105,8 @@ type Permission struct {
 	Read      string `msgpack:"r"`
 }
 
-// Argument is one declaration argument that must be the same when the object is declared again, rendered by the
-// proposer, who knows AMQP's field types.
+// Argument is a declaration argument that must be the same when the object is declared again. Queues and exchanges keep these in their
+// field Compared. The proposer renders the value as text, because this package does not know AMQP's field types.
 type Argument struct {
 	Key  string `msgpack:"k"`
 	Type string `msgpack:"t"` // RabbitMQ's name of the type: longstr, signedint, long, bool, …
@@ -174,7 +174,7 @@ type Owner struct {
 	Connection  uint64 `msgpack:"c"`
 }
 
-// MemberState says where a member of a queue stands.
+// MemberState says whether a member is in its queue's view, which is the list of the members that form the ring at present.
 type MemberState uint8
 
 const (
@@ -182,8 +182,8 @@ const (
 	MemberUp MemberState = iota + 1
 	// MemberAway: its node is down; out of the view, its place is kept.
 	MemberAway
-	// MemberJoining: its node is up, it shall carry a mirror, but it is not in the view: it enters by MirrorReady (or, in
-	// a queue that is down, by RecoverQueue).
+	// MemberJoining: its node is up and is to carry a mirror, but it is not in the view yet. It enters by MirrorReady or, in a queue that
+	// is down, by RecoverQueue.
 	MemberJoining
 )
 
@@ -200,19 +200,19 @@ func (s MemberState) String() string {
 	return "unknown"
 }
 
-// Member is one node's place in a queue.
+// Member is a node that has a copy of a queue, or is to get one.
 type Member struct {
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
-	// JoinIndex is the Raft index at which it last entered the view; 0: never yet. It is the member's age.
+	// JoinIndex is the Raft index at which the member last entered the view, or 0 if it never has. A lower JoinIndex makes a member older.
 	JoinIndex uint64 `msgpack:"j"`
-	// Synchronised is true only in a member that is up.
+	// Synchronised means that the copy has all of the master's messages. It is true only for a member that is up.
 	Synchronised bool        `msgpack:"y"`
 	State        MemberState `msgpack:"s"`
 	// Replaces names the away member that this one stands in for (ReplaceMirror).
 	Replaces string `msgpack:"r"`
-	// Filled: the member has been synchronised, or is owed the backlog (filling.go). The master synchronises such a member
-	// without being asked. Before FeatureRelease8 only stand-ins have this flag, which lets them keep their places.
+	// Filled means that the member has once been synchronised, or for another reason is filled with the backlog without an operator's
+	// request (filling.go). Before FeatureRelease8 only stand-ins have this flag, which lets them keep their places.
 	Filled bool `msgpack:"f,omitempty"`
 	// Temporary (FeatureRelease8): the member is a copy beyond those that the policy asks for. It is not filled with the backlog,
 	// and it leaves when the other members are synchronised (standin.go).
@@ -222,11 +222,11 @@ type Member struct {
 	Holder bool `msgpack:"h,omitempty"`
 	// LeftIndex (FeatureRelease8) is the Raft index at which the member left the view; 0: it is in the view, or that is not known.
 	LeftIndex uint64 `msgpack:"lf,omitempty"`
-	// Leaving: the mirror gives its place up once enough others are synchronised (MoveMirror).
+	// Leaving means that the mirror is removed once enough other members are synchronised (MoveMirror).
 	Leaving bool `msgpack:"l,omitempty"`
 }
 
-// Place is a node's incarnation.
+// Place identifies one incarnation (life) of a node.
 type Place struct {
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
@@ -238,11 +238,12 @@ type QueueStatus uint8
 const (
 	// QueueRunning: Master is in the view.
 	QueueRunning QueueStatus = iota + 1
-	// QueueDown: nobody fit is left; Master is the last one, LastSynchronised says who may recover it.
+	// QueueDown: no member may be promoted. Master names the last master, and LastSynchronised lists the members that may recover the
+	// queue.
 	QueueDown
 )
 
-// String is the word that lists show.
+// String returns the word that operators see in listings.
 func (s QueueStatus) String() string {
 	if s == QueueDown {
 		return "down"
@@ -263,7 +264,7 @@ type Queue struct {
 	Arguments    []byte     `msgpack:"g"` // opaque to this package
 	Compared     []Argument `msgpack:"c"`
 	HadConsumers bool       `msgpack:"hc"`
-	// Incomplete (FeatureRelease5): the MQTT session of this queue has lost a subscription, and its client does not know.
+	// Incomplete (FeatureRelease5) means that the MQTT session of this queue has lost a subscription, and its client has not been told yet.
 	Incomplete bool `msgpack:"inc,omitempty"`
 
 	Policy         string            `msgpack:"p"`
@@ -273,19 +274,20 @@ type Queue struct {
 	Effective      policy.Definition `msgpack:"e"`
 
 	Status QueueStatus `msgpack:"s"`
-	// Master is the node of the master; of a queue that is down, of the last one.
+	// Master is the node of the master, or of the last master if the queue is down.
 	Master string `msgpack:"m"`
 	// Epoch is the master's term: raised whenever a master is named.
 	Epoch uint64 `msgpack:"ep"`
 	// ViewVersion is the Raft index of the entry that last changed which members are up.
 	ViewVersion uint64 `msgpack:"vv"`
-	// Members: those that are up first, in age order (JoinIndex, then as orderByZone left them), then the others by node name.
+	// Members lists first the members that are up, oldest first (by JoinIndex, then in the order of orderByZone), and then the other
+	// members by node name.
 	Members []Member `msgpack:"mb"`
-	// LastSynchronised are those who may recover the queue from their own disks. Set when the queue goes down, kept after
-	// RecoverQueue until the revived master acts (MasterActing).
+	// LastSynchronised lists the members that may recover the queue from their own disks; they are said to vouch for it. It is set when the
+	// queue goes down, and kept after RecoverQueue until the revived master acts (MasterActing).
 	LastSynchronised []Place `msgpack:"ls"`
-	// Unwritten are the incarnations that have said that their copies were never written. Written: a damaged copy has said that it has
-	// messages. Both are about a queue that is down, and are forgotten when it runs.
+	// Unwritten lists the incarnations that have reported that their copies were never written. Written means that a damaged copy has
+	// reported that it has messages. Both apply only while the queue is down, and are cleared when it runs again.
 	Unwritten []Place `msgpack:"uw,omitempty"`
 	Written   bool    `msgpack:"wr,omitempty"`
 	// Empty (FeatureRelease3) are the members of a queue that is down which have returned without any message.
@@ -293,7 +295,8 @@ type Queue struct {
 	// Torn (FeatureRelease3) are the nodes of a queue that is down whose copies have left LastSynchronised, and know exactly
 	// which messages they have lost.
 	Torn []string `msgpack:"torn,omitempty"`
-	// Late and LateEnds (FeatureRelease5) are the copies without which it has continued from disk, and what those had beyond its end.
+	// Late (FeatureRelease5) lists the copies that were absent when the queue was revived from disk. LateEnds counts the extra messages
+	// that those copies turned out to have, and LateSalvaged counts how many of these were published again.
 	Late         []LateCopy `msgpack:"late,omitempty"`
 	LateEnds     []LateEnd  `msgpack:"ends,omitempty"`
 	LateSalvaged uint64     `msgpack:"salv,omitempty"`
@@ -303,16 +306,19 @@ type Queue struct {
 	// node that is returning some now (giveback.go).
 	GivenBack []Span `msgpack:"gb,omitempty"`
 	Giver     *Place `msgpack:"gv,omitempty"`
-	// Vacancies (FeatureRelease8) counts the places without a member whose next members are filled unasked (filling.go).
+	// Vacancies (FeatureRelease8) counts the missing mirrors that, once added, are to be filled with the backlog without an operator's
+	// request (filling.go).
 	Vacancies int `msgpack:"vac,omitempty"`
 	// Purge (FeatureRelease8) is the last purge that an absent copy may have missed.
 	Purge *Purge `msgpack:"pg,omitempty"`
-	// Fallbacks (FeatureRelease6) are the unsynchronised mirrors, oldest first, whose promotion waits for a complete copy.
+	// Fallbacks (FeatureRelease6) lists the unsynchronised mirrors, oldest first, whose promotion is deferred because a complete copy is
+	// about to return.
 	Fallbacks []string `msgpack:"fall,omitempty"`
 	// MasterForgotten (FeatureRelease7): the last master of this queue, which is down, was removed from the cluster.
 	// Master names the member for which the queue waits instead.
 	MasterForgotten bool `msgpack:"mf,omitempty"`
-	// Recovered: the queue is older than a recovery of its cluster, so it may lack what the lost nodes had confirmed.
+	// Recovered means that the queue existed before its cluster was recovered from one node, so it may lack messages that the lost nodes
+	// had confirmed.
 	Recovered bool `msgpack:"rc,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.
 	LastLossEpoch uint64 `msgpack:"le"`
@@ -320,17 +326,19 @@ type Queue struct {
 	Protected bool `msgpack:"pr,omitempty"`
 	// Paused: it delivers nothing.
 	Paused bool `msgpack:"paused,omitempty"`
-	// Sources (FeatureRelease3) are the exchanges to which a shovel's or link's queue was bound. Their rights guard it.
+	// Sources (FeatureRelease3) lists the exchanges to which the queue of a shovel or a federation link was once bound. Their permissions
+	// also apply to the queue, which may still hold their messages.
 	Sources []string `msgpack:"so,omitempty"`
 
-	// Type is set from FeatureQueueTypes on; see DeclaredType. The fields below it are those of types that confirm by majority.
+	// Type is set only once FeatureQueueTypes is enabled; see DeclaredType. The fields below it are for quorum queues and streams, which
+	// confirm by majority.
 	Type QueueType `msgpack:"ty,omitempty"`
 	// GroupSize is how many members the declaration and the operators have asked for. A smaller cluster has fewer until it grows.
 	GroupSize int `msgpack:"gs,omitempty"`
 	// Voters is the number of members of which a confirm needs a majority.
 	Voters int `msgpack:"vo,omitempty"`
-	// Reserve are the members that left the view when the queue fell below MinCopies, or later. They hold all that was confirmed.
-	// With FeatureRelease5, a durable classic queue has one, too.
+	// Reserve lists the members that left the view when the queue fell below MinCopies, or later. They hold every confirmed message, since
+	// nothing was confirmed after they left. With FeatureRelease5, a durable classic queue has a reserve too.
 	Reserve []Place `msgpack:"rs,omitempty"`
 }
 
@@ -352,7 +360,7 @@ func (q *Queue) View() []ViewMember {
 	return v
 }
 
-// Member is the place of a node in the queue; ok is false if it has none.
+// Member returns the node's entry in Members. ok is false if the node is not a member.
 func (q *Queue) Member(node string) (m Member, ok bool) {
 	for _, m := range q.Members {
 		if m.Node == node {
@@ -362,7 +370,7 @@ func (q *Queue) Member(node string) (m Member, ok bool) {
 	return Member{}, false
 }
 
-// MasterMember is the master's place; ok is false while the queue is down.
+// MasterMember returns the master's entry in Members. ok is false while the queue is down.
 func (q *Queue) MasterMember() (m Member, ok bool) {
 	if q.Status != QueueRunning {
 		return Member{}, false
@@ -373,8 +381,8 @@ func (q *Queue) MasterMember() (m Member, ok bool) {
 // Mirrored says whether a mirroring policy applies, even if there is no mirror (such a queue has a ring, too).
 func (q *Queue) Mirrored() bool { return q.rule().Mode != "" }
 
-// Mirrors are the nodes of the mirrors in the view in age order, the master left out, and the synchronised ones of
-// them: what list_queues shows as slave_pids and synchronised_slave_pids.
+// Mirrors returns the nodes of the mirrors in the view, oldest first and without the master, and the synchronised ones among them.
+// list_queues shows these as slave_pids and synchronised_slave_pids.
 func (q *Queue) Mirrors() (all, synchronised []string) {
 	for _, m := range q.Members {
 		if m.State != MemberUp || (m.Node == q.Master && q.Status == QueueRunning) {

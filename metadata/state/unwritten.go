@@ -2,22 +2,24 @@ package state
 
 import "slices"
 
-// A copy that was never written is whole if its queue never confirmed anything, and useless if its disk is an old snapshot. It cannot tell
-// which. So it stands back behind every other copy that vouches, without giving up its place: all of those may turn out to be lost.
+// When a queue is down, a member may report that its copy was never written to disk. Such a copy is complete if the queue never confirmed
+// anything, but useless if its disk was restored from an old snapshot, and the member cannot tell which is the case. So it ranks behind
+// every other copy in LastSynchronised. It stays in that list, because all of those copies may turn out to be lost.
 
-// Vouches says whether the node's copy holds all that the queue, which is down, has confirmed. One that was never written does if all
-// the others in LastSynchronised have said the same of theirs.
+// Vouches reports whether the node's copy holds every message that the queue, which is down, has confirmed. A copy that was never written
+// vouches only if all other copies in LastSynchronised were never written either.
 func (q *Queue) Vouches(node string) bool {
 	return hasPlace(q.LastSynchronised, node) && (!q.IsUnwritten(node) || q.OthersUnwritten(node))
 }
 
-// IsUnwritten says whether the node has said that its copy was never written. That holds until it restarts, perhaps on another disk.
+// IsUnwritten reports whether the node has reported that its copy was never written. The report is valid only until the node restarts,
+// because it may then have another disk.
 func (q *Queue) IsUnwritten(node string) bool {
 	m := q.member(node)
 	return m != nil && slices.Contains(q.Unwritten, Place{node, m.Incarnation})
 }
 
-// OthersUnwritten says whether no copy in LastSynchronised but the node's can have a message.
+// OthersUnwritten reports whether every copy in LastSynchronised, apart from the node's, was never written.
 func (q *Queue) OthersUnwritten(node string) bool {
 	return !slices.ContainsFunc(q.LastSynchronised, func(p Place) bool { return p.Node != node && !q.IsUnwritten(p.Node) })
 }
@@ -26,7 +28,7 @@ func (q *Queue) OthersUnwritten(node string) bool {
 // refused as stale if the queue does not wait for that member, or another copy is known to have messages.
 func (s *State) noteUnwritten(index uint64, q *Queue, m Member) Result {
 	if q.Status != QueueDown || q.Written || !hasPlace(q.LastSynchronised, m.Node) || q.IsUnwritten(m.Node) {
-		return unfit(q, "it does not wait for %s", m.Node)
+		return staleForQueue(q, "it does not wait for %s", m.Node)
 	}
 	others := slices.DeleteFunc(slices.Clone(q.Unwritten), func(p Place) bool { return p.Node == m.Node })
 	q.Unwritten = append(others, Place{m.Node, m.Incarnation})
@@ -60,8 +62,8 @@ func (s *State) noteEmpty(q *Queue, report *MirrorUnsynchronised, withdrawn []st
 	q.Empty = append(q.Empty, withdrawn...)
 }
 
-// Awaited are the nodes that are away with a copy that may have messages, while all copies that are up have none.
-// A queue for which nobody vouches waits for them.
+// Awaited returns the nodes that are away with a copy that may have messages, provided that all copies on running nodes are empty. A queue
+// for which no member vouches waits for these nodes.
 func (q *Queue) Awaited() (nodes []string) {
 	for _, m := range q.Members {
 		switch {

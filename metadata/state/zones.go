@@ -11,8 +11,8 @@ import (
 // numSetZone is the number of SetZone; see command.go.
 const numSetZone = 102
 
-// SetZone records the zone of a node, "" for none. The node proposes it when its configuration names another than its record. No copy moves
-// by it. CodeNotFound for an unknown node.
+// SetZone records the zone (failure domain) of a node, or "" for none. The node proposes it when its configured zone differs from its
+// record. The command moves no copies. It is refused with CodeNotFound for an unknown node.
 type SetZone struct {
 	Node string `msgpack:"n"`
 	Zone string `msgpack:"z"`
@@ -39,7 +39,7 @@ func (s *State) zoneOf(node string) string {
 	return ""
 }
 
-// orderByZone gives the members of a new queue, which are all of one age, the order in which their ring visits each zone once.
+// orderByZone sorts the members of a new queue, which all have the same JoinIndex, so that their ring passes through each zone only once.
 func (s *State) orderByZone(q *Queue) {
 	slices.SortFunc(q.Members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(s.zoneOf(a.Node), s.zoneOf(b.Node)), cmp.Compare(a.Node, b.Node))
@@ -49,7 +49,7 @@ func (s *State) orderByZone(q *Queue) {
 // Placement is the cluster as package placement sees it.
 func (s *State) Placement() []placement.Node { return s.placementNodes() }
 
-// Misplaced is placement.Misplaced for a queue.
+// Misplaced applies placement.Misplaced to a running queue: it proposes the move of one mirror that spreads the copies over more zones.
 func (q *Queue) Misplaced(nodes []placement.Node) (from, to string, ok bool) {
 	if q.Status != QueueRunning {
 		return "", "", false
@@ -57,12 +57,14 @@ func (q *Queue) Misplaced(nodes []placement.Node) (from, to string, ok bool) {
 	return placement.Misplaced(q.rule(), q.Master, q.copies(), nodes)
 }
 
-// KeepsZones is placement.KeepsZones for a queue.
+// KeepsZones applies placement.KeepsZones to the queue: it reports whether a copy can move between the two nodes without worsening the
+// spread over zones.
 func (q *Queue) KeepsZones(from, to string, nodes []placement.Node) bool {
 	return placement.KeepsZones(q.copies(), from, to, nodes)
 }
 
-// Reseat is placement.Reseat for a queue.
+// Reseat applies placement.Reseat to the queue's view: it returns the mirrors that should rejoin the ring so that the ring crosses fewer
+// zone boundaries.
 func (q *Queue) Reseat(nodes []placement.Node) []string {
 	var ring []string
 	for _, m := range q.View() {

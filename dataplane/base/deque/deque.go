@@ -1,7 +1,7 @@
 // Package deque is a growing ring buffer, used where messages, acknowledgements and consumers wait in line.
 package deque
 
-// Deque is a line that is joined at the end and left at the front. The zero value is empty and ready.
+// Deque is a double-ended queue, used mostly as a FIFO. The zero value is empty and ready for use.
 type Deque[T any] struct {
 	buf  []T // its length is a power of two
 	head int
@@ -11,10 +11,10 @@ type Deque[T any] struct {
 // keep is how many elements an empty Deque may hold memory for.
 const keep = 1024
 
-// Len is how many stand in line.
+// Len returns the number of elements.
 func (d *Deque[T]) Len() int { return d.n }
 
-// At is the i-th from the front; it stays valid until the next change.
+// At returns a pointer to the i-th element from the front. It stays valid until the next change.
 func (d *Deque[T]) At(i int) *T { return &d.buf[(d.head+i)&(len(d.buf)-1)] }
 
 // Push adds v at the end.
@@ -36,7 +36,7 @@ func (d *Deque[T]) Unpop(v T) {
 	*d.At(0) = v
 }
 
-// Pop takes the one at the front, which must exist.
+// Pop removes and returns the front element, which must exist.
 func (d *Deque[T]) Pop() T {
 	var zero T
 	v := *d.At(0)
@@ -49,7 +49,7 @@ func (d *Deque[T]) Pop() T {
 	return v
 }
 
-// PopBack removes the one at the back, which must exist.
+// PopBack removes the last element, which must exist.
 func (d *Deque[T]) PopBack() {
 	var zero T
 	*d.At(d.n - 1) = zero

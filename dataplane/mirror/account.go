@@ -5,14 +5,15 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// lostMessages is the queue's account of all messages that it has ever lost, to damaged disks or to promotions of unsynchronised
-// copies. Each master passes the account on to its mirrors.
+// lostMessages is the queue's account of all messages that it has ever lost, to damaged disks or to promotions of unsynchronised copies.
+// Each master passes the account on to its mirrors. A position is a message's sequence number in the queue. The embedded shortfall counts
+// the lost messages, and its flag more says that an unknown number of others is lost too.
 type lostMessages struct {
 	shortfall
 	// found counts the lost messages that another copy still had, or that a consumer has acknowledged.
 	found uint64
-	// wanted has the positions of lost messages, as far as they are known. A copy that holds such a message is asked for it, and is
-	// not told to drop it.
+	// wanted has the positions of lost messages, as far as they are known. The master asks a copy that holds such a message to send it
+	// back, instead of telling the copy to drop it.
 	wanted []backingqueue.Range
 }
 
@@ -53,8 +54,8 @@ func readLost(r *fastmsgpack.Reader, fields int) (l lostMessages, known int) {
 // missing is how many messages are lost and were not found.
 func (l *lostMessages) missing() uint64 { return l.messages - min(l.found, l.messages) }
 
-// adopt replaces this account by the master's. owed are positions that the master has found again and this copy still lacks, so
-// they stay lost here. The total of messages ever lost never decreases, because backups compare it.
+// adopt replaces this account with the master's. owed are positions that the master has found again and this copy still lacks, so they stay
+// lost here. The total of messages ever lost never decreases, because backups compare it.
 func (l *lostMessages) adopt(of lostMessages, owed []backingqueue.Range) {
 	missing := of.missing() + uint64(positionsIn(owed))
 	l.messages = max(l.messages, of.messages, missing)
@@ -80,15 +81,15 @@ func (l *lostMessages) regain(positions []backingqueue.Range) bool {
 	return n > 0
 }
 
-// uncounted returns how many of the positions the account does not have as lost yet.
+// uncounted returns how many of the positions are not yet recorded as lost.
 func (l *lostMessages) uncounted(rs []backingqueue.Range) uint64 {
 	return uint64(positionsIn(rs) - positionsIn(intersect(l.wanted, rs)))
 }
 
-// wants tells whether the position is wanted.
+// wants reports whether the position is wanted.
 func (l *lostMessages) wants(seq uint64) bool { return l.wantsBetween(seq, seq+1) }
 
-// wantsBelow tells whether a position below seq is wanted.
+// wantsBelow reports whether a position below seq is wanted.
 func (l *lostMessages) wantsBelow(seq uint64) bool { return l.wantsBetween(0, seq) }
 
 // wantsBetween reports whether a position in [from, to) is wanted.
@@ -97,9 +98,9 @@ func (l *lostMessages) wantsBetween(from, to uint64) bool {
 	return from < to && len(rest) > 0 && rest[0].First < to
 }
 
-// coarse returns the account with at most the given number of runs of wanted positions, so that it fits into the meta. The last
-// run then covers all further runs and the gaps between them, so no copy drops a lost message. A consumed message in such a gap
-// may be taken for a found one, so the count is marked as unknown.
+// coarse returns the account with at most the given number of runs of wanted positions, so that it fits into the copy's stored metadata.
+// The last run then covers all further runs and the gaps between them, so no copy drops a lost message. A consumed message in such a gap
+// may be mistaken for a found one, so the count is marked as unknown.
 func (l lostMessages) coarse(runs int) lostMessages {
 	l.more = l.more || len(l.wanted) > runs
 	l.wanted = coarse(l.wanted, runs)

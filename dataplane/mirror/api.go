@@ -10,30 +10,32 @@ import (
 	"warren/metadata/state"
 )
 
-// Ring is a member of the queue's group, as a Replica uses it: the gm driver's member, or a gm.Group in a simulation. Its
-// outputs (all kinds but gm.Send and gm.ResetLink) come back through Replica.Output, in order and never from within a call of Ring.
+// Ring is this node's member of the queue's replication ring (package gm), as a Replica uses it: the gm driver's member, or a gm.Group in a
+// simulation. Its outputs (all kinds but gm.Send and gm.ResetLink) come back through Replica.Output, in order and never from within a call
+// of Ring.
 type Ring interface {
-	// Install hands over the next view. Views come in order, each once; a Broadcast after it belongs to it.
+	// Install hands over the next view, the list of members that are up. Views come in order, each once. A later Broadcast belongs to that
+	// view.
 	Install(v gm.View) error
-	// Broadcast sends payload, which the ring keeps, to all members and returns the number that it was given.
-	// gm.ErrWindowFull: Bulk does not fit now; a gm.WindowOpen follows.
+	// Broadcast sends payload, which the ring keeps, to all members, and returns the message's number. It fails with gm.ErrWindowFull if a
+	// message of class Bulk does not fit now. A gm.WindowOpen follows then.
 	Broadcast(class gm.Class, payload []byte) (number uint64, err error)
 	// BroadcastParts is Broadcast of head followed by tail.
 	BroadcastParts(class gm.Class, head, tail []byte) (number uint64, err error)
-	// Full says whether Bulk does not fit now; a gm.WindowOpen follows.
+	// Full reports whether a message of class Bulk would not fit now. If so, a gm.WindowOpen follows.
 	Full() bool
-	// Lazy says that nobody waits for the newest own message: it may leave a few milliseconds later, with others.
+	// Lazy says that nobody waits for this member's newest message, so it may be sent a few milliseconds later, with others.
 	Lazy(number uint64)
-	// Awaited says that sender waits for the receipt of its message number by all, whatever of it is durable.
+	// Awaited says that sender waits until all members have received its message with this number, whether or not it is on disk.
 	Awaited(sender gm.Member, number uint64)
-	// Persisted says that everything of sender up to number is durable here. Senders that have left are ignored.
+	// Persisted says that all of sender's messages up to number are durable here. Senders that have left are ignored.
 	Persisted(sender gm.Member, number uint64)
 	// Leave ends the membership; no output follows.
 	Leave()
 }
 
-// Env is what a Replica asks of and tells its node. It is called on the goroutine that called the Replica; apart from
-// Acting, whose result is used for later events, none of its methods may call the Replica back.
+// Env is the interface through which a Replica uses its node. It is called on the goroutine that called the Replica. None of its methods
+// may call the Replica back, apart from Acting, whose result receives later events.
 type Env interface {
 	// JoinRing makes this node's member of the queue's group; the first Install follows.
 	JoinRing(self gm.Member) (Ring, error)
@@ -41,27 +43,26 @@ type Env interface {
 	// TransferMaster or KeepMaster. A success shows in the next Assign; a failure, a refusal included, is reported with
 	// Replica.ProposalFailed.
 	Propose(c state.Command)
-	// LeasesHeld: this node holds an unexpired lease from the node of every other member of the queue's view, and of each
-	// joiner for which MirrorReady was proposed (metadata.md, never two masters). Asked once per Flush.
+	// LeasesHeld reports whether this node holds an unexpired lease from the node of every other member of the queue's view, and of each
+	// joining mirror for which MirrorReady was proposed (metadata.md, never two masters). It is called once per Flush.
 	LeasesHeld() bool
-	// IncarnationUp: the metadata that this node applied counts that incarnation of the node as up.
+	// IncarnationUp reports whether this node's metadata count that incarnation of the node as up.
 	IncarnationUp(node string, incarnation uint64) bool
-	// SetAside closes the queue's store after a final sync, keeps what it holds where an operator can find it, and
-	// opens an empty one in its place.
+	// SetAside quarantines the queue's whole store. It closes the store after a final sync, keeps the content where an operator can find
+	// it, and opens an empty store in its place.
 	SetAside(Quarantine) (backingqueue.Queue, error)
-	// SetAsidePart keeps those entries, which the copy is about to drop, where an operator can find them; it returns when
-	// they are on disk.
+	// SetAsidePart quarantines entries that the copy is about to drop, so that an operator can find them. It returns when they are on disk.
 	SetAsidePart(label Quarantine, entries iter.Seq2[backingqueue.Entry, error]) error
-	// SendSync sends a message, head and then rest, to another member, beside the ring and in order. Head is kept; rest
-	// is changed once the receiver has answered. The Replica there gets it with SyncMessage as one piece. False: there is no way
-	// to it now. What is lost with a link is told with LinkDown.
+	// SendSync sends a message, head followed by rest, directly to another member and in order. The callee may keep head. The caller reuses
+	// rest once the receiver has answered. The receiving Replica gets the message in one piece through SyncMessage. The result is false if
+	// the member cannot be reached now. LinkDown reports when messages may have been lost with a link.
 	SendSync(to gm.Member, head, rest []byte) bool
-	// Acting: this node's copy is the master from here on; Backing may be used, and events go to what it returns.
+	// Acting says that this node's copy is the master from now on. Backing may be used, and its events go to the returned value.
 	Acting(t Term) queue.Events
-	// Resigned: it is not any more (or does not take operations for now); no event follows. Every Backing call fails with
-	// ErrNotActing until the next Acting.
+	// Resigned says that the copy is no longer the master, or has suspended its operations. No event follows, and every Backing call fails
+	// with ErrNotActing until the next Acting.
 	Resigned(r Resignation)
-	// Report is something that an operator may want to read in the log; each is told once.
+	// Report passes on an event for the operator's log. Each event is reported once.
 	Report(e Event)
 }
 
@@ -70,7 +71,7 @@ type Status uint8
 
 const (
 	Running Status = iota + 1
-	// Down: no copy is fit to be master (metadata.md, promotion).
+	// Down means that no copy is fit to be master (metadata.md, promotion).
 	Down
 	Deleted
 )
@@ -78,50 +79,51 @@ const (
 // Assignment is what the metadata say of the queue. Each change of the view, master, epoch, status or who is synchronised
 // is handed to Replica.Assign, in the order of the Raft log.
 type Assignment struct {
-	// Mirrored: a policy mirrors the queue. False: View holds the master alone and no group is used.
+	// Mirrored is set if a policy mirrors the queue. Otherwise View holds the master alone, and no ring is used.
 	Mirrored bool
 	Status   Status
 	// View is the members that are up, in age order.
 	View gm.View
-	// Synchronised[i] tells of View.Members[i]; missing: false.
+	// Synchronised[i] says whether View.Members[i] is synchronised. A missing element counts as false.
 	Synchronised []bool
 	// Master is one of View.Members while Status is Running.
 	Master gm.Member
 	Epoch  uint64
-	// LastLossEpoch is the epoch of the last promotion that counted a loss, 0: none. Equal to Epoch: this one did.
+	// LastLossEpoch is the epoch of the last promotion that counted a loss, or 0 if there was none. It equals Epoch if the present
+	// promotion did.
 	LastLossEpoch uint64
 	// Predecessor is the master of the epoch before. It is zero if this node does not know that master.
 	Predecessor Predecessor
-	// Recovering: the master was named by RecoverQueue and MasterActing is not committed yet.
+	// Recovering is set if the master was named by RecoverQueue, and MasterActing is not committed yet.
 	Recovering bool
-	// Absent: this node is not known to have followed the master of the epoch before until the queue went down.
+	// Absent is set unless this node is known to have followed the previous epoch's master until the queue went down.
 	Absent bool
-	// Late is this node's entry in state.Queue.Late, if it has one.
+	// Late is this node's entry in state.Queue.Late, if it has one: the queue has continued after an outage without comparing this copy.
 	Late state.LateCopy
 	// Purge is the last purge that an absent copy may have missed, or nil.
 	Purge *state.Purge
 	Sync  SyncPolicy
-	// Repaired are the nodes whose mirrors are synchronised without being asked, also where Sync is not Automatic. The mirrors of
-	// the nodes in Temporary are not synchronised just because Sync is Automatic.
+	// Repaired are the nodes whose mirrors are synchronised without being asked, even if Sync is not Automatic. Temporary are the nodes to
+	// whose mirrors Sync.Automatic does not apply.
 	Repaired, Temporary []string
-	// TwoDisks: a persistent message is confirmed only when a mirror has it, too, unless Replica.ConfirmAlone says otherwise.
+	// With TwoDisks, a persistent message is confirmed only when a mirror has it too, unless Replica.ConfirmAlone says otherwise.
 	TwoDisks bool
 }
 
-// Term is a master's time in office.
+// Term describes one master's period in office.
 type Term struct {
 	Epoch    uint64
-	FirstSeq uint64 // the first position that it gives
-	// HandedOver: this copy has heard the master of the epoch before end it, and so all that this one had to tell.
+	FirstSeq uint64 // the first position (sequence number) that this master assigns
+	// HandedOver is set if this copy has seen the previous master end its epoch, and so has received all of that master's operations.
 	HandedOver bool
-	// Missed: this copy continues from its disk, and masters were named of which that knows nothing.
+	// Missed is set if this copy continues from its disk, and the queue has had masters that the disk knows nothing of.
 	Missed bool
-	// Lossy: promoted without being synchronised.
+	// Lossy is set if this copy was promoted without being synchronised.
 	Lossy bool
-	// Lost is how many messages of the old master this copy is known to lack (an estimate: what was in flight is not in it); -1: it
-	// does not know.
+	// Lost is how many messages of the old master this copy is known to lack, not counting those that were in flight. It is -1 if the
+	// number is unknown.
 	Lost int
-	// New: there was no earlier epoch: nobody can have been given a message of this queue.
+	// New is set if there was no earlier epoch, so no message of this queue can have been delivered.
 	New bool
 }
 
@@ -129,11 +131,11 @@ type Term struct {
 type Resignation uint8
 
 const (
-	// Suspended: a planned move is under way. Acting follows if it fails (with a new epoch), Deposed otherwise.
+	// Suspended means that a planned move is under way. If the move fails, Acting follows with a new epoch, and otherwise Deposed.
 	Suspended Resignation = iota + 1
-	// Deposed: another member is master; this one stays as a mirror.
+	// Deposed means that another member is master, and this copy stays as a mirror.
 	Deposed
-	// Stopped: expelled, deleted or closed. Pending publishes are to be nacked if the queue is deleted.
+	// Stopped means that the copy was expelled, deleted or closed. Pending publishes are to be nacked if the queue is deleted.
 	Stopped
 )
 
@@ -153,16 +155,17 @@ func (r Resignation) String() string {
 type Role uint8
 
 const (
-	// Idle: not in a view yet.
+	// Idle means that the copy is not in a view yet.
 	Idle Role = iota
 	Slave
-	// Promoting: named master, not acting yet: logs of departed senders, grants, MasterEnds or a commit are outstanding.
+	// Promoting means that the copy was named master, but does not act yet. It waits for the last messages of departed members, for leases
+	// to expire, for the old master's MasterEnds, or for a commit.
 	Promoting
-	// Master: acting.
+	// Master means that the copy acts as master.
 	Master
-	// Ending: has broadcast MasterEnds and takes no operation.
+	// Ending means that the master has broadcast MasterEnds for a planned move, and accepts no operation.
 	Ending
-	// Expelled: not in the newest view, deleted, or failed. Final.
+	// Expelled means that the copy is not in the newest view, was deleted, or has failed. The role is final.
 	Expelled
 )
 
@@ -174,88 +177,89 @@ func (r Role) String() string {
 type EventKind uint8
 
 const (
-	// Promoted: this copy acts as master under Epoch. Messages: what it holds.
+	// Promoted says that this copy acts as master under Epoch. Messages is how many it holds.
 	Promoted EventKind = iota + 1
-	// PromotedWithLoss: as Promoted, but it was not synchronised. Messages: how many are known to be lost; -1: nobody knows.
+	// PromotedWithLoss is like Promoted, for a copy that was not synchronised. Messages is how many are lost, or -1 if that is unknown.
 	PromotedWithLoss
-	// MasterStopped: the term of Epoch ended in good order; Member is the successor.
+	// MasterStopped says that the term of Epoch ended in good order. Member is the successor.
 	MasterStopped
-	// Discarded: Messages of an earlier life of this copy were dropped because the master vouches for the queue.
+	// Discarded says that messages from this copy's earlier membership were dropped, because the master has all confirmed messages.
 	Discarded
-	// SetAside: as Discarded, but a loss was counted while this copy was away: they are kept on disk.
+	// SetAside is like Discarded, but the messages are kept on disk, because a loss was counted while this copy was away.
 	SetAside
-	// BaselineKnown: this mirror's part of the stream begins (Messages: what the master holds below it).
+	// BaselineKnown says that this mirror receives all operations from now on. Messages is how many older messages of the master it lacks.
 	BaselineKnown
-	// Defect: something that the rules exclude was seen; the copy protects itself. Detail says what.
+	// Defect says that the copy has seen a violation of the protocol, and protects itself. Detail describes the violation.
 	Defect
-	// SyncStarted: this master brings Member up to date; Messages: what it holds below its baseline
-	// (an estimate).
+	// SyncStarted says that this master begins to synchronise Member. Messages estimates how many messages the master holds from before
+	// Member joined.
 	SyncStarted
-	// SyncDone: Member has all; Messages: how many were sent in all.
+	// SyncDone says that Member has all messages. Messages is how many were sent.
 	SyncDone
-	// SyncCancelled: somebody asked that it end.
+	// SyncCancelled says that an operator has cancelled the synchronisation.
 	SyncCancelled
-	// SyncInterrupted: the synchronisation of Member has ended early, and is tried again later. Detail says why.
+	// SyncInterrupted says that the synchronisation of Member has ended early, and is tried again later. Detail says why.
 	SyncInterrupted
-	// Lost: the disk of this master has lost Messages that no other copy is known to have. Detail says where they stood.
+	// Lost says that this master's disk has lost Messages that no other copy is known to have. Detail gives their positions.
 	Lost
-	// Found: another copy had Messages that counted as lost.
+	// Found says that another copy had Messages that counted as lost.
 	Found
-	// WasExpelled: the copy stopped because the view does not hold it any more.
+	// WasExpelled says that the copy has stopped because it is no longer in the view.
 	WasExpelled
 )
 
-// Event is told to Env.Report.
+// Event is an entry for the operator's log; see Env.Report.
 type Event struct {
 	Kind     EventKind
 	Epoch    uint64
 	View     uint64
 	Member   gm.Member
 	Messages int
-	AtLeast  int // PromotedWithLoss: those that are known to be lost, also where Messages is -1
+	AtLeast  int // for PromotedWithLoss: the messages known to be lost, even if Messages is -1
 	Detail   string
 }
 
-// What a caller may decide by.
+// Errors that callers may test for.
 var (
-	// ErrNotActing: this copy is not an acting master: the operation was not taken.
+	// ErrNotActing means that the operation was not carried out, because this copy is not an acting master.
 	ErrNotActing = errors.New("not the acting master")
-	// ErrUnknownOrigin: AttachOrigin has not been called, or CloseOrigin has.
+	// ErrUnknownOrigin means that AttachOrigin has not been called for the origin, or CloseOrigin has.
 	ErrUnknownOrigin = errors.New("origin is not attached")
-	// ErrStopped: the copy was expelled, deleted, closed or has failed.
+	// ErrStopped means that the copy was expelled, deleted or closed, or has failed.
 	ErrStopped = errors.New("queue copy has stopped")
-	// ErrNoTarget: the member to hand over to is not a synchronised mirror of the view.
+	// ErrNoTarget means that the member to hand over to is not a synchronised mirror of the view.
 	ErrNoTarget = errors.New("not a synchronised mirror")
-	// ErrDefect: a ring message that cannot be understood or that the rules exclude.
+	// ErrDefect means that a ring message cannot be decoded, or violates the protocol.
 	ErrDefect = errors.New("protocol defect")
 )
 
-// Config makes a Replica.
+// Config holds the parameters of New.
 type Config struct {
 	Queue       backingqueue.ID
 	VHost, Name string // for errors
 	Node        string
 	Incarnation uint64
-	// Durable: the queue survives a restart, so persistent messages are confirmed when they are on disk.
+	// Durable is set if the queue survives a restart. Persistent messages are then confirmed when they are on disk.
 	Durable bool
-	// StoreAll: every message counts as persistent, whatever its delivery mode.
+	// StoreAll makes every message count as persistent, whatever its delivery mode.
 	StoreAll bool
-	// Log: the queue is a stream, whose readers expect no gaps.
+	// Log is set if the queue is a stream, whose readers expect no gaps.
 	Log bool
-	// Store is this node's copy, open; Recovery is what Open said of it. The Replica closes it.
+	// Store is this node's open store of the queue, which the Replica closes. Recovery is what opening the store has found.
 	Store    backingqueue.Queue
 	Recovery backingqueue.Recovery
-	// Outdated: the node has run on another store since this copy was written, so it may lack anything that came later.
+	// Outdated is set if the node has run on another store since this copy was written, so the copy may lack any later change.
 	Outdated bool
 	Env      Env
-	// Gate decides when this copy, as master, may copy messages to or from a mirror. nil: at any time.
+	// Gate decides when this copy, as master, may copy messages to or from a mirror. If it is nil, copying is always allowed.
 	Gate Gate
 	// MayFill reports whether a synchronisation may add so many bytes to the disk of this copy, as a mirror. It is asked only with
 	// warren_0_8, since a master of 0.7.0 cannot be told to wait. nil: a synchronisation may take all that the store admits.
 	MayFill func(bytes int) bool
-	// Release8, if not nil, reports whether warren_0_8 is enabled, which lists of held and lacking positions need (lacking.go).
+	// Release8, if not nil, reports whether the feature flag warren_0_8 is enabled. The lists of held and lacking positions need it
+	// (lacking.go).
 	Release8 func() bool
-	// Calendar may be nil: the copy then notes no ages.
+	// Calendar may be nil. The copy then does not record when messages arrive.
 	Calendar Calendar
 	// Limits has every field set (Limits.WithDefaults), and may be shared between copies. nil: the defaults.
 	Limits *Limits

@@ -10,20 +10,20 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Calendar is what a copy needs to know the ages of its messages.
+// Calendar is the clock by which a copy records when its messages arrive.
 type Calendar interface {
-	// Now is the cluster's time. It is asked for each message.
+	// Now returns the cluster's time. It is called for each message.
 	Now() clock.Even
 }
 
-// arrivals records when the queue's messages arrived (mirroring.md, Ages). Each mark covers the messages from its position on.
-// Every copy notes the times by itself, so they cost the ring nothing.
+// arrivals records when the queue's messages arrived (mirroring.md, Ages). A mark gives the time of arrival for the messages from its
+// position (sequence number) up to the next mark. Every copy notes the times by itself, so they need no replication.
 type arrivals struct {
 	table   ages.Table
-	stored  ages.Table // what the store has at each index
+	stored  ages.Table // the marks as the store has them, by index
 	thinAt  int        // the length at which the table is thinned again
-	changed bool       // since the last attempt to store it
-	awaited bool       // this copy has just joined, and takes the master's table
+	changed bool       // the table has changed since the last attempt to store it
+	awaited bool       // this copy has just joined, and waits for the master's table
 }
 
 // load fills the table from the stored marks, and drops the marks of positions from next on.
@@ -34,13 +34,13 @@ func (a *arrivals) load(marks []markRecord, next uint64) {
 		a.stored = append(a.stored, gap...)
 		a.stored = append(a.stored, rec.mark)
 	}
-	// A crash may have left the thinned table before the end of the old one.
+	// After a crash, the store may hold the thinned table followed by the end of the old one.
 	slices.SortStableFunc(a.table, func(x, y ages.Mark) int { return cmp.Compare(x.Seq, y.Seq) })
 	a.table = slices.CompactFunc(a.table, func(x, y ages.Mark) bool { return x.Seq == y.Seq }).Before(next)
 	a.changed = true
 }
 
-// Arrivals says when the messages came. The table is valid until the copy is called again.
+// Arrivals returns when the messages arrived. The table is valid until the next call of the Replica.
 func (r *Replica) Arrivals() ages.Table { return r.arrivals.table }
 
 // noteArrival adds a mark for a new message unless the newest mark covers the present time, and thins the table whenever it has
@@ -71,8 +71,8 @@ func (r *Replica) mayHold(first, end uint64) bool {
 	return holdsOne || !r.Synchronised() || r.meta.lost.wantsBelow(end)
 }
 
-// dateUnmarked gives messages that have no mark, such as those stored before 0.5, a mark that says "arrived no later than now".
-// It also stores the marks that are not stored yet.
+// dateUnmarked gives messages that have no mark, such as those stored before version 0.5, a mark that says "arrived no later than now". It
+// also stores the marks that are not stored yet.
 func (r *Replica) dateUnmarked() error {
 	if r.cfg.Calendar == nil {
 		return nil
@@ -114,9 +114,9 @@ func (r *Replica) storeArrivals() error {
 	return nil
 }
 
-// tellArrivals broadcasts the master's marks after a Position, because the mirrors that begin there have not seen the older
-// messages arrive.
-func (r *Replica) tellArrivals() error {
+// broadcastArrivals broadcasts the master's marks. It follows the Position operation with which mirrors join, because those mirrors have not
+// seen the older messages arrive.
+func (r *Replica) broadcastArrivals() error {
 	if r.cfg.Calendar == nil || r.q.Stats().Messages == 0 {
 		return nil
 	}
@@ -135,15 +135,15 @@ func readArrivals(r *fastmsgpack.Reader) (table ages.Table) {
 	return table
 }
 
-// awaitArrivals makes a mirror that gets a new baseline forget its marks and wait for the master's. In its earlier membership, the
-// same positions may have held other messages.
+// awaitArrivals makes a mirror that joins anew forget its marks and wait for the master's. In its earlier membership, the same positions
+// may have held other messages.
 func (r *Replica) awaitArrivals() error {
 	r.arrivals = arrivals{stored: r.arrivals.stored, awaited: true}
 	return r.dateUnmarked()
 }
 
-// hearArrivals adopts the master's marks if this mirror has just joined. Other mirrors keep their own.
-func (r *Replica) hearArrivals(table ages.Table) error {
+// applyArrivals adopts the master's marks if this mirror has just joined. Other mirrors keep their own.
+func (r *Replica) applyArrivals(table ages.Table) error {
 	if !r.arrivals.awaited {
 		return nil
 	}

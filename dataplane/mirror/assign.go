@@ -2,7 +2,8 @@ package mirror
 
 import "warren/dataplane/gm"
 
-// This file applies a new record of the queue: the view, who is synchronised, and who is master.
+// This file applies a new version of the queue's record in the cluster's metadata: the view (the members that are up), which members are
+// synchronised, and which is master.
 
 // Assign takes the next state of the queue's record in the metadata.
 func (r *Replica) Assign(a Assignment) error {
@@ -96,9 +97,9 @@ func (r *Replica) connect() error {
 	return nil
 }
 
-// reconcile compares the new record with what this copy knows. It forgets the joiners that are recorded as synchronised, distrusts
-// a named master that has found no store, and lets a first member of a new queue follow at once. The record never makes a copy
-// synchronised: its disk may have lost a message since the master vouched for it.
+// reconcile compares the new record with this copy's state. It forgets the joining mirrors that are recorded as synchronised, distrusts
+// this copy if it is named master but has found no store, and lets a first member of a new queue apply the master's operations at once. The
+// record alone never makes a copy synchronised, because its disk may have lost a message since the master declared it complete.
 func (r *Replica) reconcile() {
 	for i, m := range r.a.View.Members {
 		if i < len(r.a.Synchronised) && r.a.Synchronised[i] {
@@ -106,7 +107,7 @@ func (r *Replica) reconcile() {
 		}
 	}
 	empty := r.role == Idle && !r.cfg.Recovery.Found && r.a.Epoch > 1 && r.a.Master == r.self
-	r.unlisted.more = r.unlisted.more || empty // the disk should not be
+	r.unlisted.more = r.unlisted.more || empty // the store is missing, so an unknown number of messages is lost
 	if !r.recorded(r.self) || r.lossy() {
 		r.contested = false
 		return
@@ -116,18 +117,18 @@ func (r *Replica) reconcile() {
 	}
 	blank := len(r.meta.epochs) == 0 && r.next == 1
 	if r.role == Idle && r.ring != nil && blank && r.standing.Trusted() && !r.missedLoss() {
-		r.standing.Follow() // a new queue: it begins here as everywhere
+		r.standing.Follow() // a new queue starts empty on every member
 	}
 }
 
-// appoint sets the role by the new record: Promoting if it names this copy master of a new epoch, and Slave if it names another
-// copy or none. If the previous master is still in the view, this is a planned move, and this copy must await that master's
-// MasterEnds.
+// appoint sets the role by the new record: Promoting if the record names this copy master of a new epoch, and Slave if it names another
+// copy or none. If the previous master is still in the view, this is a planned move, and this copy must wait for that master's last
+// operation, MasterEnds.
 func (r *Replica) appoint(prev Assignment) {
 	if r.a.Epoch > prev.Epoch {
 		r.acting = false
 		switch {
-		case r.role == Promoting && prev.Master == r.self: // named again before it acted: what it waited for still counts
+		case r.role == Promoting && prev.Master == r.self: // named again before it acted, so it still waits for the same things
 		case r.ring != nil && prev.Status == Running && prev.Master != r.self && holds(r.view, prev.Master):
 			r.awaitEnds = stream{prev.Epoch, prev.Master, true} // the old master lives: a planned move
 		default:
@@ -149,7 +150,7 @@ func (r *Replica) appoint(prev Assignment) {
 			r.env.Resigned(Suspended)
 		}
 		r.role = Promoting
-		r.grants = max(r.grants, r.a.View.Version) // KeepMaster: nobody was master in between
+		r.grants = max(r.grants, r.a.View.Version) // after a failed move (KeepMaster), no other master's leases have to expire
 	}
 }
 

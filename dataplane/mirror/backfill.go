@@ -10,13 +10,15 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// A confirm means two disks wherever a second one is to be had (mirroring.md, Confirms). A mirror gets nothing through the ring
-// that lies below its baseline. So if no mirror in the view has a message whose confirm is due, the publish is single: its confirm
-// waits until a mirror has joined and the master has broadcast the message again, in a Backfill.
+// A confirm means that the message is on two disks, whenever a second copy is possible (mirroring.md, Confirms). A mirror receives through
+// the ring only the messages from its baseline on, the position at which it joined. A publish that awaits its confirm, and that no present
+// mirror has, is called single. Its confirm waits until a mirror has joined and the master has broadcast the message again, in a Backfill
+// operation.
 
-// secondCopies is what a master knows of its single publishes.
+// secondCopies is a master's state for its single publishes.
 type secondCopies struct {
-	// from is the lowest position from which on some mirror in the view has the master's messages; math.MaxUint64: there is no mirror.
+	// from is the lowest position from which some mirror in the view has all of the master's messages. It is math.MaxUint64 if there is no
+	// mirror.
 	from uint64
 	// open says that a pending publish may be single.
 	open bool
@@ -35,7 +37,7 @@ func (r *Replica) reviewSecondCopies() {
 	}
 	for _, m := range r.a.View.Members {
 		if m != r.self {
-			s.from = min(s.from, r.joiners[m].baseline) // a synchronised mirror is no joiner, and has everything
+			s.from = min(s.from, r.joiners[m].baseline) // 0 for a synchronised mirror, which is not in joiners and has everything
 		}
 	}
 	for i := range r.term.pending {
@@ -43,8 +45,8 @@ func (r *Replica) reviewSecondCopies() {
 	}
 }
 
-// isSingle reports whether a publish may be on no mirror's disk, and notes that. The position of a repeat is looked up only when
-// its message is sent.
+// isSingle reports whether a publish may be on no mirror's disk, and sets open if so. The position of a repeated publish is looked up only
+// when its message is sent.
 func (s *secondCopies) isSingle(w *waiting) bool {
 	single := s.from > 0 && w.persist && w.origin != nil && w.end <= s.from
 	s.open = s.open || single
@@ -65,7 +67,8 @@ func (r *Replica) AwaitsMirror() bool {
 	return false
 }
 
-// ConfirmAlone says whether a master that is alone in its view confirms publishes, or waits for a mirror. Each term begins with waiting.
+// ConfirmAlone sets whether a master that is alone in its view confirms publishes, or waits for a mirror. At the beginning of each term it
+// waits.
 func (r *Replica) ConfirmAlone(alone bool) { r.term.second.alone = alone }
 
 // holdsBack reports whether the confirm of a publish has to wait for a second copy.
@@ -98,7 +101,8 @@ func (r *Replica) backfill() error {
 	return nil
 }
 
-// sendBackfill broadcasts the message of a single publish, unless it has left the queue or a mirror has it. Error: gm.ErrWindowFull.
+// sendBackfill broadcasts the message of a single publish, unless it has left the queue or a mirror has it. It fails with gm.ErrWindowFull
+// if the ring has no room.
 func (r *Replica) sendBackfill(w *waiting) error {
 	s := &r.term.second
 	seq, held := w.end-1, true
@@ -139,8 +143,8 @@ func (r *Replica) findRecent(ref, number uint64) (seq uint64, held bool) {
 	}
 }
 
-// applyBackfill stores a message below this mirror's baseline. If the disk has no room for it, the mirror goes on lacking it.
-// A mirror that failed instead would join again at once, and so hold the confirm back for as long as its disk stays full.
+// applyBackfill stores a message below this mirror's baseline. If the disk has no room, the message is skipped. A mirror that failed
+// instead would join again at once, and so hold the confirm back for as long as its disk stays full.
 func (r *Replica) applyBackfill(p *op) error {
 	if p.seq >= r.next {
 		return r.defect("a backfill names a position that was not given out")
@@ -152,8 +156,8 @@ func (r *Replica) applyBackfill(p *op) error {
 	return err
 }
 
-// onlyBackfilled reports whether a mirror's offer names no message, or only such as this master has sent in a Backfill. Those are
-// no reason to copy the backlog.
+// onlyBackfilled reports whether a mirror holds no messages below its baseline, or only messages that this master has sent in a Backfill.
+// Those are no reason to copy the backlog to it.
 func (r *Replica) onlyBackfilled(offered *roaring64.Bitmap) bool {
 	lowest := r.term.second.lowest
 	return offered.IsEmpty() || (lowest > 0 && offered.Minimum() >= lowest)

@@ -9,24 +9,25 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// cast broadcasts an operation that this copy has already applied, and that uses none of the ring's credit. n says how urgently
-// the local store must make the operation durable. If the ring has no room, the operation waits in the outbox.
+// cast broadcasts to the queue's other copies an operation that this copy has already applied, and that uses none of the ring's
+// flow-control credit. n says how urgently the local store must make the operation durable. If the ring has no room, the operation waits in
+// the outbox, a FIFO of deferred broadcasts.
 func (r *Replica) cast(class gm.Class, payload []byte, n need) error {
 	return r.castDeferred(deferred{class: class, payload: payload, lsn: r.q.Last(), need: r.durable(n)})
 }
 
-// gather collects small operations for which nobody waits, and which come by the hundred: each dead letter opens and closes an
-// origin. They are broadcast as one message before any other broadcast, at the next Flush, or when they reach Limits.GatherBytes.
+// gather collects small, frequent operations for which nobody waits. For example, each dead letter opens and closes an origin (a source of
+// publishes). They are broadcast as one message before any other broadcast, at the next Flush, or when they reach Limits.GatherBytes.
 func (r *Replica) gather(payload []byte) error {
 	r.term.gathered = joinOps(r.term.gathered, payload)
 	if !r.limits.Hit("GatherBytes", len(r.term.gathered) >= r.limits.GatherBytes) {
 		return nil
 	}
-	return r.tellGathered()
+	return r.broadcastGathered()
 }
 
-// tellGathered broadcasts the operations that gather has collected, if there are any.
-func (r *Replica) tellGathered() error {
+// broadcastGathered broadcasts the operations that gather has collected, if there are any.
+func (r *Replica) broadcastGathered() error {
 	payload := r.term.gathered
 	if payload == nil {
 		return nil
@@ -38,7 +39,7 @@ func (r *Replica) tellGathered() error {
 // castDeferred broadcasts d behind all earlier operations. If the ring is full or others wait already, d joins the outbox. An
 // outbox beyond its limit makes the copy fail.
 func (r *Replica) castDeferred(d deferred) error {
-	if err := r.tellGathered(); err != nil {
+	if err := r.broadcastGathered(); err != nil {
 		return err
 	}
 	if len(r.term.outbox) == 0 {
@@ -71,8 +72,8 @@ func (r *Replica) send(d deferred) (full bool, err error) {
 	return false, nil
 }
 
-// windowOpen is called when the ring has room again. It sends the outbox in order. Once the outbox is empty, whatever waited for
-// an unsent operation waits for the newest one instead, and the queue process may publish again.
+// windowOpen is called when the ring has room again. It sends the outbox in order. Once the outbox is empty, confirms and joining mirrors
+// that waited for an unsent operation wait for the newest broadcast instead, and the queue process may publish again.
 func (r *Replica) windowOpen() error {
 	t := &r.term
 	for len(t.outbox) > 0 {
@@ -92,14 +93,14 @@ func (r *Replica) windowOpen() error {
 	if r.role != Master {
 		return nil
 	}
-	if err := r.backfill(); err != nil { // ahead of new publishes, whose confirms wait behind it
+	if err := r.backfill(); err != nil { // before new publishes, whose confirms would have to wait for the backfill
 		return err
 	}
 	t.events.WindowOpen()
 	return nil
 }
 
-// unsentNumber stands for the number of an operation in the outbox.
+// unsentNumber stands for the ring's number of an operation that is still in the outbox.
 const unsentNumber = math.MaxUint64
 
 // deferred is a broadcast that may have to wait in the outbox. lsn is the store's last change when the operation was applied, and

@@ -8,7 +8,7 @@ import (
 // consumerStats holds the newest statistics of how long the queue's consumers take, so that they survive a change of master.
 type consumerStats struct {
 	queue.ConsumerStats
-	untold bool // the master's disk or a mirror lacks it
+	untold bool // the statistics have yet to be stored and broadcast
 }
 
 var _ queue.ConsumerStatsKeeper = backing{}
@@ -21,10 +21,10 @@ func (b backing) KeepConsumerStats(stats queue.ConsumerStats) {
 	b.r.consumerStats = consumerStats{ConsumerStats: stats, untold: true}
 }
 
-// retell has the statistics sent again, for a mirror that joins.
-func (s *consumerStats) retell() { s.untold = s.ConsumerStats != queue.ConsumerStats{} }
+// resend has the statistics sent again, for a mirror that joins.
+func (s *consumerStats) resend() { s.untold = s.ConsumerStats != queue.ConsumerStats{} }
 
-// servedFlag encodes stats.Served as the number that the ring and the disk have.
+// servedFlag encodes stats.Served as a number, for the ring and the disk.
 func servedFlag(stats queue.ConsumerStats) uint64 {
 	if stats.Served {
 		return 1
@@ -32,8 +32,8 @@ func servedFlag(stats queue.ConsumerStats) uint64 {
 	return 0
 }
 
-// tellConsumerStats stores and broadcasts new statistics.
-func (r *Replica) tellConsumerStats() error {
+// broadcastConsumerStats stores and broadcasts new statistics.
+func (r *Replica) broadcastConsumerStats() error {
 	if !r.consumerStats.untold || r.role != Master {
 		return nil
 	}
@@ -44,6 +44,7 @@ func (r *Replica) tellConsumerStats() error {
 	return r.tell(encodeConsumerStats(stats))
 }
 
+// encodeConsumerStats encodes the ring operation that carries the statistics.
 func encodeConsumerStats(stats queue.ConsumerStats) []byte {
 	b := head(start(32), 3, opConsumerStats)
 	b = fastmsgpack.AppendUint(b, servedFlag(stats))

@@ -8,9 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
-// sendPosition tells each unsynchronised mirror that has no baseline yet where its part of the stream begins. It broadcasts the
-// table of origins, a Position, and the counts and ages, and registers those mirrors as joiners. It does nothing if there is no
-// such mirror.
+// sendPosition lets new mirrors join. Each unsynchronised mirror that has no baseline yet gets one: the position from which it applies the
+// master's operations. It becomes a joiner, and needs a synchronisation for the older messages. sendPosition broadcasts the table of
+// origins, a Position operation, and the delivery counts and arrival times. It does nothing if there is no such mirror.
 func (r *Replica) sendPosition() error {
 	if r.ring == nil {
 		return nil
@@ -31,11 +31,11 @@ func (r *Replica) sendPosition() error {
 		held = coarse(held, r.limits.HeldRanges)
 	}
 	st := r.q.Stats()
-	// A message that the store has just dropped is missing from st, so the Position must have it in the account of losses.
+	// A damaged message that the store has just dropped is missing from st, so the Position must list it as lost.
 	if err := r.DiskDamaged(); err != nil {
 		return err
 	}
-	empty, err := r.removedAllBelow(r.next) // a mirror drops all that an empty master does not want
+	empty, err := r.removedAllBelow(r.next) // if the master is empty, a mirror drops all messages except the lost ones
 	if err != nil {
 		return err
 	}
@@ -57,12 +57,12 @@ func (r *Replica) sendPosition() error {
 	if err := r.cast(gm.Barrier, encodePosition(p), needNow); err != nil {
 		return err
 	}
-	r.returns.retell()
-	r.consumerStats.retell()
-	if err := r.tellMarks(); err != nil {
+	r.returns.resend()
+	r.consumerStats.resend()
+	if err := r.broadcastUrgentCounts(); err != nil {
 		return err
 	}
-	if err := r.tellArrivals(); err != nil {
+	if err := r.broadcastArrivals(); err != nil {
 		return err
 	}
 	r.safety.told = 0
@@ -72,18 +72,18 @@ func (r *Replica) sendPosition() error {
 	return nil
 }
 
-// beginAnew forgets a joiner and its synchronisation, so that the next sendPosition gives it a new baseline.
-func (r *Replica) beginAnew(m gm.Member) {
+// resetJoiner forgets a joiner and its synchronisation, so that the next sendPosition gives it a new baseline.
+func (r *Replica) resetJoiner(m gm.Member) {
 	delete(r.joiners, m)
 	r.dropRun(m)
 }
 
-// proposeSynchronised proposes MirrorSynchronised for each joiner that has everything that the master holds below its baseline, once all disks
-// have stored that fact. So a mirror that the record counts as synchronised finds itself reconciled after a power failure, too. A joiner from which
-// lost messages are being fetched has to wait, since placement may delete a synchronised copy.
+// proposeSynchronised proposes MirrorSynchronised for each joiner that has all of the master's messages below its baseline, once all disks
+// have stored that fact. So a mirror that the metadata count as synchronised also knows that it is complete after a power failure. A joiner
+// from which lost messages are being fetched has to wait, since placement may delete a synchronised copy.
 func (r *Replica) proposeSynchronised() error {
 	r.resolveUnknownLoss()
-	if err := r.tellLoss(); err != nil {
+	if err := r.broadcastLoss(); err != nil {
 		return err
 	}
 	if len(r.joiners) == 0 {
@@ -108,7 +108,7 @@ func (r *Replica) proposeSynchronised() error {
 // endDrained declares those joiners complete that need nothing copied, because consumers have emptied the queue below their
 // baselines.
 func (r *Replica) endDrained() error {
-	if r.findsUntold() {
+	if r.hasUnannouncedRecoveries() {
 		return nil
 	}
 	var done []gm.Member
@@ -135,15 +135,15 @@ func (r *Replica) endDrained() error {
 // move is the state of a planned move in the old master, from its MasterEnds on (mirroring.md, Planned moves).
 type move struct {
 	to       gm.Member
-	number   uint64 // of MasterEnds
+	number   uint64 // the ring's number of the MasterEnds
 	proposed bool   // TransferMaster has been proposed, or must not be proposed any more
 	keeping  bool   // a KeepMaster has been proposed, and has not failed
 }
 
-// HandOver starts a planned move of the master to a synchronised mirror: this copy takes no more operations, and once all
-// members have received what it did it proposes TransferMaster. ErrNoTarget if to is not fit, ErrNotActing if this copy is
-// not an acting master; nothing has changed then. It ends with Resigned(Deposed), or, after HandOverTimeout, with Acting under a new
-// epoch.
+// HandOver starts a planned move of the master to a synchronised mirror. This copy accepts no more operations, and proposes TransferMaster
+// once all members have received its broadcasts. The move ends with Resigned(Deposed) or, after HandOverTimeout, with Acting under a new
+// epoch. HandOver fails without changing anything with ErrNoTarget if to is not fit, and with ErrNotActing if this copy is not an acting
+// master.
 func (r *Replica) HandOver(to gm.Member) error {
 	if r.role != Master || r.ring == nil {
 		return fmt.Errorf("hand over queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
@@ -151,10 +151,10 @@ func (r *Replica) HandOver(to gm.Member) error {
 	if to == r.self || !r.recorded(to) || r.term.behind[to] {
 		return fmt.Errorf("hand over queue %q to %s: %w", r.cfg.Name, to.Node, ErrNoTarget)
 	}
-	if err := r.tellReturns(true); err != nil {
+	if err := r.broadcastCounts(true); err != nil {
 		return err
 	}
-	if err := r.tellUntoldMarks(); err != nil {
+	if err := r.broadcastUnsentDeliveredMarks(); err != nil {
 		return err
 	}
 	r.role, r.retrievals = Ending, nil
@@ -179,9 +179,9 @@ func (r *Replica) tryTransfer() {
 	r.env.Propose(&state.TransferMaster{Queue: uint64(r.cfg.Queue), Epoch: r.term.Epoch, To: m.to.Node})
 }
 
-// HandOverTimeout says that the move was not committed in time. The old master proposes KeepMaster; whichever of the two proposals
-// commits first makes the other stale. The caller repeats the call until Role is no longer Ending. Only one KeepMaster is under way at
-// a time, so that metadata which stand still do not gather an entry for each call.
+// HandOverTimeout says that the move was not committed in time. The old master proposes KeepMaster; whichever of the two proposals commits
+// first makes the other stale. The caller repeats the call until Role is no longer Ending. Only one KeepMaster is under way at a time, so
+// that a stalled Raft log does not collect an entry for each call.
 func (r *Replica) HandOverTimeout() {
 	if r.role != Ending || r.term.move.keeping {
 		return

@@ -10,28 +10,29 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// pageSize is how many positions share a page of counts. When a whole backlog fails, a map's entry or a line on disk
-// for each message would cost several times what it holds.
+// pageSize is how many consecutive positions (sequence numbers of messages) share a page of delivery counts. When a whole backlog fails, a
+// map entry or a disk record for each message would cost several times the size of its data.
 const pageSize = 64
 
-// returns counts the attempts to deliver messages, in queues that do so, and knows when each is due again. Every copy
-// has them in memory, at most one for each message of the queue, so that the next master goes on with them.
+// returns holds the delivery count of each message, and the time of its next retry, in queues that count deliveries. Every copy keeps these
+// in memory, at most one for each message of the queue, so that the next master can continue with them.
 type returns struct {
 	pages map[uint64][]tally // by position/pageSize; ascending, and never empty
-	line  int                // the count of queue.DoubtLine
+	line  int                // the value stored at the pseudo-position queue.DoubtLine
 
-	// On the master: the pages with tallies that the mirrors lack, and the positions of urgent ones.
+	// On the master, untold has the pages with tallies that the mirrors have not been sent, and marks the positions of urgent counts that
+	// they have not been sent.
 	untold map[uint64]struct{}
 	marks  []uint64
 
-	changed map[uint64]uint64 // by page, a bit for each position of which the store is out of date
+	changed map[uint64]uint64 // by page, a bit for each position whose stored count is out of date
 	disk    storedReturns
 }
 
 // tally is the delivery count of one message, and the time of its retry. untold says that the mirrors have not been sent these
 // values.
 type tally struct {
-	due    clock.Even // 0: it has not waited since its last delivery
+	due    clock.Even // time of the retry, or 0 if the message has not waited since its last delivery
 	count  int32
 	slot   uint8 // position%pageSize
 	untold bool
@@ -56,7 +57,8 @@ func (t *returns) find(seq uint64) (page []tally, i int, found bool) {
 	return page, i, found
 }
 
-// get returns the count of a position, which is zero if none is stored. The pseudo-position queue.DoubtLine holds the doubt line.
+// get returns the count of a position, which is zero if none is stored. The pseudo-position queue.DoubtLine holds the doubt line, the
+// position below which a "delivered" mark counts as no attempt.
 func (t *returns) get(seq uint64) returnCount {
 	if seq == queue.DoubtLine {
 		return returnCount{count: t.line}

@@ -8,12 +8,15 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// While it is being synchronised, a copy deletes a message that may have been confirmed only if the queue is known to have
-// removed it (mirroring.md, What a returning copy deletes). Every such decision is in this file, in two steps:
+// While it is being synchronised, a copy deletes a message that may have been confirmed only if the queue is known to have removed it
+// (mirroring.md, What a returning copy deletes). Every such decision is in this file, in two steps:
 //
-//   - The copy keeps only the history that it shares with the master (keepShared), and quarantines what the queue may have lost.
-//   - Within that history the master can name every message that it has lost. It takes those back, and calls the other
-//     absent ones removed (removedOf).
+//   - The copy keeps only the history that it shares with the master (keepShared), and quarantines messages that the queue may have lost.
+//   - Within that history the master knows the position of every message that it has lost. It fetches those from the copy, and
+//     treats all other messages that it lacks as removed (removedOf).
+//
+// A position is a message's sequence number, and the epoch table says which master's term assigned which positions. A floor is left by the
+// promotion of a copy that could not name its losses: below it, an absent message may be lost or removed.
 
 // removedOf divides positions at which this master holds no message: removed are those that the queue is known to have removed,
 // and wanted are those whose messages it has lost and wants back.
@@ -21,7 +24,7 @@ func (r *Replica) removedOf(absent []backingqueue.Range) (removed, wanted []back
 	if len(absent) == 0 {
 		return nil, nil, nil
 	}
-	// The store drops a damaged message at any time, and tells of it only afterwards.
+	// The store may drop a damaged message at any time, and reports that only afterwards.
 	if err := r.DiskDamaged(); err != nil {
 		return nil, nil, err
 	}
@@ -29,13 +32,13 @@ func (r *Replica) removedOf(absent []backingqueue.Range) (removed, wanted []back
 	return removed, wanted, nil
 }
 
-// sort divides absent positions into removed and wanted ones. The account must already include all damage of the store.
+// sort divides absent positions into removed and wanted ones. l must already include all damage of the store.
 func (l *lostMessages) sort(absent []backingqueue.Range) (removed, wanted []backingqueue.Range) {
 	wanted = intersect(l.wanted, absent)
 	return subtract(absent, wanted), wanted
 }
 
-// removedAllBelow tells whether the queue is known to have removed every message below a position.
+// removedAllBelow reports whether the queue is known to have removed every message below a position.
 func (r *Replica) removedAllBelow(end uint64) (bool, error) {
 	if !drained(r.q.Stats(), end) {
 		return false, nil
@@ -44,12 +47,12 @@ func (r *Replica) removedAllBelow(end uint64) (bool, error) {
 	return len(wanted) == 0, err
 }
 
-// drained tells whether a store holds nothing below a position.
+// drained reports whether a store holds nothing below a position.
 func drained(st backingqueue.Stats, end uint64) bool { return st.Messages == 0 || st.FirstSeq >= end }
 
-// shared returns the positions [lo, hi) at which this copy's history is that of the master who sent the Position p (mirroring.md,
-// Delta). The range ends where the newest epoch that both know ends first. It begins at the floor of a loss that this copy has not
-// seen, or else at 0.
+// shared returns the positions [lo, hi) at which this copy has the same history as the master that sent the Position operation p
+// (mirroring.md, Delta). The range ends with the newest epoch that both know, at the earlier of its two ends. It begins at the floor of a
+// loss that this copy has not seen, or else at 0.
 func (r *Replica) shared(p *op) (lo, hi uint64) {
 	if r.standing.Content() == standing.Foreign {
 		return 0, 0
@@ -95,16 +98,16 @@ func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint6
 	return 0
 }
 
-// isCut tells whether an epoch table has dropped its oldest lines (Limits.Epochs).
+// isCut reports whether an epoch table has dropped its oldest entries (Limits.Epochs).
 func isCut(epochs []epochStart) bool { return len(epochs) > 0 && epochs[0].first > 1 }
 
-// wasSynchronised reports whether a copy that has no baseline yet was the master or a synchronised mirror in its last membership.
+// wasSynchronised reports whether a copy that is about to rejoin was the master or a synchronised mirror in its last membership.
 func (r *Replica) wasSynchronised() bool {
 	return len(r.meta.epochs) > 0 && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
 }
 
-// keepShared is called when a copy gets a new baseline, and returns how many messages the copy keeps. Of the history that it shares
-// with the master, it keeps the messages that the master holds or wants back, and deletes the others, which the queue has removed.
+// keepShared is called when a copy rejoins with the Position operation p, and returns how many messages the copy keeps. Of the history that
+// it shares with the master, it keeps the messages that the master holds or has lost, and deletes the others, which the queue has removed.
 func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
 	mine := r.allHeld()
 	r.returner = r.returner || r.wasSynchronised() || len(mine) > 0
@@ -116,7 +119,7 @@ func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
 	needed := backingqueue.Union(theirs, p.lost.wanted)
 	removed := subtract(intersect(mine, span(lo, hi)), needed)
 	unshared := subtract(mine, span(lo, hi))
-	if exact { // below a floor, only the absence of a message proves nothing
+	if exact { // even below a floor, a message that the master holds or wants is kept
 		unshared = subtract(unshared, intersect(needed, span(0, hi)))
 	}
 	if len(removed) > 0 {
@@ -130,8 +133,8 @@ func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
 	return r.q.Stats().Messages, err
 }
 
-// leaveUnshared takes the messages out of this copy of which the master's history says nothing. It quarantines them if the queue
-// may have lost them or if the histories cannot be compared, and otherwise deletes them. common is where the common history ends.
+// leaveUnshared removes from this copy the messages that lie outside the shared history. It quarantines them if the queue may have lost
+// them or if the histories cannot be compared, and otherwise deletes them. common is where the common history ends.
 func (r *Replica) leaveUnshared(p *op, lines []originLine, unshared []backingqueue.Range, common uint64) error {
 	unseenFloor := p.floor.epoch > 0 && p.floor != r.meta.floor
 	forgotten := common == 0 && (isCut(p.epochs) || isCut(r.meta.epochs))

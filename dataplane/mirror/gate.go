@@ -11,9 +11,10 @@ type Transfer struct {
 	Mirror gm.Member
 	// Run numbers the synchronisations of this copy. It is 0 for a retrieval.
 	Run uint64
-	// Bytes estimates the size of the whole transfer, and Sent is what the master has sent so far.
+	// Bytes estimates the size of the whole transfer, and Sent is how many bytes the master has sent so far.
 	Bytes, Sent uint64
-	// Unanswered says that batches are on their way. Large is the size of those that are one message above Limits.BatchBytes.
+	// Unanswered is set while batches are in flight. Large is the total size of those that consist of a single message above
+	// Limits.BatchBytes.
 	Unanswered bool
 	Large      int
 }
@@ -24,31 +25,31 @@ type Verdict uint8
 const (
 	// Proceed lets the transfer copy its next batch.
 	Proceed Verdict = iota
-	// Pause holds a running transfer back for a moment, as a limit on the throughput does.
+	// Pause holds a running transfer back for a moment, for example because of a limit on the throughput.
 	Pause
 	// AwaitTurn says that other transfers come first. The transfer does not block its queue meanwhile.
 	AwaitTurn
 )
 
-// Gate is the node's scheduler as one master sees it. Its methods must not call the Replica.
+// Gate is the node's scheduler of transfers, as one master sees it. Its methods must not call the Replica.
 type Gate interface {
 	// Admit is asked before each batch, whose size is estimated. Only a single large message makes that size exceed
 	// Limits.BatchBytes. After any verdict but Proceed, the owner calls SyncStep when the answer may have changed.
 	Admit(t Transfer, batchBytes int) Verdict
-	// Buffer returns an empty buffer for a batch, and Recycle takes back one that the link has no use for any more.
+	// Buffer returns an empty buffer for a batch, and Recycle takes back a buffer that the link no longer needs.
 	Buffer() []byte
 	Recycle(buffer []byte)
 }
 
-// openGate is the Gate of a Config that has none.
+// openGate admits every transfer. It is used if Config.Gate is nil.
 type openGate struct{}
 
 func (openGate) Admit(Transfer, int) Verdict { return Proceed }
 func (openGate) Buffer() []byte              { return nil }
 func (openGate) Recycle([]byte)              {}
 
-// Transfers returns the transfers that have something left to copy. A transfer can end in many ways, so the owner compares this
-// list with its own after each batch of inputs, and returns the places of the missing ones to the scheduler.
+// Transfers returns the transfers that have something left to copy. A transfer can end in many ways, so the owner compares this list with
+// its own after each batch of inputs, and frees the scheduler's slots of the missing ones.
 func (r *Replica) Transfers() iter.Seq[Transfer] {
 	return func(yield func(Transfer) bool) {
 		if r.role != Master {
@@ -65,6 +66,7 @@ func (r *Replica) Transfers() iter.Seq[Transfer] {
 	}
 }
 
+// transferOf describes the synchronisation of one mirror as a Transfer.
 func (r *Replica) transferOf(run *syncRun) Transfer {
 	t := Transfer{Mirror: run.mirror, Run: run.id, Sent: run.progress.Bytes, Unanswered: len(run.unanswered) > 0}
 	t.Bytes = t.Sent + uint64(r.stillLacked(run))*r.averageSize()

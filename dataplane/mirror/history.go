@@ -10,13 +10,14 @@ import (
 	"warren/metadata/state"
 )
 
-// History says how far a copy has followed its queue (recovery.md, The longest history).
+// History says how far a copy has followed its queue, so that the best copy can be chosen after an outage (recovery.md, The longest
+// history). Epoch is the newest master's term that the copy knows, and a position is a message's sequence number.
 type History struct {
 	Epoch uint64 `msgpack:"e"`
-	Next  uint64 `msgpack:"n"` // the position after the highest
-	// Partial: its synchronisation was cut short, so it lacks messages that nobody has removed (AcceptReserve).
+	Next  uint64 `msgpack:"n"` // the position after the highest that the copy has seen
+	// Partial is set if the copy's synchronisation was cut short, so it lacks messages that nobody has removed (AcceptReserve).
 	Partial bool `msgpack:"p,omitempty"`
-	Held    int  `msgpack:"h"` // persistent messages
+	Held    int  `msgpack:"h"` // number of persistent messages
 }
 
 // History returns how far this copy has followed its queue.
@@ -43,15 +44,16 @@ func (h History) Compare(other History) int {
 // outdated reports whether the node has run on another store since this copy was written.
 func (r *Replica) outdated() bool { return r.standing.Extent() == standing.Outdated }
 
-// MayHoldLostMessages reports whether this copy may have messages that its queue lacks, although the record does not know of that. The
-// record's knowledge is of another store if this one is outdated. Once such a copy follows the master, it knows which messages are wanted.
+// MayHoldLostMessages reports whether this copy may have messages that its queue lacks, although the metadata do not know that. If the copy
+// is outdated, the metadata describe another store than this one. Once such a copy follows the master, it knows exactly which messages the
+// queue has lost.
 func (r *Replica) MayHoldLostMessages() bool {
 	holdsWanted := !r.Synchronised() && len(r.held(r.meta.lost.wanted)) > 0
 	return r.outdated() || holdsWanted
 }
 
-// KeepEnd is called before a copy is deleted that has returned after its queue continued from a shorter copy. It sets aside the
-// messages beyond the position from which the queue continued, since they may have been confirmed.
+// KeepEnd is called before a late copy is deleted, that is, a copy which has returned after its queue continued from a shorter one. It
+// quarantines the messages beyond the position from which the queue continued, since they may have been confirmed.
 func (r *Replica) KeepEnd(late state.LateCopy) error {
 	r.a.Late = late
 	if !r.isLate(late.Next) {
@@ -60,17 +62,17 @@ func (r *Replica) KeepEnd(late state.LateCopy) error {
 	return r.keepLateEnd([]backingqueue.Range{{First: late.Next, Last: math.MaxUint64}}, late.Next, nil)
 }
 
-// isLate reports whether this copy may hold confirmed messages from the position on at which its history parts from the queue's. Even
-// a copy that had left the queue epochs before a recovery may, since the disk that continued can have forgotten those epochs whole.
-// The histories then part exactly where that disk ended.
+// isLate reports whether this copy may hold confirmed messages from parting on, the position at which its history diverges from the
+// queue's. That is possible even for a copy that left the queue several epochs before a recovery, since the disk that continued may have
+// lost those epochs entirely. The histories then diverge exactly where that disk ended.
 func (r *Replica) isLate(parting uint64) bool {
 	late, epoch := r.a.Late, r.meta.lastEpoch()
 	return late.Concerns(epoch) || (epoch < late.Epoch && late.Next > 0 && parting == late.Next)
 }
 
-// keepLateEnd sets aside this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued
-// from a disk without comparing it with this copy. It skips the publishes that lines, the master's table of origins, show as
-// settled. Messages that may have been confirmed are owed back to the queue.
+// keepLateEnd quarantines this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued from a disk
+// without comparing it with this copy. It skips the publishes that the master has already accepted or refused, according to lines, its
+// table of origins (publishers). Messages that may have been confirmed are labelled to be given back to the queue.
 func (r *Replica) keepLateEnd(end []backingqueue.Range, parting uint64, lines []originLine) error {
 	late := r.isLate(parting)
 	if !late && !r.outdated() {
@@ -78,7 +80,7 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, parting uint64, lines []
 	}
 	theirs := make(map[backingqueue.OriginID]*originLine, len(lines))
 	for i := range lines {
-		theirs[lines[i].origin.ID] = &lines[i] // by identity: a master that has forgotten a ref gives it out again
+		theirs[lines[i].origin.ID] = &lines[i] // by ID, because a master that has forgotten a ref assigns it again
 	}
 	var unknown []backingqueue.Range
 	for e, err := range r.entries(end) {
@@ -99,9 +101,9 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, parting uint64, lines []
 	return r.setAsidePart(unknown, n, r.owedBack(WhyLate))
 }
 
-// settles reports whether a line of the master's table of origins, which may be nil, shows a publish as taken or refused. A
-// channel that attaches raises its number over all that was confirmed. So the number proves nothing unless proven says that the
-// master's disk has forgotten nothing.
+// settles reports whether an entry of the master's table of origins, which may be nil, shows a publish as accepted or refused. A channel
+// that attaches raises the entry's number beyond all its confirmed publishes. So the number proves nothing unless proven says that the
+// master's disk has lost nothing.
 func (l *originLine) settles(number uint64, proven bool) bool {
 	if l == nil || number > l.origin.Number {
 		return false

@@ -9,7 +9,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// What a backup reads of a copy. All but Complete also works on a Replica that was made by New and never assigned.
+// This file has the methods by which a backup reads a copy. All but Complete also work on a Replica that was made by New and never
+// assigned. A position is a message's sequence number, and an epoch is one master's term.
 
 // Complete reports whether this copy holds the whole queue and receives all that is added to it.
 func (r *Replica) Complete() bool {
@@ -25,15 +26,14 @@ func (r *Replica) Complete() bool {
 // Follows reports whether this copy is a mirror that receives all that is added to the queue.
 func (r *Replica) Follows() bool { return r.role == Slave && r.standing.Follows() }
 
-// Epochs calls each for the lines of the epoch table, oldest first: epoch gave the positions from first on.
+// Epochs calls each for every entry of the epoch table, oldest first. The master of epoch assigned the positions from first on.
 func (r *Replica) Epochs(each func(epoch, first uint64)) {
 	for _, e := range r.meta.epochs {
 		each(e.epoch, e.first)
 	}
 }
 
-// Attempts calls each, by ascending position, for the messages whose deliveries are counted. due is until when one waits for a retry, in
-// even time, or 0.
+// Attempts calls each, by ascending position, for the messages whose deliveries are counted. due is the time of the message's retry, or 0.
 func (r *Replica) Attempts(each func(position uint64, count int, due clock.Even)) {
 	for _, number := range slices.Sorted(maps.Keys(r.returns.pages)) {
 		for _, c := range r.returns.pages[number] {
@@ -60,5 +60,5 @@ func (r *Replica) Recoverable() (wanted []backingqueue.Range, lossEpoch uint64) 
 	return slices.Clone(r.meta.lost.wanted), r.meta.floor.epoch
 }
 
-// LostInAll is how many messages disks and promotions have cost the queue in its life, as far as this copy knows.
+// LostInAll returns how many messages the queue has ever lost to damaged disks and promotions, as far as this copy knows.
 func (r *Replica) LostInAll() uint64 { return r.meta.lost.messages }

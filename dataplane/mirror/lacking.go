@@ -6,10 +6,12 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file keeps a mirror's list of what it lacks true at every moment, since the master may fail at any of them. A promotion
-// turns the list into wanted positions, which the other copies are asked for (retrieve.go).
+// This file keeps a mirror's list of the messages that it lacks correct at every moment, since the master may fail at any time. If the
+// mirror is promoted, the listed positions are added to the queue's account of lost messages. They are then "wanted", and the other copies
+// are asked for them (retrieve.go).
 
-// lacking has the positions below a mirror's baseline at which the master holds a message and the mirror does not.
+// lacking has the positions at which the master holds a message and the mirror does not. All are below the mirror's baseline, the position
+// at which it joined.
 type lacking struct {
 	positions []backingqueue.Range
 	// surplus is how many of the positions may stand for no message. It is 0 unless the list was too long to be sent or stored
@@ -30,7 +32,8 @@ func (l *lacking) count() shortfall {
 	return shortfall{messages: uint64(max(0, n-l.surplus)), more: n > 0 && l.surplus > 0}
 }
 
-// suspect adds positions to the list at which this copy may lack a message. It leaves out those that the copy holds or has as lost.
+// suspect adds positions to the list at which this copy may lack a message. It leaves out those that the copy holds or has recorded as
+// lost.
 func (r *Replica) suspect(positions []backingqueue.Range) {
 	l := &r.lacking
 	unknown := subtract(positions, backingqueue.Union(r.allHeld(), r.meta.lost.wanted, l.positions))
@@ -51,8 +54,8 @@ func (r *Replica) loadLacking() {
 	r.lacking.surplus = max(0, r.lacking.surplus-int(m.lacks.messages))
 }
 
-// lacks is how many messages the master holds and this copy does not, without those that its account has as lost. The
-// number is exact or too high, unless it is marked as unknown.
+// lacks returns how many messages the master holds and this copy does not, except those recorded as lost. The number is exact or too high,
+// unless it is marked as unknown.
 func (r *Replica) lacks() shortfall {
 	lacks := r.lacking.count()
 	if !r.standing.Follows() {
@@ -75,13 +78,13 @@ func (r *Replica) Lacks() (messages int, more bool) {
 	return int(lacks.messages) + positionsIn(r.owed), lacks.more
 }
 
-// hearLoss adopts the master's account of lost messages. A master that gets a lost message back (retrieve.go) is ahead of its
-// mirrors until they are synchronised again. So the mirror keeps such a message in its own account as owed, also on disk.
-func (r *Replica) hearLoss(of lostMessages) {
+// applyLoss adopts the master's account of lost messages. When a master gets a lost message back (retrieve.go), its mirrors lack the message
+// until they are synchronised again. The message is then "owed" to the mirror, which keeps it as lost in its own account, also on disk.
+func (r *Replica) applyLoss(of lostMessages) {
 	found := subtract(r.meta.lost.wanted, of.wanted)
 	r.owed = subtract(found, r.held(found))
 	r.meta.lost.adopt(of, r.owed)
-	r.lacking.remove(of.wanted...) // the master does not hold them any more, and has counted them
+	r.lacking.remove(of.wanted...) // the master no longer holds these messages, and has counted them as lost
 }
 
 // settleOwed is called when a synchronisation has ended, so that nothing is owed any more. It reports whether the account has
@@ -92,8 +95,8 @@ func (r *Replica) settleOwed() bool {
 	return r.meta.lost.regain(owed)
 }
 
-// unwantRemoved takes the positions of a Remove off the list of lost messages, before the Remove is applied, and reports whether
-// the account has changed. A message that leaves the queue in the ordinary way was not lost: the master had it back, or this copy
+// unwantRemoved takes the positions of a Remove off the list of lost messages, before the Remove is applied, and reports whether the
+// account has changed. A message that leaves the queue in the ordinary way was not lost, because the master had got it back or this copy
 // holds it.
 func (r *Replica) unwantRemoved(p *op) (changed bool) {
 	removed := backingqueue.Union(intersect(r.meta.lost.wanted, p.ranges))

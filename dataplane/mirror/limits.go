@@ -10,11 +10,12 @@ import (
 // histories reach them. The smallest legal value of each field is 1, unless its comment names another. All copies of a
 // queue must have the same limits, also after a restart.
 type Limits struct {
-	// OfferMessages is how many messages one part of a mirror's offer names.
+	// OfferMessages is how many messages one part of a mirror's offer names. The offer lists the messages that the mirror already holds
+	// when its synchronisation begins.
 	OfferMessages int
 	// WalkMessages is how many of its messages a master compares with the offers in one step.
 	WalkMessages int
-	// BatchBytes ends a batch of a synchronisation or of a retrieval, with the message that reaches this size.
+	// BatchBytes ends a batch of a synchronisation, or of a retrieval of lost messages, with the message that reaches this size.
 	BatchBytes int
 	// BatchMessages is the number of messages in a batch where SyncPolicy.Batch does not give one.
 	BatchMessages int
@@ -22,40 +23,37 @@ type Limits struct {
 	// default a frame has room for a batch with all but the largest messages, and such a batch is not copied.
 	FrameBytes int
 
-	// AheadBytes and AheadBatches limit what one mirror was sent and has not taken. Other queues' frames wait behind
-	// those batches on the link.
+	// AheadBytes and AheadBatches limit the batches in flight to one mirror, because other queues' frames wait behind them on the link.
 	AheadBytes, AheadBatches int
-	// UnstoredBytes limits what one mirror was sent and does not have on disk. Other queues' syncs wait behind those
-	// bytes on its disk.
+	// UnstoredBytes limits the bytes that one mirror was sent and does not have on disk, because other queues' syncs wait behind them.
 	UnstoredBytes int
-	// StoreBytes and StoreBatches say after how much a mirror asks its disk for a sync at once. For less it asks for a
-	// sync soon.
+	// StoreBytes and StoreBatches say after how much received data a mirror syncs its disk at once. For less, it lets the sync wait a
+	// little.
 	StoreBytes, StoreBatches int
-	// SmallTransferBytes is the size up to which a transfer may use the place that the node's scheduler keeps for small ones.
-	// LargeTransfers is how many others run at a time with one other node.
+	// SmallTransferBytes is the size up to which a transfer may use the slot that the node's scheduler reserves for small ones.
+	// LargeTransfers is how many other transfers run at a time with one other node.
 	SmallTransferBytes, LargeTransfers int
 
 	// RangesPerMessage is how many runs of positions one message names. Further runs go in further messages.
 	RangesPerMessage int
-	// HeldRanges is how many runs a Position has to say which messages the master holds. Further runs are joined, with the same
-	// consequence as beyond LackingRanges.
+	// HeldRanges is how many runs of positions a master may use to tell a joining mirror which messages it holds. Further runs are merged,
+	// with the same consequence as beyond LackingRanges.
 	HeldRanges int
-	// OriginsPerMessage is how many lines of the table of origins one ring message carries.
+	// OriginsPerMessage is how many entries of the table of origins (publishers) one ring message carries.
 	OriginsPerMessage int
 	// CountsPerMessage is how many delivery counts one ring message carries. Counts that are not urgent go in whole
 	// pages, so a message may carry one page of 64 whatever the limit.
 	CountsPerMessage int
-	// GatherBytes is the size at which gathered operations are sent without waiting for the end of the batch.
+	// GatherBytes is the size at which collected small operations are sent without waiting for the next Flush.
 	GatherBytes int
-	// OutboxOperations is how many operations may wait because the ring takes not even control messages. With one
-	// more, the copy fails and is repaired.
+	// OutboxOperations is how many operations may wait while the ring is too full even for control messages. With one more, the copy fails
+	// and is repaired.
 	OutboxOperations int
 
-	// The next five keep a copy's meta below backingqueue.MaxMeta, so none may be larger than its default.
+	// The next five limits keep a copy's stored metadata (its meta) below backingqueue.MaxMeta, so none may be larger than its default.
 
-	// Epochs is how many lines the epoch table keeps. It must be more than the number of terms for which a consumer
-	// may hold a delivery, or the acknowledgement may not find its message. A copy that returns from an older epoch than
-	// those is quarantined.
+	// Epochs is how many entries the epoch table keeps. It must be more than the number of masters' terms for which a consumer may hold a
+	// delivery, or the acknowledgement may not find its message. A copy that returns from an epoch older than all entries is quarantined.
 	Epochs int
 	// LossOrigins is for how many origins the meta stores that they published before a loss. After a restart, all older
 	// origins count as such.
@@ -73,8 +71,8 @@ type Limits struct {
 	// Further counts are in memory alone, and begin anew after a restart of all copies.
 	CountRecords, CountBytes int
 
-	// Reached, if not nil, is called with the name of a field whenever that limit holds something back or cuts something.
-	// It is called from the goroutines of all copies.
+	// Reached, if not nil, is called with the name of a field whenever that limit takes effect. It is called from the goroutines of all
+	// copies.
 	Reached func(name string)
 }
 
@@ -116,7 +114,7 @@ func (l Limits) WithDefaults() Limits {
 // defaultLimits is shared by all copies whose Config has no limits.
 var defaultLimits = DefaultLimits()
 
-// Hit returns reached, and tells Reached the name of the limit if reached is true.
+// Hit returns reached. If reached is true, it also calls Reached with the name of the limit.
 func (l *Limits) Hit(name string, reached bool) bool {
 	if reached && l.Reached != nil {
 		l.Reached(name)
@@ -124,7 +122,7 @@ func (l *Limits) Hit(name string, reached bool) bool {
 	return reached
 }
 
-// rangesInMessage returns those of the runs that the next message names.
+// rangesInMessage returns as many of the first runs as fit into one message.
 func (l *Limits) rangesInMessage(rs []backingqueue.Range) []backingqueue.Range {
 	if l.Hit("RangesPerMessage", len(rs) > l.RangesPerMessage) {
 		return rs[:l.RangesPerMessage]

@@ -11,15 +11,16 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Consumed implements queue.Backing. The mirrors hear of it as of any other removal, so they neither count the message as
-// lost nor keep it.
+// Consumed implements queue.Backing. If a consumer acknowledges a message that the disk has lost since its delivery, the message is taken
+// off the queue's account of lost messages. The mirrors are sent an ordinary removal, so they neither count the message as lost nor keep
+// it.
 func (b backing) Consumed(seq uint64) error {
 	r := b.r
 	position := []backingqueue.Range{{First: seq, Last: seq}}
 	if r.role != Master || r.q.Has(seq) || !r.meta.lost.regain(position) {
 		return nil
 	}
-	r.term.lossUntold = true
+	r.term.lossUnsent = true
 	if err := r.saveMeta(); err != nil {
 		return err
 	}
@@ -41,10 +42,10 @@ func (r *Replica) unreadable(err error) error {
 	if !errors.Is(err, backingqueue.ErrDamaged) || r.role == Expelled || r.backedUp() {
 		return r.failed("read a message", err)
 	}
-	return r.giveUp()
+	return r.writeOffDamage()
 }
 
-// backedUp reports whether the record counts another member of the view as synchronised.
+// backedUp reports whether the metadata count another member of the view as synchronised.
 func (r *Replica) backedUp() bool {
 	return slices.ContainsFunc(r.a.View.Members, func(m gm.Member) bool { return m != r.self && r.recorded(m) })
 }
@@ -62,9 +63,10 @@ func (r *Replica) DiskDamaged() error {
 		if r.backedUp() {
 			return r.failed("keep the queue", fmt.Errorf("%s: %w", why, backingqueue.ErrDamaged))
 		}
-		return r.giveUp()
+		return r.writeOffDamage()
 	case Slave:
-		// It follows the stream for as long as the record counts on it: it may be the last copy that does.
+		// The mirror keeps applying the master's operations while the metadata count it as synchronised, because it may be the last copy
+		// that does.
 		r.standing.Damage()
 		return r.settle()
 	case Promoting, Ending, Idle:
@@ -73,9 +75,9 @@ func (r *Replica) DiskDamaged() error {
 	return nil
 }
 
-// AcceptDamage is called for the last copy that vouches for a queue which is down. If the copy can name the messages that its disk
-// has lost, it counts them as lost and is Synchronised again, since waiting would bring no better copy. Copies that return later
-// are asked for those messages. Any other copy stays as it is.
+// AcceptDamage is called, while a queue is down, for the last copy that is known to have had all confirmed messages. If the copy can name
+// the messages that its disk has lost, it counts them as lost and is Synchronised again, since waiting would bring no better copy. Copies
+// that return later are asked for those messages. Any other copy stays as it is.
 func (r *Replica) AcceptDamage() error {
 	if r.role != Idle || !r.KnowsItsDamage() {
 		return nil
@@ -83,37 +85,37 @@ func (r *Replica) AcceptDamage() error {
 	return r.acceptDamage()
 }
 
-// KnowsItsDamage tells whether this copy is synchronised but for messages that its disk has lost, and can name those.
+// KnowsItsDamage reports whether this copy is synchronised except for messages that its disk has lost, and knows their positions.
 func (r *Replica) KnowsItsDamage() bool {
 	return r.standing.Content() == standing.Holed && !r.outdated() && !r.lacks().more && r.namesItsLosses()
 }
 
-// namesItsLosses tells whether this copy was synchronised, has seen every loss of its queue, and can name every message
-// that its disk has lost since.
+// namesItsLosses reports whether this copy was synchronised, has seen every loss of its queue, and knows the position of every message that
+// its disk has lost since.
 func (r *Replica) namesItsLosses() bool {
 	return r.standing.NamesItsHoles() && !r.meta.unreconciled && !r.missedLoss()
 }
 
-// missedLoss tells whether a loss was counted in an epoch that this copy does not know.
+// missedLoss reports whether a loss was counted in an epoch that this copy does not know.
 func (r *Replica) missedLoss() bool { return r.meta.lastEpoch() < r.lastLoss }
 
 // acceptDamage counts the damaged messages as lost for the queue, and makes this copy trusted again without them.
 func (r *Replica) acceptDamage() error {
 	r.standing.WriteOff()
 	r.markLoss() // a publish that is repeated must not be confirmed for a message that is gone
-	return r.giveUp()
+	return r.writeOffDamage()
 }
 
-// giveUp adds the messages that the disk has lost to the queue's account, reports the loss, and asks the mirrors for them. It is
+// writeOffDamage adds the messages that the disk has lost to the queue's account, reports the loss, and asks the mirrors for them. It is
 // called when no copy is known to have them.
-func (r *Replica) giveUp() error {
+func (r *Replica) writeOffDamage() error {
 	lost := r.q.Lost()
 	n := positionsIn(lost)
 	if n == 0 {
 		return nil
 	}
 	r.meta.lost.add(shortfall{messages: r.meta.lost.uncounted(lost)}, lost)
-	r.term.lossUntold = true
+	r.term.lossUnsent = true
 	if err := r.forgetLost(lost); err != nil {
 		return err
 	}
@@ -122,15 +124,15 @@ func (r *Replica) giveUp() error {
 	return nil
 }
 
-// tellLoss broadcasts the account of losses if it has changed, in a Position that names no mirror. No joiner is proposed as
-// synchronised before it has that Position on disk, so the count survives this master.
-func (r *Replica) tellLoss() error {
-	if !r.term.lossUntold || r.role != Master || r.ring == nil {
+// broadcastLoss broadcasts the account of losses if it has changed, in a Position operation that names no mirror. No joining mirror is proposed
+// as synchronised before it has that operation on disk, so the count survives this master.
+func (r *Replica) broadcastLoss() error {
+	if !r.term.lossUnsent || r.role != Master || r.ring == nil {
 		return nil
 	}
-	r.term.lossUntold = false
+	r.term.lossUnsent = false
 	if len(r.a.View.Members) == 1 {
-		return nil // a mirror that joins is told with its Position
+		return nil // a mirror that joins later gets the account with its own Position
 	}
 	p := &op{epoch: r.term.Epoch, seq: r.next, ref: r.meta.nextRef, epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost}
 	if err := r.cast(gm.Barrier, encodePosition(p), needNow); err != nil {

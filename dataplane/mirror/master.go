@@ -9,30 +9,30 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// term is the state of one master's time in office. The fields received, persisted and last describe this node's ring member, so
-// they are carried over to the next term.
+// term is a master's state during one epoch, its period in office. The fields received, persisted and last describe this node's ring
+// member, so they are carried over to the next term.
 type term struct {
 	Term
 	events  queue.Events
-	pending []waiting // publishes and repeats, in the order in which they came
+	pending []waiting // publishes and repeats that await their confirm, in order of arrival
 	removes []waiting
 	ops     queue.Op
-	stored  func(end uint64) // of a stream: see queue.LogBacking
+	stored  func(end uint64) // callback for streams; see queue.LogBacking
 
-	received, persisted uint64 // own messages that every member of the view has received, and made durable
-	last                uint64 // the newest own message on the ring; 0: none
+	received, persisted uint64 // up to which own ring message every member has received, and persisted
+	last                uint64 // the newest own message on the ring, or 0
 	outbox              []deferred
-	gathered            []byte // see Replica.gather
+	gathered            []byte // small operations that are collected for one broadcast
 
 	move   move
-	untold untoldMarks
+	untold unsentDeliveredMarks
 	second secondCopies
-	// lossUntold: the queue's losses have changed since the mirrors last heard of them.
-	lossUntold bool
+	// lossUnsent is set if the queue's losses have changed since they were last broadcast.
+	lossUnsent bool
 	unknown    unknownLoss
 	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
 	syncSteps uint64
-	// behind are the mirrors that the record counts as synchronised, although they lack messages that this master has found.
+	// behind are the mirrors that the metadata count as synchronised, although they lack lost messages that this master has got back.
 	behind map[gm.Member]bool
 }
 
@@ -40,14 +40,14 @@ type term struct {
 // have it on disk. number is the ring's number of the broadcast to wait for, and 0 means that only the local disk counts, up to
 // lsn. unsent says that the broadcast is still in the outbox.
 type waiting struct {
-	origin  *originState // publishes
+	origin  *originState // the publisher; nil for a removal
 	n       uint64       // publish number, or queue.Op
-	end     uint64       // the position behind a new message, or behind all that a stream's master began with
+	end     uint64       // the position after a new message, or after all messages that a stream's master began with
 	number  uint64
 	lsn     backingqueue.LSN
 	persist bool
 	unsent  bool
-	single  bool // no mirror may have the message; see backfill.go
+	single  bool // possibly no mirror has the message; see backfill.go
 }
 
 // makeLocal is called when the queue stops being mirrored. Pending operations then wait only for the local disk. It returns the
@@ -141,7 +141,7 @@ func (r *Replica) emit() {
 	}
 }
 
-// shift drops the first n of s without keeping their memory for ever.
+// shift drops the first n elements of s, and clears them so that their memory can be freed.
 func shift(s []waiting, n int) []waiting {
 	if n == len(s) {
 		clear(s)
@@ -208,7 +208,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	}
 	w := waiting{origin: s, n: e.Number, end: e.Seq + 1, persist: e.Message.Persistent && r.cfg.Durable}
 	if r.ring != nil {
-		if r.ring.Full() { // before anything is encoded
+		if r.ring.Full() { // checked first, to save the encoding
 			return queue.TakenFull, 0, nil
 		}
 		if w.number, err = r.bulk(publishParts(&e)); err != nil {
@@ -232,7 +232,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	return queue.TakenNew, e.Seq, nil
 }
 
-// Starved tells whether publishes wait because this master's disk has no room for them: Retry is to be called once in a while.
+// Starved reports whether publishes wait because this master's disk has no room for them. If so, the owner calls Retry from time to time.
 func (r *Replica) Starved() bool { return r.starved && r.role == Master }
 
 // Retry lets the queue process try the publishes again that found no room on the disk.
@@ -243,9 +243,9 @@ func (r *Replica) Retry() {
 	}
 }
 
-// known classifies a publish by its number and the table of origins: TakenNew for the origin's next number, TakenGap beyond that,
-// and for a repeat TakenRefused, TakenLost or TakenRepeat. For TakenRepeat it also schedules the confirm. seq is the repeated
-// message's position if that had to be looked up.
+// known classifies a publish by its number and the table of origins, which has each publisher's latest number. It returns TakenNew for the
+// origin's next number, TakenGap beyond that, and for a repeat TakenRefused, TakenLost or TakenRepeat. For TakenRepeat it also schedules
+// the confirm. seq is the repeated message's position if that had to be looked up.
 func (r *Replica) known(s *originState, number uint64) (taken queue.Taken, seq uint64) {
 	switch {
 	case number == s.Number+1:
@@ -261,7 +261,7 @@ func (r *Replica) known(s *originState, number uint64) (taken queue.Taken, seq u
 		}
 		seq = held
 	}
-	// All that was broadcast before it came, NewMaster included, must be persisted by all.
+	// The repeat is confirmed when all members have persisted every earlier broadcast, including NewMaster.
 	w := r.wait(waiting{origin: s, n: number, persist: r.cfg.Durable}, needNow)
 	w.single = r.term.second.isSingle(&w)
 	r.term.pending = append(r.term.pending, w)
@@ -281,7 +281,7 @@ func (r *Replica) wait(w waiting, n need) waiting {
 // bulk broadcasts an operation that uses the ring's credit, and returns its number. It returns gm.ErrWindowFull while the outbox
 // holds operations, which must not be overtaken.
 func (r *Replica) bulk(head, tail []byte) (uint64, error) {
-	if err := r.tellGathered(); err != nil {
+	if err := r.broadcastGathered(); err != nil {
 		return 0, err
 	}
 	if len(r.term.outbox) > 0 {
@@ -317,7 +317,8 @@ func (b backing) Refuse(id backingqueue.OriginID, number uint64) (queue.Taken, e
 	if taken, _ := r.known(s, number); taken != queue.TakenNew {
 		return taken, nil
 	}
-	// No later confirm covers a dead letter's number, so its repeat can be judged anew. Thousands of them would not fit into the meta.
+	// The refusal of a dead letter is not recorded. No later confirm covers its number, so its repeat can be judged anew, and thousands of
+	// refusals would not fit into the meta.
 	if queue.IsLetter(id) && !queue.IsRestore(id) {
 		return queue.TakenNew, nil
 	}
@@ -355,7 +356,7 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 		if err := r.open(ref, number, id); err != nil {
 			return err
 		}
-		if err := r.tellOfOrigin(id, encodeOriginOpened(ref, number, id), openedNeed(id, number)); err != nil {
+		if err := r.broadcastOrigin(id, encodeOriginOpened(ref, number, id), openedNeed(id, number)); err != nil {
 			return err
 		}
 		s = r.origin.byRef[ref]
@@ -364,8 +365,8 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 	return nil
 }
 
-// tellOfOrigin broadcasts that an origin was opened or closed here.
-func (r *Replica) tellOfOrigin(id backingqueue.OriginID, payload []byte, n need) error {
+// broadcastOrigin broadcasts that an origin was opened or closed here.
+func (r *Replica) broadcastOrigin(id backingqueue.OriginID, payload []byte, n need) error {
 	switch {
 	case r.ring == nil:
 		return nil
@@ -377,8 +378,8 @@ func (r *Replica) tellOfOrigin(id backingqueue.OriginID, payload []byte, n need)
 	return r.tell(payload)
 }
 
-// openedNeed says whether an OriginOpened must be durable. A channel repeats its numbers to each master, so its origin need not
-// be. But nothing else remembers that a dead letter was acknowledged before it came, nor the state of a restore.
+// openedNeed says whether an OriginOpened must be durable. A channel repeats its numbers to each master, so its origin need not be. But the
+// origin is the only record that a dead letter was acknowledged before it arrived, and the only record of a restore's state.
 func openedNeed(id backingqueue.OriginID, number uint64) need {
 	takenLetter := queue.IsLetter(id) && number > 0
 	return needFor(takenLetter || queue.IsRestore(id), needSoon)
@@ -398,7 +399,7 @@ func (r *Replica) unsettled(ref, number uint64) bool {
 	return oldLoss || oldRefusal
 }
 
-// CloseOrigin implements queue.Backing. One that is not known is ignored.
+// CloseOrigin implements queue.Backing. An unknown origin is ignored.
 func (b backing) CloseOrigin(id backingqueue.OriginID) error {
 	r := b.r
 	if r.role != Master {
@@ -416,7 +417,7 @@ func (r *Replica) closeOrigin(s *originState) error {
 	if err := r.close(s); err != nil {
 		return err
 	}
-	return r.tellOfOrigin(s.ID, encodeOriginClosed(s.Ref), closedNeed(s.ID))
+	return r.broadcastOrigin(s.ID, encodeOriginClosed(s.Ref), closedNeed(s.ID))
 }
 
 // tell broadcasts a control operation that this copy has applied and that need not be durable. It does nothing for an unmirrored
@@ -438,7 +439,7 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 	t.ops++
 	op := t.ops
 	r.returns.forget(rs)
-	if err := r.tellMarks(); err != nil {
+	if err := r.broadcastUrgentCounts(); err != nil {
 		return 0, err
 	}
 	for len(rs) > 0 {
@@ -486,7 +487,7 @@ func (b backing) Delivered(rs []backingqueue.Range, counted bool) error {
 	if r.role != Master {
 		return fmt.Errorf("mark as delivered in queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
 	}
-	if err := r.tellMarks(); err != nil {
+	if err := r.broadcastUrgentCounts(); err != nil {
 		return err
 	}
 	if _, err := r.q.SetDelivered(rs); err != nil {

@@ -11,39 +11,43 @@ import (
 
 const metaVersion = 1
 
-// metaFields is how many fields every meta has that this version writes; the first version had 9, the next 13. The list of lacking
+// metaFields is how many fields this version writes in every meta. The first version wrote 9, and the next 13. The optional list of lacking
 // positions is one more.
 const metaFields = 15
 
-// epochStart is one line of the epoch table: epoch gave positions from first on.
+// epochStart is one entry of the epoch table. An epoch is one master's term, and that master assigned the positions (sequence numbers of
+// messages) from first on.
 type epochStart struct{ epoch, first uint64 }
 
-// floor is what the promotion of a copy that cannot name its losses has left behind (mirroring.md, delta): below seq, nothing of epochs before epoch is
-// shared history; if seq is not known, nothing of them at all.
+// floor records the promotion of a copy that could not name its losses (mirroring.md, delta). Below seq, the messages of epochs before
+// epoch do not count as history that another copy shares with the master. If seq is not known, none of them does.
 type floor struct {
 	epoch, seq uint64
 	known      bool
 }
 
-// meta is the state that a copy keeps durably beside its messages and its table of origins.
+// meta is the state that a copy keeps durably beside its messages and its table of origins. An origin is a source of numbered publishes,
+// and a ref is its short number.
 type meta struct {
 	epochs []epochStart
 	floor  floor
-	// unreconciled: this copy joined a view and has not been synchronised since; baseline is where its part of the
-	// queue begins, once it is known. Until then it is where the copy's earlier history begins, or 0.
+	// unreconciled is set if this copy has joined a view and has not been synchronised since. baseline is the position from which it
+	// receives all operations, if baselineKnown. Until then it is where the copy's earlier history begins, or 0.
 	unreconciled  bool
 	baseline      uint64
 	baselineKnown bool
 	nextRef       uint64
-	// losses: repeats of the origin up to that number are held or lost (mirroring.md, origins).
+	// losses has, by ref, the number up to which an origin's publishes may have been lost. A repeat of such a publish is nacked unless its
+	// message is held (mirroring.md, origins).
 	losses map[uint64]uint64
-	// refused: publishes of the origin that were nacked, ascending runs.
+	// refused has, by ref, the numbers of an origin's nacked publishes, as ascending runs.
 	refused map[uint64][]backingqueue.Range
-	// lacks is how many messages below the baseline this copy did not have when this was written; what it was not told of, it
-	// may lack without end.
+	// lacks is how many messages below the baseline this copy did not have when the meta was written. If the copy was never told, the
+	// number is marked as unknown.
 	lacks shortfall
 	lost  lostMessages
-	// lacking (warren_0_8) covers the positions of those messages. It is nil if no list is stored, and empty if the copy lacks none.
+	// lacking (warren_0_8) covers the positions of the messages that lacks counts. It is nil if no list is stored, and empty if the copy
+	// lacks none.
 	lacking []backingqueue.Range
 }
 
@@ -93,7 +97,7 @@ func (m *meta) republishedFrom() (from uint64, ok bool) {
 	return m.epochs[1].first, true
 }
 
-// epochOf is the epoch that gave seq, 0 if that is not known.
+// epochOf returns the epoch that assigned seq, or 0 if that is not known.
 func (m *meta) epochOf(seq uint64) uint64 {
 	i, found := slices.BinarySearchFunc(m.epochs, seq, func(e epochStart, seq uint64) int {
 		switch {
@@ -156,8 +160,8 @@ func (m *meta) isRefused(ref, number uint64) bool {
 	return false
 }
 
-// settle forgets the losses and refusals of an origin's publishes up to number, which will never be repeated. For the same reason,
-// the stale entries do no harm on disk until the next write.
+// settle forgets the losses and refusals of an origin's publishes up to number, which will never be repeated. For the same reason, the
+// stale entries may stay on disk until the next write.
 func (m *meta) settle(ref, number uint64) {
 	if l, ok := m.losses[ref]; ok && l <= number {
 		delete(m.losses, ref)
@@ -183,7 +187,7 @@ func (r *Replica) saveMeta() error {
 		r.limits.Hit("LackingRanges", len(r.lacking.positions) > r.limits.LackingRanges)
 		stored.lacking = append([]backingqueue.Range{}, coarse(r.lacking.positions, r.limits.LackingRanges)...)
 	}
-	// The more a write costs, or the more dead letters are under way, the more origins open without one.
+	// The margin grows with the size of the meta and with the number of open origins, such as dead letters in flight.
 	stored.nextRef += uint64(len(stored.losses) + len(stored.refused) + len(r.origin.byRef)/2)
 	err := r.storedWanted.replace(r.records(), r.exactRecords(), func() error {
 		_, err := r.q.SetMeta(stored.encode(r.limits))
@@ -257,7 +261,7 @@ func decodeMeta(b []byte) (meta, error) {
 		m.lost, known = readLost(&r, n-11)
 		rest = n - 11 - known
 	} else {
-		m.lacks.more = m.unreconciled // an earlier version did not say
+		m.lacks.more = m.unreconciled // an earlier version did not store the number
 	}
 	if n > metaFields {
 		m.lacking = append([]backingqueue.Range{}, backingqueue.Union(readRanges(&r))...)

@@ -13,8 +13,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// opsVersion is the first value of every payload. Fields may be added behind those that are there, and are skipped by
-// who does not know them; a new operation needs a feature flag (design/upgrades.md).
+// opsVersion is the first value of every payload on the ring. A later version may append fields to an operation, which older readers skip.
+// A new operation needs a feature flag (design/upgrades.md).
 const opsVersion = 1
 
 // opCode names an operation on the ring.
@@ -34,24 +34,27 @@ const (
 	opNeedPosition
 	opSyncStart
 	opSyncEnd
-	// Only streams have the following.
+	// opSafe and opSkip occur only in streams.
 	opSafe
 	opSkip
 	opArrivals
 	opConsumerStats
-	// With state.FeatureRelease8:
+	// opBackfill needs state.FeatureRelease8.
 	opBackfill
 )
 
-// op is one decoded operation; which fields mean something depends on code (see doc.go for the formats).
+// op is one decoded operation that a member has broadcast to the other copies of the queue. The comment of each field lists the operations
+// that use it. doc.go has the formats.
 type op struct {
-	code   opCode
-	epoch  uint64                // NewMaster, MasterEnds, Position
-	seq    uint64                // NewMaster: firstSeq; Position: nextSeq; Publish, Safe, Skip
-	flags  uint64                // NewMaster, SyncEnd
-	lost   lostMessages          // NewMaster, Position: of the queue
-	ref    uint64                // Publish, Refused, OriginOpened, OriginClosed; Position: the next ref
-	number uint64                // Publish, Refused; OriginOpened: the lowest that is still kept, less one; SyncStart, SyncEnd: which
+	code  opCode
+	epoch uint64       // NewMaster, MasterEnds, Position
+	seq   uint64       // NewMaster: firstSeq; Position: nextSeq; Publish, Safe, Skip
+	flags uint64       // NewMaster, SyncEnd
+	lost  lostMessages // NewMaster, Position: the queue's account of lost messages
+	ref   uint64       // Publish, Refused, OriginOpened, OriginClosed; Position: the next ref
+	// Publish, Refused: the publish number; OriginOpened: the lowest number still kept, less one; SyncStart, SyncEnd: the synchronisation's
+	// number
+	number uint64
 	count  int                   // Remove: how many messages the master dropped; Position: how many it holds
 	reason uint8                 // Remove
 	first  bool                  // Origins: the first chunk
@@ -64,15 +67,15 @@ type op struct {
 	arrivals      ages.Table          // Arrivals
 	consumerStats queue.ConsumerStats // ConsumerStats
 
-	oldest  uint64      // Position
-	members []gm.Member // Position, SyncStart, SyncEnd: whom it concerns
+	oldest  uint64      // Position: the position of the master's oldest message
+	members []gm.Member // Position, SyncStart, SyncEnd: the mirrors concerned
 	epochs  []epochStart
 	floor   floor
-	held    []backingqueue.Range // Position: covers the master's messages; nil: not sent
+	held    []backingqueue.Range // Position: ranges that cover the master's messages; nil if not sent
 	lines   []originLine         // Origins
 }
 
-// originLine is one line of the table of origins as it goes over the ring.
+// originLine is one entry of the table of origins (publishers), as it is sent over the ring.
 type originLine struct {
 	origin  backingqueue.Origin
 	loss    uint64
@@ -120,7 +123,7 @@ func encodePositionOp(code opCode, seq uint64) []byte {
 	return fastmsgpack.AppendUint(head(start(12), 1, code), seq)
 }
 
-// publishParts encodes a publish. A body that is not small is not copied: it is the second part.
+// publishParts encodes a publish. A large body is not copied, but returned as the second part.
 func publishParts(e *backingqueue.Entry) (first, body []byte) { return entryParts(opPublish, e) }
 
 // entryParts encodes an operation that carries a message: Publish or Backfill.
@@ -218,7 +221,7 @@ func encodeOrigins(first bool, lines []originLine) []byte {
 	return b
 }
 
-// positionFields is how many fields a Position has ahead of the master's positions: eight, and a whole account of losses.
+// positionFields is how many fields a Position has before the ranges of held messages: eight, and four for the account of losses.
 const positionFields = 12
 
 func encodePosition(o *op) []byte {
@@ -313,7 +316,7 @@ func readOriginID(r *fastmsgpack.Reader) backingqueue.OriginID {
 	return backingqueue.OriginID{Node: cloneString(r.String()), Incarnation: r.Uint(), Connection: r.Uint(), Channel: r.Uint()}
 }
 
-// cloneString frees a small string, which lives long, from the frame that it came with.
+// cloneString copies a small, long-lived string, so that it does not keep the frame that it came with in memory.
 func cloneString(s string) string { return string([]byte(s)) }
 
 // decodeOps calls f for each operation of a payload, decoded into o; messages alias the payload. The first error ends it.

@@ -7,7 +7,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// originTable is the table of origins in memory; the backing queue keeps it durably.
+// originTable is the table of origins in memory; the backing queue keeps it durably. An origin is a source of numbered publishes, such as a
+// channel, and a ref is its short number. The table has each origin's latest publish number, so that a master recognises repeats.
 type originTable struct {
 	byRef map[uint64]*originState
 	byID  map[backingqueue.OriginID]*originState // nil until find needs it, which it does only at a master
@@ -18,8 +19,8 @@ type originTable struct {
 type originState struct {
 	backingqueue.Origin
 	attached  bool
-	confirmed uint64 // told to the queue process
-	due       uint64 // about to be told
+	confirmed uint64 // highest number reported to the queue process as confirmable
+	due       uint64 // highest number that is about to be reported
 }
 
 func (t *originTable) load(os []backingqueue.Origin) {
@@ -66,7 +67,7 @@ func (t *originTable) refs() []uint64 {
 	return refs
 }
 
-// open applies OriginOpened: the origin is known as ref, and its publishes up to number will not come again.
+// open applies the operation OriginOpened. The origin is known as ref, and its publishes up to number will not be repeated.
 func (r *Replica) open(ref, number uint64, id backingqueue.OriginID) error {
 	s := r.origin.byRef[ref]
 	changed := false
@@ -93,7 +94,8 @@ func (r *Replica) open(ref, number uint64, id backingqueue.OriginID) error {
 	return nil
 }
 
-// refuse applies Refused. What is refused is durable before the number that covers it is.
+// refuse applies the operation Refused. It stores the refusal before the origin's new number, so that no crash leaves the number without
+// the refusal.
 func (r *Replica) refuse(s *originState, number uint64) error {
 	r.meta.refuse(s.Ref, number, r.limits)
 	if err := r.saveMeta(); err != nil {
@@ -116,8 +118,8 @@ func (r *Replica) close(s *originState) error {
 	return nil
 }
 
-// assumeUnstoredLosses is called when a copy is opened. If the stored list of origins with losses is full, older origins may have
-// been cut from it, so it marks them all. Otherwise a repeat of a refused or lost publish could be confirmed.
+// assumeUnstoredLosses is called when a copy is opened. If the stored list of origins with losses is full, older origins may have been cut
+// from it, so they are all assumed to have losses. Otherwise a repeat of a refused or lost publish could be confirmed.
 func (r *Replica) assumeUnstoredLosses() {
 	if len(r.meta.losses) < r.limits.LossOrigins {
 		return
@@ -136,7 +138,7 @@ func (r *Replica) forgetClosed() {
 	maps.DeleteFunc(r.meta.refused, func(ref uint64, _ []backingqueue.Range) bool { return r.origin.byRef[ref] == nil })
 }
 
-// replaceOrigins takes a master's table in place of this copy's.
+// replaceOrigins replaces this copy's table with the master's.
 func (r *Replica) replaceOrigins(lines []originLine) error {
 	for _, ref := range r.origin.refs() {
 		if _, err := r.q.CloseOrigin(ref); err != nil {
@@ -158,7 +160,7 @@ func (r *Replica) replaceOrigins(lines []originLine) error {
 	return r.writeOrigins()
 }
 
-// writeOrigins logs the whole table.
+// writeOrigins writes the whole table to the store.
 func (r *Replica) writeOrigins() error {
 	for _, ref := range r.origin.refs() {
 		if _, err := r.q.SetOrigin(r.origin.byRef[ref].Origin); err != nil {
@@ -178,7 +180,7 @@ func (r *Replica) markLoss() {
 	}
 }
 
-// originLines are the table as it goes over the ring.
+// originLines returns the table in the form in which it is sent over the ring.
 func (r *Replica) originLines() []originLine {
 	refs := r.origin.refs()
 	lines := make([]originLine, 0, len(refs))

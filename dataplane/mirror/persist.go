@@ -6,22 +6,22 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// persistQueue holds the ring messages whose effect on the local store is not known durable, in the order in which they
-// were received. The ring's credit bounds it.
+// persistQueue holds the ring messages whose effect on the local store is not yet known to be durable, in the order in which they were
+// received. The ring's flow control bounds it. An LSN numbers a change of the store.
 type persistQueue struct {
 	entries []persistEntry
-	needed  backingqueue.LSN // what must be durable for the newest entry
-	urgent  backingqueue.LSN // what of that a publisher may wait for
-	asked   backingqueue.LSN // what Sync was called for
-	soon    backingqueue.LSN // what SyncSoon was called for
+	needed  backingqueue.LSN // the change that must be durable for the newest entry
+	urgent  backingqueue.LSN // the newest change for which a client may be waiting
+	asked   backingqueue.LSN // the newest change for which Sync was called
+	soon    backingqueue.LSN // the newest change for which SyncSoon was called
 }
 
 // need says whether, and how urgently, the local store must make an operation durable before the operation counts as persisted.
 type need uint8
 
 const (
-	needNothing need = iota // it counts with what came before it
-	needSoon                // it must be durable, but nobody waits by the clock: a removal
+	needNothing need = iota // it counts as persisted as soon as the operations before it do
+	needSoon                // it must be durable, but no client waits for that, as for a removal
 	needNow
 )
 
@@ -33,7 +33,7 @@ func needFor(some bool, n need) need {
 	return needNothing
 }
 
-// removalNeed is the need of a removal of persistent messages. A client waits for that of a purge or a move.
+// removalNeed returns how urgently a removal of persistent messages must be durable. A client waits for the removal of a purge or a move.
 func removalNeed(reason queue.Reason) need {
 	if reason == queue.ReasonPurged || reason == queue.ReasonTaken {
 		return needNow
@@ -61,8 +61,8 @@ type persistEntry struct {
 	number uint64
 }
 
-// push adds message number of sender, whose changes end at lsn. If nothing of it must be durable it counts as persisted with
-// what came before it.
+// push adds the sender's message with this number, whose changes end at lsn. If none of its changes must be durable, it counts as persisted
+// together with the messages before it.
 func (p *persistQueue) push(sender gm.Member, number uint64, lsn backingqueue.LSN, n need) {
 	p.want(lsn, n)
 	if n := len(p.entries); n > 0 && p.entries[n-1].lsn == p.needed && p.entries[n-1].sender == sender {
@@ -106,8 +106,8 @@ func (r *Replica) drain() {
 	p.entries = append(p.entries[:0], p.entries[n:]...)
 }
 
-// sync asks the store to sync what the ring or a confirm waits for: at once if a client waits, and otherwise soon. It does not ask
-// twice for the same changes.
+// sync asks the store to sync the changes that the ring or a confirm waits for: at once if a client waits, and otherwise soon. It does not
+// ask twice for the same changes.
 func (r *Replica) sync() {
 	p := &r.persist
 	done := max(p.asked, r.q.Durable())

@@ -9,28 +9,28 @@ import (
 	"warren/metadata/state"
 )
 
-// obstacle is why a copy that was named master does not act yet.
+// obstacle is a reason why a copy that the metadata have named master may not act yet.
 type obstacle uint8
 
 const (
-	// none: it may act now.
+	// none means that the copy may act now.
 	none obstacle = iota
-	// streamUnknown: the ring has not said where its stream begins.
+	// streamUnknown means that the ring has not said from which message on this member receives broadcasts.
 	streamUnknown
-	// senderOpen: messages of a member that left may still come.
+	// senderOpen means that messages of a member that left may still come.
 	senderOpen
-	// masterActs: this is a planned move, and the old master has not ended its epoch.
+	// masterActs means that this is a planned move, and the old master has not ended its epoch.
 	masterActs
-	// leasesLeft: a member may still hold to a lease that it granted to a node which was declared down.
+	// leasesLeft means that a lease which a member granted to a node that was declared down may not have expired.
 	leasesLeft
-	// contentLacking: this copy knows that it does not have what the record vouches for.
+	// contentLacking means that this copy knows that it is incomplete, although the metadata count it as synchronised.
 	contentLacking
-	// uncommitted: it was named after the queue was down, and MasterActing is not committed.
+	// uncommitted means that the copy was named after the queue was down, and MasterActing is not committed.
 	uncommitted
 )
 
-// obstacle returns the first reason why this copy, which the record names master, may not act yet (docs/design/metadata.md, Never
-// two masters).
+// obstacle returns the first reason why this copy, which the metadata name as master, may not act yet (docs/design/metadata.md, Never two
+// masters).
 func (r *Replica) obstacle() obstacle {
 	ends := r.awaitEnds
 	switch {
@@ -76,7 +76,7 @@ func (r *Replica) WaitsFor() string {
 // unless no better copy exists and it can count its damage as lost. A copy that continues a queue which was down proposes
 // MasterActing first.
 func (r *Replica) tryAct() error {
-	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not come yet
+	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not been called yet
 		r.standing.Damage()
 	}
 	switch r.obstacle() {
@@ -90,7 +90,7 @@ func (r *Replica) tryAct() error {
 			}
 			return r.tryAct()
 		}
-		r.contest("named master, but its content does not match the metadata")
+		r.proposeSelfUnsynchronised("named master, but its content does not match the metadata")
 	case uncommitted:
 		if !r.acting {
 			r.acting = true
@@ -112,9 +112,9 @@ func (r *Replica) closing() bool {
 	return false
 }
 
-// act begins this copy's term as master. It counts what the promotion has lost, stores the new epoch and broadcasts NewMaster
-// before anything else happens under that epoch. Then it closes the origins of nodes that are down, gives joiners their baselines,
-// and starts the queue process.
+// act begins this copy's term as master. It counts the messages that the promotion has lost, stores the new epoch and broadcasts NewMaster
+// before anything else happens under that epoch. Then it closes the origins (publishers) of nodes that are down, lets new mirrors join, and
+// starts the queue process.
 func (r *Replica) act() error {
 	lossy := r.lossy()
 	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
@@ -141,7 +141,7 @@ func (r *Replica) act() error {
 	}
 	r.meta.lost.add(loss, missing)
 	r.lacking = lacking{}
-	r.meta.lost.regain(r.held(r.meta.lost.wanted)) // what the master before had lost, and this copy holds, is not lost
+	r.meta.lost.regain(r.held(r.meta.lost.wanted)) // messages that the previous master had lost, but this copy holds, are not lost
 	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
 	r.meta.begin(r.a.Epoch, r.next, r.limits)
@@ -152,7 +152,7 @@ func (r *Replica) act() error {
 	if err := r.forgetLost(damaged); err != nil {
 		return err
 	}
-	r.persist.want(r.q.Last(), r.durable(needNow)) // after damage to the disk, a queue that is not found there counts as lost
+	r.persist.want(r.q.Last(), r.durable(needNow)) // synced at once, because a queue that is not found on a damaged disk counts as lost
 	r.stream = stream{epoch: r.a.Epoch, master: r.self}
 	if r.ring != nil {
 		if err := r.cast(gm.Barrier, encodeNewMaster(r.a.Epoch, r.next, flags, r.meta.lost), needNow); err != nil {
@@ -189,10 +189,10 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 	}
 	damaged := r.q.Lost()
 	loss = r.lacksWith(damaged)
-	loss.more = loss.more || r.leftBehind()
+	loss.more = loss.more || r.missedAllSinceLeaving()
 	missing = backingqueue.Union(damaged, r.lacking.positions)
 	if !r.standing.NamesItsHoles() {
-		// The other copies must not take what this one lacks for removed.
+		// The other copies must not treat the messages that this copy lacks as removed.
 		r.meta.floor, loss.more = floor{epoch: r.a.Epoch}, true
 	}
 	if held := r.q.Stats().Messages; held > 0 && r.standing.Content() == standing.Foreign {
@@ -205,15 +205,15 @@ func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, er
 	if loss.more {
 		r.term.Lost = -1
 	}
-	clear(r.joiners) // they may hold what this copy lacks: each begins anew, and tells
+	clear(r.joiners) // they may hold messages that this copy lacks, so each joins anew and offers what it has
 	r.markLoss()
 	return loss, missing, nil
 }
 
-// leftBehind tells, at a promotion with loss, whether this copy has heard nothing since it left the view. It cannot know
-// what the queue has taken meanwhile, however well it knows its own damage.
-// That also holds for a queue without mirrors, whose policy or disk may have changed since.
-func (r *Replica) leftBehind() bool {
+// missedAllSinceLeaving reports, at a promotion with loss, whether this copy has received nothing since it left the view. It then cannot know which
+// messages the queue has accepted meanwhile, even if it knows its own damage. That also applies to a queue without mirrors, whose policy or
+// disk may have changed since.
+func (r *Replica) missedAllSinceLeaving() bool {
 	return (r.Synchronised() || r.a.Absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
 }
 
@@ -240,16 +240,16 @@ func (r *Replica) announce(lost int) {
 	r.term.events = r.env.Acting(r.term.Term)
 }
 
-// Losses is how many messages the queue is known to have lost in its life, through disks and promotions of unsynchronised copies; more:
-// and others, nobody knows how many.
+// Losses returns how many messages the queue is known to have lost, to damaged disks and promotions of unsynchronised copies. more says
+// that an unknown number of others is lost too.
 func (r *Replica) Losses() (messages uint64, more bool) {
 	return r.meta.lost.missing(), r.meta.lost.more
 }
 
-// LostPositions names where lost messages stood, as far as that is known: "13-20, 33".
+// LostPositions returns the positions of lost messages as text, such as "13-20, 33", as far as they are known.
 func (r *Replica) LostPositions() string { return describe(r.meta.lost.wanted) }
 
-// NodeDown closes the origins of an incarnation that is gone: their publishes cannot come again.
+// NodeDown closes the origins of an incarnation that is gone, since their publishes cannot be repeated.
 func (r *Replica) NodeDown(node string, incarnation uint64) error {
 	if r.role != Master {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// A purge also applies to the messages that only absent copies hold (recovery.md, Messages that return).
+// This file makes a purge also apply to messages that the master has lost and that only absent copies hold, so that they do not come back
+// afterwards (recovery.md, Messages that return).
 
 // PurgeLost implements queue.Backing. The master and its mirrors stop asking for lost messages, and count them as removed.
 func (b backing) PurgeLost() (queue.Op, error) {
@@ -16,8 +17,8 @@ func (b backing) PurgeLost() (queue.Op, error) {
 	if r.role != Master {
 		return 0, fmt.Errorf("purge queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
 	}
-	r.term.lossUntold = r.term.lossUntold || r.findsUntold()
-	if err := r.tellLoss(); err != nil { // the mirrors must know which lost messages are back, since the purge removes those, too
+	r.term.lossUnsent = r.term.lossUnsent || r.hasUnannouncedRecoveries()
+	if err := r.broadcastLoss(); err != nil { // the mirrors must know which lost messages were recovered, since the purge removes those too
 		return 0, err
 	}
 	wanted := r.meta.lost.wanted
@@ -38,7 +39,7 @@ func (b backing) PurgeLost() (queue.Op, error) {
 	return r.term.ops, nil
 }
 
-// Purged describes a purge that this master has just carried out, for the queue's record.
+// Purged describes a purge that this master has just carried out, for the queue's record in the metadata.
 func (r *Replica) Purged() state.Purge {
 	purge := state.Purge{Epoch: r.term.Epoch, Next: r.next}
 	for _, held := range coarse(r.allHeld(), state.MaxSpans) {
@@ -47,8 +48,8 @@ func (r *Replica) Purged() state.Purge {
 	return purge
 }
 
-// applyMissedPurge is for a copy that continues its queue with a loss. It drops the messages that were purged in its absence, and
-// does not ask for those that it lacks.
+// applyMissedPurge is called when an incomplete copy becomes master. It drops the messages that were purged in its absence, and stops
+// counting purged messages as lacking or lost.
 func (r *Replica) applyMissedPurge() error {
 	var purged []backingqueue.Range
 	for _, own := range r.spans(1, r.next) {

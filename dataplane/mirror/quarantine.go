@@ -2,19 +2,21 @@ package mirror
 
 import "warren/metadata/state"
 
-// Reasons with which messages are quarantined. They are stored, and tools act on them, so their words must stay.
+// To quarantine messages is to take them out of a copy and keep them on disk. These are the reasons. They are stored, and tools act on
+// them, so their wording must not change.
 const (
-	// WhyDiverged: another copy has continued the queue with a loss, and has given the same positions to other messages.
+	// WhyDiverged means that another copy has continued the queue with a loss, and has given the same positions to other messages.
 	WhyDiverged = "the queue continued from an incomplete copy; these messages may have been confirmed"
-	// WhyLate: the queue has continued from disk without comparing this copy.
+	// WhyLate means that the queue has continued from disk without comparing this copy.
 	WhyLate = "the queue continued from a shorter copy after an outage; these messages may have been confirmed"
-	// WhyForeign: this copy has become master after an operation that broke the protocol.
+	// WhyForeign means that this copy has become master after an operation that broke the protocol.
 	WhyForeign = "this copy was promoted although the positions of its messages cannot be trusted"
-	// WhyUnconfirmed: other copies show that the messages were never confirmed.
+	// WhyUnconfirmed means that other copies show that the messages were never confirmed.
 	WhyUnconfirmed = "the queue continued from a shorter copy; these messages were not confirmed, unless a disk was set back"
-	// WhyIncomparable: the queue has lost nothing, so it holds or has delivered these messages.
+	// WhyIncomparable means that the histories cannot be compared, but the queue has lost nothing, so it holds or has delivered these
+	// messages.
 	WhyIncomparable = "the history of this copy cannot be compared with the master's, and the queue has lost nothing"
-	// WhyDeleted: the queue was deleted while this node was away.
+	// WhyDeleted means that the queue was deleted while this node was away.
 	WhyDeleted = "the queue does not exist any more"
 )
 
@@ -29,13 +31,14 @@ type Quarantine struct {
 
 // Owed is what a node needs to give quarantined messages back to their queue.
 type Owed struct {
-	// Since is the epoch with which the queue continued without the messages.
+	// Since is the epoch (master's term) with which the queue continued without the messages.
 	Since uint64
 	// Epochs says which epoch gave out which of the copy's positions.
 	Epochs []state.Span
 }
 
-// owedBack describes messages of this copy that its queue may lack. It must be called before the copy adopts the master's epochs.
+// owedBack returns the label for quarantined messages that the queue may lack, and that are to be given back to it. It must be called
+// before the copy adopts the master's epochs.
 func (r *Replica) owedBack(why string) Quarantine {
 	since := max(r.a.LastLossEpoch, r.a.Late.Epoch, r.a.Late.Again)
 	if since <= r.meta.lastEpoch() {

@@ -10,8 +10,9 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The store's format has one table of small keyed records, the table of origins. A copy also keeps consumer statistics, arrival marks,
-// lost positions and delivery counts there, in fields that are named for origins. Only this file knows how:
+// The store's format has only one table of small keyed records, the table of origins (publishers). A copy also keeps consumer statistics,
+// arrival times, lost ("wanted") positions and delivery counts there, in fields that are named for origins. Only this file knows the
+// mapping:
 //
 //	Ref                Number        ID.Connection  ID.Channel  ID.Node
 //	consumerStatsRef   1 if Served   Usual          Longest
@@ -53,7 +54,7 @@ type markRecord struct {
 // countRecord holds either a single delivery count or a page of them, as its key says.
 type countRecord struct {
 	key   countKey
-	count int    // of a single one
+	count int    // the value of a single count
 	page  string // the encoded tallies of a page
 }
 
@@ -150,8 +151,8 @@ func (s recordStore) putMark(index int, mark ages.Mark) error {
 
 func (s recordStore) deleteMark(index int) error { return s.delete(arrivalRef + uint64(index)) }
 
-// read takes one stored line of the lost positions: the head or a list. A crash may have left gaps between the lists, but then it
-// has left no head, and the lists do not count.
+// read decodes one stored record of the lost positions: the head, which says how many lists there are, or a list. A crash may have left
+// gaps between the lists, but then it has left no head, and the lists are ignored.
 func (w *wantedRecords) read(line backingqueue.Origin) error {
 	switch {
 	case line.Number != wantedVersion:

@@ -23,32 +23,32 @@ type Replica struct {
 	origin  originTable
 	returns returns
 	safety  safety
-	next    uint64 // the position after the highest
+	next    uint64 // the next position (sequence number) to be assigned
 
 	role Role
 	self gm.Member
-	// a is the queue's newest record.
+	// a is the queue's newest record in the cluster's metadata.
 	a        Assignment
 	lastLoss uint64 // the LastLossEpoch of assignments before this epoch
 	ring     Ring
-	view     gm.View // the newest that the ring was told
-	fresh    bool    // the ring has not told where the stream begins
-	hadRing  bool    // it has been in a ring, so another node may have been master, with leases
+	view     gm.View // the newest view that was installed in the ring
+	fresh    bool    // the ring has not yet said from which message on this member receives broadcasts
+	hadRing  bool    // the copy has been in a ring, so another node may have been master and hold leases
 	persist  persistQueue
 
 	stream   stream
 	standing standing.Standing
 	lacking  lacking
-	unlisted shortfall // what a copy that does not follow the stream lacks besides: messages whose positions it does not know
+	unlisted shortfall // messages at unknown positions that the copy lacks while it does not follow the master
 	// lines collects the master's table of origins from Origins operations, until the Position that follows them.
 	lines []originLine
-	// table says that lines began with the first chunk, and so is complete when the Position comes.
+	// table is set if lines began with the first chunk, and so is complete when the Position comes.
 	table    bool
 	joiners  map[gm.Member]joiner
-	departed map[gm.Member]bool // false: left the view and is not closed; true: closed
+	departed map[gm.Member]bool // members that left the view; true once no more of their messages can come
 	// awaitEnds is, in a planned move, the state that stream must reach before this copy acts: the old master has ended its epoch.
 	awaitEnds stream
-	grants    uint64 // GrantsClear covers views up to this version
+	grants    uint64 // the newest view version that GrantsClear has covered
 	contested bool   // MirrorUnsynchronised is proposed and not committed
 	acting    bool   // MasterActing is proposed and not committed
 
@@ -59,8 +59,8 @@ type Replica struct {
 
 	catchUp
 	gate       Gate
-	runs       map[gm.Member]*syncRun   // under way, of a master
-	retrievals map[gm.Member]*retrieval // under way, of a master
+	runs       map[gm.Member]*syncRun   // a master's synchronisations under way
+	retrievals map[gm.Member]*retrieval // a master's retrievals of lost messages under way
 	lastRun    uint64                   // the number of the newest run
 
 	term    term
@@ -68,33 +68,35 @@ type Replica struct {
 	err     error // why this copy has failed
 }
 
-// stream is where the operations on the ring stand: who is the sender, of which epoch, and whether it has ended it.
+// stream is the state of the sequence of operations on the ring: which master sends them, in which epoch, and whether it has ended that
+// epoch. A mirror "follows the stream" while it applies every operation.
 type stream struct {
 	epoch  uint64
 	master gm.Member
 	ended  bool
 }
 
-// joiner is what a master knows of a mirror that is not synchronised. The mirror follows the stream from baseline on.
+// joiner is a master's record of a mirror that is not synchronised. The mirror follows the stream from the position baseline on, and needs
+// a synchronisation for older messages.
 type joiner struct {
 	baseline uint64
 	// number is the broadcast that all members must have persisted before the mirror is proposed as synchronised.
 	number uint64
-	whole  bool // it was told that it has all that the master holds below the baseline
+	whole  bool // the mirror was told that it has all of the master's messages below the baseline
 	// proposed says that MirrorSynchronised is under way.
 	proposed bool
 
-	requested bool // an operator asks for it
-	declined  bool // it has nothing to offer, and nobody asks for a copy
-	offered   bool // it has said what it holds, so it can be asked for messages (retrieve.go)
+	requested bool // an operator has asked for its synchronisation
+	declined  bool // the mirror holds no old messages, and nobody has asked to copy the backlog
+	offered   bool // the mirror has listed its messages, so it can be asked for lost ones (retrieve.go)
 	// cancelled says that an operator has cancelled the mirror's synchronisation.
 	cancelled   bool
-	paused      int    // ticks until it is tried again
-	interrupted string // why it was last left out
+	paused      int    // ticks until its synchronisation is tried again
+	interrupted string // why its last synchronisation was interrupted
 }
 
-// New makes the copy over its open backing queue. It is Idle until the first Assign that holds this node. An error means
-// that what the owner's state says cannot be read: the store must be set aside.
+// New makes the copy over its open backing queue. It is Idle until the first Assign whose view includes this node. An error means that the
+// copy's stored state cannot be read, and the store must be quarantined.
 func New(c Config) (*Replica, error) {
 	m, err := decodeMeta(c.Store.Meta())
 	if err != nil {
@@ -153,8 +155,8 @@ func (r *Replica) Synchronised() bool {
 	return r.standing.Trusted() && reconciled
 }
 
-// settle does what any input may have made possible. A promoted copy tries to act. A master serves its joiners. An ending master
-// proposes the transfer. A mirror stops following if it is damaged, and tells the metadata if the record counts on it wrongly.
+// settle takes the steps that any input may have made possible. A promoted copy tries to act. A master serves its joiners. An ending master
+// proposes the transfer. A mirror stops following if it is damaged, and tells the metadata if they wrongly count it as synchronised.
 func (r *Replica) settle() error {
 	switch r.role {
 	case Promoting:
@@ -178,16 +180,16 @@ func (r *Replica) settle() error {
 			return r.stopFollowing((*standing.Standing).Detach, "the disk has lost messages")
 		}
 		if complete := r.standing.Follows() && r.Synchronised(); r.recorded(r.self) && r.ring != nil && !complete {
-			r.contest("this copy does not follow the stream")
+			r.proposeSelfUnsynchronised("this copy does not follow the stream")
 		}
 		if r.recorded(r.self) && len(r.owed) > 0 {
-			r.contest("the master has recovered lost messages that this copy lacks")
+			r.proposeSelfUnsynchronised("the master has recovered lost messages that this copy lacks")
 		}
 	}
 	return nil
 }
 
-// Output takes the next output of the ring member; Send and ResetLink are the driver's.
+// Output handles the next output of the ring member. The ring's driver handles Send and ResetLink itself.
 func (r *Replica) Output(o gm.Output) error {
 	if r.role == Expelled || r.ring == nil {
 		return nil
@@ -224,8 +226,8 @@ func (r *Replica) Output(o gm.Output) error {
 	return r.settle()
 }
 
-// closed notes that no further message of the departed member m will come. A ring that has not yet told where the stream begins
-// may say so before it names m in its baselines, so the fact is kept until joined.
+// closed notes that no further message of the departed member m will come. A ring that this copy has just joined may report that before it
+// names m in its baselines, so the fact is kept until joined is called.
 func (r *Replica) closed(m gm.Member) {
 	if r.fresh {
 		r.departed[m] = true
@@ -234,9 +236,9 @@ func (r *Replica) closed(m gm.Member) {
 	delete(r.departed, m)
 }
 
-// joined is called when the ring tells where each sender's stream begins for this member. It notes the senders that have left
-// already. A mirror that does not follow the stream then waits for a baseline, and notes on disk that its old content is not the
-// queue.
+// joined is called when the ring says from which message on this member receives each sender's broadcasts. It notes the senders that have
+// left already. A mirror that does not follow the stream then waits for a baseline, and notes on disk that its old content is not up to
+// date.
 func (r *Replica) joined(bs []gm.Baseline) error {
 	r.fresh = false
 	for _, b := range bs {
@@ -264,8 +266,8 @@ func (r *Replica) DurableMoved() {
 	}
 }
 
-// GrantsClear says that every member of the view of that version has told that it has no unexpired grant left to any
-// incarnation that was declared down unfenced (metadata.md). A promoted master waits for it.
+// GrantsClear says that every member of the view with that version has confirmed that all leases have expired which it granted to
+// incarnations that were declared down without being fenced (metadata.md). A promoted master waits for this.
 func (r *Replica) GrantsClear(version uint64) error {
 	r.grants = max(r.grants, version)
 	return r.settle()
@@ -302,16 +304,16 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 	return nil
 }
 
-// Flush ends a batch: it asks the disk for a sync if something waits for it, tells the ring what is durable, and, if this
-// is a master that holds its leases, gives the events that are due.
+// Flush ends a batch of inputs. It asks the disk for a sync if something waits for one, and tells the ring what is durable. A master that
+// holds its leases also passes the confirms and stable removals to the queue process.
 func (r *Replica) Flush() error {
-	if err := r.tellGathered(); err != nil {
+	if err := r.broadcastGathered(); err != nil {
 		return err
 	}
-	if err := r.tellConsumerStats(); err != nil {
+	if err := r.broadcastConsumerStats(); err != nil {
 		return err
 	}
-	if err := r.tellReturns(false); err != nil {
+	if err := r.broadcastCounts(false); err != nil {
 		return err
 	}
 	if r.role == Expelled {
@@ -332,13 +334,13 @@ func (r *Replica) Flush() error {
 		return err
 	}
 	r.emit()
-	if err := r.tellGathered(); err != nil { // an event may have closed origins
+	if err := r.broadcastGathered(); err != nil { // an event may have closed origins
 		return err
 	}
-	if err := r.tellSafe(); err != nil {
+	if err := r.broadcastSafe(); err != nil {
 		return err
 	}
-	r.drain() // what the queue process did with the events
+	r.drain() // again, for the changes that the queue process made in response to the events
 	r.sync()
 	return nil
 }
@@ -346,10 +348,10 @@ func (r *Replica) Flush() error {
 // Close ends the copy and keeps what it has on disk.
 func (r *Replica) Close() error {
 	if r.role != Idle && r.err == nil {
-		_ = r.dateUnmarked() // a release before 0.5 has stored no ages; a failure costs only the ages
+		_ = r.dateUnmarked() // a release before 0.5 has stored no arrival times; a failure costs only those
 	}
 	if r.role == Slave && r.standing.Follows() && r.meta.unreconciled {
-		_ = r.saveMeta() // it lacks less than when it began; after a failure the older, higher number counts
+		_ = r.saveMeta() // stores that fewer messages are lacking now; if that fails, the older, higher number stays
 	}
 	if r.role != Expelled {
 		r.stop("closed", false)
@@ -411,7 +413,7 @@ func (r *Replica) find(v gm.View) (gm.Member, bool) {
 	return gm.Member{}, false
 }
 
-// recorded tells whether the metadata count m as synchronised.
+// recorded reports whether the metadata count m as synchronised.
 func (r *Replica) recorded(m gm.Member) bool {
 	for i, x := range r.a.View.Members {
 		if x == m {
@@ -421,7 +423,7 @@ func (r *Replica) recorded(m gm.Member) bool {
 	return false
 }
 
-// lossy tells whether this copy is named master although it was not synchronised.
+// lossy reports whether this copy is named master although it was not synchronised.
 func (r *Replica) lossy() bool {
 	return r.a.Status == Running && r.a.Master == r.self && (r.a.LastLossEpoch == r.a.Epoch || !r.recorded(r.self))
 }
@@ -436,9 +438,9 @@ func holds(v gm.View, m gm.Member) bool {
 	return false
 }
 
-// contest proposes MirrorUnsynchronised for this copy, which the record counts as synchronised although it is not. Only one such
+// proposeSelfUnsynchronised proposes MirrorUnsynchronised for this copy, which the record counts as synchronised although it is not. Only one such
 // proposal is under way at a time.
-func (r *Replica) contest(why string) {
+func (r *Replica) proposeSelfUnsynchronised(why string) {
 	if !r.contested {
 		r.contested = true
 		r.env.Propose(&state.MirrorUnsynchronised{
@@ -448,11 +450,11 @@ func (r *Replica) contest(why string) {
 	}
 }
 
-// Backing is the master's face to the queue process; usable from Env.Acting until Env.Resigned.
+// Backing returns the interface through which the queue process uses the master. It is usable from Env.Acting until Env.Resigned.
 func (r *Replica) Backing() queue.Backing { return backing{r} }
 
-// Progress tells how far the ring has come with what this copy broadcast: the number of the newest own message, and those up
-// to which every member of the view has received and persisted. ok is false where there is no ring.
+// Progress returns the number of this copy's newest broadcast, and the numbers up to which every member of the view has received and
+// persisted its broadcasts. ok is false if there is no ring.
 func (r *Replica) Progress() (last, received, persisted uint64, ok bool) {
 	return r.term.last, r.term.received, r.term.persisted, r.ring != nil
 }

@@ -8,9 +8,10 @@ import (
 // Intact reports whether this copy has everything that it ever stored and was not told to remove.
 func (r *Replica) Intact() bool { return r.standing.Trusted() && len(r.q.Lost()) == 0 }
 
-// AcceptReserve is for a copy in the reserve of a queue that is down (recovery.md, The reserve). Such a copy holds every message that was
-// confirmed, even if its synchronisation was cut short. What it lacks is unconfirmed, so a repeat of it is nacked and no loss is counted.
-// Its disk keeps the note "unreconciled" until it acts, so it is known to be partial after a restart, too.
+// AcceptReserve prepares a reserve copy to continue a queue that is down (recovery.md, The reserve). A reserve copy left the queue when it
+// had too few copies to confirm without it, so it holds every confirmed message, even if its synchronisation was cut short. The messages
+// that it lacks are unconfirmed, so their repeats are nacked and no loss is counted. Its disk keeps the flag "unreconciled" until it acts
+// as master, so it is still known to be partial after a restart.
 func (r *Replica) AcceptReserve() error {
 	if r.role != Idle || !r.meta.unreconciled || r.standing.Extent() == standing.Partial || !r.Intact() {
 		return nil
@@ -23,8 +24,8 @@ func (r *Replica) AcceptReserve() error {
 	return nil
 }
 
-// cutAtGap truncates a stream whose synchronisation was cut short. Such a copy has a gap before its baseline, and nothing behind
-// the gap was safe to read.
+// cutAtGap truncates a stream whose synchronisation was cut short. Such a copy has a gap before its baseline, the position at which it
+// joined, and no consumer was allowed to read the messages after the gap.
 func (r *Replica) cutAtGap() error {
 	first, end := r.q.Stats().FirstSeq, r.meta.baseline
 	if !r.cfg.Log || !r.meta.baselineKnown || first == 0 || first >= end || r.q.Has(end-1) {

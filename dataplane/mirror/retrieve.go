@@ -10,27 +10,29 @@ import (
 	"warren/metadata/state"
 )
 
-// A master may lack messages that are not known to have been removed: it was promoted without them, or a disk lost them (lostMessages.wanted).
-// If a mirror offers one of them it is not told to drop it, but asked for it:
+// A master may lack messages that are not known to have been removed, because it was promoted without them or a disk lost them
+// (lostMessages.wanted). If a mirror offers such a message during its synchronisation, the master fetches it instead of telling the mirror
+// to drop it:
 //
 //	Want    the master names positions
-//	Found   the mirror sends what it has of them, as much as fits; the master asks for the rest
+//	Found   the mirror sends the messages that it has there, as many as fit; the master asks for the rest
 //
-// Then the master's other mirrors lack what it got, and are synchronised again.
+// The master's other mirrors then lack the recovered messages, and are synchronised again.
 
-// retrieval is what a master gets from one mirror. It lasts until the mirror has answered all, or has left the view.
+// retrieval is the fetching of lost messages from one mirror. It lasts until the mirror has answered for all positions, or has left the
+// view.
 type retrieval struct {
-	rest   []backingqueue.Range // what was not answered yet, ascending
-	later  []backingqueue.Range // what is asked for after rest, in any order
+	rest   []backingqueue.Range // positions that were not answered yet, ascending
+	later  []backingqueue.Range // positions to ask for after rest, in any order
 	after  uint64               // the ring message that the mirror must have persisted before it is asked
 	asked  bool                 // a Want is under way
-	paused bool                 // until the next tick, because the link is down or this disk is full
-	queued bool                 // the next Want awaits its turn
-	batch  []backingqueue.Range // what was stored of the Found that is being read
-	got    []backingqueue.Range // what has come, and the other mirrors do not know of yet
+	paused bool                 // paused until the next tick, because the link is down or this disk is full
+	queued bool                 // the next Want waits for other transfers
+	batch  []backingqueue.Range // positions stored from the Found that is being read
+	got    []backingqueue.Range // recovered positions that the other mirrors do not know of yet
 
-	fetched uint64 // bytes that have come
-	// unstored is how many bytes have come since the last sync was asked for. That sync reaches up to the change storing.
+	fetched uint64 // bytes received
+	// unstored is how many bytes have come since the last request for a sync. storing is the store's last change that this sync covers.
 	unstored int
 	storing  backingqueue.LSN
 }
@@ -47,16 +49,16 @@ func (r *Replica) retrieve(m gm.Member, wanted []backingqueue.Range) {
 	if v == nil {
 		v = &retrieval{}
 		r.retrievals[m] = v
-		if r.recorded(m) { // it has made no offer, so nothing else shows that it knows this master
+		if r.recorded(m) { // it has made no offer, so only its progress on the ring shows that it knows this master
 			v.after = r.term.last + uint64(len(r.term.outbox))
 		}
 	}
 	v.later = append(v.later, wanted...)
-	r.askBack(m, v)
+	r.sendWant(m, v)
 }
 
-// askAll asks the mirrors for lost messages that no offer will name. A mirror that can answer Want is asked directly. Any other
-// joiner whose offer would not cover the positions gets a new baseline, so that it offers all that it holds.
+// askAll asks the mirrors for lost messages that no offer will name. A mirror that can answer Want is asked directly. Any other joining
+// mirror whose offer would not cover the positions is made to join anew, so that it offers all that it holds.
 func (r *Replica) askAll(lost []backingqueue.Range) {
 	if len(lost) == 0 || r.role != Master {
 		return
@@ -68,7 +70,7 @@ func (r *Replica) askAll(lost []backingqueue.Range) {
 		case j.offered, r.recorded(m):
 			r.retrieve(m, lost)
 		case joins && (j.whole || lost[len(lost)-1].Last >= j.baseline):
-			r.beginAnew(m) // then it offers all that it holds
+			r.resetJoiner(m)
 		}
 	}
 }
@@ -80,14 +82,14 @@ func (r *Replica) resumeRetrievals() {
 	}
 	for _, m := range r.a.View.Members {
 		if v := r.retrievals[m]; v != nil {
-			r.askBack(m, v)
+			r.sendWant(m, v)
 		}
 	}
 }
 
-// askBack sends a mirror the next Want, unless one is under way, the retrieval is paused, the mirror may not know this master
+// sendWant sends a mirror the next Want, unless one is under way, the retrieval is paused, the mirror may not know this master
 // yet, this disk has yet to store what has come, or other transfers come first.
-func (r *Replica) askBack(m gm.Member, v *retrieval) {
+func (r *Replica) sendWant(m gm.Member, v *retrieval) {
 	if v.asked || v.paused || v.after > r.term.persisted || v.storing > r.q.Durable() {
 		return
 	}
@@ -110,14 +112,14 @@ func (r *Replica) pauseRetrievals(node string, incarnation uint64) error {
 	for m, v := range r.retrievals {
 		if m.Node == node && m.Incarnation == incarnation {
 			v.asked, v.paused = false, true
-			return r.tellFinds(m, v)
+			return r.announceRecovered(m, v)
 		}
 	}
 	return nil
 }
 
-// reviewRetrievals is called for each new record. It ends the retrievals from mirrors that have left the view, and forgets the
-// mirrors that were behind once the record has them as unsynchronised.
+// reviewRetrievals is called for each new Assignment. It ends the retrievals from mirrors that have left the view, and removes mirrors from
+// term.behind once the metadata count them as unsynchronised.
 func (r *Replica) reviewRetrievals() error {
 	maps.DeleteFunc(r.term.behind, func(m gm.Member, _ bool) bool { return !r.recorded(m) })
 	for m, v := range r.retrievals {
@@ -125,15 +127,15 @@ func (r *Replica) reviewRetrievals() error {
 			continue
 		}
 		delete(r.retrievals, m)
-		if err := r.tellFinds(m, v); err != nil {
+		if err := r.announceRecovered(m, v); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// giveFound answers a Want, as a mirror. A copy that does not follow the stream gives nothing now, and offers what it
-// holds after its next baseline.
+// giveFound answers a Want, as a mirror. A copy that does not follow the master's operations sends no message now, and offers its messages
+// when it has joined again.
 func (r *Replica) giveFound(node string, incarnation uint64, m *syncMessage) {
 	master := r.stream.master
 	if r.role != Slave || master.Node != node || master.Incarnation != incarnation || m.epoch != r.stream.epoch || len(m.gone) == 0 {
@@ -143,7 +145,7 @@ func (r *Replica) giveFound(node string, incarnation uint64, m *syncMessage) {
 	var entries []byte
 	for e, err := range r.entries(m.gone) {
 		if err != nil || !r.standing.Follows() {
-			break // with an error, the store is closed
+			break // an error means that the store is closed
 		}
 		if f.count > 0 && r.limits.Hit("BatchBytes", len(entries) >= r.limits.BatchBytes) {
 			f.to = e.Seq - 1
@@ -193,23 +195,23 @@ func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
 		return err
 	}
 	if v.paused {
-		return r.tellFinds(from, v)
+		return r.announceRecovered(from, v)
 	}
 	r.term.syncSteps++
 	v.rest = cut(v.rest, backingqueue.Range{Last: to})
 	if len(v.rest)+len(v.later) == 0 {
 		delete(r.retrievals, from)
-		return r.tellFinds(from, v)
+		return r.announceRecovered(from, v)
 	}
-	r.askBack(from, v)
+	r.sendWant(from, v)
 	if v.paused {
-		return r.tellFinds(from, v)
+		return r.announceRecovered(from, v)
 	}
 	return nil
 }
 
-// regainBatch takes the messages of one Found off the account, and makes them ready. A large backlog thus serves its consumers
-// while the rest is on its way, and no more of it waits in memory than the disk takes in one sync.
+// regainBatch takes the messages of one Found off the account of lost messages, and makes them ready. Consumers are thus served while the
+// rest of a large backlog is on its way, and no more of it waits in memory than the disk takes in one sync.
 func (r *Replica) regainBatch(v *retrieval) error {
 	batch := v.batch
 	v.batch = nil
@@ -230,9 +232,9 @@ func (r *Replica) regainBatch(v *retrieval) error {
 	return nil
 }
 
-// findsUntold tells whether this master holds found messages of which its mirrors know nothing. No mirror may be told
-// meanwhile that it is like the master.
-func (r *Replica) findsUntold() bool {
+// hasUnannouncedRecoveries reports whether this master holds recovered messages that its mirrors do not know of. No mirror may be declared complete
+// meanwhile.
+func (r *Replica) hasUnannouncedRecoveries() bool {
 	for _, v := range r.retrievals {
 		if len(v.got) > 0 {
 			return true
@@ -241,16 +243,16 @@ func (r *Replica) findsUntold() bool {
 	return false
 }
 
-// tellFinds announces the lost messages that have come back from one mirror. It has all other mirrors synchronised again, since
+// announceRecovered announces the lost messages that have come back from one mirror. It has all other mirrors synchronised again, since
 // they lack those messages.
-func (r *Replica) tellFinds(from gm.Member, v *retrieval) error {
+func (r *Replica) announceRecovered(from gm.Member, v *retrieval) error {
 	got := v.got
 	v.got = nil
 	if len(got) == 0 || r.role != Master {
 		return nil
 	}
-	r.term.lossUntold = true
-	if err := r.tellLoss(); err != nil { // at once, so that the giver counts as synchronised only when this disk has the messages
+	r.term.lossUnsent = true
+	if err := r.broadcastLoss(); err != nil { // at once, so that the sending mirror counts as synchronised only when this disk has the messages
 		return err
 	}
 	r.env.Report(r.event(Found, from, positionsIn(got), ""))
@@ -260,7 +262,7 @@ func (r *Replica) tellFinds(from gm.Member, v *retrieval) error {
 		case r.recorded(m):
 			r.proposeBehind(m)
 		default:
-			r.beginAnew(m)
+			r.resetJoiner(m)
 		}
 	}
 	return nil

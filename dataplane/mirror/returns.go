@@ -10,23 +10,25 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// How the master's counts (counts.go) reach the mirrors.
+// This file replicates the master's delivery counts and retry times (counts.go) to the mirrors. Most are sent lazily, but urgent ones go
+// ahead of the master's next operation.
 
-// urgent reports whether a count must be on every disk before the master's next operation: a death mark, or the doubt line.
+// urgent reports whether a count must be on every disk before the master's next operation. That applies to two special values: the mark of
+// a message that waits to be dead-lettered (queue.DeathMark), and queue.DoubtLine.
 func (c returnCount) urgent() bool { return c.count > queue.DeathMark || c.seq == queue.DoubtLine }
 
-// retell has all counts sent again, for a mirror that joins.
-func (t *returns) retell() {
+// resend has all counts sent again, for a mirror that joins.
+func (t *returns) resend() {
 	if t.line > 0 {
-		t.toTell(t.get(queue.DoubtLine))
+		t.markUnsent(t.get(queue.DoubtLine))
 	}
 	for c := range t.all() {
-		t.toTell(c)
+		t.markUnsent(c)
 	}
 }
 
-// toTell notes that the mirrors must be sent a count that has just been set.
-func (t *returns) toTell(c returnCount) {
+// markUnsent notes that the mirrors must be sent a count that has just been set.
+func (t *returns) markUnsent(c returnCount) {
 	if c.urgent() {
 		t.marks = append(t.marks, c.seq)
 		return
@@ -38,8 +40,8 @@ func (t *returns) toTell(c returnCount) {
 	page[i].untold, t.untold[c.seq/pageSize] = true, struct{}{}
 }
 
-// tellMarks stores and broadcasts the new urgent counts, so that they are durable on all copies with whatever follows them.
-func (r *Replica) tellMarks() error {
+// broadcastUrgentCounts stores and broadcasts the new urgent counts, so that they are durable on all copies with whatever follows them.
+func (r *Replica) broadcastUrgentCounts() error {
 	t := &r.returns
 	if len(t.marks) == 0 {
 		return nil
@@ -82,9 +84,9 @@ func (t *returns) take(numbers []uint64, l *Limits) (counts []returnCount, left 
 	return counts, numbers
 }
 
-// hearReturns applies counts from the master. Urgent counts are written at once and must become durable; others are written at the
+// applyCounts applies counts from the master. Urgent counts are written at once and must become durable; others are written at the
 // next Flush.
-func (r *Replica) hearReturns(counts []returnCount) (need, error) {
+func (r *Replica) applyCounts(counts []returnCount) (need, error) {
 	for _, c := range counts {
 		r.returns.set(c)
 	}
@@ -94,15 +96,15 @@ func (r *Replica) hearReturns(counts []returnCount) (need, error) {
 	return needSoon, r.storeReturns()
 }
 
-// tellReturns broadcasts the counts that have changed. While the ring is full, those that are not urgent wait for a later Flush.
+// broadcastCounts broadcasts the counts that have changed. While the ring is full, those that are not urgent wait for a later Flush.
 // With lastChance, which a planned move sets, they go into the outbox instead.
-func (r *Replica) tellReturns(lastChance bool) error {
+func (r *Replica) broadcastCounts(lastChance bool) error {
 	t := &r.returns
 	if r.role != Master {
 		return nil
 	}
 	waits := func() bool { return len(r.term.outbox) > 0 && !lastChance }
-	if err := r.tellMarks(); err != nil || len(t.untold) == 0 || waits() {
+	if err := r.broadcastUrgentCounts(); err != nil || len(t.untold) == 0 || waits() {
 		return err
 	}
 	for numbers := slices.Sorted(maps.Keys(t.untold)); len(numbers) > 0; {
@@ -115,7 +117,7 @@ func (r *Replica) tellReturns(lastChance bool) error {
 			return err
 		}
 	}
-	t.untold = nil // a map that was large once stays slow to walk
+	t.untold = nil // dropped, because a map that was once large stays slow to iterate over
 	return nil
 }
 
@@ -137,7 +139,7 @@ func (b backing) SetDue(seq uint64, due clock.Even) { b.change(returnCount{seq, 
 // change sets a count, and has it sent to the mirrors.
 func (b backing) change(c returnCount) {
 	b.r.returns.set(c)
-	b.r.returns.toTell(c)
+	b.r.returns.markUnsent(c)
 }
 
 // Dues implements queue.Backing.

@@ -6,16 +6,17 @@ import (
 	"warren/dataplane/queue"
 )
 
-// safety is how far a stream may be read (streams.md, What is safe). It is not stored: each master establishes it anew.
+// safety says how far consumers may read a copy of a stream (streams.md, What is safe). It is not stored, because each master establishes
+// it anew.
 type safety struct {
-	end     uint64 // the positions below it keep their messages through every failover
-	told    uint64 // what the mirrors have heard of it
+	end     uint64 // messages below this position survive every failover
+	told    uint64 // the value of end that was last sent to the mirrors
 	changed chan struct{}
 }
 
 var _ queue.LogBacking = backing{}
 
-// Safe returns the position before which this copy of a stream may be read. changed is closed when that may no longer be so.
+// Safe returns the position before which this copy of a stream may be read. changed is closed when that position may have changed.
 func (r *Replica) Safe() (end uint64, changed <-chan struct{}) {
 	if r.safety.changed == nil {
 		r.safety.changed = make(chan struct{})
@@ -33,8 +34,8 @@ func (r *Replica) setSafe(end uint64) {
 	}
 }
 
-// tellSafe tells the mirrors how far they may let their consumers read.
-func (r *Replica) tellSafe() error {
+// broadcastSafe tells the mirrors how far they may let their consumers read.
+func (r *Replica) broadcastSafe() error {
 	s := &r.safety
 	if s.told == s.end || len(r.term.outbox) > 0 {
 		return nil

@@ -10,23 +10,26 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// scratchOps spares each message an allocation, and each idle copy the size of an op.
+// scratchOps pools decoded operations. That saves an allocation for each message, without every idle copy holding an op of its own.
 var scratchOps = sync.Pool{New: func() any { return new(op) }}
 
-// deliver applies the operations in a ring message of another member, and notes what must be durable here before the message
-// counts as persisted.
+// deliver applies the operations in a ring message of another member, and notes what must be durable here before the message counts as
+// persisted.
+//
+// A mirror joins at a baseline, the position that the master names in a Position operation. From there on it "follows the stream": it
+// applies every operation of the master. It is "unreconciled" until a synchronisation has brought it the older messages.
 func (r *Replica) deliver(o gm.Output) error {
 	need := needNothing
 	decoded := scratchOps.Get().(*op)
 	err := decodeOps(o.Payload, decoded, func(p *op) error {
 		if p.code == opMasterEnds {
-			r.ring.Awaited(o.Sender, o.Number) // a planned move waits for no disk
+			r.ring.Awaited(o.Sender, o.Number) // a planned move waits only for the receipt, not for a disk
 		}
 		n, err := r.apply(o.Sender, p)
 		need = max(need, n)
 		return err
 	})
-	*decoded = op{} // the pool holds no frame
+	*decoded = op{} // so that the pool keeps no frame in memory
 	scratchOps.Put(decoded)
 	if err != nil {
 		if r.role == Expelled {
@@ -40,7 +43,7 @@ func (r *Replica) deliver(o gm.Output) error {
 	return nil
 }
 
-// apply applies one operation, and says what of it must be durable before the message counts as persisted.
+// apply applies one operation, and returns how urgently its effect must be made durable.
 func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	switch p.code {
 	case opNewMaster:
@@ -60,11 +63,11 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	case opPosition:
 		return needNow, r.applyPosition(sender, p)
 	case opNeedPosition:
-		r.beginAnew(sender)
+		r.resetJoiner(sender)
 		return needNothing, nil
 	}
 	if !r.standing.Follows() {
-		return needNothing, nil // before its baseline: not of this copy's part of the queue
+		return needNothing, nil // the operation precedes this copy's baseline
 	}
 	if sender != r.stream.master || r.stream.ended {
 		return needNothing, r.defect(fmt.Sprintf("operation %d of %s, which is not the master of epoch %d", p.code, sender.Node, r.stream.epoch))
@@ -83,7 +86,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		if _, err := r.q.SetDelivered(p.ranges); err != nil {
 			return needNothing, r.failed("mark as delivered", err)
 		}
-		return r.hearReturns(p.returns)
+		return r.applyCounts(p.returns)
 	case opOriginOpened:
 		return openedNeed(p.id, p.number), r.open(p.ref, p.number, p.id)
 	case opSafe:
@@ -92,7 +95,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	case opSkip:
 		return needNothing, r.skipTo(p.seq)
 	case opArrivals:
-		return needNothing, r.hearArrivals(p.arrivals)
+		return needNothing, r.applyArrivals(p.arrivals)
 	case opConsumerStats:
 		return needNothing, r.storeConsumerStats(p.consumerStats)
 	case opSyncStart:
@@ -129,7 +132,7 @@ func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 		return r.lose(why)
 	}
 	r.meta.begin(p.epoch, p.seq, r.limits)
-	r.hearLoss(p.lost)
+	r.applyLoss(p.lost)
 	if p.flags&flagLossy != 0 {
 		r.markLoss()
 	}
@@ -211,16 +214,16 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 	if r.standing.Follows() && p.seq != r.next {
 		return r.defect(fmt.Sprintf("the master is at %d, this copy is at %d", p.seq, r.next))
 	}
-	if r.standing.Follows() && len(p.members) == 0 { // see tellLoss
-		r.hearLoss(p.lost)
+	if r.standing.Follows() && len(p.members) == 0 { // a new account of losses; see broadcastLoss
+		r.applyLoss(p.lost)
 		return r.saveMeta()
 	}
 	return nil
 }
 
 // adoptBaseline gives this mirror the baseline of the Position p, and makes it follow the stream from there. The mirror keeps the old
-// messages that belong to the history it shares with the master, and adopts the master's epochs, floor, losses and table of
-// origins (lines). It stays unreconciled unless neither copy holds anything below the baseline.
+// messages that belong to the history it shares with the master, and adopts the master's epoch table, losses and table of origins (lines).
+// It stays unreconciled unless neither copy holds anything below the baseline.
 func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) error {
 	r.sayIfComplete(sender, p)
 	kept, err := r.keepShared(p, lines)
@@ -248,7 +251,7 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 	}
 	r.setSafe(0)
 	r.incoming, r.from, r.owed = nil, 0, nil
-	r.returns.forgetIf(func(uint64) bool { return true }) // the master tells them again
+	r.returns.forgetIf(func(uint64) bool { return true }) // the master sends the delivery counts again
 	r.meta.epochs, r.meta.floor, r.meta.nextRef = p.epochs, p.floor, p.ref
 	r.meta.lost.adopt(p.lost, nil)
 	r.meta.unreconciled, r.meta.baseline, r.meta.baselineKnown = p.count > 0 || kept > 0, p.seq, true
@@ -265,7 +268,8 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 			return err
 		}
 	}
-	r.returns.forgetIf(func(seq uint64) bool { return p.count == 0 || seq < p.oldest || seq >= p.seq }) // removed meanwhile
+	// these messages were removed meanwhile
+	r.returns.forgetIf(func(seq uint64) bool { return p.count == 0 || seq < p.oldest || seq >= p.seq })
 	r.stream = stream{epoch: p.epoch, master: sender}
 	missing, _ := r.Lacks()
 	r.env.Report(r.event(BaselineKnown, sender, missing, fmt.Sprintf("from position %d on", p.seq)))
@@ -302,7 +306,7 @@ func (r *Replica) lose(why string) error {
 	return r.stopFollowing((*standing.Standing).AwaitBaseline, why)
 }
 
-// stopFollowing takes a transition out of the state "following", and asks the master for a new baseline.
+// stopFollowing applies a transition that ends the state "following", and asks the master for a new baseline.
 func (r *Replica) stopFollowing(transition func(*standing.Standing), why string) error {
 	r.unlisted = shortfall{}
 	transition(&r.standing)
@@ -311,9 +315,9 @@ func (r *Replica) stopFollowing(transition func(*standing.Standing), why string)
 	if err := r.awaitBaseline(); err != nil {
 		return err
 	}
-	r.persist.want(r.q.Last(), r.durable(needNow)) // what it skips from here on counts as persisted only with that note
+	r.persist.want(r.q.Last(), r.durable(needNow)) // operations that it skips from now on count as persisted only once that note is on disk
 	if r.recorded(r.self) {
-		r.contest(why)
+		r.proposeSelfUnsynchronised(why)
 	}
 	return r.tell(encodeNeedPosition())
 }
@@ -331,7 +335,7 @@ func (r *Replica) awaitBaseline() error {
 	return r.noteUnreconciled()
 }
 
-// noteUnreconciled stores that this copy is not the queue, has no baseline, and lacks an unknown number of messages.
+// noteUnreconciled stores that this copy is not up to date, has no baseline, and lacks an unknown number of messages.
 func (r *Replica) noteUnreconciled() error {
 	r.meta.unreconciled, r.meta.baselineKnown, r.unlisted.more = true, false, true
 	return r.saveMeta()

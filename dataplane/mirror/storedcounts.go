@@ -9,12 +9,13 @@ import (
 	"warren/dataplane/queue"
 )
 
-// storedReturns knows which records of counts the store has. On disk, delivery counts are grouped into pages. The doubt line has
-// a record of its own, and so has each count that a release before 0.5 has stored.
+// storedReturns tracks which records of delivery counts the store has. On disk, the counts of consecutive positions are grouped into pages.
+// The special value at queue.DoubtLine, the doubt line, has a single record of its own, and so has each count that a release before 0.5 has
+// stored.
 type storedReturns struct {
-	sizes map[countKey]int // the bytes of a page; 0 for a single count
+	sizes map[countKey]int // the size of a page in bytes; 0 for a single count
 	bytes int
-	// singles says that some counts of messages have had records of their own.
+	// singles is set if some counts of messages have been stored in single records.
 	singles bool
 }
 
@@ -61,7 +62,7 @@ func (d *storedReturns) drop(s recordStore, key countKey) error {
 	return s.deleteCounts(key)
 }
 
-// load takes the stored counts. Pages come last, and so prevail over single counts.
+// load reads the stored counts. Pages come last, and so override single counts.
 func (t *returns) load(counts []countRecord) error {
 	for _, rec := range counts {
 		if err := rec.decode(t.set); err != nil {

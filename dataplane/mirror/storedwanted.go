@@ -8,22 +8,24 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// The meta has room for only Limits.WantedRanges runs of wanted positions. Beyond that it holds a coarse account. The
-// exact one then stands in records: lists of runs, and a head. The head is deleted before anything else
-// changes, and is written last. So after a crash at any point, either the exact account is whole or the coarse one counts.
+// This file stores the positions of a queue's lost ("wanted") messages. A copy's stored metadata, the meta, has room for only
+// Limits.WantedRanges runs of them. Beyond that it holds a coarse list, which covers other positions too. The exact list is then stored in
+// separate records: lists of runs, and a head. The head is deleted before anything else changes, and is written last. So after a crash at
+// any point, either the exact list is complete or the coarse one is used.
 
 // runsPerRecord is how many runs one list has.
 const runsPerRecord = 256
 
-// wantedRecords is the exact account in the form of records.
+// wantedRecords is the exact list of lost positions, in the form of records.
 type wantedRecords struct {
 	lists []string
-	head  *wantedHead // nil: the lists do not count
+	head  *wantedHead // nil if the lists are not valid
 }
 
+// wantedHead is the record that makes the lists valid, and says how many there are.
 type wantedHead struct {
 	lists int
-	more  bool // lostMessages.more, which is always set in a coarse account
+	more  bool // the true value of lostMessages.more, which a coarse list always sets
 }
 
 // exactRecords returns the records that hold the exact list of lost positions. There are none if the meta has room for the list.
@@ -73,7 +75,7 @@ func (w *wantedRecords) replace(s recordStore, next wantedRecords, writeMeta fun
 	return s.putWantedHead(*next.head)
 }
 
-// refine replaces a coarse account by the exact one, if that is stored.
+// refine replaces the coarse list in lost with the exact one, if that is stored.
 func (w *wantedRecords) refine(lost *lostMessages) error {
 	if w.head == nil {
 		return nil

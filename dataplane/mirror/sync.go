@@ -11,8 +11,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// stalledAfter is how many ticks a mirror may leave the walk waiting before it is left out, for pausedFor ticks. A mirror whose
-// disk has no room is asked again after noRoomFor ticks.
+// In a synchronisation, a mirror offers the positions that it holds, and the master walks through its own messages and sends the difference
+// in batches. Times are in ticks of SyncTick. A mirror that keeps the master waiting for stalledAfter ticks is left out, and is tried again
+// after pausedFor ticks. A mirror whose disk has no room is tried again after noRoomFor ticks.
 const (
 	stalledAfter = 10
 	pausedFor    = 2
@@ -21,17 +22,17 @@ const (
 
 // SyncPolicy is what the queue's policy says of synchronisation.
 type SyncPolicy struct {
-	// Automatic: a mirror that has nothing to offer is copied to without being asked. One that has is always repaired.
+	// Automatic copies the backlog to an empty mirror without being asked. A mirror that already holds old messages is always synchronised.
 	Automatic bool
-	// Blocking: the queue takes no operation meanwhile (Replica.Blocked).
+	// Blocking stops all operations of the queue during a synchronisation (Replica.Blocked).
 	Blocking bool
-	// Batch is the largest number of messages in a batch, 0: Limits.BatchMessages.
+	// Batch is the largest number of messages in a batch. 0 stands for Limits.BatchMessages.
 	Batch int
 }
 
-// Progress of a synchronisation. ToGo and the bytes to go are estimates.
+// Progress is the progress of a synchronisation. ToGo and BytesAhead are estimates.
 type Progress struct {
-	Done       uint64 // messages that the walk has passed
+	Done       uint64 // messages that the master has compared or sent
 	ToGo       uint64
 	Sent       uint64 // messages that were sent
 	Bytes      uint64 // their bytes
@@ -46,7 +47,7 @@ const (
 	syncOffer syncKind = iota + 1
 	syncBatch
 	syncAck
-	// syncWant and syncFound: see retrieve.go. A mirror that answers the first says so in its offers.
+	// syncWant and syncFound fetch lost messages from a mirror (retrieve.go). A mirror that can answer syncWant says so in its offers.
 	syncWant
 	syncFound
 	// syncNoRoom says that the mirror's disk has no room for the synchronisation. It is sent only with warren_0_8.
@@ -63,18 +64,19 @@ type syncMessage struct {
 	epoch uint64
 	id    uint64
 
-	// Offer: what the mirror holds from from on, below to.
+	// returner is set in an Offer if the mirror came with content of an earlier membership, or was synchronised then.
 	returner bool
-	from, to uint64 // Batch: the master holds nothing below to that the mirror lacks once it has taken this; Found: what Want named up to to is answered
+	// Offer: held covers [from, to). Batch: after this batch the mirror lacks nothing below to. Found: the Want is answered up to to.
+	from, to uint64
 	held     *roaring64.Bitmap
 
-	number uint64               // Batch, Ack
-	stored uint64               // Ack: the newest batch that is on disk with all before it
-	gone   []backingqueue.Range // Batch; Want: positions that the master asks for
-	count  int                  // of encoded entries that follow (Batch, Found)
+	number uint64               // Batch, Ack: the number of the batch
+	stored uint64               // Ack: the number up to which all batches are on disk
+	gone   []backingqueue.Range // Batch: positions that the mirror must drop; Want: positions that the master asks for
+	count  int                  // Batch, Found: the number of encoded entries that follow
 }
 
-// encode gives all of the message but a batch's entries, which follow it.
+// encode encodes the message without a batch's entries, which the caller sends after it.
 func (m *syncMessage) encode() []byte {
 	b := make([]byte, 0, 64+20*len(m.gone))
 	fields := map[syncKind]int{syncOffer: 9, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count, syncNoRoom: 4, syncComplete: 4}[m.kind]
@@ -148,7 +150,7 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 	if wanted, err := head(m); err != nil || !wanted {
 		return err
 	}
-	var e backingqueue.Entry // one for all: entry copies what it keeps
+	var e backingqueue.Entry // reused, since entry copies what it keeps
 	for ; m.count > 0; m.count-- {
 		fields := r.Array()
 		e = backingqueue.Entry{Seq: r.Uint(), Ref: r.Uint(), Number: r.Uint(), Delivered: r.Bool()}
@@ -167,8 +169,8 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 	return nil
 }
 
-// SyncStep does the next piece of a synchronisation, as master or as mirror; more: there is another one to do at once. The
-// owner calls it again and again between other inputs, so that a synchronisation yields to them.
+// SyncStep does the next piece of a synchronisation, as master or as mirror. more says that another piece can be done at once. The owner
+// calls SyncStep repeatedly between other inputs, so that a synchronisation does not hold them up.
 func (r *Replica) SyncStep() (more bool, err error) {
 	if r.role != Master {
 		return r.role != Expelled && r.incoming != nil && r.offerStep(), nil
@@ -189,8 +191,8 @@ func (r *Replica) SyncStep() (more bool, err error) {
 	return more, nil
 }
 
-// SyncMessage takes a message that a member sent with Env.SendSync. What belongs to no synchronisation that is under way is
-// ignored: it comes late, and whoever sent it knows or will know.
+// SyncMessage handles a message that a member sent with Env.SendSync. A message that belongs to no current synchronisation is ignored: it
+// is late, and its sender knows or will learn that the synchronisation has ended.
 func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) error {
 	if r.role == Expelled {
 		return nil
@@ -233,7 +235,7 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 	return r.failed(fmt.Sprintf("receive synchronisation data from %s", node), err)
 }
 
-// takeAnswer applies a mirror's message to its run, which is nil if it has ended.
+// takeAnswer applies a mirror's message to its synchronisation, which is nil if it has ended.
 func (r *Replica) takeAnswer(run *syncRun, m *syncMessage) error {
 	switch {
 	case run == nil:
@@ -247,11 +249,10 @@ func (r *Replica) takeAnswer(run *syncRun, m *syncMessage) error {
 	return nil
 }
 
-// SyncPending tells whether SyncTick is needed: this master has mirrors that are not synchronised, or asks for lost messages.
+// SyncPending reports whether SyncTick is needed: this master has mirrors that are not synchronised, or is fetching lost messages.
 func (r *Replica) SyncPending() bool { return r.role == Master && len(r.joiners)+len(r.retrievals) > 0 }
 
-// SyncSending says that the link to a node is still busy with what was sent to it. The mirror there is then not blamed for its
-// silence.
+// SyncSending says that the link to a node is still busy sending earlier data. The mirror there is then not timed out for its silence.
 func (r *Replica) SyncSending(node string, incarnation uint64) {
 	for m, run := range r.runs {
 		if m.Node == node && m.Incarnation == incarnation {

@@ -10,30 +10,32 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file begins and ends a master's synchronisations. Each mirror has a run of its own, so that no mirror waits for another.
+// This file begins and ends a master's synchronisations. A joiner, an unsynchronised mirror, receives all messages from its baseline
+// position on through the ring. For the older ones it sends offers, which list the positions that it holds, and the master sends the
+// difference in batches. Each mirror has a run of its own, so that no mirror waits for another.
 
 // syncRun is the synchronisation of one mirror, as the master sees it.
 type syncRun struct {
 	id       uint64
 	mirror   gm.Member
 	baseline uint64
-	cursor   uint64 // what is below has been compared, and sent where it was missing
+	cursor   uint64 // positions below it have been compared, and sent if the mirror lacked them
 	// reader reads ahead for this run alone, so that the run and the queue's consumers do not evict each other's data.
 	reader backingqueue.Cursor
 
-	offers     []offer // that reach beyond the cursor, in order
+	offers     []offer // the offers that reach beyond the cursor, in order
 	uncompared int     // how many messages the offers name beyond the cursor
 	copying    bool    // the first offer has come, and the mirror is to be filled
-	verdict    Verdict // about the next batch
+	verdict    Verdict // the Gate's answer for the next batch
 	finished   bool    // the last batch is sent
 	progress   Progress
 
 	// The numbers of the last batch that was sent, that the mirror has taken, and that the mirror has on disk.
 	sent, acked, stored uint64
-	sizes               []int   // of the batches from stored+1 to sent
-	unanswered          []batch // from acked+1 to sent
+	sizes               []int   // sizes of the batches from stored+1 to sent
+	unanswered          []batch // the batches from acked+1 to sent
 	ahead, unstored     int     // bytes that the mirror has not taken, and bytes that are not on its disk
-	ticks               int     // since the mirror last answered
+	ticks               int     // ticks since the mirror last answered
 }
 
 // batch holds encoded messages. large says that it is a single message above Limits.BatchBytes.
@@ -42,7 +44,7 @@ type batch struct {
 	large   bool
 }
 
-// offer is what a mirror holds below to, from where its previous offer ended.
+// offer has the positions that a mirror holds between the end of its previous offer and to.
 type offer struct {
 	to   uint64
 	held *roaring64.Bitmap
@@ -96,14 +98,14 @@ func (r *Replica) needsRun(m gm.Member, j joiner) bool {
 	return !j.whole && (repaired || r.asks(j))
 }
 
-// copiesTo tells whether a mirror is filled even if it holds nothing.
+// copiesTo reports whether the backlog is copied to a mirror even if the mirror holds nothing.
 func (r *Replica) copiesTo(m gm.Member, j joiner) bool {
 	automatic := r.a.Sync.Automatic && !slices.Contains(r.a.Temporary, m.Node)
 	return j.requested || automatic || slices.Contains(r.a.Repaired, m.Node)
 }
 
-// asks reports whether a joiner needs a run only so that its offer shows the master's lost messages. The master holds nothing
-// below its baseline, so nothing is copied, and the policy and operators have no say.
+// asks reports whether a joiner needs a run only so that its offer shows whether it has the master's lost messages. The master holds
+// nothing below the joiner's baseline, so nothing is copied, and neither the policy nor a cancellation applies.
 func (r *Replica) asks(j joiner) bool {
 	return !j.declined && r.meta.lost.wantsBelow(j.baseline) && drained(r.q.Stats(), j.baseline)
 }
@@ -153,11 +155,11 @@ func (r *Replica) abandon(run *syncRun) error {
 
 // declareComplete broadcasts a SyncEnd that names the mirrors as complete, and ends their runs.
 func (r *Replica) declareComplete(mirrors []gm.Member, flags uint64) error {
-	if err := r.tellLoss(); err != nil { // a mirror that is like the master must know what both lack
+	if err := r.broadcastLoss(); err != nil { // a complete mirror must know which messages are lost
 		return err
 	}
-	// It needs nothing of this disk: what a mirror may be vouched for against, earlier operations have asked for, and SyncEnd
-	// does not count as persisted before them.
+	// SyncEnd needs no sync of this disk. Earlier operations have already asked for the syncs that a synchronised mirror relies on, and
+	// SyncEnd does not count as persisted before them.
 	if err := r.cast(gm.Barrier, encodeSyncEnd(0, flags, mirrors), needNothing); err != nil {
 		return err
 	}
@@ -196,7 +198,7 @@ func (r *Replica) runOf(node string, incarnation uint64, m *syncMessage) *syncRu
 	return nil
 }
 
-// takeOffer notes what a mirror holds. One that holds nothing takes part only if somebody asks for it.
+// takeOffer notes which messages a mirror holds. A mirror that holds nothing is synchronised only if the policy or an operator asks for it.
 func (r *Replica) takeOffer(run *syncRun, m *syncMessage) error {
 	j := r.joiners[run.mirror]
 	j.offered = true
@@ -207,7 +209,7 @@ func (r *Replica) takeOffer(run *syncRun, m *syncMessage) error {
 		return r.abandon(run)
 	}
 	if !run.copying {
-		run.copying, run.cursor = true, m.from // the mirror has what lies below from an earlier run
+		run.copying, run.cursor = true, m.from // an earlier run has covered the positions below
 		r.env.Report(r.event(SyncStarted, run.mirror, r.below(run.baseline), ""))
 	}
 	run.ticks = 0
@@ -240,7 +242,7 @@ func (r *Replica) settleRuns() error {
 			r.dropRun(m)
 		}
 	}
-	if len(r.runs) == 0 || r.findsUntold() {
+	if len(r.runs) == 0 || r.hasUnannouncedRecoveries() {
 		return nil
 	}
 	for _, m := range r.a.View.Members {
@@ -248,7 +250,7 @@ func (r *Replica) settleRuns() error {
 		if run == nil || !run.answered() {
 			continue
 		}
-		// The walk has passed over what the disk has lost, so the mirror must hear of the loss before its SyncEnd.
+		// The comparison has skipped messages that the disk has lost, so the mirror must learn of the loss before its SyncEnd.
 		if err := r.DiskDamaged(); err != nil {
 			return err
 		}
@@ -263,7 +265,7 @@ func (r *Replica) settleRuns() error {
 	return nil
 }
 
-// SyncQueue asks that all mirrors be synchronised, whatever the policy says of copying. It reports how many are not.
+// SyncQueue asks that all mirrors be synchronised, whatever the policy says. It returns how many are not synchronised. It fails with
 // ErrNotActing if this copy is not an acting master.
 func (r *Replica) SyncQueue() (mirrors int, err error) {
 	if r.role != Master {
@@ -277,7 +279,7 @@ func (r *Replica) SyncQueue() (mirrors int, err error) {
 	return mirrors, r.settle()
 }
 
-// Requested is how many mirrors SyncQueue asked for are not synchronised.
+// Requested returns how many of the mirrors that SyncQueue asked for are not synchronised yet.
 func (r *Replica) Requested() (n int) {
 	for _, j := range r.joiners {
 		if j.requested {
@@ -287,8 +289,8 @@ func (r *Replica) Requested() (n int) {
 	return n
 }
 
-// CancelSync ends the queue's synchronisations, also those that wait. What was sent stays for the next one, which only SyncQueue, a
-// change of the policy or a new master begins for those mirrors. It reports whether there was any.
+// CancelSync ends the queue's synchronisations, including those that wait, and reports whether there were any. The mirrors keep the
+// messages that were sent. Only SyncQueue, a change of the policy or a new master synchronises them again.
 func (r *Replica) CancelSync() (bool, error) {
 	p, copying := r.Syncing()
 	if r.role != Master || (!copying && r.mirrorWithoutRoom() == "") {
@@ -331,7 +333,7 @@ func (r *Replica) Syncing() (p Progress, ok bool) {
 	return p, ok
 }
 
-// Blocked tells whether the queue must take no operation now, because it synchronises and its policy says so. A queue whose
+// Blocked reports whether the queue must accept no operation now, because it synchronises and its policy says so. A queue whose
 // synchronisation awaits its turn goes on serving.
 func (r *Replica) Blocked() bool {
 	if !r.a.Sync.Blocking || r.role != Master {

@@ -11,46 +11,48 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// incoming is a synchronisation as a mirror sees it, from SyncStart to SyncEnd.
+// incoming is a synchronisation as a mirror sees it, from SyncStart to SyncEnd. The mirror applies all of the master's operations from its
+// baseline position on. It offers (lists) the older messages that it holds, and the master sends the difference in batches.
 type incoming struct {
 	master  gm.Member
 	epoch   uint64
 	id      uint64
-	offered uint64 // what is below has been offered
-	ended   bool   // all was offered, or the master cannot be reached
-	batch   uint64 // the last that was taken
-	to      uint64 // of the batch that is being taken, 0: none
-	stored  uint64 // the newest that is on disk
+	offered uint64 // positions below it have been offered
+	ended   bool   // everything was offered, or the master cannot be reached
+	batch   uint64 // the number of the last batch that was received
+	to      uint64 // end position of the batch that is being read, or 0
+	stored  uint64 // the number of the newest batch that is on disk
 	storing []storing
-	asked   uint64 // the newest up to which the disk was asked for a sync at once
-	bytes   int    // that were taken since then
-	// removed are the positions below the baseline that the stream removed since SyncStart: a batch under way may bring
-	// back what this copy had and removed (mirroring.md, synchronisation).
+	asked   uint64 // the newest batch for which an immediate sync was requested
+	bytes   int    // bytes received since that request
+	// removed are the positions below the baseline that the master has removed since SyncStart. A batch in flight must not bring those
+	// messages back (mirroring.md, synchronisation).
 	removed *roaring64.Bitmap
-	// delivered are those that it marked: a batch under way may bring them without the mark.
+	// delivered are the positions below the baseline that the master has marked as delivered since SyncStart. A batch in flight may bring
+	// those messages without the mark.
 	delivered *roaring64.Bitmap
 }
 
-// storing is a batch that is not known to be on disk, and the change that ends it.
+// storing is a batch that is not known to be on disk, with the store's last change for it.
 type storing struct {
 	batch uint64
 	lsn   backingqueue.LSN
 }
 
-// catchUp is how far a mirror's content below its baseline is known to be the master's.
+// catchUp is a mirror's progress in getting the master's messages below its baseline. It lasts across synchronisations.
 type catchUp struct {
 	incoming *incoming
-	returner bool // came with content of an earlier membership, or was synchronised then
+	returner bool // the mirror came with content of an earlier membership, or was synchronised then
 	refused  bool // the last synchronisation has ended because the disk had no room
 	// refusedIn is the epoch of that synchronisation.
 	refusedIn uint64
-	// unfitting is the size of the last batch if Config.MayFill has refused it, and otherwise 0.
-	unfitting int
+	// refusedBytes is the size of the last batch if Config.MayFill has refused it, and otherwise 0.
+	refusedBytes int
 	// from is the position below which the present master has compared and repaired this copy. The next offer begins there.
 	from uint64
 	// unsent are the positions that the disk had lost when the baseline came, and that the master has not sent since.
 	unsent *roaring64.Bitmap
-	// owed are the positions that it lacks and has as lost, and that a master has since stopped asking for.
+	// owed are the positions that this copy lacks and counts as lost, but that a master has since got back.
 	owed []backingqueue.Range
 }
 
@@ -59,7 +61,7 @@ func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 	if !named(p.members, r.self) {
 		return
 	}
-	if r.refusedIn != r.stream.epoch { // a new master is told what this copy holds, since it may have lost some of that
+	if r.refusedIn != r.stream.epoch { // a new master gets an offer in any case, since it may have lost messages that this copy holds
 		r.refused = false
 	}
 	r.incoming = &incoming{
@@ -68,9 +70,9 @@ func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 	}
 }
 
-// applySyncEnd handles a SyncEnd. A mirror that it names has all that the master holds below the baseline, and stores that it is
-// reconciled. With flagDrained the master holds nothing there, so the mirror drops what it has there. With flagOver, the SyncEnd ends
-// the run with its number, whose mirror is not complete.
+// applySyncEnd handles a SyncEnd. A mirror that it names has all of the master's messages below the baseline, and stores that it is
+// complete. With flagDrained the master holds nothing there, so the mirror drops its messages there. With flagOver, the SyncEnd aborts the
+// synchronisation with its number.
 func (r *Replica) applySyncEnd(p *op) (need, error) {
 	if !named(p.members, r.self) {
 		if p.flags&flagOver != 0 && r.incoming != nil && r.incoming.id == p.number {
@@ -140,17 +142,17 @@ func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage, by
 	if _, _, err := r.drop(m.gone); err != nil {
 		return false, err
 	}
-	r.unfitting = 0
+	r.refusedBytes = 0
 	if m.count > 0 && !r.mayFill(bytes) {
-		r.unfitting = bytes
+		r.refusedBytes = bytes
 		return false, errNoRoom
 	}
 	in.to, in.batch = max(m.to, 1), m.number
 	return true, nil
 }
 
-// errNoRoom ends a synchronisation for which this copy's disk has no room. The copy goes on with the stream, whose removals make some; the
-// master begins another synchronisation after a while.
+// errNoRoom ends a synchronisation for which this copy's disk has no room. The copy goes on applying the master's operations, whose
+// removals free space. The master begins another synchronisation after a while.
 var errNoRoom = errors.New("no room for a synchronisation")
 
 // refuseForRoom ends the synchronisation for which the disk has no room, and tells the master. Before warren_0_8 the master has to
@@ -170,7 +172,7 @@ var probeBody [128 << 10]byte
 // hasRoom reports whether the disk would take a batch, so that a mirror that stays full is sent nothing.
 func (r *Replica) hasRoom() bool {
 	probe := backingqueue.Entry{Message: message.Message{Persistent: true, Body: probeBody[:min(len(probeBody), r.limits.BatchBytes)]}}
-	return r.mayFill(max(r.unfitting, len(probe.Message.Body))) && !errors.Is(r.q.Admit(probe), backingqueue.ErrFull)
+	return r.mayFill(max(r.refusedBytes, len(probe.Message.Body))) && !errors.Is(r.q.Admit(probe), backingqueue.ErrFull)
 }
 
 // mayFill reports whether a synchronisation may add so many bytes to this copy's disk.
@@ -190,7 +192,7 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 	return r.insert(e)
 }
 
-// insert stores a message below the baseline that the master has sent. Error: errNoRoom.
+// insert stores a message below the baseline that the master has sent. It fails with errNoRoom if the disk is full.
 func (r *Replica) insert(e *backingqueue.Entry) error {
 	if _, err := r.q.Insert(r.stored(*e)); errors.Is(err, backingqueue.ErrExists) {
 		return nil
@@ -250,7 +252,7 @@ func (r *Replica) endBatch(bytes int) {
 		in.bytes, in.asked = 0, in.batch
 		r.q.Sync()
 	} else {
-		r.q.SyncSoon() // other queues may wait for what this one has unstored, and it for them: it must not stay so
+		r.q.SyncSoon() // other queues' transfers may wait until these bytes are stored, while this one waits for them
 	}
 	r.batchesStored()
 	r.ackBatches()

@@ -6,10 +6,11 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file has the master's walk through its messages: it compares them with a mirror's offers, and sends the difference.
+// This file has the master's side of a synchronisation's data transfer. The mirror sends offers, which list the positions that it holds.
+// The master walks through its own messages, compares them with the offers, and sends the difference.
 
-// walk does the next step of a run. It does nothing while the mirror has no offer left, or has too much under way. Comparing needs
-// no permission, so a mirror that lacks nothing never waits for other queues.
+// walk does the next step of one mirror's synchronisation. It does nothing while no offer is left, or too much is in flight to the mirror.
+// Only sending needs the permission of the node's scheduler (Gate), so a mirror that lacks nothing never waits for other queues.
 func (r *Replica) walk(run *syncRun) (more bool, err error) {
 	if run.finished || len(run.offers) == 0 || run.full(r.limits) {
 		return false, nil
@@ -18,7 +19,7 @@ func (r *Replica) walk(run *syncRun) (more bool, err error) {
 	if err := w.fill(); err != nil {
 		return false, err
 	}
-	if err := r.tellDelivered(w.delivered); err != nil {
+	if err := r.broadcastDelivered(w.delivered); err != nil {
 		return false, err
 	}
 	gone, err := w.gone()
@@ -55,9 +56,10 @@ type window struct {
 	run *syncRun
 	to  uint64
 	batch
-	count    int  // of the messages in the batch
-	admitted bool // the gate has let the batch be read
-	// delivered are the marked messages that the mirror holds already. It may have been away when they were marked.
+	count    int  // number of messages in the batch
+	admitted bool // the gate has allowed the batch to be read
+	// delivered are the messages that are marked as delivered, and that the mirror holds already. It may have been away when they were
+	// marked.
 	delivered []backingqueue.Range
 }
 

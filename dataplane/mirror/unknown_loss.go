@@ -5,28 +5,29 @@ import (
 	"warren/dataplane/mirror/internal/standing"
 )
 
-// An unsynchronised copy that is promoted may not know what it lacks, so the queue's losses are marked as unknown. The master of the
-// epoch before knows. If that master returns with a complete copy, then everything has come back or has been set aside to come back,
-// once it is synchronised, and the mark is removed (mirroring.md, Counting losses).
+// An unsynchronised copy that is promoted may not know how many messages it lacks, so the queue's losses are marked as unknown. The
+// previous master has all those messages. If it returns with a complete copy, then once it is synchronised, every message has come back or
+// has been quarantined to be given back. The mark is then removed (mirroring.md, Counting losses).
 
 // Predecessor describes the master of the epoch before the current one.
 type Predecessor struct {
 	Node string
-	// LastLossEpoch is what the queue's record said during that master's term. A copy that has not stored that epoch does not know
-	// what was lost then. Later epochs need not be stored: a master that dies before it has stored its epoch has confirmed nothing.
+	// LastLossEpoch is the last epoch with a loss, as the metadata had it during that master's term. A copy that has not stored that epoch
+	// does not know what was lost then. Later epochs need not be stored, because a master that dies before it has stored its epoch has
+	// confirmed nothing.
 	LastLossEpoch uint64
 }
 
-// unknownLoss is a master's knowledge of a mark that its own promotion has made.
+// unknownLoss is the state of a master whose own promotion has marked the losses as unknown.
 type unknownLoss struct {
-	// predecessor can remove the mark. It is zero if there is no such mark.
+	// predecessor is the master whose return can remove the mark. It is zero if there is no such mark.
 	predecessor Predecessor
 	// complete is that node's member once it has said that its copy is complete.
 	complete gm.Member
 }
 
-// sayIfComplete is called when a copy that was just opened gets its first baseline. It tells the master if the copy has lacked
-// nothing until the end of its last epoch, and its disk has lost nothing since.
+// sayIfComplete is called when a copy that was just opened joins as a mirror. It notifies the master if the copy lacked nothing at the end
+// of its last epoch, and its disk has lost nothing since.
 func (r *Replica) sayIfComplete(master gm.Member, p *op) {
 	complete := r.wasSynchronised() && r.standing.Link() != standing.Following && r.standing.Trusted() && len(r.q.Lost()) == 0
 	if !complete || !p.lost.more || r.meta.lost.more || r.meta.lost.missing() > 0 || !r.release8() {
@@ -49,11 +50,11 @@ func (r *Replica) takeComplete(node string, incarnation uint64, m *syncMessage) 
 	}
 }
 
-// resolveUnknownLoss removes the mark once the complete copy is synchronised, and has given back what it was asked for.
+// resolveUnknownLoss removes the mark once the complete copy is synchronised, and has given back the lost messages that it was asked for.
 func (r *Replica) resolveUnknownLoss() {
 	m := r.term.unknown.complete
 	if m == (gm.Member{}) || r.retrievals[m] != nil || (!r.joiners[m].whole && !r.recorded(m)) {
 		return
 	}
-	r.meta.lost.more, r.term.lossUntold, r.term.unknown = false, true, unknownLoss{}
+	r.meta.lost.more, r.term.lossUnsent, r.term.unknown = false, true, unknownLoss{}
 }

@@ -2,12 +2,12 @@ package mirror
 
 import "warren/dataplane/storage/backingqueue"
 
-// untoldMarks spans the positions whose delivery marks the ring had no room for. The next master of a planned move trusts its own
-// marks, so it must be sent these before the move.
-type untoldMarks struct{ first, last uint64 } // both 0: there are none
+// unsentDeliveredMarks spans the positions whose "delivered" marks were not broadcast, because the ring was full. After a planned move the next
+// master trusts its own marks, so it must be sent these before the move.
+type unsentDeliveredMarks struct{ first, last uint64 } // both are 0 if there are none
 
 // include widens the span so that it covers the ranges.
-func (u *untoldMarks) include(rs []backingqueue.Range) {
+func (u *unsentDeliveredMarks) include(rs []backingqueue.Range) {
 	for _, r := range rs {
 		if u.last == 0 || r.First < u.first {
 			u.first = r.First
@@ -16,10 +16,10 @@ func (u *untoldMarks) include(rs []backingqueue.Range) {
 	}
 }
 
-// tellUntoldMarks broadcasts the delivery marks of all messages in the span of unsent marks, and clears the span.
-func (r *Replica) tellUntoldMarks() error {
+// broadcastUnsentDeliveredMarks broadcasts the delivery marks of all messages in the span of unsent marks, and clears the span.
+func (r *Replica) broadcastUnsentDeliveredMarks() error {
 	span := r.term.untold
-	r.term.untold = untoldMarks{}
+	r.term.untold = unsentDeliveredMarks{}
 	var marked []backingqueue.Range
 	for seq, held := r.q.Next(span.first); held && seq <= span.last; seq, held = r.q.Next(seq + 1) {
 		switch last := len(marked) - 1; {
@@ -30,11 +30,11 @@ func (r *Replica) tellUntoldMarks() error {
 			marked = append(marked, backingqueue.Range{First: seq, Last: seq})
 		}
 	}
-	return r.tellDelivered(marked)
+	return r.broadcastDelivered(marked)
 }
 
-// tellDelivered broadcasts delivery marks, in as many messages as they need.
-func (r *Replica) tellDelivered(marked []backingqueue.Range) error {
+// broadcastDelivered broadcasts delivery marks, in as many messages as they need.
+func (r *Replica) broadcastDelivered(marked []backingqueue.Range) error {
 	for len(marked) > 0 {
 		part := r.limits.rangesInMessage(marked)
 		marked = marked[len(part):]

@@ -6,17 +6,17 @@ import "warren/dataplane/gm"
 type SyncState struct {
 	// Steps grows whenever a mirror's answer advances a synchronisation of the present term.
 	Steps uint64
-	// Node is that of a mirror that is being synchronised or asked for lost messages; "": there is none.
+	// Node is the node of a mirror that is being synchronised or asked for lost messages, or "" if there is none.
 	Node string
-	// Cause says in a clause what is expected of a mirror; "": the next step is the master's.
+	// Cause is a clause that says what the master waits for. It is "" if the next step is the master's.
 	Cause string
-	// NoRoom is the node of a mirror whose synchronisation waits for room on its disk; "": there is none.
+	// NoRoom is the node of a mirror whose synchronisation waits for room on its disk, or "" if there is none.
 	NoRoom string
 	// Cancelled are the nodes of the mirrors that stay incomplete because an operator has cancelled their synchronisation.
 	Cancelled []string
 }
 
-// SyncState is for operators, who want to know why a synchronisation makes no progress.
+// SyncState tells operators why a synchronisation makes no progress.
 func (r *Replica) SyncState() SyncState {
 	s := SyncState{Steps: r.term.syncSteps}
 	if !r.SyncPending() {

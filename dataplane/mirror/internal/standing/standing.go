@@ -2,15 +2,16 @@
 // of a copy). It is a package of its own so that only the methods of [Standing] can change that state.
 package standing
 
-// Link says whether a copy receives the master's operations.
+// Link says whether a copy receives the master's operations. A copy's baseline is the position in the queue from which it receives all of
+// them.
 type Link uint8
 
 const (
-	// Detached: the copy was opened, or has stopped following because of its disk.
+	// Detached means that the copy was just opened, or has stopped following because of its disk.
 	Detached Link = iota
-	// Waiting: the copy is in a ring without a baseline, and misses removals.
+	// Waiting means that the copy is in a ring but has no baseline, and so misses removals.
 	Waiting
-	// Following: the copy applies every operation from its baseline on, or is the master.
+	// Following means that the copy applies every operation from its baseline on, or is the master.
 	Following
 )
 
@@ -21,15 +22,15 @@ func (l Link) String() string { return [...]string{"detached", "waiting", "follo
 type Content uint8
 
 const (
-	// Sound: the disk has lost nothing.
+	// Sound means that the disk has lost nothing.
 	Sound Content = iota
-	// Holed: the store can name every message that it has lost.
+	// Holed means that the disk has lost messages, and the store knows the position of each.
 	Holed
-	// WrittenOff: the copy has counted those messages as lost for the queue.
+	// WrittenOff means that the copy was Holed, and has counted the missing messages as lost for the queue.
 	WrittenOff
-	// Unsure: messages may be missing that the store cannot name, and removed ones may be back.
+	// Unsure means that messages may be missing at unknown positions, and that removed ones may be back.
 	Unsure
-	// Foreign: the content is not the queue's, or was lost as a whole.
+	// Foreign means that the content is not the queue's, or was lost as a whole.
 	Foreign
 )
 
@@ -42,11 +43,12 @@ func (c Content) String() string {
 type Extent uint8
 
 const (
-	// Current: the store is the one on which the node last ran.
+	// Current means that the store is the one on which the node last ran.
 	Current Extent = iota
-	// Outdated: the node has run on another store since, so the copy may lack anything that came later.
+	// Outdated means that the node has run on another store since, so the copy may lack any later change.
 	Outdated
-	// Partial: the copy's synchronisation was cut short, but it is in the reserve and so has every confirmed message.
+	// Partial means that the copy's synchronisation was cut short, but it has every confirmed message. It is in the queue's reserve: the
+	// queue has confirmed nothing since the copy left.
 	Partial
 )
 
@@ -62,8 +64,8 @@ type Standing struct {
 
 // Disk is what is known of a store when it is opened.
 type Disk struct {
-	Damaged  bool // it has lost something
-	Unnamed  bool // it cannot name all that it has lost
+	Damaged  bool // the store has lost something
+	Unnamed  bool // the store does not know the positions of all that it has lost
 	Outdated bool // the node has run on another store since
 }
 
@@ -90,24 +92,24 @@ func (s Standing) Content() Content { return s.content }
 // Extent returns how far the copy's history reaches.
 func (s Standing) Extent() Extent { return s.extent }
 
-// Follows tells whether the copy applies every operation.
+// Follows reports whether the copy applies every operation.
 func (s Standing) Follows() bool { return s.link == Following }
 
-// Trusted tells whether the disk has everything that the copy stored, except what it has written off.
+// Trusted reports whether the disk has everything that the copy stored, except messages that are written off.
 func (s Standing) Trusted() bool {
 	accounted := s.content == Sound || s.content == WrittenOff
 	return accounted && s.extent != Outdated
 }
 
-// NamesItsHoles tells whether the copy can name every message that its disk has lost.
+// NamesItsHoles reports whether the copy knows the position of every message that its disk has lost.
 func (s Standing) NamesItsHoles() bool { return s.content != Unsure && s.content != Foreign }
 
-// Follow is for a copy that gets a baseline, begins a term, or is a first member of a new queue. What its disk has lost
-// is then either counted, or the master's to send.
+// Follow is called when a copy gets a baseline, becomes master, or is a first member of a new queue. Messages that its disk has lost are
+// then either counted as lost, or will be sent by the master.
 func (s *Standing) Follow() { *s = Standing{link: Following} }
 
-// AwaitBaseline is for a copy that joins a ring without following it, or has missed operations. The queue may confirm
-// messages from here on, so a partial copy is an unsynchronised one again.
+// AwaitBaseline is called when a copy joins a ring without following it, or has missed operations. The queue may confirm messages from now
+// on, so a Partial copy no longer has every confirmed message.
 func (s *Standing) AwaitBaseline() {
 	s.link = Waiting
 	if s.extent == Partial {
@@ -115,24 +117,24 @@ func (s *Standing) AwaitBaseline() {
 	}
 }
 
-// Detach is for a holed mirror on which the queue's record no longer counts. It has missed no operation so far.
+// Detach is called for a Holed mirror that the metadata no longer count as synchronised. It has missed no operation so far.
 func (s *Standing) Detach() { s.link = Detached }
 
-// Damage is for a store that reports lost messages by their positions.
+// Damage is called when the store reports the positions of lost messages.
 func (s *Standing) Damage() {
 	if s.NamesItsHoles() {
 		s.content = Holed
 	}
 }
 
-// WriteOff is for a holed copy that is the last one to vouch for its queue.
+// WriteOff is called for a Holed copy when no better copy of its queue exists.
 func (s *Standing) WriteOff() {
 	if s.content == Holed {
 		s.content = WrittenOff
 	}
 }
 
-// Disown is for a copy that gets an operation which breaks the protocol, and for a named master that finds no store.
+// Disown is called when a copy gets an operation that breaks the protocol, or is named master and finds no store.
 func (s *Standing) Disown() {
 	s.content = Foreign
 	if s.link == Following {
@@ -140,7 +142,7 @@ func (s *Standing) Disown() {
 	}
 }
 
-// StandForReserve is for an unsynchronised copy in the reserve of a queue that is down.
+// StandForReserve is called for an unsynchronised copy in the reserve of a queue that is down, so that it may continue the queue.
 func (s *Standing) StandForReserve() {
 	if s.link == Detached && s.extent == Current {
 		s.extent = Partial

@@ -16,19 +16,19 @@ type missingKey struct {
 	number uint64
 }
 
-// missing is a message that a node acknowledged, has outstanding or gave back, and that this master does not have: if
-// the publisher's node sends it again, it must not become ready as if it were new (mirroring.md, Failover, as a client
-// sees it).
+// missing records a message that a node has acknowledged, has outstanding or has given back, but that this master lacks after a failover.
+// If the publisher's node sends the message again, it must not become ready as if it were new (mirroring.md, Failover, as a client sees
+// it).
 type missing struct {
-	ackRef                    // who has spoken of it, and the Ack that waits for it
-	outcome  protocol.Outcome // 0: outstanding
-	consumer *consumer        // outstanding
-	carried  bool             // see unacked
+	ackRef                    // the node that reported the message, and the Ack that waits for it
+	outcome  protocol.Outcome // 0 if the message is still outstanding
+	consumer *consumer        // the holder of an outstanding message
+	carried  bool             // delivered to a shovel, a federation link or a migration worker
 }
 
-// ack takes an Ack of a node: it removes, dead-letters or requeues the messages. A numbered Ack is remembered until it
-// is stable. A node with too many unstable acknowledgements is throttled: its consumers get nothing, and its rejections
-// are replaced by death marks so that they can become stable.
+// ack handles an Ack from a node: it removes, dead-letters or requeues the messages. A numbered Ack is remembered until it is stable, that
+// is, until its effect is on the disks of all copies. A node with too many unstable acknowledgements is throttled: its consumers get
+// nothing, and the messages that it rejected are marked as dead in the store, so that the rejections can become stable.
 func (p *Process) ack(n *node, m *protocol.Ack) {
 	if m.Number != 0 {
 		if m.Number != n.firstAck+uint64(n.acks.Len()) {
@@ -107,26 +107,26 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	return addRange(rs, seq)
 }
 
-// settleNamed is settle for a delivery that another master or an earlier session made. The message may be outstanding,
-// ready, gone, or not here yet. An acknowledgement or rejection counts whoever holds the message now; a return counts
-// only from the node that holds it.
+// settleNamed is settle for a delivery that another master or an earlier session made. The message may be outstanding, ready, gone, or not
+// here yet. An acknowledgement or rejection takes effect no matter who holds the message now. A requeue takes effect only if it comes from
+// the node that holds the message.
 func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack, nm *protocol.Named) []backingqueue.Range {
 	seq, ok := p.locate(nm)
 	if ok {
 		u, held := p.unacked[seq]
 		repeatedReturn := held && u.node == n && u.session != n.session && m.Outcome == protocol.Requeued
 		switch {
-		case repeatedReturn: // it may be the return of an earlier delivery, if the present one was lost with the link
+		case repeatedReturn: // the requeue may concern an earlier delivery, if the present one was lost with the link
 			p.takeBack(seq, u, !u.carried && p.set.Retry.delays(m.Cause))
 		case held && (u.node == n || m.Outcome != protocol.Requeued):
 			return p.settle(rs, seq, u, m)
 		case !held && m.Outcome != protocol.Requeued:
-			if m.Outcome == protocol.Acked || !p.set.DeadLetter { // it is removed
+			if m.Outcome == protocol.Acked || !p.set.DeadLetter { // the message is removed
 				p.letters.dropOverflow(seq)
 			}
 			delete(p.ready.redelivered, seq)
 			p.notes.add(seq, m.Note, &p.opt)
-			return addRange(rs, seq) // a dead letter included: somebody has dealt with it after all
+			return addRange(rs, seq) // even if it waits to be dead-lettered, since a client has settled it after all
 		case !held:
 			p.postponeUnheard(seq, m)
 		}
@@ -148,7 +148,7 @@ func (p *Process) locate(nm *protocol.Named) (seq uint64, ok bool) {
 		return seq, true
 	}
 	if nm.Origin == (backingqueue.OriginID{}) || p.b.EpochOf(nm.Seq) == nm.Epoch {
-		return 0, false // nobody gave the position to another message: what stood there was removed
+		return 0, false // the position was not reassigned, so the message was removed
 	}
 	return p.b.Find(nm.Origin, nm.Number)
 }
@@ -168,8 +168,8 @@ func (p *Process) mayCome(nm *protocol.Named) bool {
 	return p.state == gathering || p.missing[missingKey{nm.Origin, nm.Number}] != nil
 }
 
-// noteMissing remembers what is to become of a message that this master lacks, in place of what was known before. The
-// message counts towards its consumer's prefetch, and its Ack does not become stable until forgetMissing.
+// noteMissing records the outcome to apply to a message that this master lacks, and replaces any earlier record. The message counts towards
+// its consumer's prefetch, and its Ack does not become stable until forgetMissing.
 func (p *Process) noteMissing(m missing, nm *protocol.Named) {
 	k := missingKey{nm.Origin, nm.Number}
 	if old := p.missing[k]; old != nil {
@@ -194,8 +194,8 @@ func (p *Process) forgetMissing(k missingKey, m *missing) {
 	m.unblock()
 }
 
-// arrived applies what nodes have said about a missing message, when its publish comes. If stored is true, the message
-// is now at seq, and becomes outstanding, redelivered, dead or removed. It is no longer missing in any case.
+// arrived applies the recorded outcome to a missing message when its repeated publish arrives. If stored is true, the message is now at
+// seq, and becomes outstanding, redelivered, dead or removed. In any case the message is no longer missing.
 func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 	k := missingKey{o.id, number}
 	m := p.missing[k]
@@ -228,8 +228,8 @@ func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 	p.forgetMissing(k, m)
 }
 
-// voidMissing forgets the missing messages that which selects, because they cannot come any more.
-func (p *Process) voidMissing(which func(missingKey) bool) {
+// forgetMissingWhere forgets the missing messages that the predicate selects, because they can no longer arrive.
+func (p *Process) forgetMissingWhere(which func(missingKey) bool) {
 	var ks []missingKey
 	for k := range p.missing {
 		if which(k) {
@@ -242,22 +242,22 @@ func (p *Process) voidMissing(which func(missingKey) bool) {
 	}
 }
 
-// voidUpTo forgets the missing messages of an origin up to a number.
-func (p *Process) voidUpTo(id backingqueue.OriginID, number uint64) {
+// forgetMissingUpTo forgets the missing messages of an origin up to a number.
+func (p *Process) forgetMissingUpTo(id backingqueue.OriginID, number uint64) {
 	if len(p.missing) == 0 {
 		return
 	}
 	if !IsLetter(id) {
-		p.voidMissing(func(k missingKey) bool { return k.origin == id && k.number <= number })
-	} else if k := (missingKey{id, 1}); number > 0 && p.missing[k] != nil { // without a search: every letter comes this way
+		p.forgetMissingWhere(func(k missingKey) bool { return k.origin == id && k.number <= number })
+	} else if k := (missingKey{id, 1}); number > 0 && p.missing[k] != nil { // no search, because this runs for every dead letter
 		p.forgetMissing(k, p.missing[k])
 	}
 }
 
-// voidUnattached forgets the missing messages of origins that no node has named. Missing dead letters are remembered,
-// since the next master of their source may send them at any time, or never.
-func (p *Process) voidUnattached() {
-	p.voidMissing(func(k missingKey) bool { return p.origins[k.origin] == nil && !IsLetter(k.origin) })
+// forgetMissingUnattached forgets the missing messages of origins that no node has reported when attaching. Missing dead letters are remembered,
+// since the next master of their source queue may send them at any time, or never.
+func (p *Process) forgetMissingUnattached() {
+	p.forgetMissingWhere(func(k missingKey) bool { return p.origins[k.origin] == nil && !IsLetter(k.origin) })
 	p.recordMissingLetters()
 }
 
@@ -268,13 +268,13 @@ func (p *Process) recordMissingLetters() {
 	}
 }
 
-// recordMissingLetter makes sure that later masters know what became of a dead letter which this one lacks, and which
-// no node is sending.
+// recordMissingLetter makes sure that later masters know the outcome of a dead letter which this master lacks, and which no node is
+// sending.
 //
-// An acknowledged letter counts as taken in the table of origins, so its repeat is not stored. A rejected one is still
-// needed for this queue's own dead letter exchange. Its Ack stays unstable, so the node tells each new master, until
-// the letter comes or its source has forgotten it (ForgetSources). Only when that would stop the node's deliveries is
-// it left to this master's memory.
+// An acknowledged letter is recorded as received in the table of origins, so that its repeat is not stored. A rejected letter is still
+// needed for this queue's own dead letter exchange. Its Ack stays unstable, so that the node repeats the Ack to each new master, until the
+// letter arrives or its source has forgotten it (ForgetSources). If the node is throttled, the Ack is released so that deliveries resume,
+// and only this master remembers the rejection.
 func (p *Process) recordMissingLetter(k missingKey) {
 	m := p.missing[k]
 	if m == nil || p.state != serving || !IsLetter(k.origin) || p.origins[k.origin] != nil {
@@ -302,16 +302,16 @@ func compareMissing(a, b missingKey) int {
 		cmp.Compare(x.Connection, y.Connection), cmp.Compare(x.Channel, y.Channel))
 }
 
-// keepsAcks reports whether the nodes must keep their acknowledgements although the view has them on disk. That is so
-// while too few members are synchronised, and a member that does not know of them may continue the queue. A classic
-// queue gives the acknowledgements up rather than stop its consumers.
+// keepsAcks reports whether the nodes must keep their acknowledgements although all present copies have them on disk. That is so while too
+// few members are synchronised, and a member that has missed the acknowledgements may continue the queue. A classic queue releases them
+// rather than stop its consumers.
 func (p *Process) keepsAcks() bool {
 	throttled := func(n *node) bool { return n.throttled }
 	return p.short && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.order, throttled)))
 }
 
-// OpStable implements Events. It releases what waited for the removals up to op: the nodes' Acks, finished dead
-// letters, and the answers to purges. While keepsAcks holds, only purges are answered.
+// OpStable implements Events. It releases everything that waited for the removals up to op: the nodes' Acks, finished dead letters, and the
+// answers to purges. While keepsAcks is true, only purges are answered.
 func (p *Process) OpStable(op Op) {
 	if p.keepsAcks() {
 		p.stableDue = max(p.stableDue, op)
@@ -329,8 +329,8 @@ func (p *Process) OpStable(op Op) {
 	p.answerPurges()
 }
 
-// hold records a message as outstanding. If it was outstanding already, the facts about its delivery are kept. A record
-// without a time is of a delivery by an earlier master.
+// hold records a message as outstanding. If it was outstanding already, the details of its delivery are kept. If u has no delivery time, an
+// earlier master made the delivery.
 func (p *Process) hold(seq uint64, u unacked) {
 	if old, ok := p.unacked[seq]; ok {
 		p.unackedBytes -= old.size

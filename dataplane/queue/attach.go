@@ -8,9 +8,9 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// hello begins a new session with a node, and answers with Welcome. What the node says from here on replaces what it
-// said before. So its held publishes, unstable Acks and pending calls are dropped, and its consumers are stale until it
-// names them again.
+// hello begins a new session with a node, and answers with Welcome. The node then attaches: it reports its origins (sources of publishes),
+// consumers and outstanding deliveries, and these replace the state of its earlier session. So its waiting publishes, unstable Acks and
+// pending calls are dropped, and its consumers are stale until it reports them again.
 func (p *Process) hello(n *node, h *protocol.Hello) {
 	if h.Session <= n.session {
 		return
@@ -19,7 +19,7 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	n.forgetExposure()
 	if p.frozenBy != nil {
 		if p.frozenBy != n {
-			return // asked again when the queue goes on
+			return // unfreeze asks the node for a new session if the queue is not deleted
 		}
 		p.unfreeze()
 	}
@@ -29,18 +29,18 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	n.heldLong, n.returnAcks = false, 0
 	n.acks, n.firstAck, n.unstable, n.throttled = deque.Deque[ackBatch]{}, 1, 0, false
 	n.confirm, n.deliver = nil, nil
-	n.room = math.MaxInt64 // until Room says otherwise: this is another link, perhaps
+	n.room = math.MaxInt64 // unlimited until the next call of Room, since the link may be a new one
 	for _, c := range n.consumers {
 		c.stale = true
 	}
-	p.dropCalls(func(c pendingCall) bool { return c.node == n }) // it makes them again
+	p.dropCalls(func(c pendingCall) bool { return c.node == n }) // the node repeats its calls
 	n.send(&protocol.Welcome{
 		Header: n.head(), Publish: p.opt.publishWindow(), Consumer: p.opt.ConsumerWindow(),
 	})
 }
 
-// attach takes one part of what a node holds. Origins may come at any time of a session; consumers and outstanding
-// deliveries only until the part marked Last.
+// attach handles one part of a node's report of its state. Origins may come at any time of a session; consumers and outstanding deliveries
+// only until the part marked Last.
 func (p *Process) attach(n *node, m *protocol.Attach) {
 	for _, a := range m.Origins {
 		p.attachOrigin(n, a)
@@ -69,9 +69,10 @@ func (p *Process) attachConsumer(n *node, c *protocol.Consumer) {
 	p.consume(n, c, c.Call)
 }
 
-// attachOrigin binds an origin to the short reference that the node uses for it in this session. The node will not send
-// numbers below a.Lowest again, so missing messages with such numbers are forgotten. Tried is the highest number that was sent to
-// any master. Kept says that a dead letter's source keeps it after a refusal, and Spares that it must not push another message out.
+// attachOrigin binds an origin to the short reference that the node uses for it in this session. The node will not send numbers below
+// a.Lowest again, so missing messages with such numbers are forgotten. a.Tried is the highest number that was sent to any master. a.Kept
+// says that a dead letter's source keeps the letter after a refusal, and a.Spares that the origin's messages must not push others out of a
+// full queue.
 func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	if a.Lowest == 0 {
 		p.stats.defects++
@@ -88,7 +89,7 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	o.taken, o.heard, o.arrived = max(o.taken, a.Lowest-1), a.Lowest-1, a.Lowest-1
 	n.refs[a.Ref] = o
 	p.fail("attach an origin", p.b.AttachOrigin(o.id, a.Lowest))
-	p.voidUpTo(o.id, o.taken)
+	p.forgetMissingUpTo(o.id, o.taken)
 }
 
 // attachOutstanding notes a delivery that a channel of n still holds. If the process has given the message to somebody
@@ -112,7 +113,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	case dead || held && u.node != n:
 		return
 	case !held && p.state != gathering:
-		return // given back while the node was away; its acknowledgement is valid all the same
+		return // requeued while the node was away; the node's acknowledgement is still valid
 	case held && u.consumer != nil:
 		u.consumer.unacked--
 	}
@@ -132,9 +133,8 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	}
 }
 
-// nodeAttached is called when a node has named all that it holds. Whatever it had in an earlier session and has not
-// named is given up: such consumers end, such deliveries were lost with the link and become ready, and such origins are
-// closed.
+// nodeAttached is called when a node has reported all of its state. Anything from an earlier session that the node has not reported again
+// is dropped: such consumers end, such deliveries were lost with the link and become ready, and such origins are closed.
 func (p *Process) nodeAttached(n *node) {
 	n.attached, n.awaited = true, false
 	for _, c := range sortedConsumers(n) {
@@ -185,8 +185,8 @@ func (p *Process) nodeDown(n *node) {
 	p.serveIfAttached()
 }
 
-// loseClaim is called when the node that spoke of a missing message has gone, or has not named it again. If the node
-// held the message, that counts as given back. An acknowledgement or rejection stays in force.
+// loseClaim is called when the node that reported a missing message has gone, or has not reported it again in a new session. If the node
+// held the message, the message counts as requeued. An acknowledgement or rejection stays in force.
 func (p *Process) loseClaim(m *missing) {
 	m.ack = 0
 	if m.outcome == 0 {
@@ -198,8 +198,8 @@ func (p *Process) loseClaim(m *missing) {
 	}
 }
 
-// returnOutstanding makes ready those messages outstanding at n that which selects. Nobody knows whether they have
-// reached a client, so the delivery limit does not end them.
+// returnOutstanding requeues the messages outstanding at n that the predicate selects. They may never have reached a client, so the
+// delivery limit is not applied to them.
 func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	var seqs []uint64
 	for seq, u := range p.unacked {
@@ -214,8 +214,8 @@ func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	p.closeUnpinned()
 }
 
-// takeBack ends a delivery of which it is not certain that a client has seen it, so the delivery limit does not end the
-// message. With delayed, the message waits for its retry.
+// takeBack requeues a delivery that may never have reached a client, and therefore does not apply the delivery limit. If delayed is true,
+// the message waits for its retry.
 func (p *Process) takeBack(seq uint64, u unacked, delayed bool) {
 	p.endDelivery(seq, u)
 	if !u.carried {
@@ -244,15 +244,15 @@ func (p *Process) serveIfAttached() {
 	p.state = serving
 	p.reviewCatchUp()
 	p.turns.resume()
-	p.voidUnattached()
+	p.forgetMissingUnattached()
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.closing }) {
 		p.closeIfStable(o)
 	}
 	p.closeOrphans()
 }
 
-// unfreeze lets the queue go on after a PrepareDelete that led to no deletion. Each node begins a new session, in which
-// it repeats what the frozen queue has ignored.
+// unfreeze resumes the queue after a PrepareDelete that led to no deletion. Each node begins a new session, in which it repeats the
+// messages that the frozen queue has ignored.
 func (p *Process) unfreeze() {
 	p.frozenBy = nil
 	for _, n := range p.order {

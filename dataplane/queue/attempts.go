@@ -6,23 +6,26 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Quorum queues count the attempts to deliver a message: clients see the earlier ones in x-delivery-count, and a
-// message that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter. A
-// classic queue does the same while Settings.Retry says so.
+// This file counts the attempts to deliver a message. Quorum queues always count them, and classic queues do while Settings.Retry says so.
+// Clients see the earlier attempts in x-delivery-count, and a message that comes back more often than Settings.DeliveryLimit allows becomes
+// a dead letter.
 //
-// An attempt is counted when it begins, so that it outlives a master that dies together with its consumer. The first
-// one costs nothing: the message's mark as delivered stands for it. Later ones are counts, which the Backing keeps. A
-// mark that was made in doubt stands for no attempt, and DoubtLine tells the two apart (mirroring.md, Delivery counts).
+// An attempt is counted when it begins, so that the count survives a master that dies together with its consumer. The first attempt needs
+// no stored count: the message's "delivered" mark stands for it. For later attempts the Backing stores a count. A mark is "in doubt" if it
+// was set only because an earlier master may have delivered the message. Such a mark stands for no attempt, and DoubtLine separates the two
+// kinds (mirroring.md, Delivery counts).
 //
-// A delivery to a shovel, a link or a mover is no attempt: it processes nothing, and gives back only what it could not
-// pass on.
+// A delivery to a shovel, a federation link or a migration worker is "carried". It is no attempt, because such a consumer processes nothing
+// and requeues only the messages that it could not pass on.
 //
 // Without Settings.CountDeliveries an attempt is counted when the message comes back.
 
-// DoubtLine is a position that no message has. Its count is the position below which marks may have been made in doubt.
+// DoubtLine is a position that no message has, so its delivery count can store something else: the position below which "delivered" marks
+// may be in doubt.
 const DoubtLine = 0
 
-// doubtAhead is how far the DoubtLine is set beyond a carried message, because each move of it goes to every disk.
+// doubtAhead is how far the doubt line is set beyond a carried message. The line moves in large steps because each move is written to every
+// disk.
 const doubtAhead = 1024
 
 // Attempts writes the delivery count and the annotations of consumers into messages, whose format this package does not
@@ -34,7 +37,7 @@ type Attempts interface {
 	Annotate(properties, note []byte) []byte
 }
 
-// try is the number of an attempt to deliver the message at seq.
+// try is a delivery count that is to be stored for the message at seq.
 type try struct {
 	seq    uint64
 	number int
@@ -43,11 +46,12 @@ type try struct {
 // attempts keeps the marks and counts that say whether, and how often, a message was delivered.
 type attempts struct {
 	*term
-	// doubtful is set by Doubt, and doubtsRepeats by Doubt and DoubtRepeats.
+	// doubtful is set by Doubt: any mark may be in doubt. doubtsRepeats is set by Doubt and DoubtRepeats: messages that nodes publish again
+	// are marked in doubt.
 	doubtful, doubtsRepeats bool
 	// The marks and counts of the deliveries of this Flush are gathered here, and stored at its end.
 	marks   []backingqueue.Range // to be marked delivered
-	carried []backingqueue.Range // the same, without an attempt
+	carried []backingqueue.Range // to be marked delivered without counting an attempt
 	tries   []try
 }
 
@@ -78,8 +82,9 @@ func (a *attempts) made(e *backingqueue.Entry) int {
 	return n
 }
 
-// Doubt says, right after Promote, that the last master may have delivered messages without telling anybody: those that
-// this copy holds, and those that nodes publish again in this term. They get the redelivered flag, and lose no attempt.
+// Doubt tells the process, right after Promote, that the previous master may have delivered messages without informing the other copies.
+// This concerns the messages that this copy holds, and those that nodes publish again in this term. They get the redelivered flag, but no
+// attempt is counted.
 func (p *Process) Doubt() error {
 	p.attempts.doubtful, p.attempts.doubtsRepeats = true, true
 	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
@@ -88,14 +93,14 @@ func (p *Process) Doubt() error {
 	return p.err
 }
 
-// DoubtRepeats is Doubt for only those messages that nodes publish again. It is for a master whose predecessor has
-// marked what it held, but may have left before the repeats arrived.
+// DoubtRepeats is like Doubt, but only for the messages that nodes publish again. It is for a master whose predecessor has marked its own
+// messages, but may have left before the repeats arrived.
 func (p *Process) DoubtRepeats() { p.attempts.doubtsRepeats = true }
 
 // inDoubt reports whether the mark of a message may have been made without a delivery.
 func (a *attempts) inDoubt(seq uint64) bool {
 	line := uint64(a.b.Returns(DoubtLine))
-	return seq < line || line == 0 && a.doubtful // without Settings.CountDeliveries only this term knows
+	return seq < line || line == 0 && a.doubtful // without Settings.CountDeliveries no doubt line is stored
 }
 
 // markDelivered has the Backing mark messages as delivered.
@@ -160,21 +165,21 @@ func (a *attempts) counted(e *backingqueue.Entry) message.Message {
 	return a.counter().Mark(a.notes.apply(e, a.opt.Attempts), a.made(e))
 }
 
-// attempt gathers the count to store for a delivery that begins now, unless the message's mark alone says as much.
+// attempt notes the count to store for a delivery that begins now, unless the message's mark already implies that count.
 func (a *attempts) attempt(e *backingqueue.Entry) {
 	switch n := a.made(e); {
 	case !a.set.CountDeliveries:
-		if n > a.b.Returns(e.Seq) { // its consumer ended with the last master
+		if n > a.b.Returns(e.Seq) { // the message's consumer ended with the previous master
 			a.tries = append(a.tries, try{e.Seq, n})
 		}
 	case n > 0, a.inDoubt(e.Seq) && (a.set.DeliveryLimit.Set || !e.Delivered):
-		// Without a limit, a whole backlog that was marked in doubt is not worth the counts.
+		// Without a delivery limit, it is not worth storing a count for each message of a backlog that was marked in doubt.
 		a.tries = append(a.tries, try{e.Seq, min(n+1, DeathMark)})
 	}
 }
 
-// give gathers the mark and the count for a delivery that has to be acknowledged. A carried delivery gets a mark that
-// stands for no attempt.
+// give notes the mark and the count to store for a delivery that has to be acknowledged. A carried delivery gets a mark that stands for no
+// attempt.
 func (a *attempts) give(e *backingqueue.Entry, carried bool) {
 	if carried && a.counter() != nil {
 		if !e.Delivered {
@@ -218,8 +223,8 @@ func (a *attempts) withdraw(seq uint64) {
 	}
 }
 
-// returns is how often a message was given back, as far as that was counted. An attempt that is still under way is left
-// out, and a death mark counts as 0.
+// returns reports how often a message was given back, as far as that was counted. An attempt that is still under way is left out, and the
+// result is 0 for a message that is marked as dead (see DeathMark).
 func (p *Process) returns(seq uint64) int {
 	n := p.b.Returns(seq)
 	if n > DeathMark {
@@ -231,10 +236,9 @@ func (p *Process) returns(seq uint64) int {
 	return n
 }
 
-// requeue takes back a message that a node has returned. Unless the return is free of charge, it counts as an attempt,
-// and the message may reach the delivery limit or wait for a retry. In a quorum queue without a delivery limit, a
-// message that a client asked to requeue goes to the tail, so that a poison message does not block the queue. Any other
-// goes to its old position.
+// requeue takes back a message that a node has given back. That counts as an attempt, so the message may reach the delivery limit or wait
+// for a retry, unless the delivery was carried, unseen or waived. In a quorum queue without a delivery limit, a message that a client asked
+// to requeue goes to the tail, so that a poison message does not block the queue. Any other message goes to its old position.
 func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	switch {
 	case carried:
@@ -252,8 +256,8 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	}
 }
 
-// waives says whether a return for which no consumer is to blame costs a message no attempt. A quorum queue without retries
-// counts it, as in RabbitMQ, unless that would end the message.
+// waives reports whether a return for which no consumer is to blame is left out of the message's attempts. A quorum queue without retries
+// counts such a return, as in RabbitMQ, unless the message would then exceed the delivery limit.
 func (p *Process) waives(seq uint64) bool {
 	if p.set.Retry.Attempts != nil || p.set.Held == HeldBySeal {
 		return true
@@ -301,8 +305,7 @@ func (p *Process) endAtDeliveryLimit(seq uint64) (over bool) {
 	return true
 }
 
-// mark marks one message as delivered at once. It is for a delivery by an earlier master, of which a node has told this
-// one.
+// mark marks one message as delivered at once. It is used when a node reports a delivery that an earlier master has made.
 func (a *attempts) mark(seq uint64, carried bool) {
 	rs := []backingqueue.Range{{First: seq, Last: seq}}
 	if carried {

@@ -7,44 +7,51 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Op identifies a change made through a Backing, in the order of its epoch; 0 is "nothing to wait for".
+// Op numbers the changes that are made through a Backing within one epoch, so that a caller can wait until a change is on disk. 0 means
+// that there is nothing to wait for.
 type Op uint64
 
 // Taken says what the Backing did with a publish.
 type Taken uint8
 
 const (
-	// TakenNew: stored at Seq; Backing reports it confirmable later.
+	// TakenNew means that the message was stored at the returned position. The Backing reports later when it may be confirmed.
 	TakenNew Taken = iota + 1
-	// TakenRepeat: the queue had it already (Seq is its position if it is still there); it is confirmed once NewMaster and
-	// everything broadcast before the repeat came is persisted by all (mirroring.md, origins).
+	// TakenRepeat means that the queue had the message already. The returned position is the message's, if it is still stored. It is
+	// confirmed once all copies have persisted NewMaster and everything that was broadcast before the repeat came (mirroring.md, origins).
 	TakenRepeat
-	// TakenLost: a repeat that this master, promoted without being synchronised, does not hold: nack it.
+	// TakenLost means that the publish repeats a message which this master lacks, because it was promoted without being synchronised. The
+	// caller nacks it.
 	TakenLost
-	// TakenGap: the number is not the origin's next; the caller has a defect, nothing was stored.
+	// TakenGap means that the number is not the origin's next one, which is a bug in the caller. Nothing was stored.
 	TakenGap
-	// TakenFull: the ring's window is full; nothing was stored; try again after Events.WindowOpen.
+	// TakenFull means that the ring's window is full. Nothing was stored, and the caller tries again after Events.WindowOpen.
 	TakenFull
-	// TakenRefused: a repeat of a publish that was refused: nack it again.
+	// TakenRefused means that the publish repeats one that was refused. The caller nacks it again.
 	TakenRefused
 )
 
-// Backing is what a queue process stores its messages in: the master of a mirrored queue, or the plain backing queue.
-// It is called by the queue process's owner goroutine only, and calls Events on the same goroutine; WindowOpen never from
-// within one of these methods. Slices handed over belong to the Backing. What a change does is seen by the reading methods
-// at once.
+// Backing is the store of a queue process: the master of a mirrored queue, or the plain backing queue. Messages are addressed by their
+// position in the queue (seq). An origin is a source of numbered publishes, usually a channel. A change is stable when all present copies
+// have it on disk.
+//
+// Only the goroutine that owns the queue process calls a Backing, and the Backing calls Events on the same goroutine. It never calls
+// WindowOpen from within one of these methods. Slices that are passed in belong to the Backing. The reading methods see each change at
+// once.
 type Backing interface {
-	// Publish takes the next message of an attached origin.
+	// Publish stores the next message of an attached origin, and returns its position.
 	Publish(origin backingqueue.OriginID, e backingqueue.Entry) (Taken, uint64, error)
-	// Refuse takes the next number of the origin without a message (reject-publish, too few in sync). That of a dead letter may stay free.
+	// Refuse uses up the origin's next number without storing a message (reject-publish, too few copies in sync). The number of a dead
+	// letter may stay unused.
 	Refuse(origin backingqueue.OriginID, number uint64) (Taken, error)
-	// AttachOrigin: the channel's node still keeps publishes from lowest on (or will send lowest next).
+	// AttachOrigin says that the origin's node still keeps the publishes from lowest on, or will send lowest next.
 	AttachOrigin(origin backingqueue.OriginID, lowest uint64) error
-	// CloseOrigin: the channel is gone and all its publishes are stable.
+	// CloseOrigin forgets an origin whose channel is gone and whose publishes are all stable.
 	CloseOrigin(origin backingqueue.OriginID) error
-	// Remove drops messages for good; Events.OpStable(op) follows when that is persisted by all of the view.
+	// Remove drops messages for good. Events.OpStable follows with the returned Op when the removal is stable.
 	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
-	// Consumed says that a consumer has acknowledged a message. If a disk has lost it since its delivery, it is not missed.
+	// Consumed says that a consumer has acknowledged a message. If a disk has lost the message since its delivery, it does not count as
+	// lost.
 	Consumed(seq uint64) error
 	// PurgeLost gives up the lost messages that another copy might still bring back. The Op is that of Remove, or 0 if there are none.
 	PurgeLost() (Op, error)
@@ -52,9 +59,9 @@ type Backing interface {
 	Delivered(rs []backingqueue.Range, counted bool) error
 	// Marked reports whether a message is marked as delivered. It reads nothing from the disk.
 	Marked(seq uint64) bool
-	// Returns is the count of a message's attempts. SetReturns changes it, lazily; a count above DeathMark is stable with the next Remove.
-	// The count of DoubtLine reaches every copy before the marks that follow it.
-	// Remove forgets the counts of its messages.
+	// Returns is the count of a message's delivery attempts. SetReturns changes the count, lazily. A count above DeathMark is stable with
+	// the next Remove. The count at DoubtLine reaches every copy before the marks that follow it. Remove forgets the counts of its
+	// messages.
 	Returns(seq uint64) int
 	SetReturns(seq uint64, count int)
 	// Due is when a message that was given back may be delivered again, or 0. SetDue changes it,
@@ -64,15 +71,15 @@ type Backing interface {
 	Dues() iter.Seq2[uint64, clock.Even]
 	// DeathMarks yields the positions whose count is above DeathMark, in any order.
 	DeathMarks() iter.Seq[uint64]
-	// Find looks a message up by origin and number (an acknowledgement whose position the new master does not know).
+	// Find looks a message up by origin and number. It is for acknowledgements whose position a new master does not know.
 	Find(origin backingqueue.OriginID, number uint64) (seq uint64, ok bool)
 	Get(seq uint64) (e backingqueue.Entry, ok bool, err error)
-	// BodySize is 0 for a message that is not there. It reads nothing from the disk.
+	// BodySize returns the size of a message's body, or 0 if the message is not there. It reads nothing from the disk.
 	BodySize(seq uint64) int64
-	// Priority reads nothing from the disk either. If known is false, only Get can tell the priority.
+	// Priority returns a message's priority without reading from the disk. If known is false, the caller has to use Get.
 	Priority(seq uint64) (priority uint8, known bool)
 	Next(from uint64) (seq uint64, ok bool)
-	// EpochOf is the epoch in which seq was given.
+	// EpochOf returns the epoch of the master that assigned the position seq.
 	EpochOf(seq uint64) uint64
 	Stats() backingqueue.Stats
 }
@@ -86,21 +93,21 @@ const (
 	ReasonDropped
 	ReasonPurged
 	ReasonRejected
-	// ReasonDeliveryLimit is of Letters alone: their messages are removed as dropped ones.
+	// ReasonDeliveryLimit occurs only in a Letter. The message itself is removed with ReasonDropped.
 	ReasonDeliveryLimit
-	// ReasonTaken is ReasonAcked by an operator, who waits for it.
+	// ReasonTaken is like ReasonAcked for messages that an operator removes. The operator waits for the removal.
 	ReasonTaken
 )
 
-// Events is what a Backing tells its queue process.
+// Events are the callbacks by which a Backing notifies its queue process.
 type Events interface {
-	// Confirmable: every publish of the origin up to number may be confirmed (lost or refused ones excepted, which were
-	// answered when they came).
+	// Confirmable says that every publish of the origin up to number may be confirmed. Lost and refused publishes are excepted, since they
+	// were answered on arrival.
 	Confirmable(origin backingqueue.OriginID, number uint64)
-	// OpStable: every Remove up to op is persisted by all of the view.
+	// OpStable says that every Remove up to op is on the disks of all present copies.
 	OpStable(op Op)
 	WindowOpen()
-	// Restored: messages that had been lost are there again, in their old positions. They may have been delivered before.
+	// Restored says that lost messages are back in their old positions. They may have been delivered before.
 	Restored(rs []backingqueue.Range)
 }
 
@@ -108,8 +115,8 @@ type Events interface {
 // acknowledgements of deliveries from before a failover are matched by position alone, and origins whose node died
 // together with the old master stay in the table.
 type OriginTable interface {
-	// OriginOf is the origin that entries mention as ref; ok is false if it is closed.
+	// OriginOf returns the origin that stored entries refer to as ref. ok is false if the origin is closed.
 	OriginOf(ref uint64) (id backingqueue.OriginID, ok bool)
-	// Origins is the table. Lines whose ID.Node is empty (sources of dead letters) are not the queue process's business.
+	// Origins returns the table. Entries with an empty ID.Node belong to no channel; the sources of dead letters are such entries.
 	Origins() []backingqueue.Origin
 }

@@ -2,32 +2,32 @@ package queue
 
 import "warren/metadata/base/clock"
 
-// A flood of publishes takes the processors that acknowledgements and deliveries need, so the backlog grows just when it should not. The
-// queue then paces its publishers: it takes as many messages as it delivers. But a queue is also there to hold a backlog for consumers that
-// are slow by themselves, and only an attempt tells the two cases apart.
+// A flood of publishes uses up the CPU time that acknowledgements and deliveries need, so the backlog grows. The queue then paces its
+// publishers: it accepts only as many messages as it delivers. But a queue must also hold a backlog for consumers that are slow by
+// themselves. To distinguish the two cases, the queue tries pacing and checks whether the delivery rate rises.
 const (
 	// biasPeriod is the time over which publishes and deliveries are compared, in milliseconds.
 	biasPeriod = 100
-	// leastDeliveries is how many deliveries a period must have: fewer are not limited by the broker.
+	// leastDeliveries is the least number of deliveries in a period for pacing to begin. With fewer, the broker is not the bottleneck.
 	leastDeliveries = 50
-	// pacedPeriods follow each free one while pacing helps, so publishers keep a quarter of their rate at least. restPeriods pass
-	// before the next attempt when it does not.
+	// While pacing helps, pacedPeriods follow each unpaced period, so publishers keep at least a quarter of their rate. If pacing does not
+	// help, restPeriods pass before the next try.
 	pacedPeriods = 3
 	restPeriods  = 30
 )
 
-// consumerBias decides when publishes wait for deliveries.
+// consumerBias favours consumers over publishers: it decides when publishes have to wait for deliveries.
 type consumerBias struct {
-	began                clock.Even // the present period
-	published, delivered int        // in it
+	began                clock.Even // start of the present period
+	published, delivered int        // weighted counts in the present period
 	freeRate             int        // deliveries of the last period that was not paced
-	paced, rest          int        // periods that are left
-	allowed              int        // publishes that may be taken while it paces
+	paced, rest          int        // periods left of pacing, and of the rest after a failed try
+	allowed              int        // publishes that may still be accepted during pacing
 	earned               int        // deliveries that have not been added to allowed
 }
 
-// advance ends the present period if its time is over, and decides about the next. Pacing begins when publishes clearly
-// outnumber many deliveries. It is given up for restPeriods if it has not clearly raised the rate of deliveries.
+// advance ends the present period if its time is over, and decides about the next. Pacing begins when there are many deliveries and clearly
+// more publishes. It is suspended for restPeriods if it has not clearly raised the rate of deliveries.
 func (b *consumerBias) advance(now clock.Even) {
 	elapsed := now.Sub(b.began)
 	if 0 <= elapsed && elapsed < biasPeriod {
@@ -66,7 +66,7 @@ func (b *consumerBias) countDelivery(body []byte, limits *Limits) {
 	}
 }
 
-// weight returns as how many messages a body counts, since a large body costs as much as many small ones.
+// weight returns the number of messages that a body counts as, since a large body costs as much as many small ones.
 func weight(body []byte) int { return 1 + len(body)/(8<<10) }
 
 // clearlyMore says whether a exceeds b by more than an eighth.

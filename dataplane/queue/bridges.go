@@ -6,7 +6,8 @@ import "warren/dataplane/queue/protocol"
 // messages that another copy may still bring back. Other brokers ignore it.
 const IfWhole = "x-if-whole"
 
-// marked reports whether the origin has a flag such as protocol.AdoptMark. The origin of a dead letter has no flags.
+// marked reports whether the origin, a source of publishes, has a flag such as protocol.AdoptMark in its channel number. The flags identify
+// the broker's own publishers, such as shovels. The origin of a dead letter has no flags.
 func (o *originState) marked(mark uint64) bool { return o.id.Channel&mark != 0 && !IsLetter(o.id) }
 
 // givesBack reports whether the origin returns quarantined messages to their queue.
@@ -14,5 +15,6 @@ func (o *originState) givesBack() bool {
 	return o.id.Connection == 0 && o.marked(protocol.GiveBackMark)
 }
 
-// carries reports whether a consumer, or the caller of a get, is a shovel, a link or a mover.
+// carries reports whether a consumer, or the caller of a get, only carries messages elsewhere: a shovel, a federation link or a migration
+// worker.
 func carries(c *protocol.Consumer) bool { return c.Channel&protocol.ResendMark != 0 }

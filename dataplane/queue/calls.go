@@ -8,25 +8,25 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// pendingCall waits for a Flush that serves calls.
+// pendingCall is a node's request (consume, cancel, get, purge, delete and so on) that waits to be served by a Flush.
 type pendingCall struct {
 	node    *node
 	session uint64
 	call    *protocol.Call
 }
 
-// call takes a call of a node. Most calls are served by a Flush, after earlier publishes were offered to the consumers
-// and have met the queue's limits, so that the actions of one channel take effect in their order.
+// call handles a request from a node. Most calls are served by a Flush, after earlier publishes were offered to the consumers and have met
+// the queue's limits, so that the actions of one channel take effect in their order.
 //
-// While the nodes attach, nobody knows what is ready or who consumes, and a newcomer could take the place of an
-// exclusive consumer. So only known consumers are changed or cancelled at once then. The consumers of a closed channel,
-// which wants no reply, are always cancelled at once, because nobody would take their deliveries.
+// While the nodes attach to a new master, the master does not know which messages are ready or who consumes, and a new consumer could take
+// the place of an exclusive one. During that time, only known consumers are changed or cancelled at once. The consumers of a closed
+// channel, which wants no reply, are always cancelled at once, because nobody would take their deliveries.
 func (p *Process) call(n *node, m *protocol.Call) {
 	c := n.consumers[m.Consumer.ID]
 	keepsQueue := m.Op == protocol.OpConsume || (m.Op == protocol.OpCancel && !p.opt.AutoDelete)
 	knownWhileGathering := p.state == gathering && c != nil && keepsQueue
 	if m.Op == protocol.OpConsume && m.ID == 0 && m.Consumer.Credited {
-		if c != nil { // a new quota holds at once, also for what is given back behind it
+		if c != nil { // a new quota applies at once, also to messages that are requeued after this call
 			p.consume(n, &m.Consumer, 0)
 		}
 		return
@@ -39,8 +39,8 @@ func (p *Process) call(n *node, m *protocol.Call) {
 	p.calls = append(p.calls, pendingCall{n, n.session, m})
 }
 
-// due reports whether a call may be served: what its channel published before it has been taken. A call is also due if
-// the node's publishes wait for long, since a purge or a new consumer may be just what the queue needs then.
+// due reports whether a call may be served, which is when the earlier publishes of its channel have been stored. A call may also be served
+// if the node's publishes are blocked for long, since a purge or a new consumer may be what unblocks them.
 func (p *Process) due(c *pendingCall) bool {
 	if c.node.paused || c.node.receiptsOwed > 0 { // see node.resume
 		return false
@@ -53,8 +53,8 @@ func (p *Process) due(c *pendingCall) bool {
 	return o.arrived >= after.Number && (c.node.held.Len() == 0 || o.heard >= after.Number)
 }
 
-// serveCalls serves the pending calls that are due, in the order of their arrival, and reports whether it served any.
-// Calls of ended sessions are dropped. So are calls to a frozen queue, which their nodes repeat if the queue goes on.
+// serveCalls serves the pending calls that are due, in the order of their arrival, and reports whether it served any. Calls of ended
+// sessions are dropped. So are calls to a queue that is frozen for deletion; their nodes repeat them if the deletion is aborted.
 func (p *Process) serveCalls() (served bool) {
 	calls := p.calls
 	p.calls = nil
@@ -78,7 +78,7 @@ func (p *Process) serveCalls() (served bool) {
 			served = true
 		}
 	}
-	if served && p.opt.AutoDelete && len(p.calls) > 0 { // a new consumer may have saved the queue for those before it
+	if served && p.opt.AutoDelete && len(p.calls) > 0 { // a new consumer may have prevented the deletion that earlier calls wait for
 		p.serveCalls()
 	}
 	return served
@@ -97,14 +97,14 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 		if c := n.consumers[m.Consumer.ID]; c != nil {
 			p.dropConsumer(c)
 		}
-		p.dropCalls(func(c pendingCall) bool { // it was given up before it began
+		p.dropCalls(func(c pendingCall) bool { // the consumer was cancelled before its consume was served
 			return c.node == n && c.call.Op == protocol.OpConsume && c.call.Consumer.ID == m.Consumer.ID
 		})
-		if !p.endIfUnused() { // else its deletion answers
+		if !p.endIfUnused() { // otherwise the queue's deletion answers the call
 			p.reply(n, m.ID, 0, 0)
 		}
 	case protocol.OpDepth:
-		if carries(&m.Consumer) { // it asks how much there is to move
+		if carries(&m.Consumer) { // a shovel, link or migration worker asks how many messages there are to move
 			p.reply(n, m.ID, 0, p.length())
 		} else {
 			p.reply(n, m.ID, 0, max(0, p.readyCount()-p.untrimmed()))
@@ -113,9 +113,9 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 		p.servePurge(n, m.ID)
 	case protocol.OpPrepareDelete:
 		p.prepareDelete(n, m)
-	case protocol.OpAbortDelete: // nothing is frozen, but it may be about to be
+	case protocol.OpAbortDelete: // the queue is not frozen, but a PrepareDelete may be pending
 		if p.dropCalls(func(c pendingCall) bool { return c.node == n && c.call.Op == protocol.OpPrepareDelete }) {
-			n.resync() // another channel's may be among them
+			n.resync() // the dropped calls may include another channel's, which the node must repeat
 		}
 	default:
 		p.reply(n, m.ID, protocol.ErrUnknownCall, 0)
@@ -139,7 +139,7 @@ func (p *Process) dropCalls(which func(pendingCall) bool) bool {
 	return len(p.calls) < before
 }
 
-// someGet tells whether a basic.get is about to take a message.
+// someGet reports whether a basic.get is about to take a message.
 func (p *Process) someGet() bool {
 	return slices.ContainsFunc(p.calls, func(c pendingCall) bool { return c.call.Op == protocol.OpGet && p.due(&c) })
 }
@@ -174,7 +174,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 	if !ok {
 		p.stats.tally[info.GotNothing]++
 	}
-	p.nextExpiry = p.kind.expire() // what comes next is not counted if it expired
+	p.nextExpiry = p.kind.expire() // so that the reply does not count expired messages at the head
 	r.Messages, r.Consumers = uint64(p.readyCount()), uint64(p.consumers.count)
 	n.send(r)
 	return true
@@ -187,7 +187,7 @@ func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.life.expiredUnused:
 		p.reply(n, m.ID, protocol.ErrInUse, count)
 	case m.IfEmpty && (count > 0 || p.letters.count() > 0):
-		// The call has waited for the letters that are only on their way.
+		// serveCalls has already waited for dead letters that were merely in flight.
 		p.reply(n, m.ID, protocol.ErrNotEmpty, count)
 	default:
 		p.frozenBy = n

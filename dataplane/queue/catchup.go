@@ -7,8 +7,9 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// The publishes that a planned move has held come as one burst, which consumers that otherwise keep up cannot take at once. So for
-// a short time after the move, a publish that would expire or exceed a length limit waits until a consumer has room for it.
+// A planned move of the master holds publishes back, and they then arrive in one burst, which even consumers that normally keep up cannot
+// take at once. So for a short time after the move, a publish that would expire or exceed a length limit waits until a consumer has room
+// for it.
 
 // catchUpMillis is how long the consumers have to work off the burst.
 const catchUpMillis = 2000
@@ -21,7 +22,7 @@ func (p *Process) CatchUp() {
 	}
 }
 
-// reviewCatchUp ends the catching up of a queue that is full before the burst, since its consumers were not keeping up.
+// reviewCatchUp ends the catch-up period if the queue is already full before the burst, since its consumers were not keeping up anyway.
 func (p *Process) reviewCatchUp() {
 	if p.readyCount() > 0 && p.exceeded(1, 1) {
 		p.catchUpUntil = 0
@@ -41,7 +42,7 @@ func (p *Process) awaitsConsumers(m *message.Message) bool {
 	return endangered && p.consumers.count > 0 && !p.set.Paused && !p.consumers.canTake(p.readyCount()+1, protocol.Size(m))
 }
 
-// canTake reports whether the consumers have room for that many messages of a size.
+// canTake reports whether the consumers together have room for the given number of messages of the given size.
 func (cs *consumers) canTake(messages int, size int64) bool {
 	left := int64(messages)
 	for _, g := range cs.groups {

@@ -15,38 +15,39 @@ import (
 type consumer struct {
 	node *node
 	args protocol.Consumer
-	// unacked counts its outstanding messages, missing ones included.
+	// unacked counts the consumer's outstanding messages, including those that this master lacks after a failover.
 	unacked int
 	// credit is how much more may be sent before its node grants more.
 	credit protocol.Credit
 	sent   uint64 // deliveries in its node's session
 	group  *group
-	queued bool // in its group's line
+	queued bool // it is in its group's line of consumers with room
 	gone   bool
-	// stale is set from the beginning of a session until the node names the consumer in it.
+	// stale is set from the beginning of a new session with the node until the node reports the consumer again.
 	stale bool
 	// idle is set in a queue with a single active consumer until this consumer's turn begins, and again when the consumer has to
 	// make way for one with a higher priority.
 	idle bool
-	at   int // in turns.waiting, unless it is active
-	// carrierNode is set in a stand-in for the ended consumers of shovels and links; see turns.formerConsumer.
+	at   int // index in turns.waiting, unless the consumer is active
+	// carrierNode is set only in a dummy that represents ended consumers of shovels and links, and is their node; see turns.formerConsumer.
 	carrierNode *node
 
-	overdrawn bool // see taker
+	overdrawn bool // it has an unread message that was sent although delivery memory was full
 
-	quiet   clock.Even // since when it has held messages without settling one
-	reached clock.Even // see info.Holder
-	watched bool       // it has become quiet in this term
+	quiet   clock.Even // since when the consumer has held messages without settling one
+	reached clock.Even // delivery time of the messages that the consumer is working on
+	watched bool       // quiet was observed in this term, and is not just the time of attaching
 	acks    traffic.Pace
 }
 
-// consumers are all consumers of the queue, those with room in line per priority.
+// consumers holds all consumers of the queue, grouped by priority. In each group, the consumers that have room for a message wait in a line
+// and are served round robin.
 type consumers struct {
 	count     int
 	exclusive *consumer
 	groups    []*group    // descending priority
-	passed    []*consumer // they have room, but the next message could not go to them
-	busy      float64     // the share of the recent time in which none had room
+	passed    []*consumer // consumers with room that dispatch had to skip
+	busy      float64     // the share of the recent time in which no consumer had room
 }
 
 // group holds the consumers of one priority.
@@ -77,7 +78,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 			c.stale, c.credit, c.sent = false, p.opt.ConsumerWindow(), 0
 		}
 		c.args.Prefetch, c.args.Quota = args.Prefetch, args.Quota
-		if args.Turn != c.args.Turn { // what told the node may have been lost with a link
+		if args.Turn != c.args.Turn { // the node's Turn is out of date, perhaps because a link broke
 			c.tellTurn()
 		}
 		p.answerConsume(n, args.ID, call, 0)
@@ -239,8 +240,7 @@ func (cs *consumers) next() *consumer {
 	return nil
 }
 
-// grant adds the credit that a node has returned to its consumers. An item without any credit takes all credit away
-// instead.
+// grant adds the credit that a node has granted to its consumers. An item with zero credit takes all of the consumer's credit away instead.
 func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 	for _, g := range m.Items {
 		if c := n.consumers[g.Consumer]; c != nil && g.Count >= 0 && g.Bytes >= 0 {
@@ -260,7 +260,7 @@ func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 // dispatch reports whether it stopped only because it has done enough for one Flush.
 func (p *Process) dispatch() (more bool) {
 	if p.turns.begin() {
-		p.ready.recallBehind() // what its predecessors gave back comes first
+		p.ready.recallBehind() // messages that the previous active consumers requeued come first
 	}
 	passed := p.consumers.passed
 	p.consumers.passed = nil
@@ -302,9 +302,8 @@ func (c *consumer) keepPlace() {
 	c.group.line.Unpop(c)
 }
 
-// deliver adds a message for a consumer to the growing Deliver of its node, and charges the consumer's credit and the
-// link's room. The message is outstanding afterwards, or is removed at the end of the Flush if it needs no
-// acknowledgement.
+// deliver appends a message for a consumer to the batch for the consumer's node, and charges the consumer's credit and the link's room. The
+// message is outstanding afterwards, or is removed at the end of the Flush if it needs no acknowledgement.
 func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	n := c.node
 	p.stats.countDelivery(c.args.NoAck, info.Delivered, info.DeliveredNoAck, e.Delivered)
@@ -337,7 +336,7 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 type drops struct {
 	ranges   []backingqueue.Range
 	messages int
-	bytes    int64 // bodies
+	bytes    int64 // total size of the bodies
 }
 
 func (d *drops) add(e *backingqueue.Entry) {

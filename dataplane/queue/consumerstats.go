@@ -5,12 +5,12 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// ConsumerStats is what the masters of a queue have learnt of its consumers. A new master needs it, because it learns nothing
-// from consumers that are gone or hang (backlogs.md, What a master notes).
+// ConsumerStats are the statistics about a queue's consumers that each master passes on to the next. A new master needs them, because it
+// cannot observe consumers that are gone or hang (backlogs.md, What a master notes).
 type ConsumerStats struct {
-	// Served: the queue has consumers of its own; see visits.
+	// Served is set if the queue has had regular consumers, and not only brief visitors; see visits.
 	Served bool
-	// Usual and Longest are roughly those of info.Work.
+	// Usual and Longest are roughly the average and the longest time that a client needs for a message, in milliseconds (see info.Work).
 	Usual, Longest int64
 }
 
@@ -20,28 +20,27 @@ type ConsumerStatsKeeper interface {
 	KeepConsumerStats(ConsumerStats)
 }
 
-// consumerStatsMillis is the least time between two updates of the statistics that differ only in the times of short tasks.
+// consumerStatsMillis is the least time between two stored updates of the statistics, unless the change is urgent.
 const consumerStatsMillis = 60_000
 
-// stayMillis is how long consumers must be at a queue to be its own.
+// stayMillis is how long consumers must stay at a queue to count as its regular consumers.
 const stayMillis = 60_000
 
-// visits tells a queue's own consumers from somebody who only looks into it. Such a look must not make a queue that
-// never has consumers, such as a delay queue, seem to have lost its workers.
+// visits distinguishes a queue's regular consumers from a client that only inspects the queue briefly. Such a visit must not make a queue
+// that never has consumers, such as a delay queue, seem to have lost its workers.
 type visits struct {
 	// since is the time since which the queue has had consumers, or 0 if it has none.
 	since clock.Even
 	// settled counts the messages that consumers have acknowledged or rejected.
 	settled int64
-	// taken is settled plus the deliveries without acknowledgement, as of the last look. takenAt is when the first was
-	// taken.
+	// taken is settled plus the deliveries without acknowledgement, as of the last call of hasRegularConsumers.
 	taken   int64
-	takenAt clock.Even // when the first was
+	takenAt clock.Even // when the first message was taken
 }
 
-// servedByNow reports whether the queue has consumers of its own: they have stayed for stayMillis, or have come back to
-// work as a periodic job does. A consumer that only waits counts when it leaves, so that an idle queue writes nothing.
-func (p *Process) servedByNow() bool {
+// hasRegularConsumers reports whether the queue has regular consumers: they have stayed for stayMillis, or have come back to work as a periodic job
+// does. A consumer that has taken no message counts only when it leaves, so that an idle queue writes nothing to disk.
+func (p *Process) hasRegularConsumers() bool {
 	v, left := &p.progress.visits, p.consumers.count == 0
 	taken := v.settled + int64(p.stats.tally[info.DeliveredNoAck])
 	if v.taken == 0 {
@@ -68,7 +67,7 @@ func (p *Process) loadConsumerStats() {
 // update goes to every disk.
 func (p *Process) keepConsumerStats() {
 	g := &p.progress
-	g.served = g.served || p.servedByNow()
+	g.served = g.served || p.hasRegularConsumers()
 	stats, kept := ConsumerStats{g.served, int64(g.usual), g.longest}, g.kept
 	if stats == kept {
 		return

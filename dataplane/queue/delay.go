@@ -9,12 +9,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// A queue in which an exchange holds messages back (Options.Delays) gives them to nobody. When a message is due it
-// leaves as a dead letter does, so that its targets get it once, whoever dies meanwhile. The time when it is due is its
-// Expiry, which every mirror has with it.
+// A delayed-message exchange keeps its waiting messages in a queue with Options.Delays, which delivers to no consumer. When a message is
+// due, it is forwarded by the mechanism of dead letters, so that its targets get it exactly once even if a node fails. The due time is
+// stored in the message's Expiry, so every mirror has it.
 //
-// Each message that waits costs 16 bytes here; the message itself is in the store. A new master makes the heap again
-// from what is there.
+// Each waiting message costs 16 bytes in the heap here; the message itself is in the store. A new master rebuilds the heap from the store.
 
 // Delays says how many milliseconds a message is held back.
 type Delays interface{ Of(*message.Message) int64 }
@@ -25,16 +24,16 @@ type later struct {
 	seq uint64
 }
 
-// laterHeap is a heap with the message that is due first on top. Of two with the same time, the older comes first.
-type laterHeap []later
+// dueHeap is a heap with the message that is due first on top. Of two with the same time, the older comes first.
+type dueHeap []later
 
-func (h laterHeap) Len() int { return len(h) }
-func (h laterHeap) Less(i, j int) bool {
+func (h dueHeap) Len() int { return len(h) }
+func (h dueHeap) Less(i, j int) bool {
 	return h[i].at < h[j].at || (h[i].at == h[j].at && h[i].seq < h[j].seq)
 }
-func (h laterHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *laterHeap) Push(x any)   { *h = append(*h, x.(later)) }
-func (h *laterHeap) Pop() any {
+func (h dueHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h *dueHeap) Push(x any)   { *h = append(*h, x.(later)) }
+func (h *dueHeap) Pop() any {
 	old := *h
 	x := old[len(old)-1]
 	*h = old[:len(old)-1]
@@ -46,7 +45,7 @@ type delayLine struct {
 	defaults
 	*term
 	letters forwarder
-	later   laterHeap
+	later   dueHeap
 	cursor  uint64 // the first position that load has not read
 	loaded  bool
 }
@@ -58,7 +57,7 @@ func (d *delayLine) stamp(m *message.Message) {
 
 // stampRestored stamps a message from a backup, unless it has a due time already.
 func (d *delayLine) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
-	if m.Message.Expiry == 0 { // else it stays due when it was
+	if m.Message.Expiry == 0 { // otherwise the message keeps its original due time
 		d.stamp(&m.Message)
 	}
 	return nil
@@ -100,8 +99,8 @@ func (d *delayLine) schedule(seq uint64) {
 	}
 }
 
-// expire forwards the messages that are due, as far as there is room for their letters. It returns when the next one is
-// due, or 0 if there is none or if room is lacking.
+// expire forwards the messages that are due, as far as the forwarder has room. It returns when the next message is due, or 0 if there is
+// none or if the forwarder is full.
 func (d *delayLine) expire() clock.Even {
 	for len(d.later) > 0 && d.active() {
 		next := d.later[0]
@@ -109,7 +108,7 @@ func (d *delayLine) expire() clock.Even {
 			return next.at
 		}
 		if !d.letters.canForward() {
-			break // until others have left
+			break // until earlier messages have been forwarded
 		}
 		heap.Pop(&d.later)
 		if d.stillHolds(next) {

@@ -1,11 +1,11 @@
 package queue
 
-// Demand is what a federation link asks of the queue that it feeds. As in RabbitMQ, consumers with a negative priority
-// do not count: links consume so, and two that fed each other would send messages round for ever.
+// Demand tells a federation link whether the queue that it feeds needs more messages. As in RabbitMQ, consumers with a negative priority do
+// not count. Federation links consume with such a priority, and two links that fed each other would otherwise send messages round for ever.
 type Demand struct {
 	// Ready is how many messages wait for a consumer.
 	Ready int
-	// Consumers: there are some that count. Waiting: one of them has room for a message.
+	// Consumers is set if the queue has consumers that count, and Waiting if one of them has room for a message.
 	Consumers, Waiting bool
 }
 

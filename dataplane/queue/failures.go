@@ -6,7 +6,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The thresholds of docs/reference/rules/vitals.md.
+// This file detects two conditions for monitoring: consumers that fail on nearly all messages, and a full queue. A run is an unbroken
+// period of such failures. These are the thresholds of docs/reference/rules/vitals.md.
 const (
 	// One acknowledgement outweighs ackWeight rejections, and endingAcks in a row outweigh any number.
 	ackWeight  = 9
@@ -18,22 +19,22 @@ const (
 	// A run ends curedMillis after its last rejection if an acknowledgement has followed, and else after forgetMillis.
 	curedMillis  = 15_000
 	forgetMillis = 3600_000
-	// fullMillis is how long a queue counts as full after its limit has last cost a message.
+	// fullMillis is how long a queue counts as full after its length limit has last dropped or refused a message.
 	fullMillis = 60_000
 )
 
-// rejections follows a run in which consumers fail on all messages, or nearly. The zero value is no run.
+// rejections tracks a run, a period in which consumers fail on all or nearly all messages. The zero value means that there is no run.
 type rejections struct {
 	// first and last are the times of the run's first and latest failure.
 	first, last clock.Even
-	// returned counts the messages that were given back, and ended those that were rejected for good or used up their
-	// attempts. One message may count in both, so the greater is how many have failed.
+	// returned counts the messages that were requeued, and ended those that were rejected for good or used up their attempts. One message
+	// may count in both, so the greater of the two is the number of failed messages.
 	returned, ended int64
 	// seconds counts the seconds in which something has failed.
 	seconds   int64
 	discarded int64
 	acked     int64
-	// weight is how much failure acknowledgements have yet to outweigh. The run is over at 0.
+	// weight rises with each failed message and falls with each acknowledgement. The run is over at 0.
 	weight    int64
 	ackedLast bool
 }
@@ -54,8 +55,8 @@ func (r *rejections) fail(now clock.Even) {
 	r.last, r.ackedLast = now, false
 }
 
-// count adds a message to the counter to, which is returned or ended. If that makes one more failed message, the weight
-// grows.
+// count increments the given counter, which is r.returned or r.ended. If the number of failed messages rises as a result, so does the
+// weight.
 func (r *rejections) count(to *int64) {
 	before := r.messages()
 	*to++
@@ -71,8 +72,8 @@ func (r *rejections) succeed(n int64) {
 	}
 }
 
-// noteOutcome updates the run of rejections with what a client has made of a message. Shovels and links are left out,
-// because they have findings of their own.
+// noteOutcome updates the run of rejections when a client settles a message. Failures of shovels and federation links are left out, because
+// monitoring reports them separately.
 func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	r := &p.progress.rejections
 	switch {
@@ -81,11 +82,11 @@ func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	case u.carried:
 	case m.Outcome == protocol.Rejected:
 		p.noteFailed()
-	case m.Unseen || m.Cause == protocol.NoPenalty || (m.Asked && u.consumer == nil): // a basic.get may be only a look
+	case m.Unseen || m.Cause == protocol.NoPenalty || (m.Asked && u.consumer == nil): // a basic.get with a requeue may only be an inspection
 	case !u.again && m.Asked, u.again && r.over(p.now):
 		r.fail(p.now)
 		r.count(&r.returned)
-	case u.again: // also without an answer, as when the worker crashes on it each time
+	case u.again: // also if the client never answered, as when a worker crashes on the message each time
 		r.fail(p.now)
 	}
 }
@@ -100,8 +101,8 @@ func (p *Process) noteFailed() {
 	}
 }
 
-// FailedBefore says that the message of a rejection's letter has died in this queue before. A few messages that go
-// round a ladder of delay queues must not look like many.
+// FailedBefore says that a rejected message has been dead-lettered from this queue before, so it is not counted again. A few messages that
+// circle through delay queues for retries must not look like many.
 func (p *Process) FailedBefore() {
 	r := &p.progress.rejections
 	r.ended = max(r.ended-1, 0)
@@ -124,8 +125,8 @@ func (p *Process) Rejections() *info.Rejections {
 	return &info.Rejections{Run: run, Acknowledged: r.acked, Discarded: r.discarded}
 }
 
-// Overflow describes a full queue for monitoring. It is nil unless a length limit has cost messages in this term, and
-// the queue is still full or was so a moment ago.
+// Overflow describes a full queue for monitoring. It is nil unless a length limit has dropped or refused messages in this term, and the
+// queue is still full or was so a moment ago.
 func (p *Process) Overflow() *info.Overflow {
 	if !p.active() || !p.limited() || p.progress.overflowed == 0 {
 		return nil
@@ -138,13 +139,13 @@ func (p *Process) Overflow() *info.Overflow {
 	return &info.Overflow{Refuses: refuses, Lettered: p.set.DeadLetter && (!refuses || p.set.Overflow == RejectPublishDLX)}
 }
 
-// justOverflowed reports whether a length limit has cost a message within the last fullMillis.
+// justOverflowed reports whether a length limit has dropped or refused a message within the last fullMillis.
 func (p *Process) justOverflowed() bool {
 	return p.progress.overflowed != 0 && p.now.Sub(p.progress.overflowed) < fullMillis
 }
 
-// failuresStill reports whether time alone changes neither Rejections nor Overflow.
-func (p *Process) failuresStill() bool {
+// failuresSteady reports whether the results of Rejections and Overflow stay the same if only time passes.
+func (p *Process) failuresSteady() bool {
 	r := &p.progress.rejections
 	return (r.over(p.now) || max(r.messages(), r.seconds) < fewRejections) && !p.justOverflowed()
 }

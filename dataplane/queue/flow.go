@@ -10,8 +10,8 @@ import (
 // are in Settings. Tests make them small, so that short histories reach them. A field that is zero has its default, and
 // the smallest legal value is 1.
 type Limits struct {
-	// PublishCount and PublishBytes are the window of one node's publishes. The publishes that the ring does not take at
-	// once wait at the master.
+	// PublishCount and PublishBytes are the flow-control window of one node's publishes. Publishes that cannot be replicated at once wait
+	// at the master.
 	PublishCount, PublishBytes int
 	// ConsumerCount and ConsumerBytes are the window of one consumer: the deliveries that its client has not read yet.
 	// All nodes of a cluster must have the same ConsumerCount.
@@ -19,19 +19,18 @@ type Limits struct {
 	// UnstableAcks is how many acknowledgements of one node may wait for the copies' disks. Beyond that number the node's
 	// consumers get no deliveries.
 	UnstableAcks int
-	// Letters and LetterBytes are the window of dead letters on their way to their targets.
+	// Letters and LetterBytes limit the dead letters that are in flight to their target queues.
 	Letters, LetterBytes int
-	// PendingLetters is how many messages that wait for their dead letters have a record of some 200 bytes in memory.
-	// Beyond that number, a publish that would push another message out has to wait, and delayed messages that are due
-	// stay where they are.
+	// PendingLetters is how many messages that wait to be dead-lettered may have a record of some 200 bytes in memory. Beyond that number,
+	// a publish that would push another message out has to wait, and delayed messages that are due stay where they are.
 	PendingLetters int
 
-	// BatchItems and BatchBytes end a message to a node. BatchItems is at most protocol.MaxItems.
+	// BatchItems and BatchBytes limit the size of one protocol message to a node. BatchItems is at most protocol.MaxItems.
 	BatchItems, BatchBytes int
 	// TurnBytes is how much of one sender's waiting work is taken before that of the next sender.
 	TurnBytes int
-	// PacedPublishes is how many publishes are let in at a time while consumers come first, so that the publishes still
-	// share frames and commits.
+	// PacedPublishes is how many publishes are admitted at a time while publishers are slowed down in favour of consumers, so that the
+	// publishes still share frames and commits.
 	PacedPublishes int
 
 	// The work of one Flush is limited, so that the owner can see to other events. FlushDeliveries counts deliveries,
@@ -41,8 +40,8 @@ type Limits struct {
 	// CallDelay is for how many Flushes calls wait while consumers take a long backlog.
 	CallDelay int
 
-	// DoubtMarks is how many delivery marks are turned into counts when the doubt line moves. Further messages lose the
-	// count of one attempt.
+	// DoubtMarks is how many "delivered" marks are turned into delivery counts when the doubt line moves (attempts.go). Further messages
+	// lose the count of one attempt.
 	DoubtMarks int
 	// NoteBytes bounds the headers that consumers have added to messages. Beyond it, messages keep the headers that they
 	// have.
@@ -50,12 +49,12 @@ type Limits struct {
 	// DatedReads and DatedBytes bound how many of the messages that consumers hold one ReturnLoss reads, to learn when
 	// the messages expire.
 	DatedReads, DatedBytes int
-	// Tombstones is how many changes a table keeps for rows that a damaged disk may get back.
+	// Tombstones is how many deletions a key-value table keeps, in case rows that a damaged disk has lost come back.
 	Tombstones int
-	// LookupKeys, LookupRows and LookupBytes end a page of a Lookup, which holds up its table.
+	// LookupKeys, LookupRows and LookupBytes limit one page of a Lookup, because a Lookup blocks its table while it runs.
 	LookupKeys, LookupRows, LookupBytes int
 
-	// Reached, if not nil, is called with the name of a field whenever that limit holds something back or cuts something.
+	// Reached, if not nil, is called with the name of a field whenever that limit takes effect.
 	Reached func(name string)
 }
 
@@ -102,7 +101,7 @@ func (l *Limits) publishWindow() protocol.Credit {
 	return protocol.Credit{Count: int64(l.PublishCount), Bytes: int64(l.PublishBytes)}
 }
 
-// hit returns reached, and tells Reached the name of the limit if reached is true.
+// hit returns reached. If reached is true, it also calls Reached with the name of the limit.
 func (l *Limits) hit(name string, reached bool) bool {
 	if reached && l.Reached != nil {
 		l.Reached(name)

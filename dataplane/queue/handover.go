@@ -6,15 +6,16 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// A node ignores what its former master has sent, as soon as it knows the next one. So a planned move begins with a handover: the
-// master takes no publishes, pauses each node, and waits for its receipt (mirroring.md, Planned moves).
+// A node ignores all messages from its former master as soon as it knows the next one, so messages in flight would be lost. A planned move
+// of the master therefore begins with a handover: the master stops accepting publishes, pauses each node, and waits for the node's receipt,
+// which confirms that everything has arrived (mirroring.md, Planned moves).
 
-// exposure says what a node would lose with its session.
+// exposure records which kinds of message were sent to a node in its session, and would be lost if the session ended now.
 type exposure struct {
-	// answers are deliveries, returns of deliveries, answers to purges, or nacks of publishes that became dead letters. The next
+	// answers is set after deliveries, returns of deliveries, answers to purges, or nacks of publishes that became dead letters. The next
 	// master would repeat such a delivery or purge, count the delivery once more, or confirm such a publish.
 	answers bool
-	// messages are deliveries with automatic acknowledgement. The queue does not have those messages any more.
+	// messages is set after deliveries with automatic acknowledgement. The queue does not have those messages any more.
 	messages bool
 }
 
@@ -27,12 +28,13 @@ func (e *exposure) addDelivery(noAck bool) {
 // PostponeHandover or CancelHandover follows, unless the term ends.
 func (p *Process) BeginHandover() { p.handingOver = p.active() }
 
-// stopped reports whether a handover keeps the queue from delivering. A message with a time to live first gets its chance to be
-// delivered, because the next master takes it that the message has had one.
+// stopped reports whether a handover keeps the queue from delivering. Messages with a time to live first get one chance to be delivered,
+// because the next master assumes that they have had it.
 func (p *Process) stopped() bool {
 	return p.handingOver && !p.awaitsChance()
 }
 
+// awaitsChance reports whether messages that may expire have not been offered to the consumers yet.
 func (p *Process) awaitsChance() bool {
 	return p.state == serving && p.frozenBy == nil && !p.life.ending && p.plain.expiring && p.plain.tried < p.b.Stats().NextSeq
 }
@@ -75,7 +77,7 @@ func (p *Process) AwaitsPausedNode() bool {
 	return slices.ContainsFunc(p.order, func(n *node) bool { return n.paused && n.receiptsOwed > 0 })
 }
 
-// takeReceipt notes that a node has got everything up to the oldest Pause or Resume that it had not answered.
+// takeReceipt notes that a node has received everything up to its oldest unanswered Pause or Resume.
 func (n *node) takeReceipt() {
 	n.receiptsOwed = max(0, n.receiptsOwed-1)
 	if n.paused && n.receiptsOwed == 0 {
@@ -83,14 +85,15 @@ func (n *node) takeReceipt() {
 	}
 }
 
-// resume lets a paused node have deliveries again. Its calls wait for the receipt, since the returns that it has kept come first.
+// resume lets a paused node have deliveries again. The node's calls wait for its receipt, because the requeues that it held back during the
+// pause have to be handled first.
 func (n *node) resume() {
 	if !n.paused {
 		return
 	}
 	n.paused = false
 	if n.owesHello {
-		n.open, n.attached = false, false // the node ignores whatever follows the Ready
+		n.open, n.attached = false, false // the node ignores everything after the Ready that askForHello sent
 	} else if n.set.Receipts && n.open {
 		n.receiptsOwed++
 		n.send(&protocol.Resume{Header: n.head()})
@@ -118,15 +121,15 @@ func (p *Process) CancelHandover() {
 	}
 }
 
-// CompleteHandover stores death marks for the waiting dead letters, whose reasons only this master knows. It comes
-// right before the Backing hands the queue over.
+// CompleteHandover stores the reason of each waiting dead letter on all copies, because only this master knows it. It is called right
+// before the Backing hands the queue over.
 func (p *Process) CompleteHandover() error {
 	p.letters.markWhere(func(d *pendingLetter) bool { return !d.lent })
 	return p.err
 }
 
-// EndsWithMove reports whether a move of the master would delete the queue: it is an auto-delete queue, and a move
-// cancels all of its consumers. cancels tells from a consumer's arguments whether a move cancels it.
+// EndsWithMove reports whether a move of the master would delete the queue: it is an auto-delete queue, and a move cancels all of its
+// consumers. cancels reports, from a consumer's arguments, whether a move cancels that consumer.
 func (p *Process) EndsWithMove(cancels func(args []byte) bool) bool {
 	if !p.opt.AutoDelete || p.consumers.count == 0 {
 		return false

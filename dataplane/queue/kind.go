@@ -6,31 +6,32 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// kind is what a queue does with the messages that it stores. A plain queue has them delivered. A table, a delay line
-// and a stream deliver nothing.
+// kind is the behaviour that differs between the types of queue. A plain queue delivers its messages to consumers. The other kinds deliver
+// nothing: a key-value table, the delay line of a delayed-message exchange, and a stream, whose consumers read the copies.
 type kind interface {
-	// load reads some of the messages that were there when the term began. Nothing is served while there are more.
+	// load reads some of the messages that were stored when this node became master. The queue serves nothing while more is true.
 	load() (more bool)
-	// admit judges a publish to a kind that delivers nothing, and so has no ready messages for limits to count.
+	// admit decides whether a publish is accepted. It is called only for kinds that deliver nothing, which have no ready messages for the
+	// length limits to count.
 	admit(o *originState, m *message.Message) verdict
-	// stamp prepares a publish for the store, and stampRestored a message of a backup.
+	// stamp prepares a publish for the store, for example by setting its expiry. stampRestored does the same for a message from a backup.
 	stamp(m *message.Message)
 	stampRestored(restore backingqueue.OriginID, m *Restoring) error
-	// stored takes a new message, and regained messages that had been lost.
+	// stored is called for each newly stored message, and regained for lost messages that another copy has given back.
 	stored(seq uint64, m *message.Message)
 	regained(rs []backingqueue.Range)
-	// expire does what is due, and returns when the next thing will be; 0: never.
+	// expire does the timed work that is due, and returns when it must be called next, or 0 for never.
 	expire() (next clock.Even)
-	// overdue are the messages that a purge spares. purged follows the purge.
+	// overdue returns the positions that a purge must spare. purged is called after the purge.
 	overdue() []uint64
 	purged()
 }
 
-// forwarder sends messages on in the way of dead letters, so that each target gets them once.
+// forwarder sends stored messages on by the mechanism of dead letters, so that each target queue gets them exactly once.
 type forwarder interface {
 	forward(seq uint64, size int64)
 	has(seq uint64) bool
-	// canForward reports whether forward may be called now. If not, a Flush follows when letters have left.
+	// canForward reports whether forward may be called now. If not, a Flush follows when earlier messages have been forwarded.
 	canForward() bool
 	// fails reports whether messages wait for a target that has refused one of them or was down.
 	fails() bool
@@ -60,9 +61,9 @@ func (p *Process) Restored(rs []backingqueue.Range) {
 	}
 }
 
-// takeGivenBack finishes the publish of a message that a diverged copy has given back. The message may have been delivered before,
-// so it has had its chance, and dies at once if its time to live has run out.
-func (p *Process) takeGivenBack(seq uint64, m *message.Message) {
+// takeReturnedByCopy finishes the publish of a message that a diverged copy has given back to the queue. The message may have been delivered
+// before, so it expires at once if its time to live has run out, without a further chance of delivery.
+func (p *Process) takeReturnedByCopy(seq uint64, m *message.Message) {
 	if p.ready.closed {
 		return
 	}
@@ -79,7 +80,7 @@ func (p *Process) takeGivenBack(seq uint64, m *message.Message) {
 	}
 }
 
-// defaults are the methods of a kind that has nothing to do in them.
+// defaults provides empty methods for the kinds to embed.
 type defaults struct{}
 
 func (defaults) load() bool                                   { return false }

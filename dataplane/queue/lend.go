@@ -10,16 +10,17 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// What operators do with chosen messages (messages.md). A message that is being moved is lent to the process's owner. It
-// waits among the dead letters then, and either leaves or is put back as if nothing had happened.
+// This file lets operators inspect, move and delete single messages (messages.md). A message that is being moved is "lent" to the goroutine
+// that owns the process, and is withheld from consumers. Its record is kept among the pending dead letters until the message is removed, or
+// is put back as if nothing had happened.
 
-// ErrIdle: the process is not that of an acting master.
+// ErrIdle means that the process does not belong to an acting master.
 var ErrIdle = errors.New("the queue has no acting master here")
 
 // Acts reports whether this is the process of an acting master.
 func (p *Process) Acts() bool { return p.active() }
 
-// Lends reports whether it is known who has which message, and whether messages may leave.
+// Lends reports whether Lend may be called: the master knows who holds which message, and may hand messages out.
 func (p *Process) Lends() bool {
 	return p.delivers()
 }
@@ -100,15 +101,15 @@ func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 	return p.Barrier()
 }
 
-// Stored reports whether the copies in the view have on disk what was done before b. Unlike Passed it does not wait for
-// copies that are away, unless the queue needs their majority.
+// Stored reports whether the present copies have on disk all changes before b. Unlike Passed it does not wait for copies that are away,
+// unless the queue needs their majority.
 func (p *Process) Stored(b Barrier) (bool, error) {
 	passed, err := p.Passed(b)
 	return passed || (err == nil && !p.set.Majority && b.op <= p.stableDue), err
 }
 
-// takenCheck tells ready which messages are not ready. ready forgets each such message, so takenCheck notes for a lent
-// one that PutBack has to give it back.
+// takenCheck tells the ready list which messages to skip. The list forgets each skipped message, so takenCheck notes for a lent message
+// that PutBack has to insert it again.
 type takenCheck struct{ p *Process }
 
 // taken is Process.taken, and notes on a lent message that ready has passed over it.
@@ -177,8 +178,7 @@ func (r *ready) inTurn(l int) iter.Seq[uint64] {
 	}
 }
 
-// early returns the messages of a level that were given back, in the order of their delivery. Each has the position
-// before which it is delivered.
+// early returns the requeued messages of a level in the order of their delivery, each with the position before which it is delivered.
 func (r *ready) early(l int) (all []requeued) {
 	returned := r.returned
 	if r.levels != nil {

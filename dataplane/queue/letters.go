@@ -10,15 +10,15 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Dead letters. A message that dies while there is a dead letter exchange stays where it is, neither ready nor
-// outstanding, until its Letter is stable in all targets; its Remove follows, and when that is stable as well the
-// targets may forget where the letter came from. So a failover of either side repeats the letter, which the targets
-// recognise by its source, or the death, and nothing is lost or doubled (mirroring.md, Origins).
+// This file sends dead letters ("letters" for short). A message dies when it is rejected, expires, or exceeds a limit. If the queue has a
+// dead letter exchange, the message stays stored, neither ready nor outstanding, until its Letter is stable (on disk) in all target queues.
+// Then it is removed, and once the removal is stable too, the targets may forget the letter's origin. After a failover of either side, the
+// letter or the death is repeated. The targets recognise a repeat by its origin, so nothing is lost or duplicated (mirroring.md, Origins).
 //
-// At most a window of letters is under way. Beyond it messages wait for their letters as positions, out of the way of
-// what is ready, so that a target that is down delays nobody. When very many wait, further ones get no record
-// (letters_overflow.go), and publishers that would push messages out have to wait (field report B56). A letter that waits
-// for long is marked on all copies (letters_marks.go).
+// Only a limited window of letters is in flight. Further dead messages wait apart from the ready ones, so that a target that is down delays
+// no consumer. When very many wait, further ones get no record in memory (letters_overflow.go), and publishers that would push messages out
+// have to wait (field report B56). A letter that waits for long gets a death mark, which stores its reason on all copies
+// (letters_marks.go).
 
 // Letter is a message that died and is to be published to the dead letter exchange.
 type Letter struct {
@@ -26,7 +26,7 @@ type Letter struct {
 	Again    bool // an earlier master may have sent it
 	Reason   Reason
 	Message  message.Message
-	// Restored: the message is of a restore that has not ended. Its targets are to keep it on disk, also if it is
+	// Restored is set if the message came from a restore that has not ended. The targets must then keep it on disk, even if it is
 	// transient.
 	Restored bool
 	// Arrived is the earliest time at which the message may have come to the queue, or 0 if that is unknown. The owner sets it.
@@ -38,23 +38,23 @@ func (l *Letter) ID(queue backingqueue.ID) backingqueue.OriginID {
 	return backingqueue.OriginID{Incarnation: uint64(queue), Connection: l.Position.Epoch, Channel: l.Position.Seq}
 }
 
-// IsLetter tells whether an origin is the source of a dead letter.
+// IsLetter reports whether an origin is the source of a dead letter.
 func IsLetter(id backingqueue.OriginID) bool { return id.Node == "" }
 
 // pendingLetter is the dead letter of a message that the queue still holds, until all targets have it.
 type pendingLetter struct {
 	reason Reason
-	size   int64 // body
-	weight int64 // of the whole message, once it is sent
+	size   int64 // size of the body
+	weight int64 // size of the whole message, once it is sent
 	// sent is set once the letter was handed to the owner.
 	sent   bool
-	parked bool // sent, and takes no room in the window
-	lost   bool // no queue has taken it
-	lent   bool // it is no letter, but being moved (lend.go)
-	// passed is set if the message is lent and ready has passed over it, so that PutBack has to give it back.
+	parked bool // sent, but waiting for a target and no longer counted in the window
+	lost   bool // no queue has accepted the letter
+	lent   bool // not a letter, but a message that an operator is moving (lend.go)
+	// passed is set if the message is lent and the ready list has skipped it, so that PutBack has to insert it again.
 	passed  bool
 	delayed bool // lent while it waited for a retry
-	// rejection is the Ack that rejected it, if any. That Ack is stable only when the message is removed or marked.
+	// rejection is the Ack that rejected the message, if any. That Ack becomes stable only when the message is removed or has a death mark.
 	rejection ackRef
 }
 
@@ -69,17 +69,17 @@ type removedLetter struct {
 type letters struct {
 	*term
 	stats *statistics
-	// left, if not nil, is told of each message whose letter has ended.
+	// left, if not nil, is called for each message whose letter is finished.
 	left func(seq uint64)
-	// waits, if not nil, is told of each message whose letter has to wait for a target.
+	// waits, if not nil, is called for each message whose letter has to wait for a target.
 	waits func(seq uint64)
 
 	pending map[uint64]*pendingLetter
-	bytes   int64               // of the bodies of pending
-	unsent  deque.Deque[uint64] // positions of pending
+	bytes   int64               // total size of the bodies in pending
+	unsent  deque.Deque[uint64] // positions in pending that have not been sent
 	held    []uint64            // positions that a restore keeps from being sent, in their order
-	// behindBarrier is how many letters at the front of unsent the latest barrier covers. They may be sent once it is
-	// stable.
+	// behindBarrier is how many letters at the front of unsent died before the latest barrier, an empty removal that becomes stable after
+	// all earlier changes. They may be sent once the barrier is stable.
 	behindBarrier int
 	barrier       Op
 	// out and outBytes are the number and the size of the letters in the window: those that are sent and not parked.
@@ -88,15 +88,15 @@ type letters struct {
 	removed  deque.Deque[removedLetter]
 	awaited  bool // see LettersAwaited
 	failing  bool // see LettersFailing
-	// lent is how many records of pending are loans.
+	// lent is how many records in pending belong to messages that an operator is moving.
 	lent     int
 	overflow overflow
 }
 
-// count is how many messages wait for their letters, or are lent.
+// count returns how many messages wait to be dead-lettered, or are lent.
 func (l *letters) count() int { return len(l.pending) + l.overflow.count }
 
-// size is the total size of the bodies of the messages that count counts.
+// size returns the total size of the bodies of the messages that wait to be dead-lettered, or are lent.
 func (l *letters) size() int64 { return l.bytes + l.overflow.bytes }
 
 // canDiscard reports whether this Flush may drop another message from the head. Only dead letters are limited per
@@ -112,9 +112,9 @@ func (l *letters) canForward() bool {
 // rejection, if there is one, stays unstable until the letter has left. add returns true if it has given the message a
 // death mark instead; the caller must then issue a barrier.
 func (l *letters) add(seq uint64, d pendingLetter) (marked bool) {
-	unmarked := l.b.Returns(seq) <= DeathMark // else a master has marked the message, and counted its death
+	unmarked := l.b.Returns(seq) <= DeathMark // otherwise a master has already marked the message and counted its death
 	if l.has(seq) {
-		// A node repeats its rejections in a new session, and must keep them for as long as in the old one.
+		// A node repeats its rejections in a new session, and the repeated Ack must stay unstable just as the original did.
 		old := l.pending[seq]
 		if old == nil || old.reason != ReasonRejected || old.rejection.current() || !unmarked {
 			return false
@@ -153,7 +153,7 @@ func (l *letters) enqueue(seq uint64, d *pendingLetter) {
 	l.unsent.Push(seq)
 }
 
-// countDeaths adds n messages that are given up to the statistics. lettered says whether they become dead letters.
+// countDeaths adds n dead messages to the statistics. lettered says whether they become dead letters.
 func (l *letters) countDeaths(reason Reason, lettered bool, n uint64) {
 	cause := [...]info.Cause{
 		ReasonExpired: info.Expired, ReasonDropped: info.OverLength, ReasonRejected: info.Rejected,
@@ -169,8 +169,7 @@ func (l *letters) countDeaths(reason Reason, lettered bool, n uint64) {
 	l.stats.discards.Count(cause, lettered, n)
 }
 
-// reject ends the messages that the Ack by has rejected. They become dead letters, or are removed if the queue has no
-// dead letter exchange.
+// reject handles the messages that an Ack has rejected. They become dead letters, or are removed if the queue has no dead letter exchange.
 func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
 	if !l.set.DeadLetter {
 		for _, r := range rs {
@@ -192,9 +191,9 @@ func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
 	}
 }
 
-// send outputs the waiting letters as far as the window allows. A letter is sent only when everything that was
-// broadcast before its death is stable. Otherwise a failover might lose the message here alone, and its publisher's
-// repeat would die again at another position. Letters that a restore holds back are put aside.
+// send outputs the waiting letters as far as the window allows. A letter is sent only when everything that was broadcast before its death
+// is stable. Otherwise this queue might lose the message in a failover while the target keeps the letter, and the publisher's repeat would
+// be dead-lettered a second time from another position. Letters that a restore holds back are put aside.
 func (l *letters) send() {
 	if l.behindBarrier == 0 && l.unsent.Len() > 0 {
 		l.behindBarrier = l.unsent.Len()
@@ -218,7 +217,7 @@ func (l *letters) send() {
 			l.fail("read a message", err)
 			return
 		}
-		if !ok { // somebody else acknowledged it
+		if !ok { // another client has acknowledged the message
 			l.forget(seq, d)
 			continue
 		}
@@ -240,8 +239,8 @@ func (l *letters) due() bool {
 		!l.opt.hit("Letters", l.out >= l.opt.Letters) && !l.opt.hit("LetterBytes", l.outBytes >= int64(l.opt.LetterBytes))
 }
 
-// forget drops the record of a letter or loan that has ended, which makes room for one from the overflow. The rejection
-// that waited for the letter becomes stable together with everything removed so far.
+// forget drops the record of a finished letter or loan, which makes room for a letter from the overflow. The rejection that waited for the
+// letter becomes stable together with everything removed so far.
 func (l *letters) forget(seq uint64, d *pendingLetter) {
 	delete(l.pending, seq)
 	l.bytes -= d.size
@@ -262,8 +261,8 @@ func (l *letters) leaveWindow(d *pendingLetter) {
 	}
 }
 
-// LettersParked says that letters of this term wait for their targets: the owner has let go of their messages, and
-// reads them with LetterAt.
+// LettersParked says that letters of this term wait for their targets. The owner has released their messages from memory, and reads them
+// again with LetterAt.
 func (p *Process) LettersParked(positions []protocol.Position) { p.letters.park(positions) }
 
 // park takes letters that wait for their targets out of the window, so that others can be sent. Since they may wait for
@@ -375,14 +374,14 @@ func (p *Process) Forgotten(positions []protocol.Position) (gone []protocol.Posi
 	return gone, true
 }
 
-// underWay reports whether there are letters or loans for which a deletion of the queue should wait. Parked letters
-// count only if their target is merely silent, or if the queue keeps its letters.
+// underWay reports whether there are letters or loans for which a deletion of the queue should wait. Parked letters count only if their
+// target has merely not answered yet, or with Settings.KeepLetters.
 func (l *letters) underWay() bool {
 	return l.unsent.Len() > 0 || l.out > 0 || l.lent > 0 || l.awaited || (l.set.KeepLetters && l.count() > 0)
 }
 
-// LettersAwaited says whether parked letters are on their way to a target that is only silent. It reports whether that
-// has changed, in which case the owner flushes again.
+// LettersAwaited tells the process whether parked letters are on their way to a target that has merely not answered yet. It reports whether
+// that has changed, in which case the owner flushes again.
 func (p *Process) LettersAwaited(awaited bool) (changed bool) {
 	changed, p.letters.awaited = p.letters.awaited != awaited, awaited
 	return changed

@@ -2,12 +2,13 @@ package queue
 
 import "slices"
 
-// Only the master knows why a message has died, unless it has expired. A rejection is known to its node, too, which keeps it with
-// all later acknowledgements until it is stable. That is enough for a letter that leaves at once. Any other gets a death mark: its
-// reason is stored on all copies in place of its delivery count. The next master then sends the letter and does not deliver the
-// message, and the node may forget its rejection (mirroring.md, Dead letters).
+// This file stores why a message has died, so that its dead letter survives a failover. Unless the message has expired, only the master
+// knows the reason. A rejection is also known to the rejecting node, which keeps it, with all later acknowledgements, until it is stable
+// (on the disks of all copies). That is enough for a dead letter that is sent on at once. Any other dead message gets a death mark: the
+// reason is stored on all copies in place of the delivery count. The next master then sends the letter instead of delivering the message,
+// and the node may forget its rejection (mirroring.md, Dead letters).
 
-// DeathMark plus a Reason is stored in place of the delivery count of a message that waits for its letter.
+// DeathMark plus a Reason is stored in place of the delivery count of a message that waits to be dead-lettered.
 const DeathMark = 1 << 30
 
 // mark gives a message its death mark, which is stable with the next removal, and reports whether it did. An expired
@@ -65,7 +66,7 @@ func (l *letters) holdRejection(seq uint64, d *pendingLetter) (marked bool) {
 	return false
 }
 
-// reasonOf returns why a message without a record has died: the reason in its death mark, or else its expiry.
+// reasonOf returns why a message without a pendingLetter record has died: the reason in its death mark, or else expiry.
 func (l *letters) reasonOf(seq uint64) Reason {
 	if count := l.b.Returns(seq); count > DeathMark {
 		return Reason(count - DeathMark)
@@ -73,7 +74,7 @@ func (l *letters) reasonOf(seq uint64) Reason {
 	return ReasonExpired
 }
 
-// loadMarked makes letters again of the messages that earlier masters have marked.
+// loadMarked creates pending dead letters for the messages that earlier masters have marked as dead.
 func (l *letters) loadMarked() {
 	for _, seq := range slices.Sorted(l.b.DeathMarks()) {
 		if at, held := l.b.Next(seq); held && at == seq {

@@ -6,9 +6,9 @@ import (
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 )
 
-// overflow are the messages that wait for their letters beyond Limits.PendingLetters. The master keeps only their positions, so that any
-// number of them stays out of the consumers' way. The reason of each is its death mark, or else its expiry. They get records, the
-// lowest position first, as other letters leave.
+// overflow holds the messages that wait to be dead-lettered beyond Limits.PendingLetters. They have no pendingLetter record. The master
+// keeps only their positions, so that it can withhold any number of them from consumers. The reason why each has died is stored with the
+// message (see DeathMark), or else is expiry. As other dead letters are finished, these messages get records, the lowest position first.
 type overflow struct {
 	positions *roaring64.Bitmap // nil while there are none
 	count     int
@@ -55,8 +55,8 @@ func (l *letters) refill() {
 	}
 }
 
-// all yields every letter and loan by its position, in any order. The records for letters of the overflow are
-// temporary, and are valid only until the next one is yielded.
+// all yields, in any order, every message that waits to be dead-lettered or that an operator is moving. The records for messages in the
+// overflow are temporary, and are valid only until the next one is yielded.
 func (l *letters) all() iter.Seq2[uint64, *pendingLetter] {
 	return func(yield func(uint64, *pendingLetter) bool) {
 		for seq, d := range l.pending {

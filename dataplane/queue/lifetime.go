@@ -7,25 +7,26 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// lifetime is what decides when a queue ends by its own rules, auto-delete and x-expires.
+// lifetime holds the state that decides when a queue is deleted by its own rules, auto-delete and x-expires. The process does not delete
+// the queue itself, but sends an Output to its owner.
 type lifetime struct {
 	// had is set once the queue has had a consumer, and toldHad once the metadata know that or FirstConsumer was
 	// output.
 	had           bool
 	toldHad       bool
 	ending        bool       // an auto-delete queue has lost its last consumer, and only waits for its deletion
-	expiredUnused bool       // the owner was told Unused, and nobody has used the queue since
-	endTold       clock.Even // when the owner was told that it is ending
+	expiredUnused bool       // Unused was output, and nobody has used the queue since
+	endTold       clock.Even // when LastConsumerGone was last output
 	lastUse       clock.Even
-	lettersUntil  clock.Even // how long a deletion waits for dead letters; 0: none has waited
-	expiringBelow uint64     // see expiryAwaitsLetters
+	lettersUntil  clock.Even // deadline of a deletion's wait for dead letters, or 0 if none waits
+	expiringBelow uint64     // the queue's next position when it became due to expire, or 0
 }
 
 // retryUnused is how many milliseconds the owner has to delete a queue that is unused or has ended before it is told
 // again.
 const retryUnused = 5000
 
-// retryExpiry is after how many milliseconds a queue looks again whose expiry waits for dead letters.
+// retryExpiry is the interval, in milliseconds, at which a queue whose expiry waits for dead letters checks again.
 const retryExpiry = 100
 
 // noteUse restarts the time after which an unused queue expires (x-expires).
@@ -33,7 +34,7 @@ func (p *Process) noteUse() {
 	p.life.lastUse, p.life.expiredUnused, p.life.expiringBelow = p.now, false, 0
 }
 
-// NoteOutage says until when no client could use the queue. Its own time to live starts again there, as after a
+// NoteOutage says that no client could use the queue until the given time. The x-expires period restarts at that time, as after a
 // promotion.
 func (p *Process) NoteOutage(until clock.Even) {
 	if until > p.life.lastUse {
@@ -48,7 +49,7 @@ func (p *Process) inUse() bool {
 	return p.consumers.count > 0 || (p.set.Majority && len(p.unacked) > 0) || p.retries.count > 0 || p.onHold()
 }
 
-// onHold reports whether a restore, an adoption or a seal holds this queue; see Held.
+// onHold reports whether a restore, an adoption from another cluster or a switch of sites protects this queue from expiring; see Held.
 func (p *Process) onHold() bool {
 	return p.set.Held != NotHeld && (p.set.Held != HeldIfRestoring || len(p.restores.open) > 0)
 }
@@ -78,25 +79,26 @@ func (p *Process) endIfUnused() bool {
 	return p.life.ending
 }
 
-// forgetConsumers has an auto-delete queue wait for its first consumer again. It is called at the beginning and at the
-// end of a seal. The metadata do the same, and refuse a deletion that was under way.
+// forgetConsumers makes an auto-delete queue wait for its first consumer again. It is called at the beginning and at the end of a seal, in
+// which the cluster closes its clients for a switch of sites. The metadata forget the consumers too, and refuse a deletion that was under
+// way.
 func (p *Process) forgetConsumers() {
 	p.life.had = p.consumers.count > 0
 	p.opt.HadConsumers, p.life.toldHad, p.life.ending = false, false, false
 }
 
-// tellEnd has the owner delete the queue that has ended.
+// tellEnd asks the owner to delete an auto-delete queue that has lost its last consumer.
 func (p *Process) tellEnd() {
 	p.life.endTold = p.now
 	p.outs = append(p.outs, Output{Kind: LastConsumerGone})
 }
 
-// A dead letter stays in its queue until its targets have it, so it would be deleted with the queue. Consumers often
-// reject a message and leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for
-// the letters that are on their way, also to a silent target. Only a queue that keeps its letters waits for a target
-// that is down or refuses: a connection may end many others in turn.
+// A dead letter stays in its queue until its targets have it, so it would be deleted with the queue. Consumers often reject a message and
+// leave at once, which deletes an exclusive or auto-delete queue. Every deletion therefore waits for the letters in flight, even if their
+// target has not answered yet. It waits for a target that is down or refuses only with Settings.KeepLetters, because a connection may have
+// many other queues to delete one after another.
 
-// lettersTimeout is how many milliseconds a deletion waits for dead letters; new ones may come for ever.
+// lettersTimeout is how many milliseconds a deletion waits for dead letters. The limit is needed because new letters may keep coming.
 const lettersTimeout = 5000
 
 // awaitsLetters reports whether the queue's deletion has to wait for dead letters now. The first call that finds
@@ -112,8 +114,8 @@ func (p *Process) awaitsLetters() bool {
 	return p.now < p.life.lettersUntil
 }
 
-// expiryAwaitsLetters is awaitsLetters for a queue that is about to expire. No client waits for that, so the timeout
-// begins anew with each letter of the messages that the queue has now.
+// expiryAwaitsLetters is awaitsLetters for a queue that is about to expire. No client waits for an expiry, so the timeout restarts whenever
+// a message that the queue holds now has been dead-lettered (see letterArrived).
 func (p *Process) expiryAwaitsLetters() bool {
 	if p.life.expiringBelow == 0 {
 		p.life.expiringBelow = p.b.Stats().NextSeq

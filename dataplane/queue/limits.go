@@ -5,7 +5,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Limits count the ready and the delayed messages and their bodies, as RabbitMQ does: not what is unacknowledged.
+// This file enforces a queue's length limits, and decides whether a publish is accepted.
 
 // limited reports whether the queue has a length limit, in messages or in bytes. As in RabbitMQ, the limits count the
 // ready and the delayed messages and their bodies, and not what is unacknowledged.
@@ -39,8 +39,8 @@ func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes i
 	return overLength, overBytes
 }
 
-// mustTrim reports whether the queue has to drop messages from its head, because it is longer than its limits and its
-// surplus allow. It drops nothing while adopted messages are spared.
+// mustTrim reports whether the queue has to drop messages from its head, because it exceeds its limits even as raised after a restore or a
+// switch of sites (surplus.go). It drops nothing while messages that were adopted from another cluster are exempt (spared.go).
 func (p *Process) mustTrim() bool {
 	return p.limited() && p.set.Overflow == DropHead && p.active() && p.overflows(0, 0) && p.spared.origin == nil
 }
@@ -73,7 +73,7 @@ func (p *Process) trim() {
 		}
 		before := p.letters.count()
 		rs = p.plain.discard(rs, &e, ReasonDropped)
-		if p.letters.count() == before { // else it does not count as ready any more
+		if p.letters.count() == before { // a dead letter would already be excluded from the queue's length
 			gone, bytes = gone+1, bytes+int64(len(e.Message.Body))
 		}
 	}
@@ -99,10 +99,10 @@ type verdict uint8
 
 const (
 	accept   verdict = iota
-	wait             // until something was delivered
-	waitLong         // until dead letters have left, or a majority is back
+	wait             // wait until a message has been delivered
+	waitLong         // wait until dead letters have left, or a majority is back
 	refuse
-	deadLetter // take it and dead-letter it, but nack it
+	deadLetter // store and dead-letter the message, but nack the publish
 )
 
 // tooManyToDrop reports whether this publish would push out more messages than there is room for among the pending
@@ -123,7 +123,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	case p.short && p.set.Majority:
 		return waitLong
 	case p.short && IsLetter(o.id):
-		return wait // its source keeps it, and would take a refusal for the end
+		return wait // the source queue keeps the letter, and would treat a refusal as final
 	case p.short:
 		return refuse
 	case p.ready.closed:
@@ -141,8 +141,8 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	}
 	p.endSparing()
 	if p.set.Overflow == DropHead && !o.spares {
-		// What is to be dropped stays until its letters have left; only other queues' dead letters may come meanwhile,
-		// or two full queues might wait for each other for ever.
+		// Dropped messages stay stored until their dead letters have left, so publishers wait if there are too many. Dead letters from
+		// other queues are still accepted, or two full queues might wait for each other for ever.
 		if p.set.DeadLetter && !IsLetter(o.id) && p.tooManyToDrop(item) {
 			return waitLong
 		}
@@ -163,7 +163,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	return refuse
 }
 
-// limits are those of a queue's length and of its bytes.
+// limits are a queue's MaxLength and MaxBytes, in that order.
 type limits [2]Limit
 
 func (p *Process) limits() limits { return limits{p.set.MaxLength, p.set.MaxBytes} }

@@ -5,45 +5,47 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// node is the master's end of its session with one node: what the node has sent, and the answers on their way to it.
+// node is the master's end of its session with one node: the requests that the node has sent, and the answers on their way to it. A session
+// begins with the node's Hello. The node then attaches, which means that it reports its origins (sources of publishes), consumers and
+// outstanding deliveries.
 type node struct {
 	*term
 	id       protocol.NodeID
 	session  uint64
 	open     bool // Welcome was sent
-	gone     bool // it is down, or the term has ended
+	gone     bool // the node is down, or this master's term has ended
 	attached bool
-	awaited  bool // nothing is ready before it has attached
+	awaited  bool // a new master delivers nothing until this node has attached
 	// refs maps the short references of this session to their origins.
 	refs map[uint64]*originState
 	// held has the publishes, and heldLetters the dead letters, that have arrived and could not be stored yet.
 	held        line
 	heldLetters line
-	heldLong    bool // the first of held waits for dead letters to leave or for a majority, which may take long
+	heldLong    bool // the first publish in held waits for dead letters to leave or for a majority, which may take long
 
 	consumers map[uint64]*consumer
-	sent      exposure // in this session
+	sent      exposure // kinds of message sent in this session that a move must not lose
 	// paused is set while a planned move withholds deliveries from the node. receiptsOwed counts its missing receipts.
 	paused       bool
 	receiptsOwed int
 	owesHello    bool // see askForHello
 
-	acks     deque.Deque[ackBatch] // numbers firstAck, firstAck+1, …
+	acks     deque.Deque[ackBatch] // the Acks that are not yet stable (on all disks), numbered from firstAck
 	firstAck uint64
 	// returnAcks counts the Acks with Requeued in this session.
 	returnAcks uint64
 	// unstable counts the deliveries in acks. With too many the node is throttled, and its consumers get nothing.
 	unstable  int
 	throttled bool
-	room      int64 // bytes that the link to it takes now
+	room      int64 // bytes that the link to the node can take now
 	// awaitsRoom is set if a consumer was passed over because the link was full.
 	awaitsRoom bool
 
-	confirm      *protocol.Confirm // newest in outs, may still grow
+	confirm      *protocol.Confirm // the newest Confirm in outs, which may still grow
 	deliver      *protocol.Deliver
 	deliverBytes int64
-	deliverItems int      // of the newest batch: the next one is likely to have as many
-	deliverRefs  []uint64 // of deliver.Origins
+	deliverItems int      // length of the newest Deliver, as a capacity hint for the next
+	deliverRefs  []uint64 // the store's references for deliver.Origins
 }
 
 // head is the header of a message in the node's present session.
@@ -58,10 +60,10 @@ func (n *node) send(m protocol.Message) {
 	n.outs = append(n.outs, Output{Kind: ToNode, Node: n.id, Message: m})
 }
 
-// forgetExposure is called when nothing of the node's session is under way any more, because it has arrived or is lost.
+// forgetExposure is called when no message of the node's session is in flight any more, because all have arrived or are lost.
 func (n *node) forgetExposure() { n.sent, n.receiptsOwed, n.owesHello = exposure{}, 0, false }
 
-// resync asks n to begin another session: what was sent in this one may not have been taken.
+// resync asks n to begin a new session, because messages that it sent in this one may have been dropped.
 func (n *node) resync() {
 	n.open, n.attached = false, false
 	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})
@@ -97,8 +99,8 @@ func (n *node) result(r protocol.Result) {
 	c.Results = append(c.Results, r)
 }
 
-// answer gives a publish the answer that is known as soon as the Backing has seen it: a nack, or the confirm of a
-// repeat that is confirmable already. Other confirms follow in Confirmable. A void publish was answered before.
+// answer sends the result of a publish if it is known as soon as the Backing has seen the publish: a nack, or the confirm of a repeat that
+// is confirmable already. Other confirms follow in Confirmable. A void publish, which only fills a number, was answered before.
 func (n *node) answer(o *originState, item *protocol.PublishItem, taken Taken) {
 	switch taken {
 	case TakenNew, TakenRepeat:
@@ -116,7 +118,7 @@ func (n *node) answer(o *originState, item *protocol.PublishItem, taken Taken) {
 	}
 }
 
-// credit gives back what a publish took of the node's window.
+// credit returns to the node the share of its publish window that a publish has used.
 func (n *node) credit(item *protocol.PublishItem) {
 	c := n.growingConfirm()
 	c.Credit.Count++
@@ -134,13 +136,12 @@ func (n *node) activate() {
 	}
 }
 
-// ackBatch is an Ack until it is stable.
+// ackBatch is the record of an Ack that is not stable yet.
 type ackBatch struct {
 	// op is the removal that has to be stable first, and items the number of deliveries.
 	op    Op
 	items int
-	// missing counts what else the Ack waits for: missing messages whose repeats may still come, and dead letters under
-	// way.
+	// missing counts the other things that the Ack waits for: missing messages whose repeats may still come, and dead letters in flight.
 	missing int
 }
 
@@ -167,15 +168,14 @@ func (n *node) releaseAcks() {
 	}
 }
 
-// ackRef names an Ack that must not become stable yet, because something of it is still to be done.
+// ackRef refers to an Ack that must not become stable yet, because some of its effects are still pending.
 type ackRef struct {
 	node    *node
 	session uint64
-	ack     uint64 // 0: none
+	ack     uint64 // the Ack's number, or 0 for none
 }
 
-// current reports whether there is an Ack, and it is of its node's present session. A node sends the Acks of earlier
-// sessions again.
+// current reports whether a refers to an Ack of its node's present session. A node sends the Acks of earlier sessions again.
 func (a ackRef) current() bool { return a.ack != 0 && a.session == a.node.session && !a.node.gone }
 
 // batch returns the record of the Ack, which must be current.
@@ -199,7 +199,8 @@ func (a *ackRef) unblock() {
 	a.ack = 0
 }
 
-// askForHello takes the place of a Pause while a node may run 0.7.0. The node leaves its session, and its Hello is its receipt.
+// askForHello replaces a Pause as long as any node may run version 0.7.0. It makes the node leave its session, and the node's next Hello
+// serves as its receipt.
 func (n *node) askForHello() {
 	n.owesHello = true
 	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})

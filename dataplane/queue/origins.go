@@ -7,11 +7,11 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// This file decides when an origin may be closed. Its line in the table of origins has two purposes. It recognises
-// repeats, which a channel that is gone does not send. And it finds, by origin and number, a message that a node knows
-// only by the position which it had under an earlier master. So the line stays as long as a node has such a message
-// outstanding, which pins the origin. It also stays until every node has attached, because before that nobody knows who
-// has what.
+// This file decides when an origin, a source of numbered publishes such as a channel, may be closed. Its entry in the stored table of
+// origins has two purposes. First, the entry detects repeated publishes, which a channel that is gone no longer sends. Second, it finds a
+// message by origin and number when a node knows only the position that the message had under an earlier master. So the entry stays as long
+// as a node has such a message outstanding, which "pins" the origin. It also stays until every node has attached to a new master, because
+// until then the master does not know which node holds which message.
 
 // pin keeps the origin open for a message that is outstanding under another position than it has here.
 func (p *Process) pin(id backingqueue.OriginID) *backingqueue.OriginID {
@@ -47,8 +47,7 @@ func (p *Process) closeUnpinned() {
 	p.closeOrphans()
 }
 
-// mayClose reports whether no node can need the origin's line to find a message: all nodes have attached, and nothing
-// pins it.
+// mayClose reports whether no node can need the origin's entry to find a message: all nodes have attached, and nothing pins the origin.
 func (p *Process) mayClose(id backingqueue.OriginID) bool {
 	return p.state == serving && p.pins[id] == 0
 }
@@ -69,7 +68,7 @@ func (p *Process) closeOrphans() {
 	}
 }
 
-// originsWhere returns the origins that which selects, in a fixed order.
+// originsWhere returns the origins that the predicate selects, in a fixed order.
 func (p *Process) originsWhere(which func(*originState) bool) []*originState {
 	var os []*originState
 	for _, o := range p.origins {
@@ -83,8 +82,7 @@ func (p *Process) originsWhere(which func(*originState) bool) []*originState {
 	return os
 }
 
-// Sources returns the origins of the dead letters that this queue remembers as their target, and those of open
-// restores.
+// Sources returns the origins of the dead letters that this queue has received and still remembers, and those of open restores.
 func (p *Process) Sources() (ids []backingqueue.OriginID) {
 	if p.originTable == nil || p.state != serving || !p.sources {
 		return nil
@@ -108,7 +106,7 @@ func (p *Process) ForgetSources(ids []backingqueue.OriginID) error {
 		if o := p.origins[id]; o != nil {
 			p.detachOrigin(o)
 		} else if p.mayClose(id) {
-			p.voidUpTo(id, 1)
+			p.forgetMissingUpTo(id, 1)
 			p.fail("close an origin", p.b.CloseOrigin(id))
 		}
 	}

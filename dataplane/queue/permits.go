@@ -6,14 +6,14 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Permits gives a queue room in memory for its deliveries (docs/design/memory.md). A message that finds none stays
-// ready, and so loses no attempt.
+// Permits is the node's memory budget for deliveries (docs/design/memory.md). A message for which there is no room stays ready, so no
+// delivery attempt is counted for it.
 type Permits interface {
 	// Room reports whether a body of that size may be sent to a node now. If not, a Flush follows when it may.
 	Room(to protocol.NodeID, body int64) bool
-	// MayHoard is Room for a consumer that has a memory.Hoard.
+	// MayHoard reports whether a consumer that has memory.Hoard or more unacknowledged messages may be sent another.
 	MayHoard(to protocol.NodeID) bool
-	// Spend says that a message with such a body is sent, which takes size bytes in all.
+	// Spend charges a delivery to the budget. body is the size of the body, and size that of the whole message.
 	Spend(to protocol.NodeID, body, size int64)
 }
 
@@ -21,8 +21,8 @@ type Permits interface {
 type taker struct {
 	node    *node
 	unacked int
-	// overdrawn is set if the consumer got a small message without room in memory (memory.Allowance), and has not read
-	// it yet.
+	// overdrawn is set if the consumer was sent a small message although the budget had no room (memory.Allowance), and has not read it
+	// yet.
 	overdrawn bool
 	// waits is set if the next message has to stay where it is for now.
 	waits bool

@@ -16,7 +16,7 @@ type plain struct {
 	ready    *ready
 	letters  *letters
 	attempts *attempts
-	tried    uint64 // positions below it had a chance to be delivered
+	tried    uint64 // messages below this position have had a chance to be delivered
 	expiring bool   // there may be messages that expire
 }
 
@@ -29,7 +29,7 @@ func (q *plain) stored(seq uint64, m *message.Message) { q.ready.published(seq, 
 // regained makes messages ready again that had been lost.
 func (q *plain) regained(rs []backingqueue.Range) {
 	q.ready.regain(rs)
-	q.expiring = true // they may have a time to live; expire finds out
+	q.expiring = true // the messages may have a time to live; expire checks
 }
 
 // stampRestored gives a message from a backup the queue's time to live, unless it is to keep its expiry.
@@ -102,7 +102,7 @@ func (q *plain) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason R
 	}
 	q.letters.add(e.Seq, pendingLetter{reason: reason, size: int64(len(e.Message.Body))})
 	if reason == ReasonDropped && !e.Delivered {
-		// The next master may have room for it, and deliver it besides its letter.
+		// The next master may have room for the message, and deliver it although its dead letter was sent, so it is marked as delivered.
 		q.attempts.marks = addRange(q.attempts.marks, e.Seq)
 	}
 	q.discarded++
@@ -122,7 +122,7 @@ func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
 		}
 		if reason, dies := q.mustDie(&e); dies {
 			if !q.letters.canDiscard() {
-				t.waits = true // for the next Flush
+				t.waits = true // until the next Flush
 				return e, false
 			}
 			q.ready.popHead(l, e.Seq)

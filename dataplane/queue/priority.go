@@ -55,7 +55,7 @@ func (r *ready) published(seq uint64, priority uint8) {
 	}
 }
 
-// add appends a position to the line of level l, and extends the last range where it can.
+// add appends a position to the list of level l, and extends the last range where it can.
 func (r *ready) add(l int, seq uint64) {
 	line := &r.levels[l].line
 	if k := line.Len(); k > 0 && line.At(k-1).Last+1 == seq {
@@ -65,7 +65,7 @@ func (r *ready) add(l int, seq uint64) {
 	line.Push(backingqueue.Range{First: seq, Last: seq})
 }
 
-// giveBackLevel is giveBack for a priority queue.
+// giveBackLevel makes a message of a priority queue ready again, in its old position.
 func (r *ready) giveBackLevel(seq uint64) {
 	if !r.scanned && seq >= r.cursor {
 		r.redelivered[seq] = struct{}{} // scan finds it
@@ -77,7 +77,7 @@ func (r *ready) giveBackLevel(seq uint64) {
 	}
 }
 
-// regainLevels is regain for a priority queue. It leaves the messages to the scan that the scan has yet to reach.
+// regainLevels makes lost messages ready that have come back to a priority queue. It skips those that the scan has yet to reach.
 func (r *ready) regainLevels(rs []backingqueue.Range) {
 	for _, g := range rs {
 		for seq := g.First; seq <= g.Last && (r.scanned || seq < r.cursor); seq++ {
@@ -88,8 +88,8 @@ func (r *ready) regainLevels(rs []backingqueue.Range) {
 	}
 }
 
-// headOfLevel is headOf for a priority queue: the lower of the first returned message and the first message in the line
-// of level l. It forgets the positions on the way whose messages are gone or not ready.
+// headOfLevel returns the position of the next message to deliver at level l: the lower of the first requeued message and the first message
+// in the level's line. again says that the message was requeued. Positions whose messages are gone or not ready are dropped on the way.
 func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {
 	v := &r.levels[l]
 	for len(v.returned) > 0 {
@@ -133,8 +133,8 @@ func (r *ready) dropFirst(l int) {
 	}
 }
 
-// popHeadOfLevel is popHead for a priority queue. seq may be first among the returned messages, first in the line, or
-// both.
+// popHeadOfLevel removes the position that headOfLevel has just returned. seq may be first among the requeued messages, first in the line,
+// or both.
 func (r *ready) popHeadOfLevel(l int, seq uint64) {
 	v := &r.levels[l]
 	if len(v.returned) > 0 && v.returned[0] == seq {

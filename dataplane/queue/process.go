@@ -21,11 +21,11 @@ type Options struct {
 	HadConsumers bool
 	// Priorities is the number of levels of a priority queue, x-max-priority plus one. It is 0 for other queues.
 	Priorities int
-	// SingleActive: only one consumer at a time is given messages (x-single-active-consumer).
+	// SingleActive delivers to only one consumer at a time (x-single-active-consumer).
 	SingleActive bool
-	// Delays is not nil if an exchange holds messages back here (delay.go).
+	// Delays is not nil if the queue holds the waiting messages of a delayed-message exchange (delay.go).
 	Delays Delays
-	// Keys is not nil if the queue is a table (table.go).
+	// Keys is not nil if the queue is a key-value table (table.go).
 	Keys Keys
 	// Copies, Purges and Permits may be nil.
 	Copies  Copies
@@ -35,7 +35,7 @@ type Options struct {
 	Log Log
 	// Attempts is not nil if the queue counts how often a message was given back (attempts.go).
 	Attempts Attempts
-	// Deaths, if not nil, counts the messages that are given up.
+	// Deaths, if not nil, counts the messages that are dropped or dead-lettered.
 	Deaths *traffic.Deaths
 }
 
@@ -44,35 +44,36 @@ type OutputKind uint8
 
 // Kinds of Output.
 const (
-	// ToNode: hand Message to the attachment of this queue on Node. Messages to one node keep their order.
+	// ToNode asks the owner to send Message to this queue's attachment on Node. Messages to one node keep their order.
 	ToNode OutputKind = iota + 1
-	// FirstConsumer: an auto-delete queue has had a consumer; the metadata should remember it (once per term, unless
-	// known).
+	// FirstConsumer asks the owner to record in the metadata that an auto-delete queue has had a consumer. It is output once per term,
+	// unless the metadata know that already.
 	FirstConsumer
-	// LastConsumerGone: an auto-delete queue has lost its last consumer and takes nothing more: delete it. Told again
-	// after a while.
+	// LastConsumerGone asks the owner to delete an auto-delete queue, which has lost its last consumer and accepts nothing more. It is
+	// repeated after a while.
 	LastConsumerGone
-	// Unused: nobody has used the queue for Settings.Expires: delete it if it has no consumer. Told again after a
-	// while.
+	// Unused asks the owner to delete the queue if it has no consumer, because nobody has used it for Settings.Expires. It is repeated
+	// after a while.
 	Unused
-	// DeadLetter: publish Letter to where the queue's dead letters go, and say LettersDone once all targets have it.
+	// DeadLetter asks the owner to publish Letter to the dead letter exchange, and to call LettersDone once all targets have it.
 	DeadLetter
-	// LettersConfirmed: the letters of Positions will never be sent again; their targets may forget them.
+	// LettersConfirmed says that the dead letters at Positions will never be sent again, so their targets may forget them.
 	LettersConfirmed
 )
 
-// Output is one effect; the owner carries them out in order.
+// Output is an action that the process asks of its owner. The owner carries the outputs out in order.
 type Output struct {
 	Kind    OutputKind
 	Node    protocol.NodeID
 	Message protocol.Message
 
-	Letter    Letter              // DeadLetter
-	Positions []protocol.Position // LettersConfirmed
+	Letter    Letter              // for DeadLetter
+	Positions []protocol.Position // for LettersConfirmed
 }
 
-// Process is the queue process: it takes the nodes' publishes, acknowledgements and calls, and delivers to their
-// consumers. All methods are called by its owner's goroutine.
+// Process is the state machine of a queue's master. It handles the nodes' publishes, acknowledgements and calls, and delivers to their
+// consumers. All methods are called by one goroutine, its owner. A term is one period in which this node is the master. At the start of a
+// term every node attaches: it reports its consumers and outstanding deliveries.
 type Process struct {
 	term
 	kind      kind
@@ -92,19 +93,20 @@ type Process struct {
 	order []*node // by name, then incarnation
 
 	origins map[backingqueue.OriginID]*originState
-	// missing holds what nodes have said about messages that this master lacks (ack.go).
+	// missing holds the outcomes that nodes have reported for messages that this master lacks (ack.go).
 	missing map[missingKey]*missing
 	// pins counts the reasons to keep each origin open. unpinned lists the origins whose count has fallen to 0
 	// (origins.go).
 	pins     map[backingqueue.OriginID]int
 	unpinned []backingqueue.OriginID
-	// sources is set if the table of origins may have lines of dead letters, so that Sources has to look.
+	// sources is set if the table of origins may have entries for dead letters, so that Sources has to search it.
 	sources bool
 
 	// waiting is set if a held publish waits for something other than the ring's window. The next Flush then tries it
 	// again.
 	waiting bool
-	// turn chooses the sender whose waiting work is taken next, and heldRestore is that of a restore (sharing.go).
+	// turn is the index of the sender whose waiting messages are stored next. heldRestore holds the waiting messages of a restore
+	// (sharing.go).
 	turn        int
 	heldRestore heldRestore
 	spared      spared
@@ -113,7 +115,7 @@ type Process struct {
 	unacked      map[uint64]unacked
 	unackedBytes int64
 	drops        drops      // delivered without acknowledgement
-	nextExpiry   clock.Even // see kind.expire
+	nextExpiry   clock.Even // when kind.expire must be called next, or 0
 
 	calls  []pendingCall
 	purges []purgeAnswer
@@ -123,20 +125,21 @@ type Process struct {
 	delayed int
 	// frozenBy is the node whose PrepareDelete has stopped the queue, or nil.
 	frozenBy *node
-	// handingOver is set while a planned move holds the publishes (handover.go). catchUpUntil ends the time after it (catchup.go).
+	// handingOver is set while a planned move holds the publishes back (handover.go). catchUpUntil is the end of the period after the move
+	// in which consumers work off those publishes (catchup.go).
 	handingOver  bool
 	catchUpUntil clock.Even
 }
 
-// unacked is a message that somebody has outstanding. consumer is nil for a get or a consumer that ended.
+// unacked is the record of a delivered message that has not been settled. consumer is nil for a get or a consumer that has ended.
 type unacked struct {
 	node     *node
 	consumer *consumer
 	// session is the node's session in which the message was delivered, or in which the node named it while attaching.
 	session uint64
 	pin     *backingqueue.OriginID // keeps its origin open (origins.go)
-	size    int64                  // body
-	carried bool                   // by a shovel, a link or a mover: it is no attempt
+	size    int64                  // size of the body
+	carried bool                   // delivered to a shovel, a federation link or a migration worker, which counts as no attempt
 	again   bool                   // it had been delivered before
 	// inherited is set if the message was delivered in an earlier term, so that the delivery is older than since says.
 	inherited bool
@@ -145,13 +148,13 @@ type unacked struct {
 	behind bool
 	dated  bool       // expiry is known
 	since  clock.Even // when it was delivered
-	expiry clock.Even // of the message
+	expiry clock.Even // when the message expires
 }
 
 // New makes a process without a backing: it ignores everything until Promote.
 func New(opt Options) *Process {
 	opt.Limits = opt.Limits.WithDefaults()
-	// Its parts come with its first term: most copies are mirrors for all their lives.
+	// The parts of the process are created in its first term, because most copies stay mirrors for all their lives.
 	return &Process{term: term{opt: opt}}
 }
 
@@ -185,9 +188,8 @@ func (p *Process) reset() {
 	p.handingOver, p.catchUpUntil, p.heldRestore, p.spared = false, 0, heldRestore{}, spared{}
 }
 
-// SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are
-// ignored. What a node that went down had outstanding becomes ready again. The process may keep the list, and does not
-// change it.
+// SetNodes says which nodes (incarnations) the metadata count as up, including this node. Messages from other nodes are ignored. The
+// outstanding deliveries of a node that went down become ready again. The process may keep the list, and does not change it.
 func (p *Process) SetNodes(up []protocol.NodeID) error {
 	p.up = sortedNodes(up)
 	for _, id := range p.up {
@@ -227,7 +229,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	if b.Returns(DoubtLine) == 0 {
 		p.beginCounting()
 	}
-	if !fresh { // a mirror may lack the last removals of the term before, so what is gone here is not stable yet
+	if !fresh { // a mirror may lack the previous term's last removals, so they count as stable only after this barrier
 		p.remove(emptyRemoval(), ReasonDropped)
 	}
 	for _, id := range p.up {
@@ -239,9 +241,9 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	return p.err
 }
 
-// restartTerm begins the present term again, so that all nodes attach anew. It keeps the doubts and the progress of
-// removals, because earlier removals may not be stable yet. It also keeps what may be under way to each node, since a planned move has
-// to wait for that.
+// restartTerm begins the present term again, so that all nodes attach anew. It keeps the flags that Doubt has set, and the progress of
+// removals, because earlier removals may not be stable yet. It also keeps the record of messages that may be in flight to each node, since
+// a planned move has to wait for them.
 func (p *Process) restartTerm() error {
 	last, stable, due := p.lastOp, p.stable, p.stableDue
 	doubtful, repeats := p.attempts.doubtful, p.attempts.doubtsRepeats
@@ -258,8 +260,8 @@ func (p *Process) restartTerm() error {
 // HadConsumers says that the metadata remember a consumer of an auto-delete queue.
 func (p *Process) HadConsumers() { p.opt.HadConsumers, p.life.had = true, true }
 
-// Suspend stops taking operations because a planned move of the master begins; what is not flushed yet is dropped,
-// since the nodes keep it. Promote (the move failed: KeepMaster) or Resign follows.
+// Suspend stops handling operations because a planned move of the master begins. Outputs and calls that are not flushed yet are dropped,
+// since the nodes keep their requests. Promote follows if the move fails (KeepMaster), and otherwise Resign.
 func (p *Process) Suspend() {
 	if p.state != idle {
 		p.state, p.outs, p.calls = suspended, nil, nil
@@ -267,16 +269,16 @@ func (p *Process) Suspend() {
 	}
 }
 
-// Resign forgets everything: another node is master, or the queue is deleted or down. The attachments answer the
-// channels.
+// Resign ends the term and forgets its state, because another node is master, or the queue is deleted or down. The queue's attachments on
+// the nodes answer the waiting channels.
 func (p *Process) Resign() {
 	if p.b != nil {
 		p.reset()
 	}
 }
 
-// Handle takes a message from a node. Stale epochs and sessions are ignored; messages of a node belong to their
-// receiver. An error comes from the Backing and is final for this term.
+// Handle handles a message from a node, and takes ownership of it. Messages of stale epochs and sessions are ignored. An error comes from
+// the Backing and is final for this term.
 func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 	if !p.active() || !p.isUp(from) || m.Head().Epoch != p.epoch {
 		return p.err
@@ -293,12 +295,12 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 		n.takeReceipt()
 		return nil
 	}
-	if p.life.ending { // its deletion answers
+	if p.life.ending { // the queue's deletion answers the request
 		return nil
 	}
 	if ack, ok := m.(*protocol.Ack); ok && ack.Outcome == protocol.Requeued {
 		n.returnAcks++
-		p.ack(n, ack) // also in a session that is being reset, since a node does not keep its returns
+		p.ack(n, ack) // even in a session that is being reset, since a node does not keep its requeues to repeat them
 		return p.err
 	}
 	if !n.open {
@@ -308,7 +310,7 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 		if c, ok := m.(*protocol.Call); ok && c.Op == protocol.OpAbortDelete && n == p.frozenBy {
 			p.unfreeze()
 		}
-		return p.err // the nodes keep what they sent, and send it again if the queue goes on
+		return p.err // the nodes keep their requests, and repeat them if the deletion is aborted
 	}
 	switch m := m.(type) {
 	case *protocol.Publish:
@@ -367,18 +369,17 @@ func (p *Process) Room(id protocol.NodeID, bytes int64) (waited bool) {
 	return true
 }
 
-// Flush returns the outputs in order, after having delivered what is ready as far as consumers have room. allowed is
-// false while the master does not hold its leases: then nothing is delivered and the outputs wait. Reading messages may
-// take longer than a lease lasts, so still is asked whether the leases are held before what was delivered leaves; if
-// not, nothing leaves, the outputs are forgotten, and the nodes attach anew, as after a promotion. more: there is more
-// to deliver at once; call again.
+// Flush delivers the ready messages as far as consumers have room, and returns the outputs in order. allowed is false while the master does
+// not hold its leases; nothing is delivered then, and the outputs wait. Reading messages may take longer than a lease lasts, so Flush calls
+// still to check the leases again before it returns the outputs. If they have expired, the outputs are dropped and the nodes attach anew,
+// as after a promotion. If more is true, there is more to deliver at once, and the owner must call Flush again.
 func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bool, err error) {
 	if p.err != nil || !allowed {
 		return nil, false, p.err
 	}
 	if p.delivers() {
 		more = p.work()
-		if !p.active() { // a read has ended the term: an answer that was made since would be on no record
+		if !p.active() { // a failed read has ended the term, so answers made since then are not backed by the store
 			p.outs = nil
 			return nil, false, p.err
 		}
@@ -405,13 +406,13 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 	return outs, more, nil
 }
 
-// Due tells whether an event of the Backing since the last Flush gave something to do: then Flush must be called again.
+// Due reports whether an event of the Backing has created work since the last Flush. If so, Flush must be called again.
 func (p *Process) Due() bool {
 	return p.err == nil && (len(p.outs) > 0 || (p.delivers() && p.letters.due()))
 }
 
-// work does the work of one Flush: it releases retries, delivers, serves calls, delivers again what the calls have made
-// possible, and sends dead letters. It reports whether work is left for another Flush.
+// work does the work of one Flush: it releases retries, delivers, serves calls, delivers again if the calls have made that possible, and
+// sends dead letters. It reports whether work is left for another Flush.
 func (p *Process) work() (more bool) {
 	if p.kind.load() {
 		return true
@@ -470,8 +471,8 @@ func (p *Process) heldCount() (held int) {
 // Serving reports whether every node has attached, so that messages are delivered.
 func (p *Process) Serving() bool { return p.state == serving }
 
-// delivers reports whether messages may be given to consumers. A deletion that is prepared or under way holds them, and so
-// does a handover.
+// delivers reports whether messages may be given to consumers. A deletion that is prepared or under way prevents that, and so does a
+// handover.
 func (p *Process) delivers() bool {
 	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && !p.stopped()
 }

@@ -10,22 +10,23 @@ import (
 )
 
 const (
-	// trendMillis is the least time over which a backlog's trend is taken. Long tasks lengthen it, until trendTasks
-	// are finished.
+	// trendMillis is the shortest period over which a backlog's trend is measured. A task is a client's work on one message. Long tasks
+	// lengthen the period, unless trendTasks of them have been finished.
 	trendMillis = 15_000
 	trendTasks  = 20
 	// longestMillis is how long the longest task is remembered.
 	longestMillis = 24 * 3600_000
-	// usualOf is over about how many messages the usual time is averaged.
+	// usualOf is roughly the number of messages over which the time of a task is averaged.
 	usualOf = 16
 )
 
-// progress is how the consumers get on in this term (backlogs.md, What a master notes). See info.Work.
+// progress holds this term's statistics on how well the consumers work off the queue (backlogs.md, What a master notes). Work reports them
+// as an info.Work.
 type progress struct {
 	// finished counts the messages that were acknowledged or rejected, and repeats the returns of messages that had
 	// been delivered before.
 	finished, repeats int64
-	served            bool // see ConsumerStats
+	served            bool // the queue has regular consumers; see ConsumerStats
 	visits            visits
 	// usual and longest are the average and the longest time that a client worked at a message, in milliseconds.
 	usual     float64
@@ -33,8 +34,8 @@ type progress struct {
 	longestAt clock.Even
 	// dry is when the queue was last seen without a ready message.
 	dry clock.Even
-	// older is the start of the period over which the trend is reported, and newer takes its place next.
-	older, newer milestone
+	// older is the start of the period over which the trend is reported. newer replaces it when the next period has passed.
+	older, newer trendSample
 	// newerTasks is the value of finished when newer was taken.
 	newerTasks int64
 	// poison counts the returns of the message at poisonSeq, the oldest one that keeps coming back.
@@ -42,7 +43,7 @@ type progress struct {
 	poisonSeq uint64
 	// retried counts the repeated delayed retries since a message was last finished.
 	retried info.Returns
-	taken   int64 // standing.finished when followOutcomes looked last
+	taken   int64 // the number of finished messages at the last call of followOutcomes
 	// attended is when the queue last had a consumer, or a client last finished a message.
 	attended clock.Even
 	// expiredBefore is how many messages had expired at the time attended.
@@ -51,17 +52,18 @@ type progress struct {
 	kept       ConsumerStats
 	keptAt     clock.Even
 	rejections rejections
-	unasked    int64      // deliveries that need no acknowledgement, when followOutcomes looked last
-	overflowed clock.Even // when a limit has last cost a message
+	autoAcked  int64      // deliveries without acknowledgement at the last call of followOutcomes
+	overflowed clock.Even // when a length limit last dropped or refused a message
 }
 
-// milestone is the standing of the queue at one time.
-type milestone struct {
+// trendSample is a sample of the queue's figures at one time.
+type trendSample struct {
 	at clock.Even
 	standing
 }
 
-// standing holds the figures whose change is the trend: ready and outstanding messages, and the counts of progress.
+// standing holds the figures whose change is the trend: the number of ready and outstanding messages, and the counts finished and repeats
+// of progress.
 type standing struct{ length, finished, repeats int64 }
 
 // standing returns the present figures. Deliveries without acknowledgement count as finished.
@@ -85,12 +87,12 @@ func (p *Process) followTrend(now clock.Even) {
 	if now >= g.newer.at && now.Sub(g.newer.at) < period {
 		return
 	}
-	here := milestone{now, p.standing()}
+	here := trendSample{now, p.standing()}
 	switch {
 	case g.newer.at == 0 || now < g.newer.at:
 		g.older = here
 	case now.Sub(p.now) >= period:
-		g.older = milestone{now.Add(-period), here.standing}
+		g.older = trendSample{now.Add(-period), here.standing}
 	default:
 		g.older = g.newer
 	}
@@ -100,9 +102,8 @@ func (p *Process) followTrend(now clock.Even) {
 	}
 }
 
-// followOutcomes ends a run of retries once a client has finished a message, or no message is left. It also notes until
-// when clients attend to the queue, and counts deliveries without acknowledgement as successes against a run of
-// rejections.
+// followOutcomes resets the count of retries once a client has finished a message, or no message is left. It also notes when the queue last
+// had an active client, and counts deliveries without acknowledgement as successes against a run of rejections.
 func (p *Process) followOutcomes(now clock.Even) {
 	g, here := &p.progress, p.standing()
 	if here.finished != g.taken || (here.length == 0 && p.retries.count == 0) {
@@ -115,8 +116,8 @@ func (p *Process) followOutcomes(now clock.Even) {
 		g.attended, g.expiredBefore = p.now, p.stats.discards.Expired
 	}
 	g.taken = here.finished
-	g.rejections.succeed(here.finished - g.finished - g.unasked)
-	g.unasked = here.finished - g.finished
+	g.rejections.succeed(here.finished - g.finished - g.autoAcked)
+	g.autoAcked = here.finished - g.finished
 }
 
 // noteSettled updates the statistics when a delivery ends: the consumer's activity, and either the counts of returns or
@@ -177,14 +178,14 @@ func (p *Process) taskTime(u *unacked) int64 {
 	return max(p.now.Sub(u.since), 1)
 }
 
-// noteReturn counts a message that a client has given back. The first such message is followed for as long as it stays:
-// a worker that it crashes may take minutes to come back for it.
+// noteReturn counts a message that a client has given back. The oldest such message is tracked as a possible poison message for as long as
+// it is in the queue, because a worker that crashes on it may take minutes to come back.
 func (p *Process) noteReturn(seq uint64, u *unacked, m *protocol.Ack) {
 	g := &p.progress
 	if u.again {
 		g.repeats++
 	}
-	if u.consumer == nil && m.Asked { // who gets a message and puts it back may only have looked at it
+	if u.consumer == nil && m.Asked { // a client that gets a message and requeues it may only have inspected it
 		return
 	}
 	if seq < g.poisonSeq || (seq > g.poisonSeq && !p.poisoned()) {
@@ -206,8 +207,8 @@ func (p *Process) poisoned() bool {
 	return held && next == seq && !p.letters.has(seq)
 }
 
-// Work describes how the consumers get on, for the diagnosis of backlogs. It is nil outside a term. The owner, who
-// reads the oldest message, adds Death and may withdraw Expiring.
+// Work describes the consumers' progress, for the diagnosis of backlogs. It is nil outside a term. The owner, which reads the oldest
+// message, fills in Death and may clear Expiring.
 func (p *Process) Work() *info.Work {
 	if !p.active() {
 		return nil
@@ -225,7 +226,7 @@ func (p *Process) Work() *info.Work {
 	var holders []*consumer
 	for _, n := range p.order {
 		for _, c := range n.consumers {
-			if c.unacked > 0 && !carries(&c.args) { // shovels and links say themselves why they wait
+			if c.unacked > 0 && !carries(&c.args) { // shovels and federation links report their own reasons for waiting
 				holders = append(holders, c)
 			}
 		}
@@ -252,7 +253,7 @@ func (c *consumer) holder() info.Holder {
 	}
 }
 
-// Holdings says what each consumer holds. It looks at every unacknowledged message.
+// Holdings returns how many messages each consumer holds, and for how long. It visits every unacknowledged message.
 func (p *Process) Holdings() (all []info.Holding) {
 	at := make(map[*consumer]int, p.consumers.count)
 	for _, n := range p.order {

@@ -6,41 +6,42 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// originState is one channel's publishes to this queue, as this term has seen them.
+// originState tracks, within one master's term, the publishes of one origin: a channel, or a dead letter from another queue. An origin
+// numbers its publishes, and its node repeats the unconfirmed ones in each new session.
 type originState struct {
 	id      backingqueue.OriginID
 	node    *node
 	ref     uint64
-	session uint64 // in which it was attached last
+	session uint64 // the session in which the origin was last attached
 	// taken is the highest number that needs no repeat: the Backing has seen it, or the node no longer keeps it.
 	taken uint64
-	// heard is like taken, but counts only what has come in this session.
+	// heard is like taken, but counts only the publishes that have arrived in this session.
 	heard   uint64
 	arrived uint64 // highest number that came in this session, taken or held
 	stored  uint64 // highest number that a confirm is owed for
 	// confirmed is the highest number that the Backing has reported as confirmable.
 	confirmed uint64
-	// due is like confirmed, for reports that wait because too few members are synchronised.
+	// due is like confirmed, but for confirms that are deferred because too few members are synchronised.
 	due   uint64
-	tried uint64 // highest number that its node had sent to a master when it attached
+	tried uint64 // highest number that the node had sent to any master when it attached
 	// closing is set when the channel is gone. The origin is closed once its publishes are stable.
 	closing bool
-	kept    bool // a letter that its source keeps if it is refused
+	kept    bool // a dead letter that its source keeps if it is refused
 	spares  bool // its messages are to be refused rather than push others out
 }
 
-// uptake is what became of an attempt to take a publish.
-type uptake uint8
+// takeResult is the result of an attempt to store a publish.
+type takeResult uint8
 
 const (
-	isTaken   uptake = iota // or answered otherwise
-	isWaiting               // for a cause of its own, so the publishes of other lines may be taken
-	ringFull                // nothing can be taken until WindowOpen
+	isTaken   takeResult = iota // stored, or answered in another way
+	isWaiting                   // blocked for its own reason, so publishes in other lines may be stored
+	ringFull                    // nothing can be stored until WindowOpen
 )
 
-// publish stores the publishes of a batch as far as possible, and holds the rest. Each node has two lines of held
-// publishes, which keep their order and do not hold each other up: the publishes of its channels, for which it needs
-// credit, and dead letters.
+// publish stores the publishes of a batch as far as possible, and holds the rest back. Each node has two lines of held publishes, which
+// keep their order and do not block each other. One is for the publishes of its channels, for which the node needs credit, and the other is
+// for dead letters.
 func (p *Process) publish(n *node, m *protocol.Publish) {
 	for i := range m.Items {
 		item := &m.Items[i]
@@ -67,10 +68,10 @@ func (p *Process) publish(n *node, m *protocol.Publish) {
 }
 
 // takePublish tries to store a publish of a channel. Unless the publish has to wait, the node gets its credit back.
-func (p *Process) takePublish(n *node, item *protocol.PublishItem) uptake {
+func (p *Process) takePublish(n *node, item *protocol.PublishItem) takeResult {
 	n.heldLong = false
 	o := n.refs[item.Ref]
-	if o != nil { // else it was confirmed while its repeat waited here, and its channel has closed
+	if o != nil { // otherwise the publish was confirmed while its repeat waited here, and its channel has closed
 		if result := p.take(n, o, item); result != isTaken {
 			return result
 		}
@@ -81,7 +82,7 @@ func (p *Process) takePublish(n *node, item *protocol.PublishItem) uptake {
 
 // takeLetter tries to store a dead letter of another queue. It skips the letter if its origin was closed, or was
 // attached again for a later attempt, which then gets the answer.
-func (p *Process) takeLetter(n *node, item *protocol.PublishItem) uptake {
+func (p *Process) takeLetter(n *node, item *protocol.PublishItem) takeResult {
 	o := n.refs[item.Ref]
 	if o == nil || o.node != n || item.Ref != o.ref {
 		return isTaken
@@ -89,10 +90,10 @@ func (p *Process) takeLetter(n *node, item *protocol.PublishItem) uptake {
 	return p.take(n, o, item)
 }
 
-// take judges one publish, and hands it to the Backing as a message or as a refusal. It sends the answer if that is
-// known at once, and applies what nodes have said about the message while it was missing. A publish that has to wait is
-// left untouched.
-func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) uptake {
+// take decides about one publish, and hands it to the Backing as a message or as a refusal. It sends the answer if that is known at once.
+// If nodes have already settled the message while this master lacked it, take applies that outcome. A publish that has to wait is left
+// untouched.
+func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) takeResult {
 	if !p.active() {
 		return isTaken
 	}
@@ -142,11 +143,11 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) upta
 		}
 		p.kind.stored(seq, &item.Message)
 		if o.givesBack() {
-			p.takeGivenBack(seq, &item.Message)
+			p.takeReturnedByCopy(seq, &item.Message)
 		}
 		if ruling == deadLetter {
 			p.letters.add(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
-			if !IsLetter(o.id) { // a letter counts as taken, or each further attempt would die here once more
+			if !IsLetter(o.id) { // an incoming dead letter counts as accepted, or each retry of it would be dead-lettered here again
 				taken = TakenRefused
 				n.sent.answers = true
 			}
@@ -171,17 +172,17 @@ func (p *Process) Confirmable(id backingqueue.OriginID, number uint64) {
 		return
 	}
 	o.confirmed = number
-	// What the node has not sent again in this session is answered when it comes: one may have been refused, and that
-	// answer lost.
+	// Publishes that the node has not repeated in this session are answered only when they arrive, because one of them may have been
+	// refused and the nack lost.
 	if last := min(number, o.heard); last > 0 && o.session == o.node.session && !o.closing {
 		o.node.result(protocol.Result{Ref: o.ref, Last: last})
 	}
 	p.closeIfStable(o)
 }
 
-// SetInSync says whether as many members of the queue are synchronised as a confirm needs (metadata.md, Promotion).
-// While they are not, what is published is refused before it is stored (with Settings.Majority it waits), and what is
-// stored already is confirmed later. The owner tells it before the view in which they are too few takes effect.
+// SetInSync says whether as many members of the queue are synchronised as a confirm needs (metadata.md, Promotion). While they are too few,
+// new publishes are refused before they are stored (with Settings.Majority they wait), and stored publishes are confirmed later. The owner
+// calls SetInSync before a view with too few synchronised members takes effect.
 func (p *Process) SetInSync(enough bool) {
 	p.short = !enough
 	if enough {
@@ -204,20 +205,19 @@ func (p *Process) confirmDue() {
 	}
 }
 
-// detachOrigin is called when an origin's channel is gone. Its line in the table is dropped once all that it published
-// is stable.
+// detachOrigin is called when an origin's channel is gone. Its entry in the table of origins is dropped once all its publishes are on disk.
 func (p *Process) detachOrigin(o *originState) {
 	if o.node.refs[o.ref] == o {
 		delete(o.node.refs, o.ref)
 	}
 	o.closing = true
-	p.voidUpTo(o.id, ^uint64(0))
+	p.forgetMissingUpTo(o.id, ^uint64(0))
 	p.closeIfStable(o)
 }
 
-// loseOrigin is called when an origin's node is down, or has attached without it. The origin of a channel is closed.
-// The source of a dead letter may have its master elsewhere by now, so a letter's line stays in the table until that
-// master says that it never sends the letter again.
+// loseOrigin is called when an origin's node is down, or has attached without it. The origin of a channel is closed. The source of a dead
+// letter may have its master elsewhere by now, so a letter's entry stays in the table of origins until that master says that it will never
+// send the letter again.
 func (p *Process) loseOrigin(o *originState) {
 	if !IsLetter(o.id) {
 		p.detachOrigin(o)

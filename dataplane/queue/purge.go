@@ -6,17 +6,18 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// purgeAnswer waits until the removal op is stable, so that no crash brings back what was reported as purged.
+// purgeAnswer is the pending reply to a purge. It waits until the removal op is on the disks of the present copies, so that no crash brings
+// back messages that were reported as purged.
 type purgeAnswer struct {
 	node        *node
 	session, id uint64
 	messages    int
 	op          Op
-	// unrecorded is the purge's number while the queue's record has to note it first, and otherwise 0.
+	// unrecorded is the purge's number while the PurgeRecorder has yet to record it, and otherwise 0.
 	unrecorded uint64
 }
 
-// PurgeRecorder notes purges for the copies that are away, so that those bring no purged message back.
+// PurgeRecorder records purges for the copies that are away, so that these copies bring no purged message back.
 type PurgeRecorder interface {
 	// RecordPurge is called right after a purge. If the purge has to be recorded, it returns a number above 0, and the purge is
 	// answered only after Process.PurgeRecorded. The numbers grow.
@@ -31,7 +32,7 @@ func (p *Process) servePurge(n *node, id uint64) {
 	if p.opt.Purges != nil && p.active() {
 		unrecorded = p.opt.Purges.RecordPurge()
 	}
-	// A purge that finds nothing waits, too: it may repeat one that is not on the disks yet.
+	// A purge that finds nothing waits too, because it may repeat a purge that is not on the disks yet.
 	p.purges = append(p.purges, purgeAnswer{n, n.session, id, messages, p.lastOp, unrecorded})
 	p.answerPurges()
 }
@@ -51,9 +52,9 @@ func (p *Process) PurgeStored() bool {
 	return len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableDue)
 }
 
-// answerPurges answers the purges that are on the disks of the view. If copies are away that could bring the messages
-// back, it waits until the owner has dismissed them (Settings.Dismissible). It does not wait for their return, since a
-// purge is also the remedy for a full disk that keeps them out.
+// answerPurges answers the purges that are on the disks of the present copies. If absent copies could bring the messages back, it waits
+// until the owner has dismissed those copies (Settings.Dismissible). It does not wait for their return, since a purge is also the remedy
+// for a full disk that keeps them out.
 func (p *Process) answerPurges() {
 	for p.PurgeStored() && !p.set.Dismissible && p.purges[0].unrecorded == 0 {
 		a := p.purges[0]
@@ -75,8 +76,9 @@ func (p *Process) purge(spared ...uint64) int {
 	return letters + p.purgeReady(spared)
 }
 
-// purgeReady removes all messages except the spared, the outstanding, those that leave with this Flush, and those that
-// are letters or lent. It removes the ranges between these, so it reads no message. It returns how many it removed.
+// purgeReady removes all messages except those in spared, the outstanding ones, those that this Flush delivers without acknowledgement,
+// pending dead letters, and those that an operator is moving. It removes the ranges between these, so it reads no message. It returns how
+// many it removed.
 func (p *Process) purgeReady(spared []uint64) int {
 	stats := p.b.Stats()
 	count := p.length() - len(spared)

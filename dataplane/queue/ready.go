@@ -18,16 +18,16 @@ type ready struct {
 	takers interface{ taken(seq uint64) bool }
 
 	cursor   uint64
-	returned seqHeap // below cursor; may name messages that are gone
+	returned seqHeap // requeued positions below cursor; may name messages that are gone
 	// behind are messages below cursor that were given back to the tail, in that order; it may name messages that are
 	// gone.
 	behind deque.Deque[requeued]
 	// redelivered are messages at or above cursor that were delivered before and given back.
 	redelivered map[uint64]struct{}
-	// unseen are messages that were given back by a move, and have never been delivered.
+	// unseen are messages that an operator's move has put back, and that have never been delivered.
 	unseen  map[uint64]struct{}
 	levels  []level // of a priority queue, the lowest first
-	scanned bool    // levels know all that is ready
+	scanned bool    // all ready messages have been sorted into levels
 	closed  bool    // nothing is ever ready: the kind of the queue delivers nothing
 	small   bool    // the last message that was read for a consumer was small
 	bias    consumerBias
@@ -78,8 +78,8 @@ func (r *ready) giveBack(seq uint64) {
 	}
 }
 
-// regain makes lost messages ready that have returned to their old positions. A whole backlog may return, so a queue without
-// priorities only moves its cursor back. The cursor then passes the messages again that were given back, so they leave the heap.
+// regain makes lost messages ready that another copy has given back at their old positions. A whole backlog may come back, so a queue
+// without priorities only moves its cursor back. The cursor will then pass requeued messages again, so these are taken out of the heap.
 func (r *ready) regain(rs []backingqueue.Range) {
 	if r.levels != nil {
 		r.regainLevels(rs)
@@ -98,7 +98,7 @@ func (r *ready) regain(rs []backingqueue.Range) {
 // giveBackBehind makes a message ready again, behind all that are there now. Only this master knows that order.
 func (r *ready) giveBackBehind(seq uint64) {
 	switch {
-	case seq >= r.cursor, r.levels != nil && (!r.scanned || r.opt.SingleActive): // recallBehind knows no levels
+	case seq >= r.cursor, r.levels != nil && (!r.scanned || r.opt.SingleActive): // recallBehind does not handle priority levels
 		r.giveBack(seq)
 	case r.levels == nil:
 		r.behind.Push(requeued{seq, r.b.Stats().NextSeq})

@@ -10,45 +10,46 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// A restore of a backup publishes under an origin of its own, which belongs to no node and so outlives every crash. The
-// origin's number is stored and replicated together with the messages. It therefore says exactly how far the restore
-// has come (backup.md, Restore).
+// This file fills a queue from a backup. A restore publishes under an origin (a source of numbered publishes) of its own, which belongs to
+// no node and so survives every crash. The origin's latest number is stored and replicated together with the messages, and therefore says
+// exactly how far the restore has come (backup.md, Restore).
 
 // RestoreOrigin is the origin under which a run of a restore publishes the messages of the backed-up queue source.
 func RestoreOrigin(run, source uint64) backingqueue.OriginID {
 	return backingqueue.OriginID{Connection: run, Channel: source}
 }
 
-// IsRestore tells the origin of a restore from that of a dead letter, which names a queue as its incarnation.
+// IsRestore reports whether an origin belongs to a restore. The origin of a dead letter has no node either, but its Incarnation holds a
+// queue's ID.
 func IsRestore(id backingqueue.OriginID) bool { return id.Node == "" && id.Incarnation == 0 }
 
-// Restoring is a message of a backup.
+// Restoring is a message from a backup that is to be restored.
 type Restoring struct {
-	Position  uint64 // in the queue that was backed up
+	Position  uint64 // position in the queue that was backed up
 	Delivered bool
 	Returns   int
-	Due       clock.Even // of its delayed retry
+	Due       clock.Even // time of its delayed retry, or 0
 	Message   message.Message
-	// KeepExpiry: the queue's time to live does not apply to it.
+	// KeepExpiry exempts the message from the queue's time to live.
 	KeepExpiry bool
 }
 
-// RestoreState is how a restore stands in a queue.
+// RestoreState is the progress of a restore in one queue.
 type RestoreState struct {
 	Begun    bool
-	Number   uint64 // of the last message that was taken or skipped
+	Number   uint64 // number of the last message that was stored or skipped
 	Messages int    // in the queue, from whatever source
 	Short    bool   // too few copies are in sync for a confirm
 }
 
-// Restore is one restore's access to a queue. Its other methods may be called after State has succeeded, in the same
-// event.
+// Restore is one restore's handle on a queue. Its other methods may be called only after State has succeeded, and before the owner handles
+// another event.
 type Restore struct {
 	p  *Process
 	id backingqueue.OriginID
 }
 
-// Restore returns the access of the restore with an origin.
+// Restore returns the handle of the restore with the given origin.
 func (p *Process) Restore(id backingqueue.OriginID) Restore { return Restore{p, id} }
 
 // State returns how far the restore has come in this queue. It fails with ErrIdle unless this is a master that serves.
@@ -77,7 +78,7 @@ func (re Restore) Begin(purge, hold bool) error {
 		}
 	}
 	re.p.noteUse()
-	if hold { // first, so that no crash leaves the restore open without it
+	if hold { // the hold is stored first, so that no crash leaves the restore open without it
 		re.p.fail("hold the dead letters of a restore", re.p.b.AttachOrigin(counterOf(re.id, protocol.HoldMark), 1))
 	}
 	re.p.fail("begin a restore", re.p.b.AttachOrigin(re.id, 1))
@@ -103,7 +104,7 @@ func (re Restore) Append(first uint64, messages []Restoring) (taken int, err err
 func (re Restore) store(first uint64, messages []Restoring) (taken int, err error) {
 	re.p.noteUse()
 	re.p.fail("continue a restore", re.p.b.AttachOrigin(re.id, first))
-	var m Restoring // a copy, since what is not taken is offered again
+	var m Restoring // a copy, since messages that are not stored are offered again
 	var delivered []backingqueue.Range
 	for ; taken < len(messages) && re.p.active(); taken++ {
 		m = messages[taken]
@@ -122,11 +123,12 @@ func (re Restore) store(first uint64, messages []Restoring) (taken int, err erro
 		if m.Delivered {
 			delivered = addRange(delivered, seq)
 		}
-		// A dead letter that waited goes on as one only where letters are kept, too. Elsewhere it is a message again.
+		// A message that was waiting to be dead-lettered stays a dead letter only if this queue has KeepLetters too. Otherwise it is an
+		// ordinary message again.
 		if dead := m.Returns > DeathMark; m.Returns > 0 && (!dead || re.p.set.KeepLetters) {
 			re.p.b.SetReturns(seq, m.Returns)
 		}
-		if m.Due > re.p.now && m.Returns <= DeathMark && re.p.set.Retry.Max > 0 { // a lower maximum shortens it as it does any wait
+		if m.Due > re.p.now && m.Returns <= DeathMark && re.p.set.Retry.Max > 0 { // if Retry.Max is lower now, releaseRetries shortens the wait
 			re.p.waitUntil(seq, m.Due)
 		}
 		re.p.kind.stored(seq, &m.Message)
@@ -138,7 +140,7 @@ func (re Restore) store(first uint64, messages []Restoring) (taken int, err erro
 		re.p.attempts.markInDoubt(delivered) // a backup does not say which marks stand for a delivery
 	}
 	if re.p.active() {
-		re.p.kind.load() // a table removes what is needless now, while the restore is open and counts it
+		re.p.kind.load() // a table removes superseded rows now, while the restore is open and can count them
 	}
 	return taken, re.p.err
 }
@@ -194,14 +196,14 @@ func (re Restore) End() error {
 // RestoreCounts is what has become of the messages that a restore has given the queue.
 type RestoreCounts struct {
 	Held, Consumed, Dropped uint64
-	// Of the Dropped, the dead letters of PassedOn have reached a queue, those of Unrouted none, and Waiting are still
-	// here.
+	// PassedOn, Unrouted and Waiting are parts of Dropped: dead letters that have reached a queue, that have reached none, and that are
+	// still here.
 	PassedOn, Unrouted, Waiting uint64
-	// Purged are not accounted for, like those that a crash has lost.
+	// Purged counts purged messages. Like messages that a crash has lost, they count as unaccounted for.
 	Purged uint64
-	// Delivering: consumers have messages of the queue that they have not acknowledged.
+	// Delivering is set if consumers hold unacknowledged messages of the queue.
 	Delivering bool
-	// Holding: the dead letters wait for ReleaseLetters.
+	// Holding is set while the dead letters of the restored messages wait for ReleaseLetters.
 	Holding bool
 }
 
@@ -229,8 +231,7 @@ func (re Restore) Count() RestoreCounts {
 	return a
 }
 
-// Locate returns how many messages the queue holds that are not of a restore, and the position of the newest one
-// that is, or 0.
+// Locate returns how many messages in the queue did not come from this restore, and the position of the newest one that did, or 0.
 func (re Restore) Locate() (others, newest uint64) {
 	others = uint64(re.p.b.Stats().Messages)
 	r, ok := re.p.restores.byID(re.id)
@@ -280,8 +281,8 @@ func (re Restore) ReleaseLetters(exceptRuns []uint64) error {
 	return re.p.err
 }
 
-// reload reads the open restores again after their origins have changed, and has the held dead letters reconsidered.
-// Messages that wait for their turn are forgotten, since their numbers may no longer hold.
+// reload reads the open restores again after their origins have changed, and has the held dead letters reconsidered. Restored messages that
+// wait for room in the ring are forgotten, since their numbers may no longer be valid.
 func (re Restore) reload() {
 	re.p.heldRestore.messages = nil
 	re.p.restores.load()

@@ -8,13 +8,14 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// While a restore is open, the queue counts the messages of it that consumers take and that its own rules drop. Each
-// count is the number of a further origin, so it is stored and replicated in order with the removals. A message that
-// is neither held nor counted so was purged or lost (backup.md, The account).
+// While a restore from a backup is open, the queue counts how many of the restored messages consumers take, and how many its own rules
+// drop. Each count is stored as the publish number of an extra entry in the table of origins (the sources of publishes), so it is
+// replicated in order with the removals. A message that is neither in the queue nor counted in this way was purged or lost (backup.md, The
+// account).
 
-// OriginIndex is what a Backing offers to restores.
+// OriginIndex is an optional interface of a Backing, by which a restore finds its own messages.
 type OriginIndex interface {
-	// PublishedBy returns the positions within a range that hold messages of the origin with a Ref, ascending.
+	// PublishedBy returns, in ascending order, the positions within a range that hold messages of the origin with the short reference ref.
 	PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range
 }
 
@@ -23,7 +24,7 @@ type restores struct {
 	*term
 	open    []openRestore
 	surplus surplus
-	exempt  bool // see Restore.Exempt
+	exempt  bool // messages stored since the last trim may exceed the length limits; see Restore.Exempt
 	shelter shelter
 }
 
@@ -33,7 +34,7 @@ type openRestore struct {
 	// ref is the short reference by which stored entries name the restore's origin.
 	ref               uint64
 	consumed, dropped uint64
-	// passedOn and unrouted are those of dropped whose dead letters have reached a queue, or none.
+	// passedOn and unrouted are the parts of dropped whose dead letters have reached a queue, and have reached none.
 	passedOn, unrouted uint64
 	purged             uint64
 	// holds is set while the dead letters of the restore's messages are held back.

@@ -7,11 +7,12 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// A restore can have the queue keep the dead letters of its messages, due delayed messages among them, until their
-// targets are restored. The messages die as usual, so they reach no consumer and hold up no other message. The hold is
-// an origin, and so outlives every crash (backup.md, Messages that move on).
+// A restore from a backup can make the queue hold back the dead letters of the restored messages until their target queues are restored.
+// That includes delayed messages that are due. The messages expire or are dropped as usual, so they reach no consumer and block no other
+// message. The hold is stored as an entry in the table of origins, and so survives every crash (backup.md, Messages that move on).
 
-// byConsumer reports whether a consumer has rejected the message in this term. Its node waits for the letter.
+// byConsumer reports whether a consumer has rejected the message under this master. The consumer's node then waits for the dead letter to
+// be sent.
 func (d *pendingLetter) byConsumer() bool { return d.rejection.node != nil }
 
 // reviewHeld puts the letters that restores have held back in front of the unsent ones, so that send decides about them

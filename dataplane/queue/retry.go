@@ -13,13 +13,13 @@ import (
 
 // Retry says which messages wait before they are delivered again, and for how long. With the zero value none does.
 type Retry struct {
-	// Attempts, if not nil, has a queue without Options.Attempts count its deliveries.
+	// Attempts, if not nil, makes a queue without Options.Attempts count its deliveries.
 	Attempts Attempts
-	// Failed and Returned choose the messages by their protocol.Cause.
+	// Failed and Returned select, by protocol.Cause, which requeued messages wait.
 	Failed, Returned bool
 	// Min and Max are milliseconds. Max is 0 if no message waits.
 	Min, Max int64
-	// Multiplier is how much longer each delay is than the one before. With 0 it is longer by Min.
+	// Multiplier is the factor by which each delay exceeds the one before. If it is 0, each delay is longer by Min.
 	Multiplier float64
 }
 
@@ -37,8 +37,7 @@ func (r *Retry) delays(cause protocol.Cause) bool {
 	return (cause == protocol.Failed && r.Failed) || (cause == protocol.Returned && r.Returned)
 }
 
-// postpone has a message wait for its retry, for the delay that its attempts call for. Its return must have been
-// counted.
+// postpone makes a message wait for its retry, for a delay that depends on its attempts. Its return must have been counted.
 func (p *Process) postpone(seq uint64) {
 	p.waitUntil(seq, p.now.Add(p.set.Retry.delay(p.b.Returns(seq))))
 }
@@ -49,9 +48,9 @@ func (p *Process) waitUntil(seq uint64, due clock.Even) {
 	p.retries.add(seq, due)
 }
 
-// postponeUnheard starts the retry delay for a return that a node had sent to the previous master, which may not have
-// got it. It does nothing if the store shows that the return was handled, or once this master serves. The node cannot
-// know whether another delivery has followed, so the delivery limit does not end the message.
+// postponeUnheard starts the retry delay for a requeue that a node had sent to the previous master, which may not have received it. It does
+// nothing if the store shows that the requeue was handled, or once this master serves. The node cannot know whether another delivery has
+// followed, so the delivery limit is not applied.
 func (p *Process) postponeUnheard(seq uint64, m *protocol.Ack) {
 	known := p.b.Due(seq) != 0 || p.taken(seq) || p.b.Returns(seq) > DeathMark
 	if p.state == gathering && !m.Unseen && p.set.Retry.delays(m.Cause) && !known {

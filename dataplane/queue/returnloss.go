@@ -2,8 +2,9 @@ package queue
 
 import "warren/dataplane/base/info"
 
-// ReturnLoss says what the queue would destroy if its consumers gave back what they hold; nil if they hold nothing.
-// route says whether its dead letters may reach a queue, and names those queues that have a length limit.
+// ReturnLoss returns which messages the queue would destroy, by length limits or expiry, if its consumers requeued all that they hold. It
+// is nil if they hold nothing. route reports whether the queue's dead letters may reach a queue, and names those target queues that have a
+// length limit.
 func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info.ReturnLoss {
 	if !p.active() || len(p.unacked) == 0 {
 		return nil
@@ -18,7 +19,7 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 			return loss
 		}
 		loss.Bounded = bounded
-		loss.Growing = true // a new binding is no event of this queue
+		loss.Growing = true // the result may change unnoticed, since this queue is not told of new bindings
 	}
 	if s := &p.restores.surplus; p.set.Overflow == DropHead {
 		messages, bytes := p.excess(len(p.unacked)-s.messages, p.unackedBytes-s.bytes)

@@ -23,39 +23,40 @@ type Overflow uint8
 const (
 	// DropHead drops the oldest ready messages, with reason maxlen where there is a dead letter exchange.
 	DropHead Overflow = iota
-	// RejectPublish nacks what would exceed the limit.
+	// RejectPublish nacks a publish that would exceed the limit.
 	RejectPublish
-	// RejectPublishDLX does so and dead-letters the publish.
+	// RejectPublishDLX nacks such a publish and also dead-letters it.
 	RejectPublishDLX
 )
 
-// Held says whether a restore or an adoption holds a queue (backup.md, Holds).
+// Held says whether a queue is protected from expiry, and why: by a restore from a backup, by an adoption from another cluster, or by a
+// seal, in which the cluster admits no clients during a switch of sites (backup.md, Holds).
 type Held uint8
 
 // The values of Held.
 const (
 	NotHeld Held = iota
-	// HeldIfRestoring: a restore is unfinished, and holds the queues that it has begun to fill.
+	// HeldIfRestoring means that a restore is unfinished. It protects the queue if it has begun to fill it.
 	HeldIfRestoring
-	// HeldByName: a hold names the queue or its virtual host.
+	// HeldByName means that a hold names the queue or its virtual host.
 	HeldByName
-	// HeldBySeal: the cluster has closed its clients, so the queue does not end with its last consumer either, and what they held
-	// loses no attempt.
+	// HeldBySeal means that the cluster has closed its clients. The queue is then not auto-deleted with its last consumer either, and the
+	// messages that the clients held are requeued without counting an attempt.
 	HeldBySeal
-	// HeldAsTarget: restored messages can move on to it, and its length limit must not cost them.
+	// HeldAsTarget means that restored messages can be dead-lettered to this queue, and its length limit must not drop them.
 	HeldAsTarget
 )
 
-// Settings are what arguments, policies and holds say of a queue and may change while it runs.
+// Settings are the properties of a queue that may change while it runs. They come from its arguments, policies and holds.
 type Settings struct {
 	// TTL is how long a message lives in the queue, in milliseconds; it holds for messages that are published from now
 	// on.
 	TTL Limit
 	// Expires is after how many milliseconds without use the queue is deleted.
 	Expires Limit
-	// Held keeps it from expiring. Its whole time begins when the hold ends.
+	// Held keeps the queue from expiring. The full Expires period begins when the hold ends.
 	Held Held
-	// Paused: consumers are given nothing, and a get finds the queue empty.
+	// Paused stops all deliveries to consumers, and a get finds the queue empty.
 	Paused bool
 	// PriorityTakesOver makes a consumer with a higher priority replace the single active consumer (turns.go).
 	PriorityTakesOver bool
@@ -64,33 +65,35 @@ type Settings struct {
 	Overflow            Overflow
 	// DeliveryLimit is how often a message may be given back; it needs Options.Attempts or Retry.Attempts.
 	DeliveryLimit Limit
-	// Retry needs CountDeliveries.
+	// Retry configures delayed retries. It needs CountDeliveries.
 	Retry Retry
-	// CountDeliveries: an attempt is counted when it begins (attempts.go).
+	// CountDeliveries counts a delivery attempt when it begins, and not when the message comes back (attempts.go).
 	CountDeliveries bool
-	// DeadLetter: what is rejected, expired or dropped goes through the owner as a Letter first.
+	// DeadLetter is set if the queue has a dead letter exchange. Rejected, expired and dropped messages are then output as Letters before
+	// they are removed.
 	DeadLetter bool
 	// DeathMarks has no effect. It stays because package declare, which is offered for import, shows it.
 	DeathMarks bool
-	// Receipts: all nodes run a version that knows protocol.Pause.
+	// Receipts is set if all nodes run a version that knows protocol.Pause.
 	Receipts bool
-	// KeepLetters: letters may wait for long, so they count towards the limits.
+	// KeepLetters is set if dead letters may wait for their targets for long. They then count towards the length limits.
 	KeepLetters bool
-	// Majority: while too few members are synchronised, publishes wait instead of being refused, and no removal counts
-	// as stable.
+	// Majority is set if the queue needs a majority of its copies. While too few members are synchronised, publishes then wait instead of
+	// being refused, and no removal counts as stable.
 	Majority bool
-	// Reserve: a member that is not synchronised may continue the queue, so the same holds for removals.
+	// Reserve is set if the queue has a reserve: members that have left it, but may still continue it. While too few members are
+	// synchronised, no removal then counts as stable, as with Majority.
 	Reserve bool
-	// Dismissible: there is a reserve, and the owner can end it. A purge is not answered before that.
+	// Dismissible is set if the queue has a reserve that the owner can dismiss. A purge is not answered until the owner has done so.
 	Dismissible bool
-	// Retention needs Options.Log.
+	// Retention limits the size and age of a stream. It needs Options.Log.
 	Retention Retention
-	// Respite is for how many milliseconds after an interruption a table releases no row by its time
-	// (table_respite.go).
+	// Respite is the grace period, in milliseconds, after an interruption of service, in which a key-value table carries out no timed
+	// release of a row (table_respite.go).
 	Respite int64
 }
 
-// Configure changes the settings; what follows from it happens at the next Flush.
+// Configure changes the settings. They take effect at the next Flush.
 func (p *Process) Configure(s Settings) {
 	wasHeld := p.onHold()
 	if (s.Held == HeldBySeal) != (p.set.Held == HeldBySeal) {

@@ -5,15 +5,15 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// While the ring is full, the senders with waiting work take turns: each node's publishers, each node's dead letters, and a restore.
-// A turn is worth Limits.TurnBytes. A sender that overdraws its turn with a large message pays for that with its next turns. This
+// While the replication ring is full, the senders with waiting messages take turns: each node's publishers, each node's dead letters, and a
+// restore. A turn is worth Limits.TurnBytes. A sender that overdraws its turn with a large message pays for that with its next turns. This
 // is deficit round robin.
 
 // sender is a source of work that waits for room in the ring.
 type sender interface {
 	waits() bool
 	// takeNext tries to store the first waiting message, and returns its size.
-	takeNext(p *Process) (bytes int64, result uptake)
+	takeNext(p *Process) (bytes int64, result takeResult)
 }
 
 // line holds one node's publishes or dead letters that have arrived and could not be stored yet.
@@ -23,7 +23,7 @@ type line struct {
 }
 
 // takeFirst offers the first item of a node's line to take, and drops the item if it was taken.
-func (l *line) takeFirst(n *node, take func(*node, *protocol.PublishItem) uptake) (int64, uptake) {
+func (l *line) takeFirst(n *node, take func(*node, *protocol.PublishItem) takeResult) (int64, takeResult) {
 	size := protocol.Size(&l.At(0).Message)
 	result := take(n, l.At(0))
 	if result == isTaken {
@@ -33,6 +33,7 @@ func (l *line) takeFirst(n *node, take func(*node, *protocol.PublishItem) uptake
 }
 
 type (
+	// publishesOf and lettersOf make senders of a node's waiting publishes and of its waiting dead letters.
 	publishesOf node
 	lettersOf   node
 )
@@ -40,11 +41,11 @@ type (
 func (n *publishesOf) waits() bool { return n.held.Len() > 0 }
 func (n *lettersOf) waits() bool   { return n.heldLetters.Len() > 0 }
 
-func (n *publishesOf) takeNext(p *Process) (int64, uptake) {
+func (n *publishesOf) takeNext(p *Process) (int64, takeResult) {
 	return n.held.takeFirst((*node)(n), p.takePublish)
 }
 
-func (n *lettersOf) takeNext(p *Process) (int64, uptake) {
+func (n *lettersOf) takeNext(p *Process) (int64, takeResult) {
 	return n.heldLetters.takeFirst((*node)(n), p.takeLetter)
 }
 
@@ -59,7 +60,7 @@ type heldRestore struct {
 
 func (h *heldRestore) waits() bool { return len(h.messages) > 0 }
 
-func (h *heldRestore) takeNext(p *Process) (int64, uptake) {
+func (h *heldRestore) takeNext(p *Process) (int64, takeResult) {
 	next := h.messages[:1]
 	if !p.delivers() || p.handingOver || p.short || h.restore.RoomFor(next) == 0 {
 		return 0, isWaiting
@@ -108,7 +109,7 @@ func (p *Process) WindowOpen() {
 }
 
 // takeTurn takes a sender's work as far as its balance reaches. progress is false if another turn would take nothing either.
-func (p *Process) takeTurn(s sender, balance *int64) (progress bool, last uptake) {
+func (p *Process) takeTurn(s sender, balance *int64) (progress bool, last takeResult) {
 	if !s.waits() {
 		*balance = 0
 		return false, isTaken

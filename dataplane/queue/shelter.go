@@ -6,10 +6,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Dead letters keep falling due during a switch of sites or a restore, when the workers of their targets cannot be there. So a target
-// takes them beyond its length limits until its workers are back (standby.md, Full queues).
+// Messages keep being dead-lettered during a switch of sites or a restore, when the consumers of the target queues cannot be connected. So
+// a target queue accepts dead letters beyond its length limits until its consumers are back. This period is its shelter (standby.md, Full
+// queues).
 
-// shelterMillis is how long the workers have for that after the hold.
+// shelterMillis is how long the shelter lasts after the hold (see Held) has ended, so that the consumers can come back.
 const shelterMillis = 60_000
 
 // shelter is the time until which the queue takes dead letters beyond its length limits. Only the master knows it, so a
@@ -32,8 +33,8 @@ func (p *Process) reviewShelter() {
 	}
 }
 
-// shelters reports whether the queue takes a publish of this origin beyond its limits, which it does only for dead
-// letters. A letter that its source keeps after a refusal needs no shelter, unless it would push another message out.
+// shelters reports whether the queue accepts a publish of this origin beyond its limits, which it does only for dead letters. A letter that
+// its source queue keeps after a refusal needs no shelter, unless it would push another message out.
 func (p *Process) shelters(o *originState) bool {
 	return (p.set.Held.shelters() || p.now < p.restores.shelter.until) && IsLetter(o.id) && (!o.kept || p.set.Overflow == DropHead)
 }

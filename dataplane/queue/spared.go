@@ -5,10 +5,11 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// spared says that adopted messages may exceed the queue's length limits, until those limits change or anybody else publishes. The
-// origin of the messages stays in the table of origins for as long, so that each new master finds it there.
+// spared records that messages which were adopted from another cluster may exceed the queue's length limits, until those limits change or
+// anybody else publishes. Until then, the origin (the publisher) of those messages is pinned in the replicated table of origins, so that
+// each new master finds it there and continues the exemption.
 type spared struct {
-	origin *backingqueue.OriginID // pinned; nil: no message is spared
+	origin *backingqueue.OriginID // the pinned origin, or nil if no message is exempt
 	limits limits
 }
 
@@ -30,7 +31,7 @@ func (p *Process) endSparing() {
 	}
 }
 
-// loadSpared goes on sparing what an earlier master has spared.
+// loadSpared continues an exemption that an earlier master has begun.
 func (p *Process) loadSpared() {
 	if p.originTable == nil || !p.limited() {
 		return

@@ -19,25 +19,25 @@ type statistics struct {
 	defects  uint64
 }
 
-// Counters are what lists of queues show.
+// Counters are the figures that lists of queues show.
 type Counters struct {
 	Ready, Unacked, Consumers int
-	ReadyBytes, UnackedBytes  int64      // bodies; those of Delayed count as ready
+	ReadyBytes, UnackedBytes  int64      // sizes of the bodies; delayed messages count as ready
 	Delayed                   int        // messages that wait for a retry
-	NextRetry, LastRetry      clock.Even // when the first of them is due, and by when all are
-	DeadLetters               int        // messages whose dead letters are not stable yet
+	NextRetry, LastRetry      clock.Even // when the first retry is due, and by when all are
+	DeadLetters               int        // messages whose dead letters are not yet on disk in all targets
 	KeptLetters               int        // those of DeadLetters that count as messages of the queue (Settings.KeepLetters)
 	Held                      int        // publishes that wait for the ring's window
 	Waiting                   int        // nodes that have not attached since the promotion
-	Sole                      *Consumer  // the active one of a queue with a single active consumer, or nil
-	Exclusive                 *Consumer  // the one that shuts out all others, or nil
-	Defects                   uint64     // messages that the protocol excludes: gaps in numbers, too much under way
+	Sole                      *Consumer  // the active consumer of a queue with a single active consumer, or nil
+	Exclusive                 *Consumer  // the exclusive consumer, or nil
+	Defects                   uint64     // protocol violations by nodes, such as gaps in numbers or exceeded windows
 	Messages                  info.Messages
-	Active                    clock.Even // what Messages.Since is the instant of
+	Active                    clock.Even // Messages.Since on the internal clock
 	Discards                  info.Discards
 	Rejected                  uint64  // messages that clients have rejected, with or without requeueing
 	Capacity                  float64 // the share of the last seconds in which a consumer had room
-	Steady                    bool    // time alone changes neither rates nor capacity
+	Steady                    bool    // rates and capacity stay the same if only time passes
 }
 
 // Consumer is a consumer of the queue, and its node.
@@ -58,7 +58,7 @@ func (p *Process) Counters() Counters {
 		c.KeptLetters = c.DeadLetters
 	}
 	c.Capacity, c.Steady = p.consumers.capacity()
-	c.Steady = c.Steady && p.stats.window.Still(&p.stats.tally) && p.failuresStill()
+	c.Steady = c.Steady && p.stats.window.Still(&p.stats.tally) && p.failuresSteady()
 	if e := p.consumers.exclusive; e != nil {
 		c.Exclusive = &Consumer{e.args, e.node.id}
 	}
@@ -80,13 +80,13 @@ func (p *Process) Counters() Counters {
 	return c
 }
 
-// Defects counts the messages from nodes that the protocol excludes, over all terms. Each of them shows a bug.
+// Defects counts the protocol violations by nodes, over all terms. Each of them shows a bug.
 func (p *Process) Defects() uint64 { return p.stats.defects }
 
 // capacityMillis is over how long the consumers' capacity is averaged.
 const capacityMillis = 5000
 
-// busyNow is 1 if no consumer stands in a line, which means that none has room, and otherwise 0.
+// busyNow returns 1 if no consumer has room for a message, and otherwise 0.
 func (cs *consumers) busyNow() float64 {
 	for _, g := range cs.groups {
 		if g.line.Len() > 0 {
@@ -109,8 +109,8 @@ func (cs *consumers) elapse(millis int64) {
 	}
 }
 
-// capacity is the share of the recent time in which a message could have been delivered at once; steady: time alone
-// does not change it.
+// capacity returns the share of the recent time in which a message could have been delivered at once. steady says that the share stays the
+// same if only time passes.
 func (cs *consumers) capacity() (share float64, steady bool) {
 	if cs.count == 0 {
 		return 0, true
@@ -118,7 +118,7 @@ func (cs *consumers) capacity() (share float64, steady bool) {
 	return 1 - cs.busy, cs.busy == cs.busyNow()
 }
 
-// countDelivery counts a delivery as the deed acked, or as free if it needs no acknowledgement. again also counts a
+// countDelivery counts a delivery under the counter acked, or under free if it needs no acknowledgement. If again is true, it also counts a
 // redelivery.
 func (s *statistics) countDelivery(noAck bool, acked, free info.Deed, again bool) {
 	if noAck {

@@ -7,25 +7,25 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The master of a stream delivers nothing: consumers read the copies (streams.md). It stamps messages with the time,
-// says how far they are safe, and removes the oldest.
+// The master of a stream delivers nothing, because consumers read the copies directly (streams.md). The master stamps each message with the
+// time, announces up to which position the messages are safe to read, and removes the oldest ones.
 
 // Log is what a stream needs to know of its messages' format.
 type Log interface {
-	// PositionOf is the position that a message had in the stream from which it was delivered.
+	// PositionOf returns the position that a message had in the stream from which it was delivered.
 	PositionOf(m *message.Message) (position uint64, ok bool)
 }
 
 // LogBacking is what a Backing offers to a stream.
 type LogBacking interface {
-	// WatchLog has stored called, for the rest of the term, whenever all of the view have persisted the positions
+	// WatchLog registers a callback for the rest of the term. stored is called whenever all present copies have persisted the positions
 	// before end.
 	WatchLog(stored func(end uint64))
 	// SetSafe lets consumers read the positions before end.
 	SetSafe(end uint64)
 	// SkipTo leaves the positions below seq unused.
 	SkipTo(seq uint64) error
-	// BodySize reads nothing from the disk; 0 if the message is not there.
+	// BodySize returns the size of a message's body without reading from the disk, or 0 if the message is not there.
 	BodySize(seq uint64) int64
 }
 
@@ -117,7 +117,8 @@ func (s *stream) keepPosition(position uint64) (kept bool) {
 	return position >= next
 }
 
-// admit places a message of an adoption at its offset, and refuses it if the stream has that offset already.
+// admit stores a message that is adopted from another cluster at its original offset, and refuses it if the stream has passed that offset
+// already.
 func (s *stream) admit(o *originState, m *message.Message) verdict {
 	if o.marked(protocol.AdoptMark) {
 		if position, has := s.opt.Log.PositionOf(m); has && !s.keepPosition(position) {
@@ -169,7 +170,7 @@ func (s *stream) excessEnd(stats backingqueue.Stats, limit uint64) uint64 {
 	for most.Set && excess > 0 && end < limit {
 		excess -= s.log.BodySize(end) + RetainedOverhead
 		next, held := s.b.Next(end + 1)
-		if !held { // the disk has lost the newest
+		if !held { // the disk has lost the newest messages
 			break
 		}
 		end = next

@@ -6,12 +6,13 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Limits do not count what consumers hold. A switch of sites and a restore make all that ready at once, and a queue
-// that drops its head would lose it. So the messages that it has then are its surplus, by which its limits are raised (standby.md,
-// Full queues). That ends when a limit is lowered. After those messages have left, it also ends when the queue overflows, or is within
-// its limits with what consumers hold.
+// Length limits do not count unacknowledged messages. A switch of sites or a restore makes all of those ready at once, and a queue that
+// drops its head would lose them. So the queue's limits are raised by the messages that it has at that time, its surplus (standby.md, Full
+// queues). The surplus ends when a limit is lowered. Once the surplus messages have left, it also ends when the queue overflows the raised
+// limits, or fits its normal limits with the unacknowledged messages included.
 
-// surplusOrigin keeps the surplus on all copies, as three counts of a restore that does not exist.
+// surplusOrigin stores the surplus on all copies. The three fields are stored as counters of a restore that does not exist, and the
+// constants below choose the counter for each.
 var surplusOrigin = RestoreOrigin(0, 0)
 
 const (
@@ -47,12 +48,12 @@ func (p *Process) Surplus() (by info.Surplus) {
 	return by
 }
 
-// Exempt makes what a restore appends in this event a part of the surplus.
+// Exempt adds the messages that a restore appends before the next Flush to the surplus.
 func (re Restore) Exempt() { re.p.restores.exempt = true }
 
-// reviewSurplus raises, keeps or ends the surplus before each trim. It raises the surplus to all stored messages after
-// an exempt publish, and during a seal in which the queue would overflow with what consumers hold. The rules for its
-// end are at the top of this file.
+// reviewSurplus raises, keeps or ends the surplus before each trim. It raises the surplus to all stored messages after an exempt publish,
+// and during a switch of sites (a seal) if the queue would overflow with its unacknowledged messages. The rules for its end are at the top
+// of this file.
 func (p *Process) reviewSurplus() {
 	s := &p.restores.surplus
 	sealed, exempt := p.set.Held == HeldBySeal, p.restores.exempt

@@ -13,54 +13,57 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// A table (Options.Keys) is a queue whose messages are changes of rows, and which gives them to no consumer. Its master
-// removes what later changes have made needless, so the queue holds about one message for each row. Mirrors know
-// nothing of that: a new master reads the messages that are left, in their order, and arrives at the same rows
-// (docs/design/mqtt.md, Tables).
+// A table (Options.Keys) is a queue that serves as a replicated key-value store. Each message is a change of a row, and no consumer gets
+// it. The master removes the messages that later changes have superseded, so the queue holds about one message for each row. Mirrors treat
+// the table as an ordinary queue: a new master replays the remaining messages in order, and arrives at the same rows (docs/design/mqtt.md,
+// Tables).
+//
+// A held row is a message that is to be published later, such as an MQTT will. Releasing it forwards it to its target queues as a "letter",
+// by the mechanism of dead letters.
 
-// Keys says what the messages of a table mean.
+// Keys decodes the key and the change from a message of a table.
 type Keys interface {
 	Of(*message.Message) (key string, change Change)
 }
 
-// Copies is what a table's master knows of the other copies.
+// Copies tells a table's master about the other copies of the queue.
 type Copies interface {
-	// MayRegain says whether one of them may still give back messages that this disk has lost.
+	// MayRegain reports whether another copy may still give back messages that this disk has lost.
 	MayRegain() bool
 }
 
 // Change is what a message does to the row of its key.
 type Change uint8
 
-// Changes. They are stored: never use a number again.
+// The kinds of Change. Their numbers are stored, so a number must never be reused.
 const (
 	// Put makes the message the row. When the message expires, the row ends as by End.
 	Put Change = 1
-	// Hold makes the message the row until it is released, or expires.
+	// Hold makes the message a held row, which stays until it is released or expires.
 	Hold Change = 2
 	// Delete removes the row.
 	Delete Change = 3
-	// Release has a held message leave as a dead letter does, so that each target gets it once. If the change has an
-	// Expiry, the row stays until then, and can still be deleted.
+	// Release forwards the message of a held row, so that each target gets it exactly once. If the change has an Expiry, the row stays
+	// until then, and can still be deleted.
 	Release Change = 4
 	// End removes the row and its children, and releases those that are held.
 	End Change = 5
-	// Send has the message leave as a released one does, and changes no row.
+	// Send forwards the message itself, like a released one, and changes no row.
 	Send Change = 6
 )
 
 // KeySeparator ends the part of a key that names its parent.
 const KeySeparator = "\x00"
 
-// row is what the master knows of a row; its message is in the store.
+// row is the master's index entry for a row. The row's message is in the store.
 type row struct {
 	key     string
 	seq     uint64
 	size    int64
 	held    bool
-	due     clock.Even // when it expires or is released; 0: never
-	release uint64     // the position of the Release that waits for due; 0: none
-	at      int        // in rows.timed, if due is not 0
+	due     clock.Even // when the row expires or is released, or 0 for never
+	release uint64     // the position of a Release that takes effect at due, or 0
+	at      int        // index in rows.timed, if due is not 0
 }
 
 // cause holds the positions of the changes that have released some messages. These changes stay in the store until the
@@ -69,7 +72,7 @@ type cause struct {
 	seqs []uint64
 	// open counts the released messages that have not left yet.
 	open int
-	// owner is the part of their keys before the first KeySeparator.
+	// owner is the part of the released messages' keys before the first KeySeparator.
 	owner string
 	waits bool // one of the messages has had to wait for a target
 }
@@ -80,12 +83,12 @@ type rows struct {
 	bytes  int64
 	cursor uint64 // the first position that was not read
 	timed  dueRows
-	// spent are the positions of messages that are no longer needed. They are removed together, since a later master
-	// must not find a row without the change that ended it.
+	// spent are the positions of messages that are no longer needed. They are removed in one operation, since a later master must not find
+	// a row without the change that ended it.
 	spent   []backingqueue.Range
-	causes  map[uint64]*cause // by the position of a letter
-	leaving map[string]int    // causes, by owner
-	waiting map[string]int    // those of them that wait
+	causes  map[uint64]*cause // by the position of a released message
+	leaving map[string]int    // the number of causes for each owner
+	waiting map[string]int    // the number of causes for each owner that wait for a target
 	// tombstones are the positions of changes that stay because they may concern a lost row.
 	tombstones []uint64
 }
@@ -161,15 +164,14 @@ type table struct {
 	respite respite
 }
 
-// regained has the table read again from its beginning if a lost message has come back among those that were read
-// already.
+// regained rebuilds the table from its first message if a lost message has come back among those that were read already.
 func (t *table) regained(rs []backingqueue.Range) {
 	if rs[0].First < t.cursor {
 		t.purged()
 	}
 }
 
-// readAll reports whether the rows are those of all messages in the store.
+// readAll reports whether all stored messages have been applied to the rows.
 func (t *table) readAll() bool {
 	_, more := t.b.Next(t.cursor)
 	return !more
@@ -209,7 +211,7 @@ func (t *table) stored(seq uint64, m *message.Message) {
 	case change == Send:
 		t.sendRows([]*row{{key: strings.Clone(key), seq: seq, size: rowSize(m)}}, 0)
 	case old != nil && t.restores.of(seq) != nil && t.restores.of(seq) != t.restores.of(old.seq):
-		// A backup is older than any row.
+		// A restored change never overrides a row from another source, which is newer than the backup.
 		t.spend(seq)
 	case change == Put || change == Hold:
 		var next *message.Message
@@ -237,7 +239,7 @@ func (t *table) stored(seq uint64, m *message.Message) {
 		t.spend(seq)
 	case m.Expiry == 0:
 		t.releaseRows([]*row{old}, seq)
-	case old.release != 0: // the first time holds
+	case old.release != 0: // an earlier Release has set the time already, and stays in force
 		t.spend(seq)
 	default:
 		old.release = seq
@@ -345,9 +347,9 @@ func (t *table) rowWaits(seq uint64) {
 	}
 }
 
-// mostWaiting is how many released messages of one owner may wait for their targets. Beyond it the table holds no further message
-// of that owner's session, or it would store without bound what a full queue refuses.
-// A target that is only silent, as during a failover, refuses no other publisher either, so mostWaitingInSilence holds then.
+// mostWaiting is how many released messages of one owner may wait for their targets. Beyond it the table refuses further held rows of that
+// owner's session. Otherwise it would store without bound the messages that a full queue refuses. If the targets have merely not answered,
+// as during a failover, they refuse no other publisher either, and mostWaitingInSilence applies instead.
 const (
 	mostWaiting          = 100
 	mostWaitingInSilence = 50_000
@@ -363,7 +365,7 @@ func (t *table) holdsBack(key string) bool {
 	return t.waiting[owner] >= most && strings.Contains(rest, KeySeparator)
 }
 
-// restoreRecheck is after how many milliseconds an expired row looks again whether its restore is whole.
+// restoreRecheck is the interval, in milliseconds, at which an expired row checks whether its restore is complete.
 const restoreRecheck = 500
 
 // mayGetChildren reports whether a row has come from a restore that may still bring children, which must end with it. A
@@ -397,12 +399,13 @@ func (t *table) expire() (next clock.Even) {
 	}
 	t.removeSpent()
 	if len(t.timed) > 0 {
-		next = t.nextLook(t.timed[0].due)
+		next = t.nextWake(t.timed[0].due)
 	}
 	return next
 }
 
-// purged has the table read from its beginning, after its messages have changed in another way than by a publish.
+// purged discards the rows, so that they are rebuilt from the store. It is called after the stored messages have changed in another way
+// than by a publish.
 func (t *table) purged() {
 	t.removeSpent()
 	t.rows = newRows()

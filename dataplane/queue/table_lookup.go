@@ -6,10 +6,11 @@ import (
 	"warren/dataplane/message"
 )
 
-// Query selects rows of a table.
+// Query selects rows of a table, a queue that serves as a key-value store. A held row is a message that waits to be released, that is,
+// forwarded to its target queues.
 type Query struct {
 	Prefix string
-	From   string // the lowest key
+	From   string // the lowest key to return
 	// Most, unless it is 0, is how many bytes the messages of the page may have; see Page.Needs.
 	Most int64
 	// Match selects among the keys with the prefix, and says whether the row's message is wanted, too.
@@ -20,7 +21,7 @@ type Query struct {
 type Row struct {
 	Key     string
 	Message message.Message
-	// Releasing: it is held, and the time of its release is set.
+	// Releasing is set if the row is held and the time of its release is set.
 	Releasing bool
 }
 
@@ -30,13 +31,15 @@ type Page struct {
 	// Next is the Query.From of the next page, if there is More.
 	Next string
 	More bool
-	// Needs is the size of a page that is beyond Query.Most. It has no rows then.
+	// Needs is the size of the page if it exceeds Query.Most. The page has no rows then.
 	Needs int64
-	// Leaving: released messages whose keys begin as the prefix does have not reached all their targets.
+	// Leaving is set if released messages have not reached all their targets yet, and their keys share the prefix's part before the first
+	// KeySeparator.
 	Leaving bool
 }
 
-// Lookup returns rows of a table in the order of their keys. ErrIdle: ask again in a moment, perhaps at another node.
+// Lookup returns rows of a table in the order of their keys. After ErrIdle the caller should ask again in a moment, perhaps at another
+// node.
 func (p *Process) Lookup(q Query) (page Page, err error) {
 	if t, ok := p.kind.(*table); ok && p.delivers() && t.readAll() {
 		return t.lookup(q)
@@ -50,7 +53,7 @@ func (t *table) lookup(q Query) (page Page, err error) {
 	owner, _, _ := strings.Cut(q.Prefix, KeySeparator)
 	page.Leaving = t.leaving[owner] > 0
 	keys, bytes := 0, int64(0)
-	var seqs []uint64 // of the rows; 0: its message is not wanted
+	var seqs []uint64 // the position of each row, or 0 if its message is not wanted
 	t.byKey.Ascend(max(q.Prefix, q.From), func(key string, r *row) bool {
 		if !strings.HasPrefix(key, q.Prefix) {
 			return false

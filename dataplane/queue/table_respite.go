@@ -2,19 +2,19 @@ package queue
 
 import "warren/metadata/base/clock"
 
-// A release with a time leaves its client that long to come back and delete the row. Nobody can come back while the
-// table does not serve, so after an interruption the rows that were held before it are not released for
-// Settings.Respite.
+// A table (table.go) can hold a message, such as an MQTT will, and release it for publishing at a set time. Until then its client may come
+// back and delete the row. No client can come back while the table does not serve. So after an interruption, the rows from before it get a
+// grace period, Settings.Respite, in which they are not released.
 
-// respiteLook is the interval, in milliseconds, at which a table checks that it still serves while a row is nearly due.
+// respiteCheckMillis is the interval, in milliseconds, at which a table checks that it still serves while a row is nearly due.
 // An idle table would not notice an interruption.
-const respiteLook = 500
+const respiteCheckMillis = 500
 
-// respite is what a table's master knows of the last interruption. The beginning of its term is one.
+// respite records the last interruption of a table's service. The beginning of a master's term counts as an interruption.
 type respite struct {
-	known   bool   // before is set
+	known   bool   // before has been set
 	serving bool   // the interruption is over
-	before  uint64 // the first position after it began
+	before  uint64 // the first position that was assigned after the interruption began
 	until   clock.Even
 }
 
@@ -47,8 +47,8 @@ func (t *table) releaseTime(of *row) clock.Even {
 	return t.now.Add(t.set.Respite)
 }
 
-// nextLook returns when the table has to wake if its first row is due at due. Within the last Settings.Respite before
-// that time, it wakes every respiteLook.
-func (t *table) nextLook(due clock.Even) clock.Even {
-	return min(due, max(due.Add(-t.set.Respite), t.now+respiteLook))
+// nextWake returns when the table has to wake if its first row is due at due. Within the last Settings.Respite before
+// that time, it wakes every respiteCheckMillis.
+func (t *table) nextWake(due clock.Even) clock.Even {
+	return min(due, max(due.Add(-t.set.Respite), t.now+respiteCheckMillis))
 }

@@ -8,17 +8,17 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// HoldingKeys are the Keys of a table that knows Hold.
+// HoldingKeys are the Keys of a table that has held rows: messages that are kept until they are released, that is, forwarded to their
+// target queues (see Hold).
 type HoldingKeys interface {
 	Keys
-	// AsSend returns the Send that has the key and the message of a Hold.
+	// AsSend converts a Hold change into a Send change with the same key and message.
 	AsSend(hold message.Message) (message.Message, error)
 }
 
-// stampRestored decides what a table stores for a change from a backup. If the parent of a held message is a row that
-// this restore has not brought, that row has replaced the backup's parent. The held message must then leave, as at its
-// parent's End, so it is stored as a Send. The decision has to be in the message, because a later master cannot tell
-// what a restore brought.
+// stampRestored decides what a table stores for a change from a backup. If the parent row of a held message exists but did not come from
+// this restore, that row has replaced the backup's parent. The held message must then be forwarded, as if its parent had ended, so it is
+// stored as a Send. The decision has to be in the stored message, because a later master cannot tell which rows came from a restore.
 func (t *table) stampRestored(id backingqueue.OriginID, m *Restoring) (err error) {
 	for t.active() && !t.readAll() {
 		t.load()
@@ -44,9 +44,9 @@ func (t *table) awaitsRestore(r *row) bool {
 	return of != nil && of.holds
 }
 
-// displace removes the row old, which may be nil, because the message at the position by replaces it. next is that
-// message if it is a Hold. The old message is dropped, except that a held one is released in two cases: its release may
-// still come from a backup, or its client has forgotten it, since next is no repeat of it.
+// displace removes the row old, which may be nil, because the message at the position by replaces it. next is that message if it is a Hold,
+// and otherwise nil. The old message is dropped, except that a held message is released in two cases. Either its Release may still come
+// from a backup, or next is a different message, which shows that the client has forgotten the old one.
 func (t *table) displace(old *row, by uint64, next *message.Message) {
 	if old != nil && old.held &&
 		((t.awaitsRestore(old) && t.restores.of(by) == nil) || (next != nil && t.differs(old, next))) {

@@ -7,18 +7,18 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// state says whether this node is the queue's master, and how far its term has come.
+// state says whether this node is the queue's master, and how far its term, its period as master, has come.
 type state uint8
 
 const (
-	idle      state = iota // no master here
-	gathering              // promoted; waits for the nodes
+	idle      state = iota // this node is not the master
+	gathering              // promoted, and waiting for the nodes to report their consumers and deliveries
 	serving
 	suspended // a planned move is under way
 )
 
-// term is what all parts of a Process work with: the Backing and its first error, the rules and the time, and the
-// outputs so far.
+// term is the state that all parts of a Process share while this node is master: the Backing and its first error, the options and settings,
+// the time, and the outputs so far.
 type term struct {
 	opt Options
 	set Settings
@@ -29,14 +29,14 @@ type term struct {
 	epoch       uint64
 	err         error // the Backing failed
 	state       state
-	short       bool // too few members are synchronised (SetInSync); it outlives a term
+	short       bool // too few members are synchronised (SetInSync); kept across terms
 
-	// lastOp is the latest removal of this term, and stable the latest that counts as stable.
+	// lastOp is the latest removal of this term, and stable the latest that counts as being on the disks of all copies.
 	lastOp, stable Op
 	// stableDue is the latest removal that the Backing has reported as stable while Process.keepsAcks held it back.
 	stableDue Op
-	restores  restores // they count what is removed
-	discarded int      // in this Flush; see Limits.FlushDiscards
+	restores  restores // open restores, which count the removals of their messages
+	discarded int      // dead letters made in this Flush; see Limits.FlushDiscards
 	notes     notes
 	retries   waitlist
 	outs      []Output
@@ -100,19 +100,19 @@ func addRange(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
 	return append(rs, backingqueue.Range{First: seq, Last: seq})
 }
 
-// Barrier is a point in a master's term.
+// Barrier is a point in the sequence of a master's changes, for which a caller can wait until it is on disk.
 type Barrier struct {
 	epoch uint64
 	op    Op
 }
 
-// Barrier returns a point in the term after all that was done so far. Passed tells when that is stable.
+// Barrier returns a point after all changes so far. Passed reports when those changes are stable.
 func (t *term) Barrier() Barrier {
 	t.remove(emptyRemoval(), ReasonDropped)
 	return Barrier{t.epoch, t.lastOp}
 }
 
-// Passed reports whether all copies have on disk what was done before b. Error: ErrIdle, if the term has ended.
+// Passed reports whether all copies have on disk all changes before b. It fails with ErrIdle if the term has ended.
 func (t *term) Passed(b Barrier) (bool, error) {
 	if !t.active() || t.epoch != b.epoch {
 		return false, ErrIdle

@@ -8,15 +8,15 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// In a queue with a single active consumer the consumers take turns (mirroring.md, Single active consumers). Each one's
-// node keeps its place (protocol.Turn), so the next master goes on where this one was. A consumer that becomes active
-// is given nothing while an earlier one holds messages.
+// In a queue with a single active consumer, the consumers take turns (mirroring.md, Single active consumers). Each consumer's node keeps
+// the consumer's place in the order (protocol.Turn), and reports it when it attaches to a new master, so the order survives a failover. A
+// consumer that becomes active is given nothing while an earlier one holds messages.
 
 // turns knows which consumer of a queue with a single active consumer is active, and which ones are next.
 type turns struct {
 	*term
-	moments uint64    // see moment; it outlives a term
-	sole    *consumer // the active one; nil while the nodes attach
+	moments uint64    // the counter behind moment; kept across terms
+	sole    *consumer // the active consumer; nil while the nodes attach
 	waiting waiting
 	// former holds the consumers that are not active and may still hold messages. The active one waits for them.
 	former []*consumer
@@ -83,13 +83,13 @@ func (t *turns) resume() {
 	last := slices.MaxFunc(t.waiting, func(a, b *consumer) int {
 		return cmp.Or(cmp.Compare(min(a.unacked, 1), min(b.unacked, 1)), a.args.Turn.Active.Compare(b.args.Turn.Active))
 	})
-	t.makeSole(last) // of equals it is the first, whose turn is next
+	t.makeSole(last) // on a tie MaxFunc returns the first, whose turn is next
 }
 
-// holder returns the consumer to which an outstanding message is charged when a node names it while attaching. c is nil
-// if its consumer has ended, and a stand-in is returned then. The active consumer has to wait for any other holder. A
-// waiting consumer holds messages if its node has missed the
-// answer to its cancel and has named it again. carried says that n has given the message to a shovel or link.
+// holder returns the consumer to which an outstanding message is charged when a node reports it while attaching. c is nil if the message's
+// consumer has ended, and a dummy is returned then. Any holder but the active consumer is added to former. A waiting consumer can hold
+// messages if its node has missed the answer to its cancel and has reported it again. carried says that n has given the message to a shovel
+// or federation link.
 func (t *turns) holder(c *consumer, n *node, carried bool) *consumer {
 	if c == nil && carried {
 		return t.formerConsumer(n)
@@ -103,8 +103,8 @@ func (t *turns) holder(c *consumer, n *node, carried bool) *consumer {
 	return c
 }
 
-// formerConsumer returns a stand-in, which has no node, for consumers that have ended and still hold messages.
-// carrierNode is their node if they belong to a shovel or link, and otherwise nil.
+// formerConsumer returns a dummy consumer without a node, which represents consumers that have ended and still hold messages. carrierNode
+// is their node if they belong to a shovel or federation link, and otherwise nil.
 func (t *turns) formerConsumer(carrierNode *node) *consumer {
 	if n := len(t.former); n == 0 || t.former[n-1].node != nil || t.former[n-1].carrierNode != carrierNode {
 		t.former = append(t.former, &consumer{gone: true, carrierNode: carrierNode})
@@ -155,8 +155,9 @@ func (t *turns) begin() (began bool) {
 	return true
 }
 
-// continues reports whether c is the consumer with which a shovel or link has replaced former. A shovel does that to get the
-// messages behind those that it cannot route, so c must not wait for these. Of a stand-in, only the node is known.
+// continues reports whether c is the consumer with which a shovel or federation link has replaced former. A shovel replaces its consumer to
+// get the messages behind those that it cannot route, so c must not wait for the unroutable ones. If former is a dummy, only the nodes are
+// compared.
 func (c *consumer) continues(former *consumer) bool {
 	sameChannel := former.node == c.node && former.args.Connection == c.args.Connection && former.args.Channel == c.args.Channel
 	return carries(&c.args) && (sameChannel || former.carrierNode == c.node)

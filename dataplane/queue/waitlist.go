@@ -13,9 +13,9 @@ import (
 // waitlist knows the messages that wait for a retry, by position and by time. Each costs some 20 bytes.
 type waitlist struct {
 	count int
-	words map[uint64]uint64 // a bit for each position, by position/64
+	words map[uint64]uint64 // a bitmap of the waiting positions, keyed by position/64
 	// byTime is a heap of the due times. It may have stale entries, but never on top.
-	byTime laterHeap
+	byTime dueHeap
 	// latest is a time by which all messages are due.
 	latest clock.Even
 	// times gives the stored due times, by which stale entries are recognised.
@@ -25,7 +25,7 @@ type waitlist struct {
 // has reports whether the message at seq waits for a retry.
 func (w *waitlist) has(seq uint64) bool { return w.count > 0 && w.words[seq/64]>>(seq%64)&1 != 0 }
 
-// add takes a message that does not wait yet.
+// add adds a message, which must not be waiting already.
 func (w *waitlist) add(seq uint64, due clock.Even) {
 	if w.words == nil {
 		w.words = map[uint64]uint64{}
@@ -86,7 +86,7 @@ func (w *waitlist) clearBits(word uint64, r backingqueue.Range) {
 // stale reports whether an entry of byTime is outdated: its message no longer waits, or is due at another time.
 func (w *waitlist) stale(l later) bool { return !w.has(l.seq) || w.times.Due(l.seq) != l.at }
 
-// tidy takes what is stale off the top of byTime, and gives memory back when most of it is unused.
+// tidy removes stale entries from the top of byTime, and gives memory back when most of it is unused.
 func (w *waitlist) tidy() {
 	if cap(w.byTime) > 4*w.count {
 		w.byTime = slices.Clone(slices.DeleteFunc(w.byTime, w.stale))
@@ -100,7 +100,7 @@ func (w *waitlist) tidy() {
 	}
 }
 
-// shorten makes every message due by the time to at the latest, and calls store for each time that it changes.
+// shorten caps all due times at to, and calls store for each time that it changes.
 func (w *waitlist) shorten(to clock.Even, store func(seq uint64, due clock.Even)) {
 	if w.latest <= to {
 		return

@@ -7,21 +7,22 @@ type Code uint8
 
 // Codes. The AMQP reply code each maps to is in brackets.
 const (
-	// ErrExclusiveConsumer: the queue has an exclusive consumer, or has consumers and exclusive use was asked for [403].
+	// ErrExclusiveConsumer means that the queue has an exclusive consumer, or that exclusive use was requested while it has consumers
+	// [403].
 	ErrExclusiveConsumer Code = iota + 1
-	// ErrInUse: if-unused, but the queue has consumers [406].
+	// ErrInUse means that a deletion with if-unused has found consumers [406].
 	ErrInUse
-	// ErrNotEmpty: if-empty, but the queue has messages [406].
+	// ErrNotEmpty means that a deletion with if-empty has found messages [406].
 	ErrNotEmpty
-	// ErrDown: no master, and none to come soon [404].
+	// ErrDown means that the queue has no master, and will not get one soon [404].
 	ErrDown
-	// ErrDeleted: the queue is gone [404].
+	// ErrDeleted means that the queue is gone [404].
 	ErrDeleted
-	// ErrFailover: the consumer asked to be cancelled when the master changes (x-cancel-on-ha-failover).
+	// ErrFailover means that the master has changed, and the consumer asked to be cancelled in that case (x-cancel-on-ha-failover).
 	ErrFailover
-	// ErrUnknownCall: the master does not know the operation, which is of a later release [540].
+	// ErrUnknownCall means that the master does not know the operation, which comes from a later release [540].
 	ErrUnknownCall
-	// ErrRefused: the queue has nacked a dead letter. It never crosses a link.
+	// ErrRefused means that the queue has nacked a dead letter. This code is never sent between nodes.
 	ErrRefused
 )
 

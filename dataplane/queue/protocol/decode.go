@@ -12,11 +12,11 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// What Decode returns, wrapped.
+// Decode returns these errors, wrapped.
 var (
-	// ErrVersion: written by a version that this one does not know.
+	// ErrVersion means that the message was written by a version that this one does not know.
 	ErrVersion = errors.New("unknown version of the queue protocol")
-	// ErrMalformed: not a message, or one that exceeds the limits.
+	// ErrMalformed means that the bytes are not a message, or that the message exceeds the limits.
 	ErrMalformed = errors.New("malformed queue message")
 )
 
@@ -70,8 +70,8 @@ func Decode(b []byte) (Message, error) {
 // decoder reads the elements of one message. It remembers its first error, so that callers check only at the end.
 type decoder struct {
 	fastmsgpack.Reader
-	err error // beyond those of the Reader
-	// more is how many fields the element has that is being read, beyond those that every version writes.
+	err error // the first error that refuse has recorded
+	// more is how many optional fields of the current element are still unread.
 	more int
 }
 

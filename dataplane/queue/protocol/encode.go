@@ -84,14 +84,14 @@ func appendMessage(b []byte, m Message, p *parts) []byte {
 	return b // the other messages have no fields
 }
 
-// bodyFields is how many elements follow the header; Credit counts as two.
+// bodyFields is, for each kind of message, how many elements every version writes after the header. A Credit counts as two.
 var bodyFields = [...]int{
 	KindHello: 0, KindAttach: 4, KindPublish: 1, KindAck: 4, KindCredit: 1, KindCall: 6, KindCloseOrigin: 1,
 	KindReady: 1, KindWelcome: 4, KindDeliver: 2, KindConfirm: 4, KindReply: 5, KindCancelled: 2,
 	KindPause: 1, KindResume: 0, KindReceipt: 0,
 }
 
-// laterFields is how many elements were added since. They are always written, and optional when read.
+// laterFields is how many elements later versions have added after bodyFields. They are always written, and optional when read.
 var laterFields = [len(bodyFields)]int{KindCall: 2, KindAck: 1, KindReply: 1 + turnFields}
 
 // measure returns how many bodies Parts leaves in place, and the size of the buffer for everything else. The size is an

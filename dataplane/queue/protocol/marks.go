@@ -2,30 +2,33 @@ package protocol
 
 import "slices"
 
-// The highest eight bits of an origin's channel number (backingqueue.OriginID) are flags. They are stored, so each
-// keeps its meaning, and there is no ninth. The origin of a dead letter has none: its channel number is a position.
+// An origin is a source of publishes, usually a channel. The highest eight bits of its channel number (backingqueue.OriginID) are flags
+// that identify the broker's own origins. The flags are stored, so each must keep its meaning, and there is no room for a ninth. The origin
+// of a dead letter has no flags, because its channel number holds a position in a queue.
 const (
-	// AdoptMark: the messages were in this queue in another cluster, and fit whatever its limits are.
+	// AdoptMark flags messages that were in this queue in another cluster. They are accepted regardless of the queue's limits.
 	AdoptMark = 1 << 63
-	// ResendMark: a shovel, a link or a migration worker. It publishes again what is refused, so a refusal makes no
-	// dead letter. As a consumer it only carries messages elsewhere, so its deliveries are no attempts.
+	// ResendMark flags a shovel, a federation link or a migration worker. Such a publisher repeats refused messages, so a refusal makes no
+	// dead letter. As a consumer it only carries messages elsewhere, so its deliveries do not count as delivery attempts.
 	ResendMark = 1 << 62
 
-	// Beside its own origin, a restore has one with each of these, whose number is a count (backup.md).
+	// A restore from a backup stores its counters as extra origins, one with each of these flags. The origin's publish number holds the
+	// count (backup.md).
 	ConsumedMark = 1 << 61
 	DroppedMark  = 1 << 60
 	PassedOnMark = 1 << 59
 	UnroutedMark = 1 << 58
 	PurgedMark   = 1 << 56
-	// HoldMark counts nothing. While that origin is open, the dead letters of the restore's messages are not sent.
+	// HoldMark flags an extra origin of a restore that is no counter. While that origin is open, the dead letters of the restored messages
+	// are not sent.
 	HoldMark = 1 << 57
 )
 
-// GiveBackMark (warren_0_8) flags a channel of the node itself, whose connection number is 0 and whose channel number is a small count.
-// The channel returns quarantined messages to their queue.
+// GiveBackMark (warren_0_8) flags a channel of the node itself, which returns quarantined messages to their queue. Its connection number is
+// 0 and its channel number is a small count, so this bit is free there.
 const GiveBackMark = 1 << 55
 
-// RestoreMarks are the flags of a restore's further origins.
+// RestoreMarks are the flags of a restore's extra origins.
 var RestoreMarks = [...]uint64{HoldMark, PurgedMark, PassedOnMark, UnroutedMark, ConsumedMark, DroppedMark}
 
 // HasRestoreMark reports whether a channel number has one of the RestoreMarks.

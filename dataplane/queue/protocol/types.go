@@ -7,24 +7,23 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Limits of one message; the sender splits, the decoder refuses what exceeds them.
 const (
 	// MaxItems is how many elements one list of a message holds at most (and how many positions the ranges of an Ack cover).
 	MaxItems = 4096
-	// BatchBytes closes a batch of messages: it takes no further one once its bodies reach this.
+	// BatchBytes limits a batch of messages: no further message is added once the bodies reach this size.
 	BatchBytes = 256 << 10
 	// MaxNote bounds Ack.Note.
 	MaxNote = 16 << 10
 )
 
-// NodeID is one incarnation of a node. A restarted node is another one.
+// NodeID identifies one incarnation of a node. A restarted node has another NodeID.
 type NodeID struct {
 	Name        string
 	Incarnation uint64
 }
 
-// Position is where a message stands in its queue: the term of the master that took it, and its sequence number. Two
-// terms may have used the same sequence number.
+// Position identifies a message in its queue: the epoch (term) of the master that accepted it, and its sequence number. Two epochs may have
+// used the same sequence number.
 type Position struct{ Epoch, Seq uint64 }
 
 // Kind names a message on the wire; the numbers are never reused.
@@ -64,7 +63,7 @@ type Header struct{ Epoch, Session uint64 }
 // Head implements Message.
 func (h *Header) Head() *Header { return h }
 
-// Credit is a number of messages and of their bytes (Size).
+// Credit is a flow-control allowance: a number of messages, and of their bytes as Size counts them.
 type Credit struct{ Count, Bytes int64 }
 
 // Overhead is what a message counts for in credit and limits besides its body.
@@ -75,35 +74,37 @@ func Size(m *message.Message) int64 {
 	return int64(len(m.Body)+len(m.Properties)+len(m.Exchange)+len(m.RoutingKey)) + Overhead
 }
 
-// Hello opens a session (node to master). It may be lost while nobody is master yet: Ready brings another.
+// Hello opens a session (node to master). It may be lost while nobody is master yet. The next master's Ready then makes the node send
+// another.
 type Hello struct{ Header }
 
-// Attach tells the master what the node has (node to master). Origins may come at any time in a session, before the
-// first Publish that names them; the rest only until Last.
+// Attach reports the node's origins, consumers and unacknowledged deliveries (node to master). An origin is a source of numbered publishes,
+// usually a channel. Origins may come at any time in a session, before the first Publish that names them. The other lists may come only
+// until Last.
 type Attach struct {
 	Header
 	Origins     []AttachOrigin
 	Consumers   []Consumer
 	Outstanding []Outstanding
-	Last        bool // the node has attached
+	Last        bool // this is the last part, so the node has attached
 }
 
 // AttachOrigin names an origin and the short Ref that stands for it in this session.
 type AttachOrigin struct {
 	Ref    uint64
 	ID     backingqueue.OriginID
-	Lowest uint64 // lowest number still kept, or the next one
+	Lowest uint64 // lowest publish number that the node still keeps, or else the next one
 	Tried  uint64 // highest number that was sent to any master
-	// Kept: it is a letter whose source keeps it if it is refused.
+	// Kept is set for a dead letter whose source queue keeps it if it is refused.
 	Kept bool
-	// Spares: it is Kept, and to be refused rather than push another message out.
+	// Spares asks a full queue to refuse the origin's messages rather than push other messages out.
 	Spares bool
 }
 
 // Consumer is a basic.consume. ID is given by the node and unique there.
 type Consumer struct {
 	ID        uint64
-	Call      uint64 // answered with a Reply if not 0; 0 in Attach: it was consuming before
+	Call      uint64 // ID of the call to answer with a Reply; 0 in an Attach if the consumer was admitted before
 	Tag       string // for lists of consumers only
 	Prefetch  uint32 // 0: no limit
 	NoAck     bool
@@ -111,11 +112,11 @@ type Consumer struct {
 	Priority  int32
 	Args      []byte // AMQP field table as the client sent it; for lists of consumers only
 
-	// Connection and Channel are its channel's place on its node. For lists of consumers only.
+	// Connection and Channel identify the consumer's channel on its node. They are for lists of consumers only.
 	Connection, Channel uint64
-	// Turn is what a master last told the node of it.
+	// Turn is the consumer's place, as a master last reported it to the node.
 	Turn Turn
-	// Credited: it gets no more than Quota deliveries in this session. Both are written only then.
+	// If Credited is set, the consumer gets no more than Quota deliveries in this session. Only then are these fields encoded.
 	Credited bool
 	Quota    uint64
 }
@@ -124,10 +125,10 @@ type Consumer struct {
 // It is zero in other queues.
 type Turn struct {
 	Came   Moment
-	Active Moment // since when; zero while it waits
+	Active Moment // when it became active; zero while it waits
 }
 
-// Moment orders what the masters of a queue did: by their terms, and by a count within each.
+// Moment is a logical time that orders the actions of a queue's masters: by their epochs, and by a count within each.
 type Moment struct{ Epoch, Count uint64 }
 
 // Compare orders the earlier moment first.
@@ -140,12 +141,12 @@ func (m Moment) Compare(other Moment) int {
 type Outstanding struct {
 	Consumer uint64
 	Named
-	// Carried: its channel has the ResendMark.
+	// Carried is set if the channel has the ResendMark, and so only passes messages on.
 	Carried bool
 }
 
-// Named identifies a message for a master that may not know its position: by the position, and by who published it.
-// Origin is zero where the deliverer did not know it any more (then every member has the message).
+// Named identifies a message for a master that may not know its position: by the position, and by the origin and number of its publish.
+// Origin is zero if the delivering master no longer knew it, in which case every member has the message.
 type Named struct {
 	Position
 	Origin backingqueue.OriginID
@@ -158,8 +159,7 @@ type Publish struct {
 	Items []PublishItem
 }
 
-// PublishItem is one publish. Void: the number was answered with a nack before, and is there only so that no number is
-// missing.
+// PublishItem is one publish. Void means that the number was nacked before, and is sent only to keep the numbers free of gaps.
 type PublishItem struct {
 	Ref     uint64
 	Number  uint64
@@ -177,43 +177,47 @@ const (
 	Requeued
 )
 
-// Cause is why deliveries go back. Only queues with delayed retries, and those of a sealed cluster, tell the causes apart.
+// Cause is why deliveries are requeued. Only queues with delayed retries, and queues of a sealed cluster (one that admits no clients),
+// distinguish the causes.
 type Cause uint8
 
 const (
-	// Returned: basic.nack, basic.recover, STOMP's NACK, or AMQP 1.0's released.
+	// Returned stands for basic.nack, basic.recover, STOMP's NACK, or AMQP 1.0's released.
 	Returned Cause = iota
-	// Failed: basic.reject, modified with delivery-failed, or the end of the channel.
+	// Failed stands for basic.reject, AMQP 1.0's modified with delivery-failed, or the end of the channel.
 	Failed
-	// NoPenalty: no consumer is to blame. Its node sends it away, or an operator has only looked at the messages.
+	// NoPenalty means that no consumer is to blame: its node has disconnected it, or an operator has only looked at the messages.
 	NoPenalty
 )
 
-// Ack ends deliveries (node to master). Seqs are those delivered in this master's term, Named are those from before.
-// Number grows by one per Ack of a session that has to be kept until it is stable; it is 0 for Requeued.
+// Ack settles deliveries (node to master). Seqs are deliveries of this master's term, and Named are earlier ones. The node keeps
+// acknowledgements and rejections until they are stable (on the copies' disks), and Number counts such Acks within a session. It is 0 for
+// Requeued.
 type Ack struct {
 	Header
 	Number  uint64
 	Outcome Outcome
 	Seqs    []backingqueue.Range
 	Named   []Named
-	// Asked: with Requeued, the client asked for it, and did not merely go away.
+	// Asked, with Requeued, means that the client asked for the requeue, and did not merely go away.
 	Asked bool
-	// Unseen: with Requeued, no client has got the deliveries, so they were no attempts. It is written only if it is set.
+	// Unseen, with Requeued, means that no client has got the deliveries, so they do not count as attempts. It is written only if it is
+	// set.
 	Unseen bool
-	// Note has the form of a message's properties. The messages get its headers. It is written only if there is one.
+	// Note has the form of a message's properties. Its headers are added to the messages. It is written only if it is not empty.
 	Note []byte
 	// Cause comes with Requeued. It is written unless it is Returned.
 	Cause Cause
 }
 
-// CreditGrant returns credit to consumers: the channel has taken that much off the node's hands (node to master).
+// CreditGrant returns credit to consumers, because their channels have passed that many deliveries on (node to master).
 type CreditGrant struct {
 	Header
 	Items []ConsumerCredit
 }
 
-// ConsumerCredit is the credit that goes back to one consumer. None at all takes away what it has, because its channel is closing.
+// ConsumerCredit is the credit that goes back to one consumer. Zero credit takes all of the consumer's credit away, because its channel is
+// closing.
 type ConsumerCredit struct {
 	Consumer uint64
 	Credit
@@ -235,8 +239,8 @@ const (
 	OpAbortDelete
 )
 
-// Call asks the master for something; a Reply with the same ID follows unless ID is 0 (node to master). It is served when the publish
-// After has been taken: the last one that the channel made to the queue.
+// Call is a request to the master (node to master). A Reply with the same ID follows unless ID is 0. The call is served only after the
+// publish After, which is the channel's last publish to the queue.
 type Call struct {
 	Header
 	ID       uint64
@@ -248,11 +252,11 @@ type Call struct {
 	After    Published
 }
 
-// IfExpired reports whether the call prepares the deletion of a queue that has expired, which any use since forbids. It has no field of
-// its own on the wire.
+// IfExpired reports whether the call prepares the deletion of an expired queue. Such a deletion fails if the queue has been used since. The
+// flag has no field of its own on the wire.
 func (m *Call) IfExpired() bool { return m.Op == OpPrepareDelete && m.NoAck }
 
-// Published names a publish of this session: that of the Number of the origin Ref. The zero value is none.
+// Published identifies a publish of this session by its origin's Ref and its Number. The zero value means none.
 type Published struct{ Ref, Number uint64 }
 
 // CloseOrigin says that the channel is gone and all its publishes are stable (node to master).
@@ -261,18 +265,18 @@ type CloseOrigin struct {
 	Ref uint64
 }
 
-// Ready says that a master has begun its term (master to node, Session is 0). Wait: it makes nothing ready until this
-// node has attached or is down, so a node that has nothing must attach all the same.
+// Ready says that a master has begun its term (master to node, Session is 0). With Wait, the master delivers nothing until this node has
+// attached or is down, so even a node that has nothing to report must attach.
 type Ready struct {
 	Header
 	Wait bool
 }
 
-// Welcome answers Hello: the session is open and the node may send that much of publishes (master to node).
+// Welcome answers Hello and opens the session (master to node). Publish is the node's initial credit for publishes.
 type Welcome struct {
 	Header
 	Publish  Credit
-	Consumer Credit // what each consumer may have under way: see CreditGrant
+	Consumer Credit // the initial credit of each consumer; see CreditGrant
 }
 
 // Deliver brings messages to consumers (master to node).
@@ -300,7 +304,7 @@ type Confirm struct {
 	Credit    Credit // returned for publishes
 }
 
-// smallCredit is the most bytes of credit that a publisher does not miss for a while.
+// smallCredit is the most bytes of credit whose return can be delayed without slowing a publisher down.
 const smallCredit = 64 << 10
 
 // Lazy reports whether no publisher waits for the Confirm: it answers no publish, and gives back the credit of one small message at most.
@@ -308,8 +312,8 @@ func (c *Confirm) Lazy() bool {
 	return len(c.Results) == 0 && c.Credit.Count <= 1 && c.Credit.Bytes <= smallCredit
 }
 
-// Result answers publishes of one origin: those from First to Last are nacked, or (Nack false) all up to Last that were
-// not answered yet are confirmed.
+// Result answers publishes of one origin. With Nack, those from First to Last are nacked. Otherwise all unanswered publishes up to Last are
+// confirmed.
 type Result struct {
 	Ref         uint64
 	First, Last uint64
@@ -321,11 +325,11 @@ type Reply struct {
 	Header
 	ID        uint64
 	Code      Code
-	Messages  uint64   // ready messages after a depth, get (still there), purge (removed), prepare delete
+	Messages  uint64   // ready messages (depth, get), removed messages (purge), or messages to be deleted (prepare delete)
 	Consumers uint64   // OpConsume, OpDepth
 	Get       *Deliver // OpGet: one item, or nil if the queue is empty
 
-	Consumer uint64 // whose Turn it tells
+	Consumer uint64 // the consumer that Turn belongs to
 	Turn     Turn
 }
 
@@ -336,15 +340,15 @@ type Cancelled struct {
 	Code     Code
 }
 
-// Pause begins a planned move (master to node). No delivery follows it. The node answers with a Receipt, and keeps its returns of
-// deliveries until a Resume or a new session.
+// Pause begins a planned move of the master (master to node). No delivery follows it. The node answers with a Receipt, and holds its
+// requeues back until a Resume or a new session.
 type Pause struct {
 	Header
-	// Returns counts the Acks with Requeued that the master has had in this session. The node need not repeat those.
+	// Returns counts the Acks with Requeued that the master has received in this session. The node need not repeat those.
 	Returns uint64
 }
 
-// Resume ends a Pause (master to node). The node sends the returns that it has kept, and then a Receipt.
+// Resume ends a Pause (master to node). The node sends the requeues that it has held back, and then a Receipt.
 type Resume struct{ Header }
 
 // Receipt answers a Pause or a Resume, whose Header it repeats (node to master). It proves that all earlier messages of both

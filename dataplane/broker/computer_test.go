@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/host/machine"
 	"warren/metadata/raftstore"
 )
@@ -94,7 +95,7 @@ func carry(to, from net.Conn, passes func() bool) {
 type computer struct {
 	name     string
 	net      *network
-	disk     *vfs.Mem
+	disk     *memfs.FS
 	metadata metadataDisk
 	memory   atomic.Uint64
 }
@@ -111,7 +112,7 @@ func (metadataDisk) Close() error { return nil }
 
 // format gives the computer an empty disk.
 func (c *computer) format() {
-	c.disk, c.metadata = vfs.NewMem(), metadataDisk{raft.NewInmemStore(), raft.NewInmemSnapshotStore()}
+	c.disk, c.metadata = memfs.New(), metadataDisk{raft.NewInmemStore(), raft.NewInmemSnapshotStore()}
 }
 
 func (c *computer) Files() vfs.FS               { return sparse{c.disk} }
@@ -165,12 +166,12 @@ func (c *computer) Dial(ctx context.Context, _, address string) (net.Conn, error
 }
 
 // sparse is a disk that reserves no room ahead, which would take most of the tests' time and memory.
-type sparse struct{ *vfs.Mem }
+type sparse struct{ *memfs.FS }
 
 type sparseFile struct{ vfs.File }
 
 func (s sparse) Create(path string) (vfs.File, error) {
-	f, err := s.Mem.Create(path)
+	f, err := s.FS.Create(path)
 	return sparseFile{f}, err
 }
 

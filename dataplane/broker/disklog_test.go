@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/store"
 )
@@ -28,8 +28,8 @@ func TestFullDiskIsLogged(t *testing.T) {
 	onLoggedNode(t, "", func(t *testing.T, n *member, log *recordedLog) {
 		c := n.client().declare("q", nil)
 		c.publish("q", "1")
-		n.disk.Fault(func(op vfs.Op) error {
-			if op.Kind == vfs.OpWrite {
+		n.disk.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpWrite {
 				return syscall.ENOSPC
 			}
 			return nil

@@ -8,7 +8,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/metadata/state"
 )
 
@@ -95,8 +95,8 @@ func TestWhatSurvivesARestart(t *testing.T) {
 
 // breakDisk has all syncs fail.
 func (m *member) breakDisk() {
-	m.disk.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	m.disk.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync {
 			return syscall.EIO
 		}
 		return nil

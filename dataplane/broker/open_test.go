@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/cluster/offline"
 	"warren/dataplane/broker/config"
@@ -54,8 +54,8 @@ func TestDiskFailsAtEachStepOfAStart(t *testing.T) {
 		stopAll(a)
 		for steps := int32(0); ; steps++ {
 			var done atomic.Int32
-			a.disk.Fault(func(op vfs.Op) error {
-				if op.Kind != vfs.OpRead && done.Add(1) > steps {
+			a.disk.Fault(func(op memfs.Op) error {
+				if op.Kind != memfs.OpRead && done.Add(1) > steps {
 					return syscall.EIO
 				}
 				return nil

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 )
 
 func TestQuietNodeFindsThatItsDiskFails(t *testing.T) {
@@ -16,13 +16,13 @@ func TestQuietNodeFindsThatItsDiskFails(t *testing.T) {
 		n[0].awaitMirrors("ha", 2)
 		check(t, n[2].disk.MkdirAll("/data/raft"))
 		for _, fault := range []struct {
-			kind vfs.OpKind
+			kind memfs.OpKind
 			dir  string
 			err  error
 		}{
-			{vfs.OpSync, "/data", syscall.EIO},
-			{vfs.OpCreate, "/data/queues/journal", syscall.EROFS},
-			{vfs.OpWrite, "/data/raft", syscall.EIO},
+			{memfs.OpSync, "/data", syscall.EIO},
+			{memfs.OpCreate, "/data/queues/journal", syscall.EROFS},
+			{memfs.OpWrite, "/data/raft", syscall.EIO},
 		} {
 			n[2].refuse(fault.kind, fault.dir, fault.err)
 			until(t, "the others go on without it", func() bool { return !n[0].sees(n[2]).Status.Up() && !n[2].Serving() })

@@ -5,13 +5,13 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/host/alarms"
 )
 
 // refuse has the operations of one kind fail below a directory.
-func (m *member) refuse(kind vfs.OpKind, dir string, err error) {
-	m.disk.Fault(func(op vfs.Op) error {
+func (m *member) refuse(kind memfs.OpKind, dir string, err error) {
+	m.disk.Fault(func(op memfs.Op) error {
 		if op.Kind == kind && strings.HasPrefix(op.Path, dir) {
 			return err
 		}
@@ -21,7 +21,7 @@ func (m *member) refuse(kind vfs.OpKind, dir string, err error) {
 
 func TestDiskWithoutInodesOrQuotaRaisesTheAlarm(t *testing.T) {
 	inCluster(t, 2, "", func(t *testing.T, n []*member) {
-		for kind, err := range map[vfs.OpKind]error{vfs.OpCreate: syscall.ENOSPC, vfs.OpWrite: syscall.EDQUOT} {
+		for kind, err := range map[memfs.OpKind]error{memfs.OpCreate: syscall.ENOSPC, memfs.OpWrite: syscall.EDQUOT} {
 			n[1].refuse(kind, "/data", err)
 			until(t, "the other node has the alarm", func() bool { return n[0].Alarms.All() == alarms.Disk })
 			if n[1].ProveDisk(t.Context()) == nil || !n[1].Serving() {
@@ -35,7 +35,7 @@ func TestDiskWithoutInodesOrQuotaRaisesTheAlarm(t *testing.T) {
 
 func TestLackOfDescriptorsIsNoFaultOfTheDisk(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
-		n[0].refuse(vfs.OpCreate, "/data", syscall.EMFILE)
+		n[0].refuse(memfs.OpCreate, "/data", syscall.EMFILE)
 		check(t, n[0].ProveDisk(t.Context()))
 		n[0].disk.Fault(nil)
 	})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/store"
 )
@@ -26,7 +27,7 @@ var copiedName = regexp.MustCompile(`q[a-z]/\d+;`)
 // readDisk returns the intact messages on a node's disk. It opens a copy of the disk, because opening a store repairs it.
 func (n *Node) readDisk() holding {
 	synctest.Wait() // no write is half done
-	t, files, held := n.c.t, vfs.NewMem(), holding{}
+	t, files, held := n.c.t, memfs.New(), holding{}
 	for _, p := range below(n.disk.mem, storeDir) {
 		content, err := vfs.ReadFile(n.disk.mem, p)
 		must(t, err)

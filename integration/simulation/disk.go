@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 )
 
 // Speed is how fast a disk is.
@@ -21,7 +22,7 @@ type Speed struct {
 
 // Disk is a machine's disk. It survives processes and, as far as it was synced, power failures.
 type Disk struct {
-	mem     *vfs.Mem
+	mem     *memfs.FS
 	foreign atomic.Int64 // bytes of other programs; mem is smaller by them
 	syncs   atomic.Int64 // so far
 	written atomic.Int64 // bytes so far, without the metadata
@@ -42,7 +43,7 @@ type Disk struct {
 }
 
 func newDisk(rng *rand.Rand, speed Speed) *Disk {
-	return &Disk{mem: vfs.NewMem(), rng: rng, speed: speed, locks: map[*process][]io.Closer{}, metadata: map[string]*metadata{}}
+	return &Disk{mem: memfs.New(), rng: rng, speed: speed, locks: map[*process][]io.Closer{}, metadata: map[string]*metadata{}}
 }
 
 func (d *Disk) powerFailure() {
@@ -86,8 +87,8 @@ func (d *Disk) fail(err error) (mend func()) {
 		d.failing = err
 	}
 	set(err)
-	d.mem.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpOpen || op.Kind == vfs.OpRead {
+	d.mem.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpOpen || op.Kind == memfs.OpRead {
 			return nil
 		}
 		return err
@@ -158,7 +159,7 @@ func (d *Disk) work(p *process, syncs, bytes int) error {
 
 // files is a disk as one process sees it: a process that was killed changes nothing any more.
 type files struct {
-	*vfs.Mem
+	*memfs.FS
 	d *Disk
 	p *process
 }
@@ -189,10 +190,10 @@ func (f files) Boot() string {
 }
 
 // Create implements vfs.FS.
-func (f files) Create(path string) (vfs.File, error) { return f.open(f.Mem.Create, path) }
+func (f files) Create(path string) (vfs.File, error) { return f.open(f.FS.Create, path) }
 
 // Open implements vfs.FS.
-func (f files) Open(path string) (vfs.File, error) { return f.open(f.Mem.Open, path) }
+func (f files) Open(path string) (vfs.File, error) { return f.open(f.FS.Open, path) }
 
 func (f files) change(change func(string) error, path string) error {
 	if err := f.d.answer(f.p); err != nil {
@@ -202,17 +203,17 @@ func (f files) change(change func(string) error, path string) error {
 }
 
 // Remove implements vfs.FS.
-func (f files) Remove(path string) error { return f.change(f.Mem.Remove, path) }
+func (f files) Remove(path string) error { return f.change(f.FS.Remove, path) }
 
 // RemoveAll implements vfs.FS.
-func (f files) RemoveAll(path string) error { return f.change(f.Mem.RemoveAll, path) }
+func (f files) RemoveAll(path string) error { return f.change(f.FS.RemoveAll, path) }
 
 // MkdirAll implements vfs.FS.
-func (f files) MkdirAll(path string) error { return f.change(f.Mem.MkdirAll, path) }
+func (f files) MkdirAll(path string) error { return f.change(f.FS.MkdirAll, path) }
 
 // Rename implements vfs.FS.
 func (f files) Rename(from, to string) error {
-	return f.change(func(from string) error { return f.Mem.Rename(from, to) }, from)
+	return f.change(func(from string) error { return f.FS.Rename(from, to) }, from)
 }
 
 // SyncDir implements vfs.FS.
@@ -220,7 +221,7 @@ func (f files) SyncDir(path string) error {
 	if err := f.d.sync(f.p); err != nil {
 		return err
 	}
-	return f.Mem.SyncDir(path)
+	return f.FS.SyncDir(path)
 }
 
 // Lock implements vfs.FS.
@@ -228,7 +229,7 @@ func (f files) Lock(path string) (io.Closer, error) {
 	if err := f.d.answer(f.p); err != nil {
 		return nil, err
 	}
-	l, err := f.Mem.Lock(path)
+	l, err := f.FS.Lock(path)
 	if err == nil {
 		f.d.mu.Lock()
 		f.d.locks[f.p] = append(f.d.locks[f.p], l)
@@ -320,7 +321,7 @@ func (d *Disk) occupy(leave int64) (free func()) {
 // Space implements vfs.FS.
 func (f files) Space(path string) (vfs.Space, error) {
 	forbidMutex()
-	space, err := f.Mem.Space(path)
+	space, err := f.FS.Space(path)
 	space.Total += uint64(f.d.foreign.Load())
 	return space, err
 }

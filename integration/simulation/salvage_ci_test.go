@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 )
 
 // A mirror loses its place while its node is away. If the master's disk has lost a message, the old copy gives that one back.
@@ -46,14 +46,14 @@ func TestStagedStaleCopyKeepsWhatWasDamaged(t *testing.T) {
 func TestStagedSettingAsideFails(t *testing.T) {
 	const inQueue = `/queues/aside/unfinished-\d+`
 	for name, step := range map[string]struct {
-		kind vfs.OpKind
+		kind memfs.OpKind
 		path string
 	}{
-		"write the messages": {vfs.OpWrite, inQueue + `/.*\.segment$`},
-		"write the state":    {vfs.OpWrite, inQueue + `/STATE`},
-		"sync the directory": {vfs.OpSyncDir, inQueue + `$`},
-		"rename":             {vfs.OpRename, inQueue + `$`},
-		"sync the new name":  {vfs.OpSyncDir, `/aside$`},
+		"write the messages": {memfs.OpWrite, inQueue + `/.*\.segment$`},
+		"write the state":    {memfs.OpWrite, inQueue + `/STATE`},
+		"sync the directory": {memfs.OpSyncDir, inQueue + `$`},
+		"rename":             {memfs.OpRename, inQueue + `$`},
+		"sync the new name":  {memfs.OpSyncDir, `/aside$`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stageOn(t, 5, func(t *testing.T, c *Cluster) {
@@ -73,7 +73,7 @@ func TestStagedSettingAsideFails(t *testing.T) {
 				mount()
 				var failures atomic.Int32
 				path := regexp.MustCompile(step.path)
-				stale.disk.mem.Fault(func(op vfs.Op) error {
+				stale.disk.mem.Fault(func(op memfs.Op) error {
 					if op.Kind == step.kind && path.MatchString(op.Path) && failures.Add(1) <= 2 {
 						return syscall.EIO
 					}

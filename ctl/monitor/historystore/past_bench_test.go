@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin/series"
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 )
 
 func liveHeap() float64 {
@@ -36,7 +37,7 @@ func BenchmarkManyQueues(b *testing.B) {
 			}
 		}
 		b.ReportMetric((liveHeap()-before)/mib, "heap-MiB")
-		files := vfs.NewMem()
+		files := memfs.New()
 		err := errors.Join(p.Open(files, "/data"), p.Save(files, "/data"))
 		stored, failure := vfs.ReadFile(files, fileIn("/data", wholeFile))
 		if err = errors.Join(err, failure); err != nil {

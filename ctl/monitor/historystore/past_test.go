@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin/history"
 	"warren/ctl/admin/series"
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/host/datadir"
 )
 
@@ -33,7 +34,7 @@ func hasAll(p *Past) bool {
 }
 
 func TestThePastTravelsThroughAPeerAndItsDisk(t *testing.T) {
-	files, peer := vfs.NewMem(), newPast("b", 0)
+	files, peer := memfs.New(), newPast("b", 0)
 	err := errors.Join(peer.Open(files, "/data"), peer.Fetch(t.Context(), "a", admin.NewHandlers(nil, recorded().Handlers())), peer.Save(files, "/data"))
 	restarted := newPast("b", 60)
 	if err = errors.Join(err, restarted.Open(files, "/data")); err != nil || !hasAll(restarted) {
@@ -45,7 +46,7 @@ func TestThePastTravelsThroughAPeerAndItsDisk(t *testing.T) {
 }
 
 func TestADamagedFileIsNotUsed(t *testing.T) {
-	files, p := vfs.NewMem(), recorded()
+	files, p := memfs.New(), recorded()
 	if err := errors.Join(p.Open(files, "/data"), p.Save(files, "/data")); err != nil {
 		t.Fatal(err)
 	}

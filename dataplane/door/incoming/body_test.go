@@ -13,6 +13,7 @@ import (
 
 	"warren/dataplane/base/files/spool"
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/base/memory"
 )
 
@@ -39,7 +40,7 @@ func (f file) ReadAt(b []byte, at int64) (int, error) {
 }
 
 func (n *node) Create() (spool.File, error) {
-	f, err := vfs.NewMem().Create("/spool")
+	f, err := memfs.New().Create("/spool")
 	return file{f, n}, err
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"warren/dataplane/base/files/spool"
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/base/memory"
 	"warren/dataplane/message"
 )
@@ -33,7 +34,7 @@ func (d *disk) HasRoom(int64) bool { return !d.full.Load() }
 
 func (d *disk) Create() (spool.File, error) {
 	d.open.Add(1)
-	f, err := vfs.NewMem().Create("/spool")
+	f, err := memfs.New().Create("/spool")
 	return file{f, d}, err
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/spool"
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/base/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
@@ -32,7 +32,7 @@ type tapped struct {
 }
 
 func newTapped(t *testing.T) *tapped {
-	s, err := store.Open(store.Options{Dir: "/queues", FS: vfs.NewMem()})
+	s, err := store.Open(store.Options{Dir: "/queues", FS: memfs.New()})
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Close()) })
 	q, _, err := s.Open(1, backingqueue.Options{})

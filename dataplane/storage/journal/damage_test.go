@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -75,10 +76,10 @@ func written(t *testing.T, fsys vfs.FS, version int) (j *Journal, older []byte) 
 
 // A large digest is synced when it is complete, so that the kernel does not write many at once. A small one costs no sync.
 func TestLargeDigestsAreSynced(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	var synced []string
-	fsys.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && strings.Contains(op.Path, ".digest") {
+	fsys.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync && strings.Contains(op.Path, ".digest") {
 			synced = append(synced, path.Base(op.Path))
 		}
 		return nil
@@ -102,29 +103,29 @@ func TestLargeDigestsAreSynced(t *testing.T) {
 // TestDamage: whatever happens to one file, Load notices, finds all the others' records and those of the file that are whole, and the
 // digest tells of exactly the rest.
 func TestDamage(t *testing.T) {
-	replace := func(fsys *vfs.Mem, path string, content []byte) error {
+	replace := func(fsys *memfs.FS, path string, content []byte) error {
 		return errors.Join(fsys.Remove(path), vfs.WriteFile(fsys, path, content))
 	}
-	other := vfs.NewMem()
+	other := memfs.New()
 	stranger, _ := written(t, other, 0)
 	foreign, err := vfs.ReadFile(other, stranger.Path(2))
 	if err != nil {
 		t.Fatal(err)
 	}
-	harms := map[string]func(fsys *vfs.Mem, older []byte) error{
-		"bit in the middle":       func(fsys *vfs.Mem, _ []byte) error { return fsys.FlipBit("j/0000000002.journal", 500, 1) },
-		"bit in a header":         func(fsys *vfs.Mem, _ []byte) error { return fsys.FlipBit("j/0000000002.journal", 25, 1) },
-		"bit in the last message": func(fsys *vfs.Mem, older []byte) error { return fsys.FlipBit("j/0000000003.journal", 950, 1) },
-		"first file gone":         func(fsys *vfs.Mem, _ []byte) error { return fsys.Remove("j/0000000001.journal") },
-		"middle file gone":        func(fsys *vfs.Mem, _ []byte) error { return fsys.Remove("j/0000000002.journal") },
-		"newest file gone":        func(fsys *vfs.Mem, _ []byte) error { return fsys.Remove("j/0000000003.journal") },
-		"newest file older":       func(fsys *vfs.Mem, older []byte) error { return replace(fsys, "j/0000000003.journal", older) },
-		"newest file empty":       func(fsys *vfs.Mem, _ []byte) error { return replace(fsys, "j/0000000003.journal", nil) },
-		"file of another node":    func(fsys *vfs.Mem, _ []byte) error { return replace(fsys, "j/0000000002.journal", foreign) },
+	harms := map[string]func(fsys *memfs.FS, older []byte) error{
+		"bit in the middle":       func(fsys *memfs.FS, _ []byte) error { return fsys.FlipBit("j/0000000002.journal", 500, 1) },
+		"bit in a header":         func(fsys *memfs.FS, _ []byte) error { return fsys.FlipBit("j/0000000002.journal", 25, 1) },
+		"bit in the last message": func(fsys *memfs.FS, older []byte) error { return fsys.FlipBit("j/0000000003.journal", 950, 1) },
+		"first file gone":         func(fsys *memfs.FS, _ []byte) error { return fsys.Remove("j/0000000001.journal") },
+		"middle file gone":        func(fsys *memfs.FS, _ []byte) error { return fsys.Remove("j/0000000002.journal") },
+		"newest file gone":        func(fsys *memfs.FS, _ []byte) error { return fsys.Remove("j/0000000003.journal") },
+		"newest file older":       func(fsys *memfs.FS, older []byte) error { return replace(fsys, "j/0000000003.journal", older) },
+		"newest file empty":       func(fsys *memfs.FS, _ []byte) error { return replace(fsys, "j/0000000003.journal", nil) },
+		"file of another node":    func(fsys *memfs.FS, _ []byte) error { return replace(fsys, "j/0000000002.journal", foreign) },
 	}
 	for name, harm := range harms {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := memfs.New()
 			killed, older := written(t, fsys, 0)
 			defer killed.Close()
 			if err := harm(fsys, older); err != nil {
@@ -157,15 +158,15 @@ func TestDamage(t *testing.T) {
 
 // A start mends the digests, so that it is known what later damage has cost. It leaves those alone that are complete.
 func TestDigestsAreMendedAtStart(t *testing.T) {
-	halve := func(fsys *vfs.Mem, path string) error {
+	halve := func(fsys *memfs.FS, path string) error {
 		b, err := vfs.ReadFile(fsys, path)
 		return errors.Join(err, vfs.ReplaceFile(fsys, path, b[:len(b)/2]))
 	}
-	harms := map[string]func(*vfs.Mem, string) error{
+	harms := map[string]func(*memfs.FS, string) error{
 		"cut short": halve,
-		"gone":      (*vfs.Mem).Remove,
-		"flipped":   func(fsys *vfs.Mem, path string) error { return fsys.FlipBit(path, 100, 1) },
-		"half replaced": func(fsys *vfs.Mem, path string) error {
+		"gone":      (*memfs.FS).Remove,
+		"flipped":   func(fsys *memfs.FS, path string) error { return fsys.FlipBit(path, 100, 1) },
+		"half replaced": func(fsys *memfs.FS, path string) error {
 			return errors.Join(halve(fsys, path), vfs.WriteFile(fsys, path+vfs.NextSuffix, nil))
 		},
 	}
@@ -184,7 +185,7 @@ func TestDigestsAreMendedAtStart(t *testing.T) {
 		for _, version := range []int{record.Version1, record.Version2} {
 			for copies := 1; copies <= 2; copies++ {
 				t.Run(fmt.Sprintf("%d %s in version %d", copies, name, version), func(t *testing.T) {
-					fsys := vfs.NewMem()
+					fsys := memfs.New()
 					killed, _ := written(t, fsys, version)
 					defer killed.Close()
 					paths := killed.digestPaths(2)
@@ -194,9 +195,9 @@ func TestDigestsAreMendedAtStart(t *testing.T) {
 						}
 					}
 					load(t, fsys)
-					renames := fsys.Count(vfs.OpRename)
+					renames := fsys.Count(memfs.OpRename)
 					load(t, fsys)
-					if fsys.Count(vfs.OpRename) != renames {
+					if fsys.Count(memfs.OpRename) != renames {
 						t.Error("complete digests are written again")
 					}
 					if err := errors.Join(fsys.Remove(paths[1]), halve(fsys, killed.Path(2))); err != nil {
@@ -213,7 +214,7 @@ func TestDigestsAreMendedAtStart(t *testing.T) {
 
 // TestStaleDigests: a build that knows of no digests leaves them behind when it drops a file; nothing is missing then.
 func TestStaleDigests(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	killed, _ := written(t, fsys, record.Version1)
 	if err := killed.Close(); err != nil {
 		t.Fatal(err)
@@ -238,7 +239,7 @@ func TestStaleDigests(t *testing.T) {
 
 // TestFullDisk: what finds no room is refused or waits, nothing is told to be durable, and all is written once there is room.
 func TestFullDisk(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	j := testJournal(t, fsys, 0, nil)
 	s := NewStream(nil)
 	put := func(lsn uint64, size int, entry bool) error {

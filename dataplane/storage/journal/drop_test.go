@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/record"
 )
 
@@ -38,7 +39,7 @@ func (f watchedFile) Truncate(n int64) error {
 // for nothing.
 func TestLargeFilesAreDroppedInSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := &watched{FS: vfs.NewMem()}
+		fsys := &watched{FS: memfs.New()}
 		if err := fsys.MkdirAll("j"); err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +62,7 @@ func TestLargeFilesAreDroppedInSteps(t *testing.T) {
 			t.Errorf("left: %v, %v", names, err)
 		}
 	})
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	if err := fsys.MkdirAll("j"); err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +87,7 @@ func TestLargeFilesAreDroppedInSteps(t *testing.T) {
 // A file may be dropped as soon as its last batch is announced, before its digest has been begun. What would be left of it would be taken
 // for a lost file.
 func TestDroppedFilesGetNoDigest(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	for _, dir := range []string{"j", "d"} {
 		if err := fsys.MkdirAll(dir); err != nil {
 			t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -38,7 +39,7 @@ func FuzzLoadDigest(f *testing.F) {
 		damaged[int(offsets[lost])+frames.FrameSize()] ^= 1
 		digestFrames := digestFrames(&File{ID: 1, frames: frames})
 		digest := digestFrames.Append(digestFrames.AppendHeader(nil), digestFrames.HeaderSize(), record.DigestHead(end), items)
-		fsys := vfs.NewMem()
+		fsys := memfs.New()
 		err := errors.Join(fsys.MkdirAll("j"), fsys.MkdirAll("d"),
 			vfs.WriteFile(fsys, "j/0000000001.journal", damaged), vfs.WriteFile(fsys, "d/0000000001.digest", digest))
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -44,11 +45,11 @@ func payload(n uint64) []byte { return record.Head(nil, record.TypeDelete, 1, n)
 
 // TestGroupCommit: what gathers while a sync runs shares the next one, and an idle journal syncs nothing.
 func TestGroupCommit(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	j := testJournal(t, fsys, 0, nil)
 	entered, leave := make(chan struct{}, 9), make(chan struct{})
-	fsys.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	fsys.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync {
 			entered <- struct{}{}
 			<-leave
 		}
@@ -79,15 +80,15 @@ func TestGroupCommit(t *testing.T) {
 	if got := <-moved; got != 50 || j.Metrics().Syncs != 2 {
 		t.Fatalf("the second commit made %d durable, after %d syncs", got, j.Metrics().Syncs)
 	}
-	if err := j.Flush(); err != nil || fsys.Count(vfs.OpSync) != 2 {
-		t.Fatalf("idle: %v, %d syncs", err, fsys.Count(vfs.OpSync))
+	if err := j.Flush(); err != nil || fsys.Count(memfs.OpSync) != 2 {
+		t.Fatalf("idle: %v, %d syncs", err, fsys.Count(memfs.OpSync))
 	}
 	close(leave)
 }
 
 // TestRotate: files stay within their bound, records within files; Drop takes the oldest only.
 func TestRotate(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	j := testJournal(t, fsys, 1000, nil)
 	s := NewStream(nil)
 	var wg sync.WaitGroup
@@ -133,7 +134,7 @@ func TestRotate(t *testing.T) {
 // TestAllocatedAhead: the file that is written has room ahead; a crash leaves zeroes there, which are cut without a loss; a
 // file that is full and the last one of an orderly end have none.
 func TestAllocatedAhead(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	size := func(j *Journal, id uint32) int64 {
 		t.Helper()
 		b, err := vfs.ReadFile(fsys, j.Path(id))
@@ -189,7 +190,7 @@ func TestAllocatedAhead(t *testing.T) {
 // TestSyncSoon: it comes within its bound, and not at all where another sync has done it.
 func TestSyncSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := testJournal(t, vfs.NewMem(), 0, nil)
+		j := testJournal(t, memfs.New(), 0, nil)
 		durable := make(chan uint64, 4)
 		s := NewStream(func(lsn uint64) { durable <- lsn })
 		put := func(lsn uint64) {
@@ -227,7 +228,7 @@ func TestSyncSoon(t *testing.T) {
 // A steady trickle of messages, each removed before the next one comes, costs one commit for each.
 func TestRemovalsShareTheNextCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := testJournal(t, vfs.NewMem(), 0, nil)
+		j := testJournal(t, memfs.New(), 0, nil)
 		s := NewStream(nil)
 		const messages = 10
 		for lsn := range uint64(2 * messages) {

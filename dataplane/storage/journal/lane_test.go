@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -67,15 +68,15 @@ func laneJournal(t *testing.T, fsys vfs.FS) (j *Journal, large, small *numbered)
 	return j, &numbered{Stream: NewStream(nil), queue: 1}, &numbered{Stream: NewStream(nil), queue: 2}
 }
 
-func writesLane(op vfs.Op) bool {
-	return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, droppedSuffix)
+func writesLane(op memfs.Op) bool {
+	return op.Kind == memfs.OpWrite && strings.HasSuffix(op.Path, droppedSuffix)
 }
 
 func TestSmallEntriesPassALargeOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys, next := vfs.NewMem(), make(chan struct{})
+		fsys, next := memfs.New(), make(chan struct{})
 		j, large, small := laneJournal(t, fsys)
-		fsys.Fault(func(op vfs.Op) error {
+		fsys.Fault(func(op memfs.Op) error {
 			if writesLane(op) {
 				<-next
 			}
@@ -108,10 +109,10 @@ func TestSmallEntriesPassALargeOne(t *testing.T) {
 // The power fails at each operation in turn.
 func TestPowerFailsDuringLanes(t *testing.T) {
 	for at, failed := 1, true; failed; at++ {
-		fsys := vfs.NewMem()
+		fsys := memfs.New()
 		j, large, small := laneJournal(t, fsys)
 		left := at
-		fsys.Fault(func(vfs.Op) error {
+		fsys.Fault(func(memfs.Op) error {
 			left--
 			if left < 0 {
 				return unix.EIO
@@ -136,10 +137,10 @@ func TestPowerFailsDuringLanes(t *testing.T) {
 // A queue that is opened again while its lane waits for room must not overtake it.
 func TestLaneOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := memfs.New()
 		j, large, _ := laneJournal(t, fsys)
 		var room atomic.Int64
-		fsys.Fault(func(op vfs.Op) error {
+		fsys.Fault(func(op memfs.Op) error {
 			if writesLane(op) && op.Off >= room.Load() {
 				return unix.ENOSPC
 			}
@@ -166,12 +167,12 @@ func TestLaneOnAFullDisk(t *testing.T) {
 
 // A lane begins two files at once. If a power failure kept only the second name, the first file would count as lost.
 func TestNamesAreDurableInOrder(t *testing.T) {
-	fsys, unsynced := vfs.NewMem(), ""
+	fsys, unsynced := memfs.New(), ""
 	j, large, _ := laneJournal(t, fsys)
-	fsys.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSyncDir && op.Path == "j" {
+	fsys.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSyncDir && op.Path == "j" {
 			unsynced = ""
-		} else if op.Kind == vfs.OpCreate && strings.HasSuffix(op.Path, suffix) {
+		} else if op.Kind == memfs.OpCreate && strings.HasSuffix(op.Path, suffix) {
 			if unsynced != "" {
 				t.Errorf("%s is begun before the name %s is durable", op.Path, unsynced)
 			}
@@ -187,13 +188,13 @@ func TestNamesAreDurableInOrder(t *testing.T) {
 // The process ends just after a lane got its name. What the next one finds, it takes for durable.
 func TestFoundLaneIsDurable(t *testing.T) {
 	for seed := range uint64(6) {
-		fsys, ended := vfs.NewMem(), false
+		fsys, ended := memfs.New(), false
 		j, large, _ := laneJournal(t, fsys)
-		fsys.Fault(func(op vfs.Op) error {
+		fsys.Fault(func(op memfs.Op) error {
 			if ended {
 				return unix.EIO
 			}
-			ended = op.Kind == vfs.OpRename
+			ended = op.Kind == memfs.OpRename
 			return nil
 		})
 		j.Start()

@@ -14,10 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 )
 
-// volume makes the journal's writes to a vfs.Mem take virtual time, and counts them. A sync takes one write if only blocks that had been
+// volume makes the journal's writes to a memfs.FS take virtual time, and counts them. A sync takes one write if only blocks that had been
 // written before were written, and three otherwise.
 type volume struct {
 	write       time.Duration
@@ -30,7 +31,7 @@ type volume struct {
 	opsLeft int // the power fails after so many operations; 0: it does not
 }
 
-func (v *volume) serve(op vfs.Op) error {
+func (v *volume) serve(op memfs.Op) error {
 	if v.opsLeft == 1 {
 		return unix.EIO
 	}
@@ -39,12 +40,12 @@ func (v *volume) serve(op vfs.Op) error {
 		return nil
 	}
 	switch op.Kind {
-	case vfs.OpWrite:
+	case memfs.OpWrite:
 		v.bytes += op.Size
 		if end := op.Off + int64(op.Size); end > v.ends[op.Path] {
 			v.ends[op.Path], v.grown = end, true
 		}
-	case vfs.OpSync:
+	case memfs.OpSync:
 		writes := 1
 		if v.grown || v.copyOnWrite {
 			writes = 3
@@ -56,9 +57,9 @@ func (v *volume) serve(op vfs.Op) error {
 }
 
 // journal returns a journal on the volume that has written three batches of a size, and so has measured the volume.
-func (v *volume) journal(t *testing.T, o Options, size int) (*vfs.Mem, *Journal, *numbered) {
+func (v *volume) journal(t *testing.T, o Options, size int) (*memfs.FS, *Journal, *numbered) {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	if err := errors.Join(fsys.MkdirAll("j"), fsys.MkdirAll("d"), fsys.SyncDir(".")); err != nil {
 		t.Fatal(err)
 	}

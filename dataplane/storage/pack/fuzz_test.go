@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -17,7 +18,7 @@ var fuzzPack = record.Pack{ID: Bits + 1, Header: 1, Key: record.Key{1}}
 
 // onePack returns an empty Set whose directory holds a pack of five messages, without an index.
 func onePack(t testing.TB) (s *Set, p record.Pack, written []record.Location) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	s = New(Options{FS: vfs.NewDescriptors(fsys, 8, func(error) {}), Dir: "j", Indexes: "d", Log: slog.New(slog.DiscardHandler)})
 	p = fuzzPack
 	content := p.Frames().AppendHeader(nil)

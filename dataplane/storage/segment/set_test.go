@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
@@ -76,7 +77,7 @@ func load(t *testing.T, o Options, st record.State) (*Set, *found) {
 
 // TestLoad: a Set is found again, goes on in its last file, and knows what the journal said from what it did not.
 func TestLoad(t *testing.T) {
-	o := Options{FS: vfs.NewMem(), Queue: 1, Dir: "q", MaxSize: 1000}
+	o := Options{FS: memfs.New(), Queue: 1, Dir: "q", MaxSize: 1000}
 	s := New(o)
 	fill(t, s, 1, 20)
 	st := record.State{}
@@ -118,18 +119,18 @@ func TestLoad(t *testing.T) {
 
 // TestLoadDamage: whatever happens to a file, it is noticed, and what is whole is found.
 func TestLoadDamage(t *testing.T) {
-	for name, harm := range map[string]func(fsys *vfs.Mem, path string) error{
-		"flipped bit":    func(fsys *vfs.Mem, path string) error { return fsys.FlipBit(path, 300, 3) },
-		"flipped header": func(fsys *vfs.Mem, path string) error { return fsys.FlipBit(path, 30, 3) },
-		"missing":        func(fsys *vfs.Mem, path string) error { return fsys.Remove(path) },
-		"cut short":      func(fsys *vfs.Mem, path string) error { return truncate(fsys, path, 500) },
-		"empty":          func(fsys *vfs.Mem, path string) error { return truncate(fsys, path, 0) },
-		"of another queue": func(fsys *vfs.Mem, path string) error {
+	for name, harm := range map[string]func(fsys *memfs.FS, path string) error{
+		"flipped bit":    func(fsys *memfs.FS, path string) error { return fsys.FlipBit(path, 300, 3) },
+		"flipped header": func(fsys *memfs.FS, path string) error { return fsys.FlipBit(path, 30, 3) },
+		"missing":        func(fsys *memfs.FS, path string) error { return fsys.Remove(path) },
+		"cut short":      func(fsys *memfs.FS, path string) error { return truncate(fsys, path, 500) },
+		"empty":          func(fsys *memfs.FS, path string) error { return truncate(fsys, path, 0) },
+		"of another queue": func(fsys *memfs.FS, path string) error {
 			return errors.Join(fsys.Remove(path), fsys.Rename("other/0000000002.segment", path))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsys := vfs.NewMem()
+			fsys := memfs.New()
 			o := Options{FS: fsys, Queue: 1, Dir: "q", MaxSize: 1000}
 			s, other := New(o), New(Options{FS: fsys, Queue: 2, Dir: "other", MaxSize: 1000})
 			fill(t, s, 1, 20)
@@ -165,7 +166,7 @@ func truncate(fsys vfs.FS, path string, size int64) error {
 
 // TestUndo: what found no room is taken back, and what was there before stays.
 func TestUndo(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	s := New(Options{FS: fsys, Queue: 1, Dir: "q", MaxSize: 4000})
 	fill(t, s, 1, 5)
 	files := s.Files()
@@ -178,7 +179,7 @@ func TestUndo(t *testing.T) {
 		if err = errors.Join(err, s.Commit()); !errors.Is(err, unix.ENOSPC) {
 			t.Fatalf("the disk is full: %v", err)
 		}
-		fsys.Fault(func(op vfs.Op) error {
+		fsys.Fault(func(op memfs.Op) error {
 			if !s.mu.TryRLock() {
 				return fmt.Errorf("readers wait during %+v", op)
 			}
@@ -204,11 +205,11 @@ func TestUndo(t *testing.T) {
 
 // TestVolatile: transient messages are not synced and not found again.
 func TestVolatile(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := memfs.New()
 	o := Options{FS: fsys, Queue: 1, Dir: "q", MaxSize: 1000, Volatile: true}
 	s := New(o)
 	fill(t, s, 1, 20)
-	if n := fsys.Count(vfs.OpSync); n > 0 || s.Files()[0].ID&VolatileBit == 0 {
+	if n := fsys.Count(memfs.OpSync); n > 0 || s.Files()[0].ID&VolatileBit == 0 {
 		t.Errorf("%d syncs, %+v", n, s.Files())
 	}
 	if err := s.Close(); err != nil {

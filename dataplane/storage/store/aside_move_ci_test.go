@@ -7,13 +7,13 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 )
 
 // failAfter has the power fail after so many more calls to the disk.
 func (r *rig) failAfter(calls int) {
-	r.fs.Fault(func(vfs.Op) error {
+	r.fs.Fault(func(memfs.Op) error {
 		calls--
 		if calls < 0 {
 			return errPower

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -112,7 +113,7 @@ func (r *rig) must(err error) {
 }
 
 func (r *rig) powerFailure(rng *rand.Rand) {
-	r.fs.Fault(func(vfs.Op) error { return errPower })
+	r.fs.Fault(func(memfs.Op) error { return errPower })
 	_ = r.s.Close()
 	r.fs.Crash(rng)
 	r.fs.Fault(nil)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -121,7 +122,7 @@ func TestHealed(t *testing.T) {
 
 // booted is a file system that knows whether the machine has failed.
 type booted struct {
-	*vfs.Mem
+	*memfs.FS
 	id string
 }
 
@@ -165,7 +166,7 @@ func TestTornTail(t *testing.T) {
 			}
 			r.fill(q, 11, 10, 1000)
 			r.flush()
-			r.fs.Fault(func(vfs.Op) error { return errDisk })
+			r.fs.Fault(func(memfs.Op) error { return errDisk })
 			_ = r.s.Close()
 			r.fs.Fault(nil)
 			for _, path := range digests { // of the last batch they say nothing yet
@@ -216,7 +217,7 @@ func TestDamageOfTheNewest(t *testing.T) {
 			r.flush()
 			r.fill(q, 11, 10, 40)
 			r.flush()
-			r.fs.Fault(func(vfs.Op) error { return errDisk })
+			r.fs.Fault(func(memfs.Op) error { return errDisk })
 			_ = r.s.Close()
 			r.fs.Fault(nil)
 			if err := harm(r); err != nil {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
@@ -22,7 +23,7 @@ import (
 // bench is one store on a file system in memory, with what it logged.
 type rig struct {
 	t     *testing.T
-	fs    *vfs.Mem
+	fs    *memfs.FS
 	o     Options
 	s     *Store
 	log   *logBuffer
@@ -47,7 +48,7 @@ func (l *logBuffer) String() string {
 }
 
 func newRig(t *testing.T, o Options) *rig {
-	r := &rig{t: t, fs: vfs.NewMem(), log: &logBuffer{}, fatal: make(chan error, 9)}
+	r := &rig{t: t, fs: memfs.New(), log: &logBuffer{}, fatal: make(chan error, 9)}
 	o.Dir, o.FS, o.Log = "data", r.fs, slog.New(slog.NewTextHandler(r.log, nil))
 	o.OnFatal = func(err error) { r.fatal <- err }
 	r.o = o
@@ -158,9 +159,9 @@ func (r *rig) files(dir string) []string {
 // TestFailedWriteIsFatal: a write or sync that fails ends the store, is never tried again, and loses nothing that was
 // durable.
 func TestFailedWriteIsFatal(t *testing.T) {
-	for name, fault := range map[string]func(vfs.Op) error{
-		"short write": func(op vfs.Op) error { return failOn(op, vfs.OpWrite) },
-		"failed sync": func(op vfs.Op) error { return failOn(op, vfs.OpSync) },
+	for name, fault := range map[string]func(memfs.Op) error{
+		"short write": func(op memfs.Op) error { return failOn(op, memfs.OpWrite) },
+		"failed sync": func(op memfs.Op) error { return failOn(op, memfs.OpSync) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, Options{})
@@ -174,7 +175,7 @@ func TestFailedWriteIsFatal(t *testing.T) {
 				t.Fatalf("OnFatal got %v", err)
 			}
 			r.fs.Fault(nil)
-			syncs := r.fs.Count(vfs.OpSync)
+			syncs := r.fs.Count(memfs.OpSync)
 			if _, err := q.Append(testEntry(16, 1)); !errors.Is(err, backingqueue.ErrFatal) {
 				t.Fatalf("append after the failure: %v", err)
 			}
@@ -185,7 +186,7 @@ func TestFailedWriteIsFatal(t *testing.T) {
 			if err := r.s.Close(); !errors.Is(err, backingqueue.ErrFatal) {
 				t.Fatalf("close after the failure: %v", err)
 			}
-			if n := r.fs.Count(vfs.OpSync); n != syncs || q.Durable() > 10 || len(r.fatal) > 0 {
+			if n := r.fs.Count(memfs.OpSync); n != syncs || q.Durable() > 10 || len(r.fatal) > 0 {
 				t.Fatalf("%d syncs after the failure, durable %d, %d more calls of OnFatal", n-syncs, q.Durable(), len(r.fatal))
 			}
 			r.fs.Crash(rand.New(rand.NewPCG(1, 1)))
@@ -200,7 +201,7 @@ func TestFailedWriteIsFatal(t *testing.T) {
 
 var errDisk = errors.New("input/output error")
 
-func failOn(op vfs.Op, k vfs.OpKind) error {
+func failOn(op memfs.Op, k memfs.OpKind) error {
 	if op.Kind == k {
 		return errDisk
 	}
@@ -284,7 +285,7 @@ func TestSetAsideHoldsNoLockWhileTheDiskWorks(t *testing.T) {
 	}
 	var visits sync.WaitGroup
 	defer visits.Wait()
-	r.fs.Fault(func(op vfs.Op) error {
+	r.fs.Fault(func(op memfs.Op) error {
 		if t.Failed() {
 			return nil
 		}
@@ -365,8 +366,8 @@ func TestFailedSync(t *testing.T) {
 	q, _ := r.open(1)
 	r.fill(q, 1, 5, 100)
 	r.flush()
-	r.fs.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	r.fs.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync {
 			return unix.EIO
 		}
 		return nil

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/pack"
 	"warren/dataplane/storage/record"
@@ -33,7 +34,7 @@ type harmed struct {
 const harmQueues = 3
 
 func newHarmed(t *testing.T, rng *rand.Rand) *harmed {
-	r := &rig{t: t, fs: vfs.NewMem(), log: &logBuffer{}, fatal: make(chan error, 9)}
+	r := &rig{t: t, fs: memfs.New(), log: &logBuffer{}, fatal: make(chan error, 9)}
 	r.o = Options{Dir: "data", FS: r.fs, JournalFileSize: 3000, JournalFiles: 2, Log: slog.New(slog.NewTextHandler(r.log, nil)), OnFatal: func(err error) { r.fatal <- err }}
 	r.o.Format = rng.IntN(2) * record.Version2
 	r.o.LargeMessage = rng.IntN(2) * 220
@@ -126,7 +127,7 @@ func (h *harmed) remember() {
 func (h *harmed) kill() {
 	h.t.Helper()
 	h.s.work.Lock() // the janitor does not change names meanwhile
-	left := vfs.NewMem()
+	left := memfs.New()
 	var save func(dir string)
 	save = func(dir string) {
 		err := left.MkdirAll(dir)

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
@@ -61,7 +62,7 @@ func forgedBody(size int, victims []backingqueue.ID) []byte {
 
 // Recovery must not parse a message body as records, even if the disk filled up while that message was being written.
 func TestForgedRecordsInABody(t *testing.T) {
-	fs := &fullFS{FS: vfs.NewMem()}
+	fs := &fullFS{FS: memfs.New()}
 	fs.room.Store(-1)
 	o := Options{Dir: "data", FS: fs, JournalFileSize: 1 << 20, Log: slog.New(slog.DiscardHandler), OnFatal: func(error) {}}
 	s, err := Open(o)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -167,8 +168,8 @@ func TestRewriteWithoutRoom(t *testing.T) {
 
 // noRoomBehind fails the writes to a kind of file from an offset on.
 func (r *rig) noRoomBehind(suffix string, off int64) {
-	r.fs.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, suffix) && op.Off >= off {
+	r.fs.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpWrite && strings.HasSuffix(op.Path, suffix) && op.Off >= off {
 			return unix.ENOSPC
 		}
 		return nil
@@ -222,7 +223,7 @@ func endDuringLanes(t *testing.T, at int64, format int, power bool) (ended bool)
 	r.open(3) // idle: no later record proves that it lost nothing
 	r.flush()
 	var ops atomic.Int64
-	r.fs.Fault(func(vfs.Op) error {
+	r.fs.Fault(func(memfs.Op) error {
 		if ops.Add(1) > at {
 			return unix.ENODEV
 		}
@@ -289,7 +290,7 @@ func TestJanitorRestsOnATightDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r.fs.Fault(func(op vfs.Op) error {
+		r.fs.Fault(func(op memfs.Op) error {
 			if op.Path == r.s.j.Path(20) {
 				return errors.New("the janitor goes round in circles")
 			}
@@ -308,8 +309,8 @@ func TestFullAtEveryPointOfLanes(t *testing.T) {
 			r := lanesRig(t, record.Version2)
 			q, _ := r.open(1)
 			var ops atomic.Int64
-			r.fs.Fault(func(op vfs.Op) error {
-				takesRoom := op.Kind == vfs.OpWrite || op.Kind == vfs.OpCreate || op.Kind == vfs.OpAllocate || op.Kind == vfs.OpRename
+			r.fs.Fault(func(op memfs.Op) error {
+				takesRoom := op.Kind == memfs.OpWrite || op.Kind == memfs.OpCreate || op.Kind == memfs.OpAllocate || op.Kind == memfs.OpRename
 				if takesRoom && ops.Add(1) >= at {
 					return unix.ENOSPC
 				}
@@ -337,7 +338,7 @@ func TestFullAtEveryPointOfLanes(t *testing.T) {
 
 // lanesRig has tiny files, and lanes for 500 bytes.
 func lanesRig(t *testing.T, format int) *rig {
-	r := &rig{t: t, fs: vfs.NewMem()}
+	r := &rig{t: t, fs: memfs.New()}
 	if err := errors.Join(r.fs.MkdirAll("data"), vfs.WriteFile(r.fs, "data/"+reserveFile, nil)); err != nil { // it would take much memory
 		t.Fatal(err)
 	}

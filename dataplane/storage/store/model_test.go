@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/pack"
@@ -21,7 +21,7 @@ import (
 type pair struct {
 	t     *testing.T
 	r     *rand.Rand
-	fs    *vfs.Mem
+	fs    *memfs.FS
 	disk  *Store
 	model *backingqueue.Memory
 	qd    map[backingqueue.ID]backingqueue.Queue
@@ -40,7 +40,7 @@ func durableQueue(id backingqueue.ID) bool { return id%modelQueues != 0 }
 
 func newPair(t *testing.T, seed uint64) *pair {
 	p := &pair{
-		t: t, r: rand.New(rand.NewPCG(seed, 4)), fs: vfs.NewMem(), model: backingqueue.NewMemory(), format: int(seed % 3),
+		t: t, r: rand.New(rand.NewPCG(seed, 4)), fs: memfs.New(), model: backingqueue.NewMemory(), format: int(seed % 3),
 		qd: map[backingqueue.ID]backingqueue.Queue{}, qm: map[backingqueue.ID]backingqueue.Queue{},
 	}
 	for i := range p.ids {
@@ -331,7 +331,7 @@ func (p *pair) crash(power bool) {
 	}
 	if power {
 		left := p.r.IntN(2) * p.r.IntN(80) // calls that the janitor still gets through
-		p.fs.Fault(func(vfs.Op) error {
+		p.fs.Fault(func(memfs.Op) error {
 			left--
 			if left < 0 {
 				return errPower
@@ -339,7 +339,7 @@ func (p *pair) crash(power bool) {
 			return nil
 		})
 		_ = p.disk.tend()
-		p.fs.Fault(func(vfs.Op) error { return errPower })
+		p.fs.Fault(func(memfs.Op) error { return errPower })
 	}
 	err := p.disk.Close()
 	if power {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -72,9 +73,9 @@ func TestMixedBacklogsAreSortedAfterTheirBurst(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.restart()
 		q, _ := r.open(1)
-		before := r.fs.Count(vfs.OpRead)
+		before := r.fs.Count(memfs.OpRead)
 		r.check(q, 1, messages)
-		if reads := r.fs.Count(vfs.OpRead) - before; reads > messages/3 {
+		if reads := r.fs.Count(memfs.OpRead) - before; reads > messages/3 {
 			t.Errorf("%d reads for %d messages", reads, messages)
 		}
 	})
@@ -214,7 +215,7 @@ func TestPowerFailsAtEachStepOfTheJanitor(t *testing.T) {
 			r.remove(q, seq+1, seq+2)
 		}
 		left := calls
-		r.fs.Fault(func(vfs.Op) error {
+		r.fs.Fault(func(memfs.Op) error {
 			left--
 			if left < 0 {
 				return errPower
@@ -282,8 +283,8 @@ func TestWorkWaitsForDescriptors(t *testing.T) {
 		r := inPacks(t)
 		r.restart()
 		q, _ := r.open(1)
-		r.fs.Fault(func(op vfs.Op) error {
-			if op.Kind == vfs.OpOpen || op.Kind == vfs.OpCreate || op.Kind == vfs.OpSyncDir {
+		r.fs.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpOpen || op.Kind == memfs.OpCreate || op.Kind == memfs.OpSyncDir {
 				return unix.EMFILE
 			}
 			return nil
@@ -300,7 +301,7 @@ func TestFileThatCannotBeOpenedCostsNoMessage(t *testing.T) {
 	r := inPacks(t)
 	r.restart()
 	q, _ := r.open(1)
-	r.fs.Fault(func(op vfs.Op) error { return failOn(op, vfs.OpOpen) })
+	r.fs.Fault(func(op memfs.Op) error { return failOn(op, memfs.OpOpen) })
 	if _, _, err := q.Get(1); !errors.Is(err, backingqueue.ErrFatal) || len(q.Lost()) > 0 {
 		t.Errorf("%v, lost %v", err, q.Lost())
 	}

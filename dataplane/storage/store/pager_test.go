@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 )
 
 // Publishers that wait because transient messages found no room on the disk go on once there is room, even if no client does anything.
@@ -15,8 +15,8 @@ func TestPagerTriesAgainAfterAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Options{Budget: 100_000})
 		q, _ := r.open(1)
-		r.fs.Fault(func(op vfs.Op) error {
-			if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Path, ".transient") {
+		r.fs.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpWrite && strings.HasSuffix(op.Path, ".transient") {
 				return unix.ENOSPC
 			}
 			return nil

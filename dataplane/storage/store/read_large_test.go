@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/base/memory"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -71,7 +72,7 @@ func (f heldFile) ReadAt(b []byte, off int64) (int, error) {
 
 func TestQueuesReadFewLargeMessagesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := heldReads{vfs.NewMem(), new(atomic.Int64), make(chan struct{})}
+		disk := heldReads{memfs.New(), new(atomic.Int64), make(chan struct{})}
 		const size = 10 << 20
 		pools := memory.Pools{DiskReads: memory.NewPool(2 * size)}
 		s, err := Open(Options{Dir: "/store", FS: disk, Cache: 1, Pools: pools, Log: slog.New(slog.DiscardHandler)})

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 )
 
 // TestReborn: a queue that was deleted, or set aside, and begun again under the same ID is, after a restart, what the new one
@@ -76,7 +76,7 @@ func TestRebornKeepsItsFiles(t *testing.T) {
 func TestDeletedStaysDeleted(t *testing.T) {
 	for seed := range uint64(8) {
 		r := segmented(t)
-		r.fs.Fault(func(op vfs.Op) error { return failOn(op, vfs.OpRemove) }) // the power fails before the files are gone
+		r.fs.Fault(func(op memfs.Op) error { return failOn(op, memfs.OpRemove) }) // the power fails before the files are gone
 		if err := r.s.lookup(1).h.Delete(); err != nil {
 			t.Fatal(err)
 		}
@@ -87,7 +87,7 @@ func TestDeletedStaysDeleted(t *testing.T) {
 		r.fs.Fault(nil)
 		r.start()
 		r.rotate()
-		r.fs.Fault(func(vfs.Op) error { return errDisk })
+		r.fs.Fault(func(memfs.Op) error { return errDisk })
 		_ = r.s.Close()
 		r.fs.Crash(random)
 		r.fs.Fault(nil)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -139,8 +140,8 @@ func TestQuotaThatTheDiskDoesNotReport(t *testing.T) {
 
 func TestReserveThatTakesNoBlocksIsLogged(t *testing.T) {
 	r := newRig(t, Options{})
-	r.fs.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpAllocate {
+	r.fs.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpAllocate {
 			return errors.ErrUnsupported
 		}
 		return nil

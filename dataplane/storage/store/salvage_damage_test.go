@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -50,9 +51,9 @@ func TestAsideWithAnUnreadableSector(t *testing.T) {
 	const sector = 4096
 	r := newRig(t, Options{})
 	set := r.setOf(100, 1000)
-	r.fs.Fault(func(op vfs.Op) error {
+	r.fs.Fault(func(op memfs.Op) error {
 		touchesSector := op.Off < 6*sector && op.Off+int64(op.Size) > 5*sector
-		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Path, ".segment") && touchesSector {
+		if op.Kind == memfs.OpRead && strings.HasSuffix(op.Path, ".segment") && touchesSector {
 			return unix.EIO
 		}
 		return nil

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -52,8 +52,8 @@ func TestUnreadableSector(t *testing.T) {
 	r.fill(q, 1, 100, 1000)
 	r.stop()
 	bad := r.offset(firstJournal, 1, seqIs(1, 50))
-	r.fs.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpRead && op.Path == firstJournal && op.Off <= bad && op.Off+int64(op.Size) > bad {
+	r.fs.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpRead && op.Path == firstJournal && op.Off <= bad && op.Off+int64(op.Size) > bad {
 			return unix.EIO
 		}
 		return nil
@@ -79,8 +79,8 @@ func TestDamageIsFoundTwiceAtOnce(t *testing.T) {
 	r.start()
 	q, _ = r.open(1)
 	reads, inner := 0, r.s.lookup(1)
-	r.fs.Fault(func(op vfs.Op) error {
-		if op.Kind != vfs.OpRead {
+	r.fs.Fault(func(op memfs.Op) error {
+		if op.Kind != memfs.OpRead {
 			return nil
 		}
 		reads++

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -19,7 +19,7 @@ const roomy = 28 << 20
 func smallDisk(t *testing.T) (r *rig, low *atomic.Int32) { return smallDiskWith(t, 0) }
 
 func smallDiskWith(t *testing.T, format int) (r *rig, low *atomic.Int32) {
-	r = &rig{t: t, fs: vfs.NewMem(), log: &logBuffer{}, fatal: make(chan error, 9)}
+	r = &rig{t: t, fs: memfs.New(), log: &logBuffer{}, fatal: make(chan error, 9)}
 	r.fs.Limit(40 << 20)
 	low = &atomic.Int32{}
 	r.o = Options{

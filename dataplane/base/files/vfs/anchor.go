@@ -223,26 +223,3 @@ func (m *osMark) Close() error {
 	}
 	return m.open.Close()
 }
-
-// Mark implements Marker.
-func (m *Mem) Mark(_, name string) (Mark, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	n, err := m.find(name)
-	return memMark{m, name, n}, err
-}
-
-type memMark struct {
-	m    *Mem
-	name string
-	n    *node
-}
-
-func (k memMark) Same() (bool, error) {
-	k.m.mu.Lock()
-	defer k.m.mu.Unlock()
-	n, err := k.m.find(k.name)
-	return n == k.n, err
-}
-
-func (memMark) Close() error { return nil }

@@ -139,7 +139,7 @@ func (c cachedFS) first(path string, open func(string) (File, error)) (File, err
 	if _, err := f.acquire(open); err != nil {
 		return nil, err
 	}
-	f.release(OpOpen)
+	f.release(accessRead)
 	return f, nil
 }
 
@@ -209,14 +209,23 @@ func (f *cachedFile) acquire(open func(string) (File, error)) (File, error) {
 	}
 }
 
-func (f *cachedFile) release(after OpKind) {
+// access is what a call has done to a cached file. A write makes the file dirty, and a sync makes it clean again.
+type access uint8
+
+const (
+	accessRead access = iota
+	accessWrite
+	accessSync
+)
+
+func (f *cachedFile) release(after access) {
 	d := f.cache
 	d.mu.Lock()
 	f.users--
 	switch after {
-	case OpWrite:
+	case accessWrite:
 		f.dirty = !f.volatile
-	case OpSync:
+	case accessSync:
 		f.dirty = false
 	}
 	closed := f.closed
@@ -238,7 +247,7 @@ func (f *cachedFile) reopen(path string) (File, error) {
 	return file, err
 }
 
-func (f *cachedFile) use(kind OpKind, call func(File) error) error {
+func (f *cachedFile) use(kind access, call func(File) error) error {
 	file, err := f.acquire(f.reopen)
 	if err != nil {
 		return err
@@ -248,7 +257,7 @@ func (f *cachedFile) use(kind OpKind, call func(File) error) error {
 }
 
 func (f *cachedFile) ReadAt(b []byte, off int64) (n int, err error) {
-	err = f.use(OpRead, func(file File) (err error) {
+	err = f.use(accessRead, func(file File) (err error) {
 		n, err = file.ReadAt(b, off)
 		return err
 	})
@@ -256,7 +265,7 @@ func (f *cachedFile) ReadAt(b []byte, off int64) (n int, err error) {
 }
 
 func (f *cachedFile) WriteAt(b []byte, off int64) (n int, err error) {
-	err = f.use(OpWrite, func(file File) (err error) {
+	err = f.use(accessWrite, func(file File) (err error) {
 		n, err = file.WriteAt(b, off)
 		return err
 	})
@@ -264,22 +273,22 @@ func (f *cachedFile) WriteAt(b []byte, off int64) (n int, err error) {
 }
 
 func (f *cachedFile) Size() (size int64, err error) {
-	err = f.use(OpRead, func(file File) (err error) {
+	err = f.use(accessRead, func(file File) (err error) {
 		size, err = file.Size()
 		return err
 	})
 	return size, err
 }
 
-func (f *cachedFile) Sync() error    { return f.use(OpSync, File.Sync) }
-func (f *cachedFile) Uncache() error { return f.use(OpRead, File.Uncache) }
+func (f *cachedFile) Sync() error    { return f.use(accessSync, File.Sync) }
+func (f *cachedFile) Uncache() error { return f.use(accessRead, File.Uncache) }
 
 func (f *cachedFile) Allocate(end int64) error {
-	return f.use(OpWrite, func(file File) error { return file.Allocate(end) })
+	return f.use(accessWrite, func(file File) error { return file.Allocate(end) })
 }
 
 func (f *cachedFile) Truncate(size int64) error {
-	return f.use(OpWrite, func(file File) error { return file.Truncate(size) })
+	return f.use(accessWrite, func(file File) error { return file.Truncate(size) })
 }
 
 // Close does not wait for calls that are under way: the last of them gives the descriptor back.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/host/datadir"
 	"warren/dataplane/link"
 	"warren/metadata/raftstore"
@@ -24,7 +24,7 @@ import (
 // three runs a test in virtual time with the members a, b and c. a was up before on its disk.
 func three(t *testing.T, test func(t *testing.T, a, b, c *node)) {
 	synctest.Test(t, func(t *testing.T) {
-		w, files := &network{nodes: map[string]*node{}}, vfs.NewMem()
+		w, files := &network{nodes: map[string]*node{}}, memfs.New()
 		d, err := datadir.Open(files, time.Now, "/data", "a")
 		if err != nil {
 			t.Fatal(err)
@@ -34,7 +34,7 @@ func three(t *testing.T, test func(t *testing.T, a, b, c *node)) {
 			t.Fatal(err)
 		}
 		d.Close()
-		a, b, c := w.start(t, "a", files), w.start(t, "b", vfs.NewMem()), w.start(t, "c", vfs.NewMem())
+		a, b, c := w.start(t, "a", files), w.start(t, "b", memfs.New()), w.start(t, "c", memfs.New())
 		for _, n := range []*node{a, b, c} {
 			n.group = []raftstore.Member{member("a", "a:1"), member("b", "b:1"), member("c", "c:1")}
 		}
@@ -144,18 +144,18 @@ func TestNamesOnTheWire(t *testing.T) {
 
 // The list of members is written when it changes, again if that failed, and never emptied by a node that knows none.
 func TestWhenMembersAreWritten(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	a := (&network{nodes: map[string]*node{}}).start(t, "a", files)
 	expect := func(when string, writes int) {
 		t.Helper()
-		before := files.Count(vfs.OpRename)
+		before := files.Count(memfs.OpRename)
 		a.remember()
-		if got := files.Count(vfs.OpRename) - before; got != writes {
+		if got := files.Count(memfs.OpRename) - before; got != writes {
 			t.Errorf("%s: written %d times", when, got)
 		}
 	}
 	a.group = []raftstore.Member{member("a", "a:1")}
-	files.Fault(func(vfs.Op) error { return errors.New("full") })
+	files.Fault(func(memfs.Op) error { return errors.New("full") })
 	expect("on a full disk", 0)
 	files.Fault(nil)
 	expect("with room", 1)
@@ -170,9 +170,9 @@ func TestWhenMembersAreWritten(t *testing.T) {
 func TestLostMajorityOfFive(t *testing.T) {
 	const hasData, empty, off, emptyWithoutVote = 0, 1, 2, 3
 	w := &network{nodes: map[string]*node{}}
-	a := w.start(t, "a", vfs.NewMem())
-	w.start(t, "full", vfs.NewMem())
-	w.start(t, "empty", vfs.NewMem()).standing = raftstore.Empty
+	a := w.start(t, "a", memfs.New())
+	w.start(t, "full", memfs.New())
+	w.start(t, "empty", memfs.New()).standing = raftstore.Empty
 	at := map[int]string{hasData: "full:1", empty: "empty:1", off: "off:1", emptyWithoutVote: "empty:1"}
 	for mix := range 256 {
 		a.group = []raftstore.Member{member("a", "a:1")}

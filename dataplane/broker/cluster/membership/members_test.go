@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/host/datadir"
@@ -150,7 +151,7 @@ func addresses(peers []link.Peer) (out []string) {
 // Where the other nodes are: as configured until there is a cluster, then as its members say, above all each of itself.
 func TestPeers(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	a := w.start(t, "a", vfs.NewMem(), config.Peer{Node: "a", Address: "a:1"}, config.Peer{Node: "b", Address: "b:1"}, config.Peer{Node: "x", Address: "x:1"})
+	a := w.start(t, "a", memfs.New(), config.Peer{Node: "a", Address: "a:1"}, config.Peer{Node: "b", Address: "b:1"}, config.Peer{Node: "x", Address: "x:1"})
 	expect := func(when string, want ...string) {
 		t.Helper()
 		if got := addresses(a.Peers()); !slices.Equal(got, want) {
@@ -186,7 +187,7 @@ func TestPeers(t *testing.T) {
 // Questions between nodes that are not linked.
 func TestQuestions(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	a, b := w.start(t, "a", vfs.NewMem()), w.start(t, "b", vfs.NewMem())
+	a, b := w.start(t, "a", memfs.New()), w.start(t, "b", memfs.New())
 	b.group = []raftstore.Member{member("b", "b:1")}
 	ctx := t.Context()
 	via := raftstore.Peer{Name: "b", Addr: "b:1"}
@@ -216,7 +217,7 @@ func TestQuestions(t *testing.T) {
 // A node that has data says what to do when the majority of its cluster has none any more.
 func TestLostMajority(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	a, b, c := w.start(t, "a", vfs.NewMem()), w.start(t, "b", vfs.NewMem()), w.start(t, "c", vfs.NewMem())
+	a, b, c := w.start(t, "a", memfs.New()), w.start(t, "b", memfs.New()), w.start(t, "c", memfs.New())
 	for _, name := range []string{"a", "b", "c"} {
 		m := member(name, name+":1")
 		m.Voter = true
@@ -247,8 +248,8 @@ func TestLostMajority(t *testing.T) {
 // A node that its cluster has forgotten, or given up, learns it; one that nobody answers does not end.
 func TestDisowned(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	files := vfs.NewMem()
-	a, b := w.start(t, "a", vfs.NewMem()), w.start(t, "b", files)
+	files := memfs.New()
+	a, b := w.start(t, "a", memfs.New()), w.start(t, "b", files)
 	a.group = []raftstore.Member{member("a", "a:1"), member("b", "b:1"), member("c", "c:1")}
 	b.group = a.group
 	if err := a.Disowned(t.Context()); err != nil {
@@ -283,7 +284,7 @@ func TestDisowned(t *testing.T) {
 // A disk that is older than the node's last incarnation is found out by the others before the node votes, and by the metadata.
 func TestOldDisk(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	files := vfs.NewMem()
+	files := memfs.New()
 	d, err := datadir.Open(files, time.Now, "/data", "a")
 	if err != nil {
 		t.Fatal(err)
@@ -293,7 +294,7 @@ func TestOldDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Close()
-	a, b := w.start(t, "a", files), w.start(t, "b", vfs.NewMem())
+	a, b := w.start(t, "a", files), w.start(t, "b", memfs.New())
 	if !a.HoldsBack() || b.HoldsBack() {
 		t.Errorf("holds back: a %v, which was up, b %v, which is new", a.HoldsBack(), b.HoldsBack())
 	}
@@ -328,7 +329,7 @@ func TestOldDisk(t *testing.T) {
 // A node tells another what it knew of it before its own start, too, and passes over incarnations that its own name had elsewhere.
 func TestNewestIncarnation(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	b := w.start(t, "b", vfs.NewMem())
+	b := w.start(t, "b", memfs.New())
 	if err := b.cfg.Data.SetMembers([]datadir.Member{{Node: "a", Incarnation: 1 << 40}, {Node: "c", Incarnation: 1 << 50}}); err != nil {
 		t.Fatal(err)
 	}
@@ -347,7 +348,7 @@ func TestNewestIncarnation(t *testing.T) {
 // What is remembered of the members is on disk when they change, and when the node stops.
 func TestRunRemembers(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	a := w.start(t, "a", vfs.NewMem())
+	a := w.start(t, "a", memfs.New())
 	a.group = []raftstore.Member{member("a", "a:1"), member("b", "b:1")}
 	a.linked["b"] = true
 	ctx, cancel := context.WithCancel(t.Context())
@@ -370,7 +371,7 @@ func TestRunRemembers(t *testing.T) {
 // Those who stay when this node stops are up, linked as the incarnation that is up, and do not stop themselves.
 func TestStaying(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	a := w.start(t, "a", vfs.NewMem())
+	a := w.start(t, "a", memfs.New())
 	a.Must(&state.NodeUp{Node: "d", Incarnation: 1, Versions: state.Versions{Features: state.SupportedFeatures()}})
 	a.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "d", Incarnation: 1}}})
 	a.linked = map[string]bool{"b": true, "c": true, "d": true, "unknown": true}
@@ -390,7 +391,7 @@ func TestStaying(t *testing.T) {
 func TestWhileMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &network{nodes: map[string]*node{}}
-		a := w.start(t, "a", vfs.NewMem())
+		a := w.start(t, "a", memfs.New())
 		a.group = []raftstore.Member{member("a", "a:1"), member("b", "b:1"), member("c", "c:1"), {Peer: raftstore.Peer{Name: "d"}}, {Peer: raftstore.Peer{Name: "e"}}}
 		a.linked = map[string]bool{"b": true, "d": true, "e": true}
 		err := a.WhileMajority(t.Context(), func(ctx context.Context) error {
@@ -416,7 +417,7 @@ func TestWhileMajority(t *testing.T) {
 // A node that has copies of queues cannot become a witness.
 func TestCheckWitness(t *testing.T) {
 	w := &network{nodes: map[string]*node{}}
-	b := w.start(t, "b", vfs.NewMem())
+	b := w.start(t, "b", memfs.New())
 	b.Declare("elsewhere", "c")
 	if err := b.CheckWitness(); err != nil {
 		t.Errorf("without queues: %v", err)
@@ -452,7 +453,7 @@ func TestChoose(t *testing.T) {
 
 // A node that was let into a cluster by join_cluster has nothing that the others could contradict.
 func TestJoiningNodeAsksNobody(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	d, err := datadir.Open(files, time.Now, "/data", "a")
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/cluster/membership"
 	"warren/dataplane/broker/config"
@@ -53,7 +54,7 @@ func newCluster(t *testing.T, node string) *cluster {
 	c := &cluster{Metadata: brokertest.NewMetadata(t), links: brokertest.NewLink(t, node)}
 	c.peer = raftstore.Peer{Name: node, Addr: c.links.Addr().String()}
 	c.members = []raftstore.Member{{Peer: c.peer, Voter: true}}
-	data, err := datadir.Open(vfs.NewMem(), time.Now, "/data", node)
+	data, err := datadir.Open(memfs.New(), time.Now, "/data", node)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +100,7 @@ func run(t *testing.T, cfg Config) *Stopped {
 func TestJoinAndReset(t *testing.T) {
 	ctx := t.Context()
 	b, c := newCluster(t, "b"), newCluster(t, "c")
-	a := run(t, configOf(vfs.NewMem(), "/data"))
+	a := run(t, configOf(memfs.New(), "/data"))
 	if err := a.Join(ctx, raftstore.Peer{Name: "a"}); !errors.Is(err, ErrItself) {
 		t.Errorf("joins itself: %v", err)
 	}
@@ -139,7 +140,7 @@ func TestJoinAndReset(t *testing.T) {
 
 // A tool can start the application; what is asked for first counts, and the data directory is free afterwards.
 func TestRun(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	s, err := Start(configOf(files, "/data"), func(s *Stopped, conn net.Conn) { s.StartApp(); s.Stop(); _ = conn.Close() })
 	if err != nil {
 		t.Fatal(err)
@@ -291,7 +292,7 @@ func TestCopiesThatAreNotComplete(t *testing.T) {
 
 // A node keeps its messages until one member, any one, has let it go.
 func TestNothingIsWipedBeforeLeaving(t *testing.T) {
-	files, b := vfs.NewMem(), newCluster(t, "b")
+	files, b := memfs.New(), newCluster(t, "b")
 	a := run(t, configOf(files, "/data"))
 	away := datadir.Member{Node: "away", Address: "127.0.0.1:1"}
 	if err := errors.Join(files.MkdirAll("/data/queues"), a.data.SetMembers([]datadir.Member{away})); err != nil {
@@ -324,7 +325,7 @@ func TestRecoverWithTheWrongCookie(t *testing.T) {
 
 // Only a membership that both sides know keeps a node from joining.
 func TestJoinAfterOneSideForgot(t *testing.T) {
-	b, a := newCluster(t, "b"), run(t, configOf(vfs.NewMem(), "/data"))
+	b, a := newCluster(t, "b"), run(t, configOf(memfs.New(), "/data"))
 	if err := a.Join(t.Context(), b.peer); err != nil {
 		t.Fatal(err)
 	}
@@ -349,7 +350,7 @@ func TestAddressInUse(t *testing.T) {
 
 // A node must remember whom it gave up before it founds a cluster without them: else they could return and form a second one.
 func TestRecoverOnAFailingDisk(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	cfg := configOf(files, t.TempDir())
 	cfg.Peers = []config.Peer{{Node: "a", Address: "a:1"}, {Node: "b", Address: "127.0.0.1:1"}}
 	data, err := datadir.Open(files, time.Now, cfg.DataDir, "a")
@@ -357,8 +358,8 @@ func TestRecoverOnAFailingDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	data.Close()
-	files.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpRename {
+	files.Fault(func(op memfs.Op) error {
+		if op.Kind == memfs.OpRename {
 			return syscall.EIO
 		}
 		return nil

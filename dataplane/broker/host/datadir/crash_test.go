@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 )
 
 // A start that ends before the node is up has dealt with no crash, however orderly it ends.
 func TestCrashIsRememberedUntilTheNodeIsUp(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	for i, start := range []struct{ crashed, up, closes bool }{
 		{up: true}, {crashed: true, closes: true}, {crashed: true, up: true, closes: true}, {closes: true}, {},
 	} {
@@ -37,7 +38,7 @@ func TestCrashIsRememberedUntilTheNodeIsUp(t *testing.T) {
 
 // Wherever the power fails, the files can be read, no incarnation is given out twice, and the members are the old or the new ones.
 func TestPowerFailsAtEachStep(t *testing.T) {
-	files, chance := vfs.NewMem(), rand.New(rand.NewPCG(1, 2))
+	files, chance := memfs.New(), rand.New(rand.NewPCG(1, 2))
 	var given, stored uint64
 	for round := range 400 {
 		d := open(t, files)
@@ -47,7 +48,7 @@ func TestPowerFailsAtEachStep(t *testing.T) {
 			t.Fatalf("round %d: members %v, after %d was stored", round, members, stored)
 		}
 		steps := round % 20
-		files.Fault(func(vfs.Op) error {
+		files.Fault(func(memfs.Op) error {
 			steps--
 			if steps < 0 {
 				return errors.New("no power")
@@ -75,11 +76,11 @@ func TestPowerFailsAtEachStep(t *testing.T) {
 // A reset that is interrupted never leaves metadata that vouch for messages which are gone.
 func TestWipeIsInterrupted(t *testing.T) {
 	for _, stuck := range []string{"raft", "members", "queues"} {
-		files := vfs.NewMem()
+		files := memfs.New()
 		d := open(t, files)
 		must(t, errors.Join(files.MkdirAll(d.path+"/raft"), files.MkdirAll(d.path+"/queues"), d.SetMembers(nil)))
-		files.Fault(func(op vfs.Op) error {
-			if op.Kind == vfs.OpRemove && strings.HasSuffix(op.Path, stuck) {
+		files.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpRemove && strings.HasSuffix(op.Path, stuck) {
 				return fs.ErrPermission
 			}
 			return nil
@@ -95,7 +96,7 @@ func TestWipeIsInterrupted(t *testing.T) {
 
 // Files as nodes have written them are read, with fields of later versions too.
 func TestFormatOne(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	must(t, files.MkdirAll("/d"))
 	must(t, vfs.WriteFile(files, "/d/node", []byte(`{"format":1,"node":"a","incarnation":9,"up":8,"above":7,"cluster":"c","time_ahead":-6,
 		"joining":true,"identified":true,"closed":true,"shunned":["b"],"later":1}`)))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/metadata/base/clock"
 )
 
@@ -38,7 +39,7 @@ func must(t *testing.T, errs ...error) {
 
 // What was remembered is there after a crash, and incarnations only grow.
 func TestRemembers(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	d := open(t, files)
 	if d.Found() != 0 || d.Identity().Node != name {
 		t.Errorf("a new directory: %+v, found %d", d.Identity(), d.Found())
@@ -74,7 +75,7 @@ func TestRemembers(t *testing.T) {
 
 // A node that leaves its cluster keeps its name and its incarnations, and nothing else.
 func TestWipe(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	d := open(t, files)
 	incarnation, err := d.NextIncarnation()
 	must(t, err, d.SetJoining("c1"), d.SetMembers([]Member{{Node: name}}), files.MkdirAll("/data/raft"), files.MkdirAll("/data/queues/7"))
@@ -96,7 +97,7 @@ func TestRefusedDirectories(t *testing.T) {
 		"another's": {`{"format":1,"node":"rabbit@b"}`, "a node cannot be renamed"},
 		"never up":  {`{"format":1,"node":"rabbit@a","incarnation":5}`, ""},
 	} {
-		files := vfs.NewMem()
+		files := memfs.New()
 		must(t, files.MkdirAll("/data"), vfs.ReplaceFile(files, "/data/node", []byte(tc.content)))
 		d, err := Open(files, time.Now, "/data", name)
 		if tc.want == "" {
@@ -111,7 +112,7 @@ func TestRefusedDirectories(t *testing.T) {
 		must(t, vfs.ReplaceFile(files, "/data/node", []byte(`{"format":1,"node":"rabbit@a"}`)))
 		open(t, files) // what was refused is not held
 	}
-	files := vfs.NewMem()
+	files := memfs.New()
 	d := open(t, files)
 	if _, err := Open(files, time.Now, "/data", name); !errors.Is(err, ErrInUse) {
 		t.Errorf("opened twice: %v", err)
@@ -124,11 +125,11 @@ func TestRefusedDirectories(t *testing.T) {
 
 // A disk that fails changes nothing in memory either.
 func TestFailingDisk(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	d := open(t, files)
 	before := d.Identity()
 	broken := errors.New("broken")
-	files.Fault(func(vfs.Op) error { return broken })
+	files.Fault(func(memfs.Op) error { return broken })
 	if _, err := d.NextIncarnation(); !errors.Is(err, broken) {
 		t.Errorf("a new incarnation: %v", err)
 	}
@@ -139,7 +140,7 @@ func TestFailingDisk(t *testing.T) {
 
 // The incarnation that follows a crash is told, once.
 func TestCrashed(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	for _, step := range []struct {
 		name         string
 		close, crash bool
@@ -165,7 +166,7 @@ func TestCrashed(t *testing.T) {
 // The cluster's time is remembered while it is followed: when it has moved by a tenth of a second, not before.
 func TestFollowTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := open(t, vfs.NewMem())
+		d := open(t, memfs.New())
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		var ahead atomic.Int64
@@ -188,9 +189,9 @@ func TestFollowTime(t *testing.T) {
 // A directory whose parent another user owns can be used; one that may be gone after a crash cannot.
 func TestParent(t *testing.T) {
 	for failure, usable := range map[error]bool{fs.ErrPermission: true, errors.New("broken"): false} {
-		files := vfs.NewMem()
-		files.Fault(func(op vfs.Op) error {
-			if op.Kind == vfs.OpSyncDir && op.Path == "/" {
+		files := memfs.New()
+		files.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpSyncDir && op.Path == "/" {
 				return failure
 			}
 			return nil
@@ -203,14 +204,14 @@ func TestParent(t *testing.T) {
 
 // Each incarnation says that the node is a member. Only the first needs the disk for it, which may be full later.
 func TestMembershipIsWrittenOnce(t *testing.T) {
-	files := vfs.NewMem()
+	files := memfs.New()
 	d, err := Open(files, time.Now, "/data", "a")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer d.Close()
 	err = errors.Join(d.SetJoining("c"), d.SetMember())
-	files.Fault(func(vfs.Op) error { return syscall.ENOSPC })
+	files.Fault(func(memfs.Op) error { return syscall.ENOSPC })
 	if err := errors.Join(err, d.SetMember()); err != nil || d.Identity().Joining || !d.Identity().Identified {
 		t.Errorf("%+v, %v", d.Identity(), err)
 	}

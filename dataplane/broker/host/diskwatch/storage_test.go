@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -29,7 +30,7 @@ func open(t *testing.T, files vfs.FS) *Storage {
 // A disk that fails makes the node unfit until it works again, and the store is opened anew with what is really there.
 func TestRecover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		files := vfs.NewMem()
+		files := memfs.New()
 		s := open(t, files)
 		if s.Failure() != "" || s.Stalled() != 0 {
 			t.Errorf("a disk that works: %q, stalled for %v", s.Failure(), s.Stalled())
@@ -43,7 +44,7 @@ func TestRecover(t *testing.T) {
 		}
 		broken := errors.New("broken")
 		var works atomic.Bool
-		files.Fault(func(vfs.Op) error {
+		files.Fault(func(memfs.Op) error {
 			if works.Load() {
 				return nil
 			}
@@ -129,7 +130,7 @@ func TestErrors(t *testing.T) {
 // However long a disk was broken, it is found to work within half a minute. Operators are told the first cause all the while.
 func TestLongFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, began := open(t, vfs.NewMem()), time.Now()
+		s, began := open(t, memfs.New()), time.Now()
 		defer s.Close()
 		s.Note(errors.New("the cause"))
 		s.Recover(t.Context(), errors.New("a consequence"), func() int64 { return 1 << 20 }, func() error {
@@ -154,7 +155,7 @@ func TestLongFailure(t *testing.T) {
 func TestCleanMeansOnDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for steps := int32(0); ; steps++ {
-			files := vfs.NewMem()
+			files := memfs.New()
 			s := open(t, files)
 			q, _, err := s.Store().Open(1, backingqueue.Options{Durable: true})
 			if err != nil {
@@ -162,7 +163,7 @@ func TestCleanMeansOnDisk(t *testing.T) {
 			}
 			synctest.Wait()
 			var done atomic.Int32
-			files.Fault(func(vfs.Op) error {
+			files.Fault(func(memfs.Op) error {
 				if done.Add(1) > steps {
 					return syscall.EIO
 				}
@@ -186,8 +187,8 @@ func TestCleanMeansOnDisk(t *testing.T) {
 
 // A start that fails before the store is open does not make a crash before it count as a clean stop.
 func TestCloseWithoutAStore(t *testing.T) {
-	files := vfs.NewMem()
-	files.Fault(func(vfs.Op) error { return syscall.EROFS })
+	files := memfs.New()
+	files.Fault(func(memfs.Op) error { return syscall.EROFS })
 	s := New(Config{Dir: "queues", Files: vfs.Watch(files), Log: slog.New(slog.DiscardHandler)})
 	if err := s.Open(1 << 20); !errors.Is(err, syscall.EROFS) {
 		t.Errorf("opened: %v", err)
@@ -208,7 +209,7 @@ func TestWrappedDiskError(t *testing.T) {
 func TestClosingGivesUpOnADiskThatFailsAndThenHangs(t *testing.T) {
 	for takes, closes := range map[time.Duration]bool{Timeout / 2: true, time.Hour: false} {
 		synctest.Test(t, func(t *testing.T) {
-			s := open(t, vfs.NewMem())
+			s := open(t, memfs.New())
 			defer s.Close()
 			s.Note(errors.New("broken"))
 			time.Sleep(time.Minute)

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/link"
@@ -98,8 +98,8 @@ func TestDiskFails(t *testing.T) {
 		a := w.nodes[0]
 		q := w.declare(a, "q")
 		w.fill(a, q, 1)
-		a.disk.Fault(func(op vfs.Op) error {
-			if op.Kind == vfs.OpWrite || op.Kind == vfs.OpSync {
+		a.disk.Fault(func(op memfs.Op) error {
+			if op.Kind == memfs.OpWrite || op.Kind == memfs.OpSync {
 				return errBroken
 			}
 			return nil

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
@@ -68,7 +69,7 @@ type node struct {
 
 // disk is a node's disk, which may be slow or hang.
 type disk struct {
-	*vfs.Mem
+	*memfs.FS
 	syncTime atomic.Int64                  // a time.Duration
 	hangs    atomic.Pointer[chan struct{}] // until it is closed
 }
@@ -79,12 +80,12 @@ type file struct {
 }
 
 func (d *disk) Create(path string) (vfs.File, error) {
-	f, err := d.Mem.Create(path)
+	f, err := d.FS.Create(path)
 	return &file{f, d}, err
 }
 
 func (d *disk) Open(path string) (vfs.File, error) {
-	f, err := d.Mem.Open(path)
+	f, err := d.FS.Open(path)
 	return &file{f, d}, err
 }
 
@@ -106,7 +107,7 @@ func (d *disk) hang() (heal func()) {
 	}
 }
 
-func newDisk() *disk { return &disk{Mem: vfs.NewMem()} }
+func newDisk() *disk { return &disk{FS: memfs.New()} }
 
 // inWorld runs a test in a cluster of up to five nodes: rabbit@a, b, c, d and e.
 func inWorld(t *testing.T, nodes int, test func(t *testing.T, w *world), configure ...func(*Config)) {

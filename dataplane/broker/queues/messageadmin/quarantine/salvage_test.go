@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/base/files/vfs"
+	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/dataplane/broker/queues/queueproxy"
@@ -33,7 +33,7 @@ type rig struct {
 	t       *testing.T
 	meta    *brokertest.Metadata
 	queues  *brokertest.Queues
-	disk    *vfs.Mem
+	disk    *memfs.FS
 	store   *store.Store
 	up      Incarnation
 	end     context.CancelFunc // of the incarnation
@@ -46,7 +46,7 @@ func newRig(t *testing.T) *rig { return newRigOf(t, 0) }
 
 // newRigOf is newRig with a size for the store's files; 0 is the default size.
 func newRigOf(t *testing.T, fileSize int64) *rig {
-	r := &rig{t: t, meta: brokertest.NewMetadata(t), disk: vfs.NewMem()}
+	r := &rig{t: t, meta: brokertest.NewMetadata(t), disk: memfs.New()}
 	self := protocol.NodeID{Name: brokertest.Self, Incarnation: 1}
 	r.queues = brokertest.NewQueues(r.meta, func(from protocol.NodeID, id backingqueue.ID, m protocol.Message) { r.up.Proxies.Receive(from, id, m) })
 	log := slog.New(slog.DiscardHandler)

@@ -1,6 +1,8 @@
-package vfs
+package memfs
 
-import "slices"
+import (
+	"slices"
+)
 
 // contents are the bytes of a file in memory, or of a write. The zeros at the end are not stored, so that allocated space costs nothing.
 type contents struct {

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -9,17 +9,19 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"warren/dataplane/base/files/vfs"
 )
 
-// Remove implements FS.
-func (m *Mem) Remove(p string) error {
+// Remove implements vfs.FS.
+func (m *FS) Remove(p string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.remove(p, false)
 }
 
-// RemoveAll implements FS.
-func (m *Mem) RemoveAll(p string) error {
+// RemoveAll implements vfs.FS.
+func (m *FS) RemoveAll(p string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.remove(p, true); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -28,7 +30,7 @@ func (m *Mem) RemoveAll(p string) error {
 	return nil
 }
 
-func (m *Mem) remove(p string, all bool) error {
+func (m *FS) remove(p string, all bool) error {
 	if err := m.check(OpRemove, p, 0, 0); err != nil {
 		return err
 	}
@@ -56,8 +58,8 @@ func (n *node) size() int64 {
 	return total
 }
 
-// Rename implements FS.
-func (m *Mem) Rename(from, to string) error {
+// Rename implements vfs.FS.
+func (m *FS) Rename(from, to string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.check(OpRename, from, 0, 0); err != nil {
@@ -83,8 +85,8 @@ func (m *Mem) Rename(from, to string) error {
 	return nil
 }
 
-// MkdirAll implements FS.
-func (m *Mem) MkdirAll(p string) error {
+// MkdirAll implements vfs.FS.
+func (m *FS) MkdirAll(p string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.root
@@ -102,8 +104,8 @@ func (m *Mem) MkdirAll(p string) error {
 	return nil
 }
 
-// ReadDir implements FS.
-func (m *Mem) ReadDir(p string) ([]string, error) {
+// ReadDir implements vfs.FS.
+func (m *FS) ReadDir(p string) ([]string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n, err := m.find(p)
@@ -113,8 +115,8 @@ func (m *Mem) ReadDir(p string) ([]string, error) {
 	return slices.Sorted(maps.Keys(n.dir)), nil
 }
 
-// SyncDir implements FS.
-func (m *Mem) SyncDir(p string) error {
+// SyncDir implements vfs.FS.
+func (m *FS) SyncDir(p string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.check(OpSyncDir, p, 0, 0); err != nil {
@@ -129,7 +131,7 @@ func (m *Mem) SyncDir(p string) error {
 }
 
 type memFile struct {
-	m    *Mem
+	m    *FS
 	n    *node
 	path string
 	gen  int
@@ -267,3 +269,26 @@ func (f *memFile) Close() error {
 	}
 	return nil
 }
+
+// Mark implements vfs.Marker.
+func (m *FS) Mark(_, name string) (vfs.Mark, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n, err := m.find(name)
+	return memMark{m, name, n}, err
+}
+
+type memMark struct {
+	m    *FS
+	name string
+	n    *node
+}
+
+func (k memMark) Same() (bool, error) {
+	k.m.mu.Lock()
+	defer k.m.mu.Unlock()
+	n, err := k.m.find(k.name)
+	return n == k.n, err
+}
+
+func (memMark) Close() error { return nil }

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"fmt"
@@ -12,6 +12,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"warren/dataplane/base/files/vfs"
 )
 
 // OpKind names what a fault function is asked about.
@@ -30,7 +32,7 @@ const (
 	OpAllocate
 )
 
-// Op is one operation about to happen in a Mem.
+// Op is one operation about to happen in a FS.
 type Op struct {
 	Kind OpKind
 	Path string
@@ -38,9 +40,9 @@ type Op struct {
 	Size int
 }
 
-// Mem is a file system in memory. It keeps apart what is visible and what is durable: Crash leaves what was synced, and
+// FS is a file system in memory. It keeps apart what is visible and what is durable: Crash leaves what was synced, and
 // of the rest whatever the random source picks, torn writes among it.
-type Mem struct {
+type FS struct {
 	mu    sync.Mutex
 	root  *node
 	gen   int // of the last Crash: older handles are dead
@@ -65,9 +67,9 @@ type memWrite struct {
 	truncate bool // to off, instead of data
 }
 
-// NewMem returns an empty file system without a size limit.
-func NewMem() *Mem {
-	return &Mem{root: newDir(), ops: map[OpKind]int{}}
+// New returns an empty file system without a size limit.
+func New() *FS {
+	return &FS{root: newDir(), ops: map[OpKind]int{}}
 }
 
 func newDir() *node { return &node{dir: map[string]*node{}, durable: map[string]*node{}} }
@@ -75,28 +77,28 @@ func newDir() *node { return &node{dir: map[string]*node{}, durable: map[string]
 // Fault installs a function that is asked before each operation: an error fails it. A write that fails has written the
 // first half; a sync that fails has lost, durably, what it should have synced. nil removes it. It is called under the
 // file system's lock and must not call it.
-func (m *Mem) Fault(f func(Op) error) {
+func (m *FS) Fault(f func(Op) error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fault = f
 }
 
 // Limit bounds the bytes of all files together: writes beyond it are cut short and fail with ENOSPC. 0: no bound.
-func (m *Mem) Limit(n int64) {
+func (m *FS) Limit(n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.limit = n
 }
 
-// Count is how many operations of the kind were tried since NewMem.
-func (m *Mem) Count(k OpKind) int {
+// Count is how many operations of the kind were tried since New.
+func (m *FS) Count(k OpKind) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.ops[k]
 }
 
 // FlipBit damages one bit of a file, visible and durable, as a failing disk does.
-func (m *Mem) FlipBit(p string, off int64, bit uint) error {
+func (m *FS) FlipBit(p string, off int64, bit uint) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n, err := m.file(p)
@@ -115,7 +117,7 @@ func (m *Mem) FlipBit(p string, off int64, bit uint) error {
 }
 
 // Crash is a power failure: open files and locks are dead, and what was not synced is there in part, as r picks.
-func (m *Mem) Crash(r *rand.Rand) {
+func (m *FS) Crash(r *rand.Rand) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.gen++
@@ -123,7 +125,7 @@ func (m *Mem) Crash(r *rand.Rand) {
 	m.crash(m.root, r)
 }
 
-func (m *Mem) crash(n *node, r *rand.Rand) {
+func (m *FS) crash(n *node, r *rand.Rand) {
 	if n.dir == nil {
 		n.crashFile(r)
 		m.used += n.data.size
@@ -166,7 +168,7 @@ func (w memWrite) apply(c *contents) {
 	}
 }
 
-func (m *Mem) check(k OpKind, p string, off int64, size int) error {
+func (m *FS) check(k OpKind, p string, off int64, size int) error {
 	m.ops[k]++
 	if m.fault == nil {
 		return nil
@@ -185,7 +187,7 @@ func split(p string) []string {
 	return strings.Split(p, "/")
 }
 
-func (m *Mem) find(p string) (*node, error) {
+func (m *FS) find(p string) (*node, error) {
 	n := m.root
 	for _, name := range split(p) {
 		next := n.dir[name]
@@ -197,7 +199,7 @@ func (m *Mem) find(p string) (*node, error) {
 	return n, nil
 }
 
-func (m *Mem) file(p string) (*node, error) {
+func (m *FS) file(p string) (*node, error) {
 	n, err := m.find(p)
 	if err == nil && n.dir != nil {
 		err = &fs.PathError{Op: "open", Path: p, Err: unix.EISDIR}
@@ -205,7 +207,7 @@ func (m *Mem) file(p string) (*node, error) {
 	return n, err
 }
 
-func (m *Mem) parent(p string) (*node, string, error) {
+func (m *FS) parent(p string) (*node, string, error) {
 	n, err := m.find(path.Dir("/" + p))
 	if err == nil && n.dir == nil {
 		err = &fs.PathError{Op: "open", Path: p, Err: unix.ENOTDIR}
@@ -213,8 +215,8 @@ func (m *Mem) parent(p string) (*node, string, error) {
 	return n, path.Base(p), err
 }
 
-// Create implements FS.
-func (m *Mem) Create(p string) (File, error) {
+// Create implements vfs.FS.
+func (m *FS) Create(p string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.check(OpCreate, p, 0, 0); err != nil {
@@ -231,8 +233,8 @@ func (m *Mem) Create(p string) (File, error) {
 	return &memFile{m: m, n: d.dir[name], path: p, gen: m.gen}, nil
 }
 
-// Open implements FS.
-func (m *Mem) Open(p string) (File, error) {
+// Open implements vfs.FS.
+func (m *FS) Open(p string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.check(OpOpen, p, 0, 0); err != nil {
@@ -245,8 +247,8 @@ func (m *Mem) Open(p string) (File, error) {
 	return &memFile{m: m, n: n, path: p, gen: m.gen}, nil
 }
 
-// Lock implements FS.
-func (m *Mem) Lock(p string) (io.Closer, error) {
+// Lock implements vfs.FS.
+func (m *FS) Lock(p string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d, name, err := m.parent(p)
@@ -259,19 +261,19 @@ func (m *Mem) Lock(p string) (io.Closer, error) {
 		d.dir[name] = n
 	}
 	if n.locked {
-		return nil, fmt.Errorf("lock %s: %w", p, ErrLocked)
+		return nil, fmt.Errorf("lock %s: %w", p, vfs.ErrLocked)
 	}
 	n.locked = true
 	return &memFile{m: m, n: n, path: p, gen: m.gen, lock: true}, nil
 }
 
-// Space implements FS.
-func (m *Mem) Space(string) (Space, error) {
+// Space implements vfs.FS.
+func (m *FS) Space(string) (vfs.Space, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	total := m.limit
 	if total == 0 {
 		total = 1 << 40
 	}
-	return Space{Free: uint64(max(0, total-m.used)), Total: uint64(total)}, nil
+	return vfs.Space{Free: uint64(max(0, total-m.used)), Total: uint64(total)}, nil
 }

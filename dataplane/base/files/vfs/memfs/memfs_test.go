@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"bytes"
@@ -9,14 +9,16 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"warren/dataplane/base/files/vfs"
 )
 
 // TestFS: both file systems do the same.
 func TestFS(t *testing.T) {
 	for name, c := range map[string]struct {
-		fs  FS
+		fs  vfs.FS
 		dir string
-	}{"os": {OS{}, t.TempDir()}, "mem": {NewMem(), "tmp"}} {
+	}{"os": {vfs.OS{}, t.TempDir()}, "mem": {New(), "tmp"}} {
 		t.Run(name, func(t *testing.T) {
 			testFS(t, c.fs, c.dir+"/a/b")
 			testWriteSync(t, c.fs, c.dir)
@@ -25,23 +27,23 @@ func TestFS(t *testing.T) {
 }
 
 // testWriteSync writes blocks in both ways, over each other and beyond what is allocated, and reads them back after each write.
-func testWriteSync(t *testing.T, fsys FS, dir string) {
+func testWriteSync(t *testing.T, fsys vfs.FS, dir string) {
 	f, err := fsys.Create(dir + "/blocks")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if err := f.Allocate(8 * Block); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	if err := f.Allocate(8 * vfs.Block); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		t.Fatal(err)
 	}
-	want, r := make([]byte, 20*Block), rand.New(rand.NewPCG(1, 2))
+	want, r := make([]byte, 20*vfs.Block), rand.New(rand.NewPCG(1, 2))
 	end := 0
 	for i := range 40 {
-		off, parts := r.IntN(10)*Block, make([][]byte, 1+r.IntN(3))
+		off, parts := r.IntN(10)*vfs.Block, make([][]byte, 1+r.IntN(3))
 		at := off
 		for k := range parts {
-			b := Buffer(1)
-			b = b[:(1+r.IntN(3))*Block]
+			b := vfs.Buffer(1)
+			b = b[:(1+r.IntN(3))*vfs.Block]
 			for j := range b {
 				b[j] = byte(i + 1)
 			}
@@ -49,7 +51,7 @@ func testWriteSync(t *testing.T, fsys FS, dir string) {
 			at += copy(want[at:], b)
 		}
 		end = max(end, at)
-		if err := WriteSync(f, int64(off), i%4 == 3, parts...); err != nil {
+		if err := vfs.WriteSync(f, int64(off), i%4 == 3, parts...); err != nil {
 			t.Fatal(err)
 		}
 		got := make([]byte, end)
@@ -59,7 +61,7 @@ func testWriteSync(t *testing.T, fsys FS, dir string) {
 	}
 }
 
-func testFS(t *testing.T, fsys FS, dir string) {
+func testFS(t *testing.T, fsys vfs.FS, dir string) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -92,9 +94,9 @@ func testFS(t *testing.T, fsys FS, dir string) {
 		t.Errorf("write after close: %v", err)
 	}
 	must(fsys.Rename(dir+"/f", dir+"/h"))
-	must(WriteFile(fsys, dir+"/i", []byte("content")))
+	must(vfs.WriteFile(fsys, dir+"/i", []byte("content")))
 	must(fsys.SyncDir(dir))
-	if b, err := ReadFile(fsys, dir+"/h"); err != nil || string(b) != "\x00\x00\x00he" {
+	if b, err := vfs.ReadFile(fsys, dir+"/h"); err != nil || string(b) != "\x00\x00\x00he" {
 		t.Errorf("read file: %q %v", b, err)
 	}
 	if names, err := fsys.ReadDir(dir); err != nil || len(names) != 2 || names[0] != "h" || names[1] != "i" {
@@ -106,7 +108,7 @@ func testFS(t *testing.T, fsys FS, dir string) {
 	must(fsys.Remove(dir + "/h"))
 	l, err := fsys.Lock(dir + "/lock")
 	must(err)
-	if _, err := fsys.Lock(dir + "/lock"); !errors.Is(err, ErrLocked) {
+	if _, err := fsys.Lock(dir + "/lock"); !errors.Is(err, vfs.ErrLocked) {
 		t.Errorf("second lock: %v", err)
 	}
 	must(l.Close())
@@ -128,7 +130,7 @@ func TestCrash(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(400) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		m := NewMem()
+		m := New()
 		_ = m.MkdirAll("d")
 		f, _ := m.Create("d/f")
 		_, _ = f.WriteAt([]byte("synced"), 0)
@@ -139,7 +141,7 @@ func TestCrash(t *testing.T) {
 		_, _ = f.WriteAt([]byte("-two"), 10)
 		_, _ = m.Create("d/new")
 		m.Crash(r)
-		b, err := ReadFile(m, "d/f")
+		b, err := vfs.ReadFile(m, "d/f")
 		if err != nil || len(b) < 6 || string(b[:6]) != "synced" {
 			t.Fatalf("seed %d: %q %v", seed, b, err)
 		}
@@ -158,7 +160,7 @@ func TestCrash(t *testing.T) {
 }
 
 func TestFaults(t *testing.T) {
-	m := NewMem()
+	m := New()
 	f, _ := m.Create("f")
 	boom := errors.New("boom")
 	m.Fault(func(op Op) error {
@@ -183,7 +185,7 @@ func TestFaults(t *testing.T) {
 	_ = f.Sync()
 	_ = m.SyncDir("")
 	m.Crash(rand.New(rand.NewPCG(1, 1)))
-	if b, _ := ReadFile(m, "f"); len(b) != 0 {
+	if b, _ := vfs.ReadFile(m, "f"); len(b) != 0 {
 		t.Errorf("a second sync made durable what the failed one lost: %q", b)
 	}
 	_ = m.Remove("f")
@@ -199,7 +201,7 @@ func TestFaults(t *testing.T) {
 	if err := m.FlipBit("g", 3, 1); err != nil {
 		t.Error(err)
 	}
-	if b, _ := ReadFile(m, "g"); b[3] != 2 {
+	if b, _ := vfs.ReadFile(m, "g"); b[3] != 2 {
 		t.Errorf("bit not flipped: %v", b)
 	}
 	if m.Count(OpSync) != 3 {

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/memstore"
 	"warren/metadata/state"
 )
 
@@ -17,7 +18,7 @@ import (
 type rig struct {
 	t     *testing.T
 	rep   *Replica
-	store *backingqueue.Memory
+	store *memstore.Store
 
 	ring      bool
 	full      bool
@@ -68,10 +69,10 @@ var (
 )
 
 // newRig opens the copy of node self over store; nil makes an empty one.
-func newRig(t *testing.T, self gm.Member, store *backingqueue.Memory, configure ...func(*Config)) *rig {
+func newRig(t *testing.T, self gm.Member, store *memstore.Store, configure ...func(*Config)) *rig {
 	t.Helper()
 	if store == nil {
-		store = backingqueue.NewMemory()
+		store = memstore.New()
 	}
 	g := &rig{t: t, store: store, persisted: map[gm.Member]uint64{}, leases: true, down: map[string]bool{}, from: map[gm.Member]uint64{}}
 	g.open(self, false, configure...)

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/memstore"
 	"warren/metadata/state"
 )
 
@@ -27,7 +28,7 @@ func (p *pair) record(policy SyncPolicy) Assignment {
 }
 
 // newPair has a hold n messages before b joins; store is what b held in an earlier life, nil: nothing.
-func newPair(t *testing.T, n uint64, policy SyncPolicy, store *backingqueue.Memory) *pair {
+func newPair(t *testing.T, n uint64, policy SyncPolicy, store *memstore.Store) *pair {
 	t.Helper()
 	p := alone(t, n)
 	p.join(policy, store)
@@ -46,7 +47,7 @@ func alone(t *testing.T, n uint64) *pair {
 	return p
 }
 
-func (p *pair) join(policy SyncPolicy, store *backingqueue.Memory, configure ...func(*Config)) {
+func (p *pair) join(policy SyncPolicy, store *memstore.Store, configure ...func(*Config)) {
 	p.t.Helper()
 	p.heard = len(p.a.sent)
 	p.b = newRig(p.t, p.self, store, configure...)
@@ -119,7 +120,7 @@ func (g *rig) holds(what string, want ...uint64) {
 }
 
 // earlier is the store of a copy that held the messages 1 to n of the same epoch.
-func earlier(t *testing.T, n uint64) *backingqueue.Memory {
+func earlier(t *testing.T, n uint64) *memstore.Store {
 	t.Helper()
 	g := newRig(t, mB, nil)
 	g.mirror(n)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/memstore"
 )
 
 // counted counts what is asked of a store for one message each.
@@ -34,7 +35,7 @@ func (c counted) Insert(e backingqueue.Entry) (backingqueue.LSN, error) {
 
 // longestTurn synchronises a mirror with n messages and returns the most that was asked of a store in one turn: one call of a copy,
 // between which an actor serves its clients.
-func longestTurn(t *testing.T, n uint64, store *backingqueue.Memory) (most, turns int) {
+func longestTurn(t *testing.T, n uint64, store *memstore.Store) (most, turns int) {
 	t.Helper()
 	p := newPair(t, n, SyncPolicy{Automatic: true}, store)
 	limits := Limits{OfferMessages: 1000, WalkMessages: 250}.WithDefaults()
@@ -82,9 +83,9 @@ func longestTurn(t *testing.T, n uint64, store *backingqueue.Memory) (most, turn
 // nothing or nearly all; only the number of turns does.
 func TestTurnsDoNotGrowWithDepth(t *testing.T) {
 	const shallow, deep = 1_500, 6_000
-	for what, had := range map[string]func(n uint64) *backingqueue.Memory{
-		"a copy": func(uint64) *backingqueue.Memory { return nil },
-		"delta":  func(n uint64) *backingqueue.Memory { return earlier(t, n-100) },
+	for what, had := range map[string]func(n uint64) *memstore.Store{
+		"a copy": func(uint64) *memstore.Store { return nil },
+		"delta":  func(n uint64) *memstore.Store { return earlier(t, n-100) },
 	} {
 		few, fewTurns := longestTurn(t, shallow, had(shallow))
 		many, manyTurns := longestTurn(t, deep, had(deep))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/memstore"
 )
 
 // Restored implements queue.Events.
@@ -40,12 +41,12 @@ func (n *simNode) damage() {
 
 // simDisk is what a node knows of its disk's faults.
 type simDisk struct {
-	snapshot       *backingqueue.Memory // of the disk as it was before the faults began
-	outdatedBefore uint64               // the index of the metadata at which the snapshot took the disk's place
-	found          bool                 // the store was there when the copy was opened
-	unheeded       bool                 // the store has dropped a damaged message, and the copy has not been told
-	failed         bool                 // the copy has stopped because of damage
-	misled         bool                 // it is being given an operation that breaks the protocol
+	snapshot       *memstore.Store // of the disk as it was before the faults began
+	outdatedBefore uint64          // the index of the metadata at which the snapshot took the disk's place
+	found          bool            // the store was there when the copy was opened
+	unheeded       bool            // the store has dropped a damaged message, and the copy has not been told
+	failed         bool            // the copy has stopped because of damage
+	misled         bool            // it is being given an operation that breaks the protocol
 }
 
 // unsureRef is the key of a record that stands for Recovery.More. As in the real store, it lasts until the meta is written.
@@ -75,7 +76,7 @@ func (n *simNode) ruin() {
 	case k < 11 && n.snapshot == nil:
 		s.tracef("%s gets an empty disk", n.name)
 		n.noteRuined(everything)
-		n.store = backingqueue.NewMemory()
+		n.store = memstore.New()
 	case k < 16 && n.snapshot != nil:
 		s.tracef("the disk of %s is set back", n.name)
 		n.noteRuined(everything)

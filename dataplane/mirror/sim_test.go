@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/memstore"
 	"warren/metadata/state"
 )
 
@@ -70,7 +71,7 @@ type simNode struct {
 	name    string
 	inc     uint64
 	alive   bool
-	store   *backingqueue.Memory
+	store   *memstore.Store
 	applied int
 	paused  bool // SIGSTOP: does nothing, but its kernel takes what is sent to it
 	late    bool // applies no metadata for a while
@@ -110,7 +111,7 @@ func newSim(seed uint64) *sim {
 	s.mode.release8 = s.chance(80) && seed%4 != 0
 	s.limits = smallLimits(seed)
 	for i := range s.mode.nodes {
-		n := &simNode{s: s, id: i, name: fmt.Sprintf("n%d", i), store: backingqueue.NewMemory()}
+		n := &simNode{s: s, id: i, name: fmt.Sprintf("n%d", i), store: memstore.New()}
 		s.nodes = append(s.nodes, n)
 		for j := range s.mode.nodes {
 			s.links[[2]int{i, j}] = &simLink{up: true}

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/base/files/vfs/memfs"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/memstore"
 	"warren/dataplane/storage/pack"
 	"warren/dataplane/storage/record"
 	"warren/metadata/base/clock"
@@ -23,7 +24,7 @@ type pair struct {
 	r     *rand.Rand
 	fs    *memfs.FS
 	disk  *Store
-	model *backingqueue.Memory
+	model *memstore.Store
 	qd    map[backingqueue.ID]backingqueue.Queue
 	qm    map[backingqueue.ID]backingqueue.Queue
 	ids   [modelQueues]backingqueue.ID
@@ -40,7 +41,7 @@ func durableQueue(id backingqueue.ID) bool { return id%modelQueues != 0 }
 
 func newPair(t *testing.T, seed uint64) *pair {
 	p := &pair{
-		t: t, r: rand.New(rand.NewPCG(seed, 4)), fs: memfs.New(), model: backingqueue.NewMemory(), format: int(seed % 3),
+		t: t, r: rand.New(rand.NewPCG(seed, 4)), fs: memfs.New(), model: memstore.New(), format: int(seed % 3),
 		qd: map[backingqueue.ID]backingqueue.Queue{}, qm: map[backingqueue.ID]backingqueue.Queue{},
 	}
 	for i := range p.ids {

@@ -1,8 +1,10 @@
-package backingqueue
+package memstore
 
 import (
 	"maps"
 	"slices"
+
+	"warren/dataplane/storage/backingqueue"
 )
 
 type changeKind uint8
@@ -22,10 +24,10 @@ const (
 // change is one call of a changing method of Queue.
 type change struct {
 	kind   changeKind
-	entry  Entry
-	ranges []Range
+	entry  backingqueue.Entry
+	ranges []backingqueue.Range
 	at     uint64
-	origin Origin
+	origin backingqueue.Origin
 	meta   []byte
 }
 
@@ -38,17 +40,17 @@ func (c change) seq() uint64 {
 
 // memState is a queue's content as plainly as it can be written down.
 type memState struct {
-	entries map[uint64]Entry
+	entries map[uint64]backingqueue.Entry
 	seqs    []uint64 // ascending keys of entries
-	origins map[uint64]Origin
+	origins map[uint64]backingqueue.Origin
 	meta    []byte
 	nextSeq uint64
 	lost    map[uint64]bool
-	total   Stats // Messages, Bytes, Stored, Persistent and PersistBytes, kept up to date
+	total   backingqueue.Stats // Messages, Bytes, Stored, Persistent and PersistBytes, kept up to date
 }
 
 func newMemState() *memState {
-	return &memState{entries: map[uint64]Entry{}, origins: map[uint64]Origin{}, lost: map[uint64]bool{}}
+	return &memState{entries: map[uint64]backingqueue.Entry{}, origins: map[uint64]backingqueue.Origin{}, lost: map[uint64]bool{}}
 }
 
 func (s *memState) clone() *memState {
@@ -63,22 +65,22 @@ func (s *memState) check(c change) error {
 	switch c.kind {
 	case changeAppend:
 		if c.entry.Seq < s.nextSeq {
-			return ErrOrder
+			return backingqueue.ErrOrder
 		}
 	case changeInsert:
 		if c.entry.Seq >= s.nextSeq {
-			return ErrOrder
+			return backingqueue.ErrOrder
 		}
 		if _, ok := s.entries[c.entry.Seq]; ok {
-			return ErrExists
+			return backingqueue.ErrExists
 		}
 	case changeMeta:
-		if len(c.meta) > MaxMeta {
-			return ErrTooLarge
+		if len(c.meta) > backingqueue.MaxMeta {
+			return backingqueue.ErrTooLarge
 		}
 	}
-	if len(c.entry.Message.Body) > MaxMessage {
-		return ErrTooLarge
+	if len(c.entry.Message.Body) > backingqueue.MaxMessage {
+		return backingqueue.ErrTooLarge
 	}
 	return nil
 }
@@ -101,7 +103,7 @@ func (s *memState) apply(c change) {
 		}
 	case changeTruncate:
 		s.truncateEntries(c.at)
-		s.found(Range{First: c.at, Last: ^uint64(0)})
+		s.found(backingqueue.Range{First: c.at, Last: ^uint64(0)})
 		s.nextSeq = c.at
 	case changeSkip:
 		s.nextSeq = max(s.nextSeq, c.at)
@@ -123,7 +125,7 @@ func (s *memState) apply(c change) {
 }
 
 // count adds an entry to the totals if sign is 1, and subtracts it if sign is -1.
-func (s *memState) count(e Entry, sign int) {
+func (s *memState) count(e backingqueue.Entry, sign int) {
 	n := int64(sign * len(e.Message.Body))
 	s.total.Messages += sign
 	s.total.Bytes += n
@@ -135,7 +137,7 @@ func (s *memState) count(e Entry, sign int) {
 }
 
 // lose simulates damage to the disk: the messages in the range are dropped, and their positions count as lost.
-func (s *memState) lose(r Range) {
+func (s *memState) lose(r backingqueue.Range) {
 	for i, _ := slices.BinarySearch(s.seqs, r.First); i < len(s.seqs) && s.seqs[i] <= r.Last; i++ {
 		s.lost[s.seqs[i]] = true
 	}
@@ -143,23 +145,23 @@ func (s *memState) lose(r Range) {
 }
 
 // found takes the positions in the range off the list of lost positions.
-func (s *memState) found(r Range) {
+func (s *memState) found(r backingqueue.Range) {
 	maps.DeleteFunc(s.lost, func(seq uint64, _ bool) bool { return r.First <= seq && seq <= r.Last })
 }
 
-func (s *memState) lostRanges() (rs []Range) {
+func (s *memState) lostRanges() (rs []backingqueue.Range) {
 	for _, seq := range slices.Sorted(maps.Keys(s.lost)) {
 		if n := len(rs); n > 0 && rs[n-1].Last+1 == seq {
 			rs[n-1].Last = seq
 			continue
 		}
-		rs = append(rs, Range{First: seq, Last: seq})
+		rs = append(rs, backingqueue.Range{First: seq, Last: seq})
 	}
 	return rs
 }
 
-func (s *memState) put(e Entry) {
-	s.found(Range{First: e.Seq, Last: e.Seq})
+func (s *memState) put(e backingqueue.Entry) {
+	s.found(backingqueue.Range{First: e.Seq, Last: e.Seq})
 	s.count(e, 1)
 	s.entries[e.Seq] = e
 	if n := len(s.seqs); n == 0 || s.seqs[n-1] < e.Seq {
@@ -170,7 +172,7 @@ func (s *memState) put(e Entry) {
 	s.seqs = slices.Insert(s.seqs, i, e.Seq)
 }
 
-func (s *memState) drop(r Range) {
+func (s *memState) drop(r backingqueue.Range) {
 	if r.Last < r.First {
 		return
 	}
@@ -188,12 +190,14 @@ func (s *memState) drop(r Range) {
 	s.seqs = slices.Delete(s.seqs, i, j)
 }
 
-func (s *memState) truncateEntries(seq uint64) { s.drop(Range{First: seq, Last: ^uint64(0)}) }
+func (s *memState) truncateEntries(seq uint64) {
+	s.drop(backingqueue.Range{First: seq, Last: ^uint64(0)})
+}
 
 func (s *memState) dropTransient() {
 	for _, seq := range slices.Clone(s.seqs) {
 		if !s.entries[seq].Message.Persistent {
-			s.drop(Range{First: seq, Last: seq})
+			s.drop(backingqueue.Range{First: seq, Last: seq})
 		}
 	}
 }
@@ -206,15 +210,15 @@ func (s *memState) next(from uint64) (uint64, bool) {
 	return s.seqs[i], true
 }
 
-func (s *memState) originList() []Origin {
-	os := make([]Origin, 0, len(s.origins))
+func (s *memState) originList() []backingqueue.Origin {
+	os := make([]backingqueue.Origin, 0, len(s.origins))
 	for _, ref := range slices.Sorted(maps.Keys(s.origins)) {
 		os = append(os, s.origins[ref])
 	}
 	return os
 }
 
-func (s *memState) stats() Stats {
+func (s *memState) stats() backingqueue.Stats {
 	st := s.total
 	st.NextSeq, st.MessagesRAM = s.nextSeq, st.Messages
 	st.BytesRAM = st.Bytes

@@ -1,4 +1,4 @@
-package backingqueue_test
+package memstore_test
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
+	"warren/dataplane/storage/memstore"
 )
 
 func entry(seq uint64, persistent bool) backingqueue.Entry {
@@ -14,7 +15,7 @@ func entry(seq uint64, persistent bool) backingqueue.Entry {
 	return backingqueue.Entry{Seq: seq, Ref: 1, Number: seq, Message: m}
 }
 
-func open(t *testing.T, m *backingqueue.Memory, id backingqueue.ID, o backingqueue.Options) (backingqueue.Queue, backingqueue.Recovery) {
+func open(t *testing.T, m *memstore.Store, id backingqueue.ID, o backingqueue.Options) (backingqueue.Queue, backingqueue.Recovery) {
 	t.Helper()
 	q, rec, err := m.Open(id, o)
 	if err != nil {
@@ -33,7 +34,7 @@ func seqs(q backingqueue.Queue) (out []uint64) {
 // TestMemoryDurability: nothing is durable before a flush, a flush of one moves the watermark by one, and a crash leaves
 // what was durable, without transient messages.
 func TestMemoryDurability(t *testing.T) {
-	m := backingqueue.NewMemory()
+	m := memstore.New()
 	var told []backingqueue.LSN
 	q, rec := open(t, m, 1, backingqueue.Options{Durable: true, OnDurable: func(l backingqueue.LSN) { told = append(told, l) }})
 	if rec.Found {
@@ -82,7 +83,7 @@ func TestMemoryDurability(t *testing.T) {
 }
 
 func TestMemoryErrors(t *testing.T) {
-	m := backingqueue.NewMemory()
+	m := memstore.New()
 	q, _ := open(t, m, 1, backingqueue.Options{Durable: true})
 	if _, _, err := m.Open(1, backingqueue.Options{}); !errors.Is(err, backingqueue.ErrOpen) {
 		t.Errorf("open twice: %v", err)
@@ -118,7 +119,7 @@ func TestMemoryErrors(t *testing.T) {
 }
 
 func TestMemoryAuto(t *testing.T) {
-	m := backingqueue.NewMemory().Auto()
+	m := memstore.New().Auto()
 	durable := make(chan backingqueue.LSN, 1)
 	q, _ := open(t, m, 1, backingqueue.Options{Durable: true, OnDurable: func(l backingqueue.LSN) { durable <- l }})
 	lsn, err := q.Append(entry(1, true))

@@ -1,35 +1,37 @@
-package backingqueue
+package memstore
 
 import (
 	"fmt"
 	"iter"
 	"slices"
 	"sync"
+
+	"warren/dataplane/storage/backingqueue"
 )
 
-// Memory is the model of a Store. Nothing in it happens by itself: a change becomes durable when the test calls Flush,
+// Store is the model of a backingqueue.Store. Nothing in it happens by itself: a change becomes durable when the test calls Flush,
 // FlushQueue or FlushOne, which call Options.OnDurable on the test's own goroutine, so that a simulation with one seed
 // always runs the same way. Auto makes it act on Sync by itself, for tests that need no such control.
-type Memory struct {
+type Store struct {
 	mu     sync.Mutex
-	queues map[ID]*memQueue
+	queues map[backingqueue.ID]*memQueue
 	closed bool
 	full   bool
 	auto   chan struct{} // nil: the test flushes
 	done   chan struct{}
 }
 
-// memQueue is one queue of Memory. cur is what its owner sees; dur is what a crash leaves; pending lies between.
+// memQueue is one queue of Store. cur is what its owner sees; dur is what a crash leaves; pending lies between.
 type memQueue struct {
-	store   *Memory
-	id      ID
-	opts    Options
+	store   *Store
+	id      backingqueue.ID
+	opts    backingqueue.Options
 	open    *memHandle // nil: on disk only
 	cur     *memState
 	dur     *memState
 	pending []change // in order; pending[i] has LSN durable+1+i
-	durable LSN
-	synced  LSN // what Sync asked for
+	durable backingqueue.LSN
+	synced  backingqueue.LSN // what Sync asked for
 	exists  bool
 	damaged string
 	rotten  map[uint64]bool // positions that Get will find damaged
@@ -41,19 +43,19 @@ type memHandle struct {
 	closed bool
 }
 
-// NewMemory returns an empty model in which durability advances only by Flush, FlushQueue and FlushOne.
-func NewMemory() *Memory {
-	return &Memory{queues: map[ID]*memQueue{}}
+// New returns an empty model in which durability advances only by Flush, FlushQueue and FlushOne.
+func New() *Store {
+	return &Store{queues: map[backingqueue.ID]*memQueue{}}
 }
 
 // Auto starts a goroutine that makes changes durable as soon as Sync was called, and calls OnDurable from there, as a
 // real store does. Call it once, before the first Open; Close ends the goroutine and waits for it.
-func (m *Memory) Auto() *Memory {
+func (m *Store) Auto() *Store {
 	m.auto, m.done = make(chan struct{}, 1), make(chan struct{})
 	go func() {
 		defer close(m.done)
 		for range m.auto {
-			m.flush(func(q *memQueue) LSN { return q.synced })
+			m.flush(func(q *memQueue) backingqueue.LSN { return q.synced })
 		}
 	}()
 	return m
@@ -61,13 +63,13 @@ func (m *Memory) Auto() *Memory {
 
 // Flush makes every change of every queue durable, synced or not, in ascending order of ID, and calls OnDurable of each
 // queue whose watermark moved.
-func (m *Memory) Flush() {
-	m.flush(func(q *memQueue) LSN { return q.last() })
+func (m *Store) Flush() {
+	m.flush(func(q *memQueue) backingqueue.LSN { return q.last() })
 }
 
 // FlushQueue makes every change of one queue durable. It reports whether its watermark moved.
-func (m *Memory) FlushQueue(id ID) bool {
-	return m.flush(func(q *memQueue) LSN {
+func (m *Store) FlushQueue(id backingqueue.ID) bool {
+	return m.flush(func(q *memQueue) backingqueue.LSN {
 		if q.id != id {
 			return 0
 		}
@@ -76,8 +78,8 @@ func (m *Memory) FlushQueue(id ID) bool {
 }
 
 // FlushOne makes the oldest change of one queue that is not durable so. It reports whether there was one.
-func (m *Memory) FlushOne(id ID) bool {
-	return m.flush(func(q *memQueue) LSN {
+func (m *Store) FlushOne(id backingqueue.ID) bool {
+	return m.flush(func(q *memQueue) backingqueue.LSN {
 		if q.id != id {
 			return 0
 		}
@@ -86,15 +88,15 @@ func (m *Memory) FlushOne(id ID) bool {
 }
 
 // FlushSynced makes durable what Sync was called for, and nothing else. It reports whether a watermark moved.
-func (m *Memory) FlushSynced() bool {
-	return m.flush(func(q *memQueue) LSN { return q.synced })
+func (m *Store) FlushSynced() bool {
+	return m.flush(func(q *memQueue) backingqueue.LSN { return q.synced })
 }
 
 // SyncPending are the queues, ascending, that have been asked to Sync changes that are not durable.
-func (m *Memory) SyncPending() []ID {
+func (m *Store) SyncPending() []backingqueue.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var ids []ID
+	var ids []backingqueue.ID
 	for _, q := range m.sorted() {
 		if q.synced > q.durable {
 			ids = append(ids, q.id)
@@ -105,10 +107,10 @@ func (m *Memory) SyncPending() []ID {
 
 // flush makes each queue durable up to the LSN that upTo returns for it, and calls OnDurable after releasing the lock. It reports whether
 // any watermark has moved.
-func (m *Memory) flush(upTo func(*memQueue) LSN) bool {
+func (m *Store) flush(upTo func(*memQueue) backingqueue.LSN) bool {
 	type call struct {
-		f func(LSN)
-		l LSN
+		f func(backingqueue.LSN)
+		l backingqueue.LSN
 	}
 	var calls []call
 	moved := false
@@ -129,7 +131,7 @@ func (m *Memory) flush(upTo func(*memQueue) LSN) bool {
 	return moved
 }
 
-func (m *Memory) sorted() []*memQueue {
+func (m *Store) sorted() []*memQueue {
 	qs := make([]*memQueue, 0, len(m.queues))
 	for _, q := range m.queues {
 		qs = append(qs, q)
@@ -144,7 +146,7 @@ func (m *Memory) sorted() []*memQueue {
 }
 
 // Full says whether the disk has no room for persistent messages.
-func (m *Memory) Full(full bool) {
+func (m *Store) Full(full bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.full = full
@@ -152,7 +154,7 @@ func (m *Memory) Full(full bool) {
 
 // Crash is a power failure: every queue falls back to what was durable, without transient messages; transient queues
 // vanish. All open handles are dead (ErrClosed); the store itself goes on and Open recovers.
-func (m *Memory) Crash() {
+func (m *Store) Crash() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, q := range m.queues {
@@ -166,11 +168,11 @@ func (m *Memory) Crash() {
 }
 
 // CrashedAt returns what a power failure now would leave if the queue were durable up to lsn (at least its watermark, at
-// most Last), and every other queue up to its own watermark. The Memory itself does not change.
-func (m *Memory) CrashedAt(id ID, lsn LSN) *Memory {
+// most Last), and every other queue up to its own watermark. The Store itself does not change.
+func (m *Store) CrashedAt(id backingqueue.ID, lsn backingqueue.LSN) *Store {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c := NewMemory()
+	c := New()
 	for _, q := range m.queues {
 		n := &memQueue{
 			store: c, id: q.id, opts: q.opts, dur: q.dur.clone(), pending: q.pending, durable: q.durable,
@@ -187,12 +189,12 @@ func (m *Memory) CrashedAt(id ID, lsn LSN) *Memory {
 }
 
 // Damage takes the messages in the ranges from the disk of a queue, which must not be open; the next Open says so.
-func (m *Memory) Damage(id ID, rs ...Range) error {
+func (m *Store) Damage(id backingqueue.ID, rs ...backingqueue.Range) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	q := m.queues[id]
 	if q == nil || q.open != nil {
-		return fmt.Errorf("damage queue %d: %w", id, ErrNotFound)
+		return fmt.Errorf("damage queue %d: %w", id, backingqueue.ErrNotFound)
 	}
 	for _, r := range rs {
 		q.dur.lose(r)
@@ -203,10 +205,10 @@ func (m *Memory) Damage(id ID, rs ...Range) error {
 }
 
 // OnDisk are the entries of a queue that are durable, ascending.
-func (m *Memory) OnDisk(id ID) iter.Seq[Entry] {
-	return func(yield func(Entry) bool) {
+func (m *Store) OnDisk(id backingqueue.ID) iter.Seq[backingqueue.Entry] {
+	return func(yield func(backingqueue.Entry) bool) {
 		m.mu.Lock()
-		var entries []Entry
+		var entries []backingqueue.Entry
 		if q := m.queues[id]; q != nil {
 			for _, seq := range q.dur.seqs {
 				entries = append(entries, q.dur.entries[seq])
@@ -222,12 +224,12 @@ func (m *Memory) OnDisk(id ID) iter.Seq[Entry] {
 }
 
 // Rot damages the message at seq of an open queue; the next Get of it finds out.
-func (m *Memory) Rot(id ID, seq uint64) error {
+func (m *Store) Rot(id backingqueue.ID, seq uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	q := m.queues[id]
 	if q == nil || q.open == nil {
-		return fmt.Errorf("damage queue %d: %w", id, ErrNotFound)
+		return fmt.Errorf("damage queue %d: %w", id, backingqueue.ErrNotFound)
 	}
 	if q.rotten == nil {
 		q.rotten = map[uint64]bool{}
@@ -236,22 +238,22 @@ func (m *Memory) Rot(id ID, seq uint64) error {
 	return nil
 }
 
-// Open implements Store.
-func (m *Memory) Open(id ID, o Options) (Queue, Recovery, error) {
+// Open implements backingqueue.Store.
+func (m *Store) Open(id backingqueue.ID, o backingqueue.Options) (backingqueue.Queue, backingqueue.Recovery, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
-		return nil, Recovery{}, fmt.Errorf("open queue %d: %w", id, ErrClosed)
+		return nil, backingqueue.Recovery{}, fmt.Errorf("open queue %d: %w", id, backingqueue.ErrClosed)
 	}
 	q := m.queues[id]
 	if q != nil && q.open != nil {
-		return nil, Recovery{}, fmt.Errorf("open queue %d: %w", id, ErrOpen)
+		return nil, backingqueue.Recovery{}, fmt.Errorf("open queue %d: %w", id, backingqueue.ErrOpen)
 	}
 	if q == nil {
 		q = &memQueue{store: m, id: id, cur: newMemState(), dur: newMemState()}
 		m.queues[id] = q
 	}
-	rec := Recovery{
+	rec := backingqueue.Recovery{
 		Found: q.exists, Damaged: q.damaged != "" || len(q.dur.lost) > 0, Detail: q.damaged, Lost: uint64(len(q.dur.lost)),
 	}
 	q.damaged = ""
@@ -260,11 +262,11 @@ func (m *Memory) Open(id ID, o Options) (Queue, Recovery, error) {
 	return q.open, rec, nil
 }
 
-// IDs implements Store.
-func (m *Memory) IDs() []ID {
+// IDs implements backingqueue.Store.
+func (m *Store) IDs() []backingqueue.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	ids := []ID{}
+	ids := []backingqueue.ID{}
 	for _, q := range m.sorted() {
 		if q.exists || (q.open != nil && q.opts.Durable) {
 			ids = append(ids, q.id)
@@ -273,23 +275,23 @@ func (m *Memory) IDs() []ID {
 	return ids
 }
 
-// SetAside implements Store; the model forgets the queue.
-func (m *Memory) SetAside(id ID) (string, error) {
+// SetAside implements backingqueue.Store; the model forgets the queue.
+func (m *Store) SetAside(id backingqueue.ID) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	q := m.queues[id]
 	switch {
 	case q == nil:
-		return "", fmt.Errorf("set queue %d aside: %w", id, ErrNotFound)
+		return "", fmt.Errorf("set queue %d aside: %w", id, backingqueue.ErrNotFound)
 	case q.open != nil:
-		return "", fmt.Errorf("set queue %d aside: %w", id, ErrOpen)
+		return "", fmt.Errorf("set queue %d aside: %w", id, backingqueue.ErrOpen)
 	}
 	delete(m.queues, id)
 	return fmt.Sprintf("memory:aside/%d", id), nil
 }
 
-// Close implements Store.
-func (m *Memory) Close() error {
+// Close implements backingqueue.Store.
+func (m *Store) Close() error {
 	m.mu.Lock()
 	if m.closed {
 		m.mu.Unlock()
@@ -309,10 +311,10 @@ func (m *Memory) Close() error {
 	return nil
 }
 
-func (q *memQueue) last() LSN { return q.durable + LSN(len(q.pending)) }
+func (q *memQueue) last() backingqueue.LSN { return q.durable + backingqueue.LSN(len(q.pending)) }
 
 // flushTo applies pending changes up to l to the durable state; it reports whether the watermark moved.
-func (q *memQueue) flushTo(l LSN) bool {
+func (q *memQueue) flushTo(l backingqueue.LSN) bool {
 	if l <= q.durable || len(q.pending) == 0 {
 		return false
 	}
@@ -321,7 +323,7 @@ func (q *memQueue) flushTo(l LSN) bool {
 		q.dur.apply(c)
 	}
 	q.pending = q.pending[n:]
-	q.durable += LSN(n)
+	q.durable += backingqueue.LSN(n)
 	return true
 }
 

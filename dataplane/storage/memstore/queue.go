@@ -1,17 +1,21 @@
-package backingqueue
+package memstore
 
-import "fmt"
+import (
+	"fmt"
+
+	"warren/dataplane/storage/backingqueue"
+)
 
 // change checks, applies and logs one change of an open queue.
-func (h *memHandle) change(what string, c change) (LSN, error) {
+func (h *memHandle) change(what string, c change) (backingqueue.LSN, error) {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	if h.closed {
-		return 0, fmt.Errorf("%s queue %d: %w", what, h.q.id, ErrClosed)
+		return 0, fmt.Errorf("%s queue %d: %w", what, h.q.id, backingqueue.ErrClosed)
 	}
 	err := h.q.cur.check(c)
 	if err == nil && h.q.store.full && c.entry.Message.Persistent {
-		err = ErrFull
+		err = backingqueue.ErrFull
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%s queue %d seq %d: %w", what, h.q.id, c.seq(), err)
@@ -21,67 +25,67 @@ func (h *memHandle) change(what string, c change) (LSN, error) {
 	return h.q.last(), nil
 }
 
-// Admit implements Queue: there is room unless Full says otherwise.
-func (h *memHandle) Admit(Entry) error {
+// Admit implements backingqueue.Queue: there is room unless Full says otherwise.
+func (h *memHandle) Admit(backingqueue.Entry) error {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	if h.q.store.full {
-		return ErrFull
+		return backingqueue.ErrFull
 	}
 	return nil
 }
 
-func (h *memHandle) Append(e Entry) (LSN, error) {
+func (h *memHandle) Append(e backingqueue.Entry) (backingqueue.LSN, error) {
 	return h.change("append to", change{kind: changeAppend, entry: e})
 }
 
-func (h *memHandle) Insert(e Entry) (LSN, error) {
+func (h *memHandle) Insert(e backingqueue.Entry) (backingqueue.LSN, error) {
 	return h.change("insert into", change{kind: changeInsert, entry: e})
 }
 
-func (h *memHandle) Remove(rs []Range) (LSN, error) {
-	return h.change("remove from", change{kind: changeRemove, ranges: append([]Range(nil), rs...)})
+func (h *memHandle) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
+	return h.change("remove from", change{kind: changeRemove, ranges: append([]backingqueue.Range(nil), rs...)})
 }
 
-func (h *memHandle) Truncate(seq uint64) (LSN, error) {
+func (h *memHandle) Truncate(seq uint64) (backingqueue.LSN, error) {
 	return h.change("truncate", change{kind: changeTruncate, at: seq})
 }
 
-func (h *memHandle) SkipTo(seq uint64) (LSN, error) {
+func (h *memHandle) SkipTo(seq uint64) (backingqueue.LSN, error) {
 	return h.change("skip in", change{kind: changeSkip, at: seq})
 }
 
-func (h *memHandle) SetDelivered(rs []Range) (LSN, error) {
-	return h.change("mark delivered in", change{kind: changeDelivered, ranges: append([]Range(nil), rs...)})
+func (h *memHandle) SetDelivered(rs []backingqueue.Range) (backingqueue.LSN, error) {
+	return h.change("mark delivered in", change{kind: changeDelivered, ranges: append([]backingqueue.Range(nil), rs...)})
 }
 
-func (h *memHandle) SetOrigin(o Origin) (LSN, error) {
+func (h *memHandle) SetOrigin(o backingqueue.Origin) (backingqueue.LSN, error) {
 	return h.change("set origin of", change{kind: changeOrigin, origin: o})
 }
 
-func (h *memHandle) CloseOrigin(ref uint64) (LSN, error) {
+func (h *memHandle) CloseOrigin(ref uint64) (backingqueue.LSN, error) {
 	return h.change("close origin of", change{kind: changeCloseOrigin, at: ref})
 }
 
-func (h *memHandle) SetMeta(meta []byte) (LSN, error) {
+func (h *memHandle) SetMeta(meta []byte) (backingqueue.LSN, error) {
 	return h.change("set meta of", change{kind: changeMeta, meta: append([]byte(nil), meta...)})
 }
 
-func (h *memHandle) Get(seq uint64) (Entry, bool, error) {
+func (h *memHandle) Get(seq uint64) (backingqueue.Entry, bool, error) {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	if h.closed {
-		return Entry{}, false, fmt.Errorf("get from queue %d: %w", h.q.id, ErrClosed)
+		return backingqueue.Entry{}, false, fmt.Errorf("get from queue %d: %w", h.q.id, backingqueue.ErrClosed)
 	}
 	if h.q.rotten[seq] {
 		delete(h.q.rotten, seq)
 		for _, s := range []*memState{h.q.cur, h.q.dur} {
-			s.lose(Range{First: seq, Last: seq})
+			s.lose(backingqueue.Range{First: seq, Last: seq})
 		}
 		if tell := h.q.opts.OnDamage; tell != nil {
 			tell()
 		}
-		return Entry{}, false, fmt.Errorf("get %d from queue %d: %w", seq, h.q.id, ErrDamaged)
+		return backingqueue.Entry{}, false, fmt.Errorf("get %d from queue %d: %w", seq, h.q.id, backingqueue.ErrDamaged)
 	}
 	e, ok := h.q.cur.entries[seq]
 	return e, ok, nil
@@ -109,14 +113,14 @@ func (h *memHandle) Next(from uint64) (uint64, bool) {
 	return h.q.cur.next(from)
 }
 
-// BodySize implements Queue.
+// BodySize implements backingqueue.Queue.
 func (h *memHandle) BodySize(seq uint64) int64 {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	return int64(len(h.q.cur.entries[seq].Message.Body))
 }
 
-// Priority implements Queue.
+// Priority implements backingqueue.Queue.
 func (h *memHandle) Priority(seq uint64) (priority uint8, known bool) {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
@@ -124,25 +128,25 @@ func (h *memHandle) Priority(seq uint64) (priority uint8, known bool) {
 	return e.Message.Priority, held
 }
 
-// Files implements Queue.
+// Files implements backingqueue.Queue.
 func (h *memHandle) Files() int { return 0 }
 
-// Cursor implements Queue.
-func (h *memHandle) Cursor() Cursor { return h }
+// Cursor implements backingqueue.Queue.
+func (h *memHandle) Cursor() backingqueue.Cursor { return h }
 
-// GetWithin implements Cursor.
-func (h *memHandle) GetWithin(seq uint64, most int64) (e Entry, beyond int64, ok bool, err error) {
+// GetWithin implements backingqueue.Cursor.
+func (h *memHandle) GetWithin(seq uint64, most int64) (e backingqueue.Entry, beyond int64, ok bool, err error) {
 	e, ok, err = h.Get(seq)
 	if int64(len(e.Message.Body)) > most {
-		return Entry{}, int64(len(e.Message.Body)), ok, err
+		return backingqueue.Entry{}, int64(len(e.Message.Body)), ok, err
 	}
 	return e, 0, ok, err
 }
 
-// Release implements Cursor.
+// Release implements backingqueue.Cursor.
 func (h *memHandle) Release() {}
 
-// Find implements Queue.
+// Find implements backingqueue.Queue.
 func (h *memHandle) Find(from, ref, number uint64) (uint64, bool) {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
@@ -154,14 +158,14 @@ func (h *memHandle) Find(from, ref, number uint64) (uint64, bool) {
 	return 0, false
 }
 
-// Lost implements Queue.
-func (h *memHandle) Lost() []Range {
+// Lost implements backingqueue.Queue.
+func (h *memHandle) Lost() []backingqueue.Range {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	return h.q.cur.lostRanges()
 }
 
-func (h *memHandle) Origins() []Origin {
+func (h *memHandle) Origins() []backingqueue.Origin {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	return h.q.cur.originList()
@@ -173,13 +177,13 @@ func (h *memHandle) Meta() []byte {
 	return append([]byte(nil), h.q.cur.meta...)
 }
 
-func (h *memHandle) Stats() Stats {
+func (h *memHandle) Stats() backingqueue.Stats {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	return h.q.cur.stats()
 }
 
-// SyncSoon implements Queue: memory is never busy.
+// SyncSoon implements backingqueue.Queue: memory is never busy.
 func (h *memHandle) SyncSoon() { h.Sync() }
 
 func (h *memHandle) Sync() {
@@ -197,13 +201,13 @@ func (h *memHandle) Sync() {
 	}
 }
 
-func (h *memHandle) Durable() LSN {
+func (h *memHandle) Durable() backingqueue.LSN {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	return h.q.durable
 }
 
-func (h *memHandle) Last() LSN {
+func (h *memHandle) Last() backingqueue.LSN {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	return h.q.last()
@@ -222,7 +226,7 @@ func (h *memHandle) Delete() error {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
 	if h.closed {
-		return fmt.Errorf("delete queue %d: %w", h.q.id, ErrClosed)
+		return fmt.Errorf("delete queue %d: %w", h.q.id, backingqueue.ErrClosed)
 	}
 	h.closed = true
 	delete(h.q.store.queues, h.q.id)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/ctl/admin/reach"
 	"warren/dataplane/base/info"
 	"warren/dataplane/exchange/loss"
 )
@@ -57,7 +56,7 @@ func (e inventory) predict(among []queue, arrivals []loss.Arrival, adjust func(q
 		}
 	}
 	bindings := pick(e.topology.Bindings, func(b binding) (info.Binding, bool) { return b.Binding, true })
-	return reach.Topology(facts, e.topology.Exchanges, bindings, e.alternates).Predict(arrivals...)
+	return loss.TopologyOf(facts, e.topology.Exchanges, bindings, e.alternates).Predict(arrivals...)
 }
 
 // dying describes so many of the queue's messages as being dead-lettered, for predict.

@@ -55,7 +55,7 @@ func forbidden(from, to string) string {
 	pure := []string{
 		"warren/dataplane/gm", "warren/metadata/state", "warren/metadata/policy", "warren/metadata/placement",
 		"warren/dataplane/exchange", "warren/dataplane/broker/declare", "warren/dataplane/broker/bridge/transfer", "warren/metadata/forecast",
-		"warren/ctl/admin/reach", "warren/dataplane/exchange/loss",
+		"warren/dataplane/exchange/loss",
 	}
 	timed := []string{"warren/dataplane/broker/queues/mastership"} // see TestClocksAreArguments
 	servers := []string{"warren/dataplane/door/amqp", "warren/dataplane/door/amqp10", "warren/dataplane/door/stomp"}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
-	"warren/ctl/admin/reach"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/deadletter"
@@ -58,7 +57,7 @@ func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues [
 		}
 		facts[q.Name] = f
 	}
-	return reach.Topology(facts, exchanges, bindings, alternates), err
+	return loss.TopologyOf(facts, exchanges, bindings, alternates), err
 }
 
 func dying(q *info.Queue, messages, bytes uint64) loss.Arrival {

@@ -1,17 +1,14 @@
-// Package reach turns the exchanges, bindings and queues that a cluster lists, be it Warren or RabbitMQ, into the topology from which
-// package loss predicts losses.
-package reach
+package loss
 
 import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/exchange"
-	"warren/dataplane/exchange/loss"
 	"warren/dataplane/message/field"
 )
 
-// Topology is that of one virtual host. It gives the queues their Keys. alternates are the alternate exchanges that
-// policies give, by exchange.
-func Topology(queues map[string]*loss.Queue, exchanges []info.Exchange, bindings []info.Binding, alternates map[string]string) loss.Topology {
+// TopologyOf builds the topology of one virtual host from the objects that a cluster lists, be it Warren or RabbitMQ. It also sets the
+// Keys of the queues. alternates maps an exchange to the alternate exchange that a policy gives it.
+func TopologyOf(queues map[string]*Queue, exchanges []info.Exchange, bindings []info.Binding, alternates map[string]string) Topology {
 	table := exchange.NewTable()
 	for _, x := range exchanges {
 		args := map[string]any{"alternate-exchange": alternates[x.Name]}
@@ -33,8 +30,8 @@ func Topology(queues map[string]*loss.Queue, exchanges []info.Exchange, bindings
 			q.BoundBy(table.Type(b.Source), b.RoutingKey)
 		}
 	}
-	return loss.Topology{
-		Queue: func(name loss.Name) *loss.Queue { return queues[name.Name] },
-		Reach: func(to loss.Address) map[string]bool { return table.Reach(to.Exchange, to.Key, to.HasKey) },
+	return Topology{
+		Queue: func(name Name) *Queue { return queues[name.Name] },
+		Reach: func(to Address) map[string]bool { return table.Reach(to.Exchange, to.Key, to.HasKey) },
 	}
 }

@@ -9,8 +9,8 @@ import (
 
 	"warren/dataplane/base/info"
 	"warren/dataplane/door/amqp10/convert"
+	"warren/dataplane/message/amqp10text"
 	"warren/dataplane/message/field"
-	"warren/dataplane/message/legible"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue/selection"
 	"warren/metadata/base/clock"
@@ -49,7 +49,7 @@ func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
 		Reason: hit.Death.Reason, Source: hit.Death.Queue, Redelivered: c.Redelivered, Returns: c.Returns, Exchange: c.Exchange,
 		RoutingKey: c.RoutingKey, PayloadBytes: hit.Size, Cut: int64(len(c.Body)) < hit.Size, AMQP10: convert.Unshared(c.Properties),
 	}
-	if value, ok := legible.Body(c.Properties, c.Body); ok {
+	if value, ok := amqp10text.Body(c.Properties, c.Body); ok {
 		s.Value = &value
 	}
 	if body := WholeCharacters(c.Body, hit.Size); utf8.Valid(body) {

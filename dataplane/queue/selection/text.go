@@ -7,7 +7,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"warren/dataplane/message/legible"
+	"warren/dataplane/message/amqp10text"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 // reads reports whether an application finds a text in the body: behind the escapes of JSON, or in a value of AMQP 1.0.
 func (c *content) reads(text string) bool {
 	body := c.Body
-	if value, ok := legible.Body(c.Properties, body[:min(len(body), longestValue)]); ok && contains([]byte(value), text) {
+	if value, ok := amqp10text.Body(c.Properties, body[:min(len(body), longestValue)]); ok && contains([]byte(value), text) {
 		return true
 	}
 	return bytes.IndexByte(body, '\\') >= 0 && contains(body, text)

@@ -5,7 +5,7 @@
 // other, and a receiver of AMQP 1.0 gets the bare message byte for byte.
 package convert
 
-import "warren/dataplane/message/legible"
+import "warren/dataplane/message/amqp10text"
 
 // Options are the keys amqp1_0.convert_… of RabbitMQ 3.13. The zero value converts as RabbitMQ 4 does.
 type Options struct {
@@ -21,4 +21,4 @@ type Options struct {
 	TopicExchange string
 }
 
-const encodedBody = legible.EncodedBody
+const encodedBody = amqp10text.EncodedBody

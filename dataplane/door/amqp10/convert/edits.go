@@ -8,9 +8,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"warren/dataplane/message/amqp10text"
 	"warren/dataplane/message/amqp10wire"
 	"warren/dataplane/message/field"
-	"warren/dataplane/message/legible"
 	"warren/dataplane/message/property"
 )
 
@@ -83,13 +83,13 @@ func Unshared(properties []byte) map[string]string {
 		"reply_to_group_id": amqp10wire.ReplyToGroupID,
 	} {
 		if section[position] != nil {
-			all[name] = legible.Scalar(section[position])
+			all[name] = amqp10text.Scalar(section[position])
 		}
 	}
 	for _, e := range kept(&p, amqp10wire.KindApplicationProperties).ApplicationProperties {
 		name, _ := amqp10wire.Text(e.Key)
 		if v, ok := Field(e.Value); !ok || !sameField(v, p.Headers[name]) {
-			all["property "+name] = legible.Scalar(e.Value)
+			all["property "+name] = amqp10text.Scalar(e.Value)
 		}
 	}
 	return all

@@ -1,6 +1,6 @@
-// Package legible writes the value or the sequences that are the body of an AMQP 1.0 message as text for operators. Unlike the
+// Package amqp10text writes the value or the sequences that are the body of an AMQP 1.0 message as text for operators. Unlike the
 // protocol's decoder it reads the beginning of a body, too, since a list of messages has no more.
-package legible
+package amqp10text
 
 import (
 	"encoding/base64"

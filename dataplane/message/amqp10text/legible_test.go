@@ -1,4 +1,4 @@
-package legible
+package amqp10text
 
 import (
 	"strings"

@@ -6,6 +6,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
+	"warren/ctl/definitions/export"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/metadata/base/bounds"
@@ -172,7 +173,7 @@ func (a accessAdmin) listTopicPermissions(_ context.Context, q admin.AccessQuery
 func (a accessAdmin) listUsers(context.Context, admin.None) (out []info.User, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, u := range s.Users() {
-			out = append(out, userInfo(u, s.UserLimits(u.Name)))
+			out = append(out, export.User(u, s.UserLimits(u.Name)))
 		}
 	})
 	return out, nil

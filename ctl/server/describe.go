@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"slices"
 
 	"warren/ctl/admin"
@@ -99,42 +98,4 @@ func confirmsOf(q *state.Queue) string {
 		return info.ConfirmsOneDisk
 	}
 	return info.ConfirmsReplicated
-}
-
-func exchangeInfo(x *state.Exchange) info.Exchange {
-	return info.Exchange{
-		Name: x.Name, VHost: x.Vhost, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
-		Arguments: field.DescribeTable(x.Arguments), Policy: x.Policy,
-	}
-}
-
-func bindingInfo(b *state.Binding) info.Binding {
-	return info.Binding{
-		VHost: b.Vhost, Source: b.Source, Destination: b.Destination, DestinationKind: string(b.Kind), RoutingKey: b.RoutingKey,
-		Arguments: field.DescribeTable(b.Arguments),
-	}
-}
-
-func policyInfo(p *state.Policy) info.Policy {
-	return info.Policy{
-		VHost: p.Vhost, Name: p.Name, Pattern: p.Pattern, ApplyTo: string(p.ApplyTo), Definition: info.JSON(p.Definition.JSON()),
-		Priority: p.Priority,
-	}
-}
-
-// userInfo describes a user; limits may be nil.
-func userInfo(u *state.User, limits *state.Limits) info.User {
-	out := info.User{
-		Name: u.Name, PasswordHash: base64.StdEncoding.EncodeToString(u.PasswordHash), Algorithm: u.HashingAlgorithm(), Tags: u.Tags,
-		Limits: map[string]int64{},
-	}
-	if out.Algorithm == "" {
-		out.Algorithm = state.HashSHA256
-	}
-	if limits != nil {
-		for _, l := range limits.Limits {
-			out.Limits[l.Name] = l.Value
-		}
-	}
-	return out
 }

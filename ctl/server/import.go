@@ -10,6 +10,7 @@ import (
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
 	"warren/ctl/definitions/configured"
+	"warren/ctl/definitions/export"
 	"warren/dataplane/broker/auth/rights"
 	"warren/dataplane/broker/cluster/proposer"
 	"warren/metadata/state"
@@ -149,4 +150,8 @@ func (a definitionAdmin) grantCreator(ctx context.Context, before []*state.Vhost
 		return fmt.Errorf("the virtual hosts were created, but user '%s' has no permissions in them: %w", by.User().Name, err)
 	}
 	return nil
+}
+
+func (a definitionAdmin) exportDefinitions(_ context.Context, _ admin.None, row func(admin.Definition) error) error {
+	return export.Definitions(a.n.View, row)
 }

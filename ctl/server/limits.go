@@ -3,10 +3,10 @@ package server
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/export"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/rights"
 	"warren/metadata/state"
@@ -69,25 +69,9 @@ func (a parameterAdmin) clearUserLimits(ctx context.Context, l admin.Limits) err
 	return a.propose(ctx, &state.SetUserLimits{User: l.Owner, Clear: []string{l.Definition}, All: l.Definition == "all"})
 }
 
-// limitsJSON is {} for none.
-func limitsJSON(l *state.Limits) string {
-	var b strings.Builder
-	b.WriteByte('{')
-	if l != nil {
-		for i, one := range l.Limits {
-			if i > 0 {
-				b.WriteByte(',')
-			}
-			fmt.Fprintf(&b, "%q:%d", one.Name, one.Value)
-		}
-	}
-	b.WriteByte('}')
-	return b.String()
-}
-
 func allLimits(all []*state.Limits) (out []admin.Limits) {
 	for _, l := range all {
-		out = append(out, admin.Limits{Owner: l.Owner, Definition: limitsJSON(l)})
+		out = append(out, admin.Limits{Owner: l.Owner, Definition: export.Limits(l)})
 	}
 	return out
 }
@@ -114,7 +98,7 @@ func (a parameterAdmin) listUserLimits(_ context.Context, q admin.AccessQuery) (
 		case !q.ByUser:
 			out = allLimits(s.AllUserLimits())
 		default:
-			out = []admin.Limits{{Owner: q.User, Definition: limitsJSON(s.UserLimits(q.User))}}
+			out = []admin.Limits{{Owner: q.User, Definition: export.Limits(s.UserLimits(q.User))}}
 		}
 	})
 	return out, err

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/export"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/auth/accounts"
 	"warren/dataplane/broker/auth/oauthtoken"
@@ -116,22 +116,13 @@ func (a parameterAdmin) listParameters(_ context.Context, q admin.AccessQuery) (
 			if q.ByHost && v.Name != q.VHost {
 				continue
 			}
-			for _, p := range operatorsParameters(s, v.Name) {
-				out = append(out, parameterInfo(p))
+			for _, p := range export.VisibleParameters(s, v.Name) {
+				out = append(out, export.Parameter(p))
 			}
 			if l := s.VhostLimits(v.Name); l != nil {
-				out = append(out, info.Parameter{Component: check.ComponentLimits, Name: "limits", VHost: v.Name, Value: info.JSON(limitsJSON(l))})
+				out = append(out, info.Parameter{Component: check.ComponentLimits, Name: "limits", VHost: v.Name, Value: info.JSON(export.Limits(l))})
 			}
 		}
 	})
 	return out, err
-}
-
-func parameterInfo(p *state.Parameter) info.Parameter {
-	return info.Parameter{Component: p.Component, Name: p.Name, VHost: p.Vhost, Value: info.JSON(p.Value)}
-}
-
-// operatorsParameters leaves out the record of an adoption, which is the nodes' own and holds an administrator's password.
-func operatorsParameters(s *state.State, vhost string) []*state.Parameter {
-	return slices.DeleteFunc(slices.Clone(s.Parameters(vhost)), func(p *state.Parameter) bool { return p.Component == state.ComponentAdoption })
 }

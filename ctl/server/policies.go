@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/export"
 	"warren/dataplane/base/info"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -151,7 +152,7 @@ func (a policyAdmin) listPolicies(vhost string, operator bool) ([]info.Policy, e
 	var out []info.Policy
 	a.n.View(func(s *state.State) {
 		for _, p := range s.Policies(vhost, operator) {
-			out = append(out, policyInfo(p))
+			out = append(out, export.Policy(p))
 		}
 	})
 	return out, nil

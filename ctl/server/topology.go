@@ -9,6 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/configured"
+	"warren/ctl/definitions/export"
 	"warren/dataplane/base/info"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
@@ -45,7 +46,7 @@ func (a topologyAdmin) handlers() []admin.Handler {
 func (a topologyAdmin) listExchanges(_ context.Context, t admin.Named) (out []info.Exchange, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, x := range s.Exchanges(t.VHost) {
-			out = append(out, exchangeInfo(x))
+			out = append(out, export.Exchange(x))
 		}
 	})
 	return out, nil
@@ -59,7 +60,7 @@ func (a topologyAdmin) listBindings(_ context.Context, t admin.Named) (out []inf
 			})
 		}
 		for _, b := range s.Bindings(t.VHost) {
-			out = append(out, bindingInfo(b))
+			out = append(out, export.Binding(b))
 		}
 	})
 	return out, nil

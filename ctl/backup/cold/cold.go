@@ -27,7 +27,7 @@ import (
 	"warren/ctl/backup/analysis"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
-	"warren/ctl/server"
+	"warren/ctl/definitions/export"
 	"warren/dataplane/mirror/snapshot"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
@@ -140,7 +140,7 @@ func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 		}
 	}
 	var all []admin.Definition
-	err = server.ExportDefinitions(func(look func(*state.State)) { look(s) }, func(d admin.Definition) error {
+	err = export.Definitions(func(look func(*state.State)) { look(s) }, func(d admin.Definition) error {
 		all = append(all, d)
 		return nil
 	})

@@ -1,7 +1,6 @@
-package server
+package export
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 
@@ -51,23 +50,19 @@ func (e *exporter) add(section string, v any) {
 	}
 }
 
-func (a definitionAdmin) exportDefinitions(_ context.Context, _ admin.None, row func(admin.Definition) error) error {
-	return ExportDefinitions(a.n.View, row)
-}
-
-// ExportDefinitions gives row the definitions of the metadata that view shows.
-func ExportDefinitions(view func(func(*state.State)), row func(admin.Definition) error) error {
+// Definitions calls row for each definition in the metadata, which it reads through view.
+func Definitions(view func(func(*state.State)), row func(admin.Definition) error) error {
 	e := &exporter{row: row}
 	var shots []func()
 	view(func(s *state.State) { // the records are immutable: what is slow happens outside of the lock
 		for _, v := range s.Vhosts() {
 			policies, operators := s.Policies(v.Name, false), s.Policies(v.Name, true)
 			queues, exchanges, bindings := s.VhostQueues(v.Name), s.Exchanges(v.Name), s.Bindings(v.Name)
-			limits, parameters := s.VhostLimits(v.Name), operatorsParameters(s, v.Name)
+			limits, parameters := s.VhostLimits(v.Name), VisibleParameters(s, v.Name)
 			shots = append(shots, func() {
 				e.vhost(v, limits)
 				for _, p := range parameters {
-					e.add(admin.SectionParameters, parameterInfo(p))
+					e.add(admin.SectionParameters, Parameter(p))
 				}
 				e.policies(policies, operators)
 				e.topology(queues, exchanges, bindings)
@@ -90,7 +85,7 @@ func (e *exporter) users(users []*state.User, limits map[string]*state.Limits, p
 	topics []*state.TopicPermission, globals []*state.Global,
 ) {
 	for _, u := range users {
-		e.add(admin.SectionUsers, userInfo(u, limits[u.Name]))
+		e.add(admin.SectionUsers, User(u, limits[u.Name]))
 	}
 	for _, p := range permissions {
 		e.add(admin.SectionPermissions, info.Permission{User: p.User, VHost: p.Vhost, Configure: p.Configure, Write: p.Write, Read: p.Read})
@@ -118,14 +113,14 @@ func (e *exporter) vhost(v *state.Vhost, limits *state.Limits) {
 	})
 	if limits != nil {
 		e.add(admin.SectionParameters, info.Parameter{
-			Component: check.ComponentLimits, Name: "limits", VHost: v.Name, Value: info.JSON(limitsJSON(limits)),
+			Component: check.ComponentLimits, Name: "limits", VHost: v.Name, Value: info.JSON(Limits(limits)),
 		})
 	}
 }
 
 func (e *exporter) policies(policies, operators []*state.Policy) {
 	for _, p := range policies {
-		e.add(admin.SectionPolicies, policyInfo(p))
+		e.add(admin.SectionPolicies, Policy(p))
 	}
 	for _, p := range operators {
 		value, err := json.Marshal(check.PolicyJSON{
@@ -153,14 +148,14 @@ func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, 
 	}
 	for _, x := range exchanges {
 		if x.Name != "" && !strings.HasPrefix(x.Name, "amq.") {
-			out := exchangeJSON{exchangeInfo(x), x.Internal}
+			out := exchangeJSON{Exchange(x), x.Internal}
 			out.Policy = ""
 			e.add(admin.SectionExchanges, out)
 		}
 	}
 	for _, b := range bindings {
 		if b.Kind != state.KindQueue || !exclusive[b.Destination] {
-			e.add(admin.SectionBindings, bindingInfo(b))
+			e.add(admin.SectionBindings, Binding(b))
 		}
 	}
 }

@@ -15,7 +15,7 @@ func JSON[T ~string | ~[]byte](what string, text T) error {
 	return Shape(what, text)
 }
 
-// Shape is JSON without the limit on bytes, for a text that may carry a large string.
+// Shape is like the function JSON without the limit on bytes, for a text that may carry a large string.
 func Shape[T ~string | ~[]byte](what string, text T) error {
 	values, err := Values(what, text)
 	if err == nil && values > DocumentValues {

@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// MostEras bounds a calendar. Beyond that it forgets its smallest step.
+// MostEras is the maximum number of eras in a Calendar. Beyond it, the era with the smallest change of offset is dropped.
 const MostEras = 128
 
-// Era is a stretch of even time during which the clocks were not set.
+// Era is a period of even time in which the wall clocks were not set, so that one offset converts it to real time. Even time is the
+// cluster's shared time, which never jumps; real time is Unix time.
 type Era struct {
 	From Even `msgpack:"f" json:"from"`
-	// Offset is by how many milliseconds real time was ahead.
+	// Offset is real time minus even time, in milliseconds.
 	Offset int64 `msgpack:"o" json:"offset"`
 	// FirstQueue is the lowest ID of the queues that were declared after the era had begun.
 	FirstQueue uint64 `msgpack:"q" json:"first_queue"`
@@ -22,11 +23,11 @@ func (e Era) real(t Even) Real { return Real(int64(t) + e.Offset) }
 func (e Era) even(t Real) Even { return Even(int64(t) - e.Offset) }
 func (e Era) begins() Real     { return e.real(e.From) }
 
-// Calendar says what the real time was at each even time. Its eras are in order, and the first reaches back for ever. Without any,
-// the two times are equal. A calendar is never changed.
+// Calendar converts between even time and real time. Its eras are in order, and the first extends back for ever. With no eras, the two
+// times are equal. A Calendar is immutable.
 type Calendar []Era
 
-// Offset is that of the present era.
+// Offset returns the offset of the present era.
 func (c Calendar) Offset() int64 {
 	if len(c) == 0 {
 		return 0
@@ -34,10 +35,11 @@ func (c Calendar) Offset() int64 {
 	return c[len(c)-1].Offset
 }
 
-// Read adds the real time to the present even time.
+// Read returns the present even time together with its real time.
 func (c Calendar) Read(now Even) Reading { return Reading{now, Era{Offset: c.Offset()}.real(now)} }
 
-// Real is the instant of an even time. It never falls: what a clock that was ahead has put after its own correction is dated to that.
+// Real converts an even time to real time. The result never decreases as t grows: if the clocks were ahead and were set back, earlier times
+// are capped at the moment of that correction.
 func (c Calendar) Real(t Even) Real {
 	latest := Real(math.MaxInt64)
 	for i, e := range slices.Backward(c) {
@@ -49,9 +51,9 @@ func (c Calendar) Real(t Even) Real {
 	return Real(t)
 }
 
-// Even is the first even time whose instant is not before t.
+// Even returns the first even time whose real time is not before t.
 func (c Calendar) Even(t Real) Even {
-	t = min(max(t, math.MinInt64/2), math.MaxInt64/2) // a client may name any
+	t = min(max(t, math.MinInt64/2), math.MaxInt64/2) // a client may send any value; avoid an overflow
 	latest := Even(math.MaxInt64)
 	for i, e := range slices.Backward(c) {
 		if i == 0 || t > e.begins() {
@@ -62,8 +64,8 @@ func (c Calendar) Even(t Real) Even {
 	return Even(t)
 }
 
-// OfQueue leaves out the eras that had ended before a queue was declared. A restore gives it messages that are older than itself,
-// and what this cluster's clocks showed then is of no concern to them.
+// OfQueue returns the calendar without the eras that had ended before a queue was declared. A restore gives a queue messages that are older
+// than the queue, and this cluster's earlier clock offsets do not apply to those.
 func (c Calendar) OfQueue(id uint64) Calendar {
 	for len(c) > 1 && c[1].FirstQueue <= id {
 		c = c[1:]
@@ -71,7 +73,7 @@ func (c Calendar) OfQueue(id uint64) Calendar {
 	return c
 }
 
-// With is the calendar after another era has begun.
+// With returns the calendar with another era appended.
 func (c Calendar) With(next Era) Calendar {
 	if len(c) == 0 {
 		return Calendar{next}
@@ -90,8 +92,8 @@ func (c Calendar) With(next Era) Calendar {
 	return slices.Delete(c, smallest, smallest+1)
 }
 
-// withoutRelapse drops the last eras if the clocks spent them in the past, and return with next. A host that has booted in 1970 would
-// otherwise date all before it to that year.
+// withoutRelapse drops the last eras if the clocks were set into the past during them, and next corrects that. Otherwise a host that has
+// booted in 1970 would make Real date all earlier times to that year.
 func (c Calendar) withoutRelapse(next Era) Calendar {
 	kept, reached := len(c), c[len(c)-1].real(next.From)
 	for i := len(c) - 1; i > 0; i-- {
@@ -108,7 +110,7 @@ func (c Calendar) step(era int) int64 {
 	return max(step, -step)
 }
 
-// Rounded has offsets that are multiples of a step, for samples that are taken at such multiples of even time.
+// Rounded returns the calendar with its offsets rounded to multiples of step, for samples that are taken at such multiples of even time.
 func (c Calendar) Rounded(step time.Duration) Calendar {
 	c = slices.Clone(c)
 	for i := range c {

@@ -1,4 +1,5 @@
-// Package clock has the two kinds of time in a cluster, and translates between them (docs/design/time.md). It reads no clock itself.
+// Package clock defines the two kinds of time in a cluster, Even and Real, and converts between them (docs/design/time.md). It reads no
+// clock itself.
 package clock
 
 import (
@@ -6,8 +7,8 @@ import (
 	"time"
 )
 
-// Even is a reading of the time that a cluster's nodes share, in milliseconds. No step of a clock moves it, so all durations run on
-// it. It may be far from Unix time, and means nothing outside its cluster. 0 stands for none.
+// Even is a reading of the time that a cluster's nodes share, in milliseconds. It flows evenly: setting a clock does not move it, so all
+// durations are measured in it. It may be far from Unix time, and means nothing outside its cluster. 0 stands for no time.
 type Even int64
 
 // Add is the time so many milliseconds later.
@@ -34,20 +35,20 @@ type Reading struct {
 	Real Real `msgpack:"r" json:"real"`
 }
 
-// Exact is a moment in a cluster whose even time is Unix time.
+// Exact returns the Reading of t for a cluster whose even time equals Unix time.
 func Exact(t time.Time) Reading { return Reading{Even(t.UnixMilli()), RealOf(t)} }
 
 // Offset is by how many milliseconds real time is ahead of even time.
 func (r Reading) Offset() int64 { return int64(r.Real) - int64(r.Even) }
 
-// Median is the middle one of some values, which it sorts. Between two middle ones it stays as close to preferred as it can, so that
-// neither half of the values moves it alone.
+// Median sorts values and returns their median. For an even number of values, it returns the point between the two middle ones that is
+// closest to preferred, so that neither half of the values can move the result alone.
 func Median(values []int64, preferred int64) int64 {
 	slices.Sort(values)
 	return min(max(preferred, values[(len(values)-1)/2]), values[len(values)/2])
 }
 
-// Source tells the time that all nodes of a cluster share.
+// Source provides the time that all nodes of a cluster share.
 type Source interface {
 	Time() Even
 	Calendar() Calendar
@@ -56,7 +57,7 @@ type Source interface {
 // Read is the present moment of a source.
 func Read(s Source) Reading { return s.Calendar().Read(s.Time()) }
 
-// Lone is a clock as the source of a process that is in no cluster.
+// Lone adapts a clock function as the Source of a process that is in no cluster.
 type Lone func() time.Time
 
 // Time implements Source.

@@ -5,16 +5,15 @@ import (
 	"sync"
 )
 
-// Question lets one caller at a time ask on behalf of all. Unlike with singleflight, each caller judges for itself
-// whether an answer is recent enough: a question that began before its call may not be. The zero value is ready for
-// use.
+// Question merges concurrent requests: one caller at a time asks on behalf of all. Unlike with singleflight, each caller decides for itself
+// whether an answer is recent enough, since a request that began before its call may not be. The zero value is ready for use.
 type Question struct {
 	once   sync.Once
 	permit chan struct{}
 }
 
-// Ask returns nil at once if answered is true. Otherwise it waits for the caller that is asking, and calls ask unless
-// that caller's answer will do. The error is that of ask or of ctx.
+// Ask returns nil at once if answered returns true. Otherwise it waits for the caller that is asking, checks answered again, and calls ask
+// if it is still false. The error is that of ask or of ctx.
 func (q *Question) Ask(ctx context.Context, answered func() bool, ask func() error) error {
 	if answered() {
 		return nil

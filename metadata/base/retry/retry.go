@@ -1,5 +1,5 @@
-// Package retry does Warren's pausing and retrying: a sleep that a context ends, a backoff, an attempt that lasts as
-// long as its result is wanted, and a question that one caller asks for all.
+// Package retry has Warren's helpers for waiting and retrying: a sleep that a context cancels, an exponential backoff, a retry loop that
+// runs as long as its result is wanted, and a request that concurrent callers share.
 package retry
 
 import (
@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d, and reports whether it has: false means that ctx has ended.
+// Sleep waits for d. It returns false if ctx has ended.
 func Sleep(ctx context.Context, d time.Duration) bool { return SleepOr(ctx, d, nil) }
 
 // SleepOr is Sleep that also ends, with true, when something is received from wake.
@@ -38,7 +38,7 @@ func (b Backoff) Delay(n int) time.Duration {
 	return min(d, b.Max)
 }
 
-// After is the delay that follows one of last, and First if there was none (0). It reads no clock.
+// After returns the delay that follows the delay last, or First if last is 0. It reads no clock.
 func (b Backoff) After(last time.Duration) time.Duration { return min(max(2*last, b.First), b.Max) }
 
 // Next takes the next delay.

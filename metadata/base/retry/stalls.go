@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// Stalls counts the time in which no work could be done, so that timeouts can leave it out. A nil *Stalls has none.
+// Stalls accumulates the time in which no work could be done, as while all disks stall, so that timeouts can exclude it. WithTimeout
+// accepts a nil *Stalls, which has no stalls.
 type Stalls struct{ total atomic.Int64 }
 
-// Add counts some more of that time.
+// Add adds d to the stalled time.
 func (s *Stalls) Add(d time.Duration) { s.total.Add(int64(d)) }
 
-// WithTimeout is context.WithTimeout with a clock that stands during stalls. The context has no deadline of its own.
+// WithTimeout is like context.WithTimeout, but stalled time does not count towards the timeout. The context has no deadline of its own.
 func (s *Stalls) WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if s == nil {
 		return context.WithTimeout(ctx, timeout)
@@ -44,7 +45,7 @@ func (s *Stalls) WithTimeout(ctx context.Context, timeout time.Duration) (contex
 	}
 }
 
-// expiring is a context that reports a cancellation for lack of time as a timeout.
+// expiring is a context whose Err is context.DeadlineExceeded if the timeout has cancelled it.
 type expiring struct{ context.Context }
 
 // Err implements context.Context.

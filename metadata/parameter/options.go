@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Options are what the query of a URI says, with the defaults filled in.
+// Options holds the connection settings from the query of a URI, with the defaults filled in.
 type Options struct {
 	Heartbeat, ConnectTimeout time.Duration
 	// FrameMax and ChannelMax are 0 where the broker's limits apply.
@@ -20,14 +20,14 @@ type Options struct {
 	Mechanisms           []string
 
 	CACertFile, CertFile, KeyFile, KeyPassword string
-	// ServerName is sent, and expected in the broker's certificate. With "" neither is done.
+	// ServerName is sent in the TLS handshake, and must match the broker's certificate. If it is "", neither is done.
 	ServerName string
 	// SkipVerify accepts any certificate.
 	SkipVerify bool
 	// Depth is how many intermediate certificates a chain may have.
 	Depth int
 
-	// Only AMQP 1.0 has these. SASL is plain, anon, external or none; an IdleTimeout of 0 is none.
+	// These fields apply only to AMQP 1.0. SASL is plain, anon, external or none. An IdleTimeout of 0 means no timeout.
 	Hostname, ContainerID, SASL string
 	IdleTimeout                 time.Duration
 	// TLSVersions are those that may be used, such as tlsv1.2; nil: all.
@@ -36,17 +36,17 @@ type Options struct {
 
 var (
 	connectionOptions = []string{"heartbeat", "connection_timeout", "channel_max", "frame_max", "auth_mechanism"}
-	// fail_if_no_peer_cert concerns servers only, here as in RabbitMQ.
+	// fail_if_no_peer_cert is accepted without effect, because it concerns only servers, as in RabbitMQ.
 	tlsOptions = []string{"cacertfile", "certfile", "keyfile", "password", "verify", "server_name_indication", "depth", "fail_if_no_peer_cert"}
 )
 
-// Options reads the query. It passes over what CheckOptions refuses: earlier releases have stored such URIs.
+// Options parses the URI's query. It ignores the options that CheckOptions refuses, because earlier releases have stored such URIs.
 func (u URI) Options() Options {
 	o, _ := u.options()
 	return o
 }
 
-// CheckOptions refuses options that would have no effect. The error quotes no value: it may be a password.
+// CheckOptions refuses options that are invalid or would have no effect. The error quotes no value, because a value may be a password.
 func (u URI) CheckOptions() error {
 	_, err := u.options()
 	return err
@@ -110,14 +110,14 @@ func (o *Options) set(name, value string) error {
 	case "heartbeat":
 		return between(0, math.MaxUint16, func(n int) {
 			o.Heartbeat = time.Duration(n) * time.Second
-			if o.SASL != "" { // AMQP 1.0 beats twice in its timeout
+			if o.SASL != "" { // AMQP 1.0 sends two heartbeats per idle timeout
 				o.IdleTimeout = 2 * o.Heartbeat
 			}
 		})
 	case "connection_timeout":
 		return between(1, math.MaxInt32, func(n int) { o.ConnectTimeout = time.Duration(n) * time.Millisecond })
 	case "channel_max":
-		if value != "0" { // an attempt needs a channel for its messages, one for its bindings, and one to look for queues
+		if value != "0" { // a connection needs three channels: for messages, for bindings, and to look for queues
 			return between(3, math.MaxUint16, func(n int) { o.ChannelMax = n })
 		}
 	case "frame_max":

@@ -6,33 +6,35 @@ import (
 	"strings"
 )
 
-// RestoreRecords is how the names of the global parameters begin that record unfinished restores.
+// RestoreRecords is the prefix of the global parameters that record unfinished restores of backups.
 const RestoreRecords = "warren_backup_restore_"
 
-// Restore is what the nodes read in the record of an unfinished restore (backup.md, Messages that move on).
+// Restore is the part of an unfinished restore's record that the nodes read. It says what they must hold back until the restore is done
+// (backup.md, Messages that move on).
 type Restore struct {
-	// Name is that of the global parameter.
+	// Name is the name of the global parameter.
 	Name   string `json:"-"`
 	Backup string `json:"backup"`
-	// Options are those with which warren backup restore goes on with it.
+	// Options are the command-line options with which warren backup restore resumes the restore.
 	Options []string `json:"options,omitempty"`
-	// Holds say, by virtual host, which shovels and links may not run.
+	// Holds lists, by virtual host, the shovels and federation links that must not run.
 	Holds Holds `json:"holds,omitempty"`
-	// Keeps say, by virtual host, which queues do not expire. They have no Movers.
+	// Keeps lists, by virtual host, the queues that must not expire. Its entries have no Movers.
 	Keeps Holds `json:"keeps,omitempty"`
-	// Targets say which queues take dead letters beyond their length limits. They have no Movers.
+	// Targets lists, by virtual host, the queues that accept dead letters beyond their length limits. Its entries have no Movers.
 	Targets Holds `json:"targets,omitempty"`
 }
 
-// Holds name queues, shovels and upstreams by their virtual hosts.
+// Holds maps virtual hosts to the queues, shovels and upstreams that a restore names in them.
 type Holds map[string]*Hold
 
-// Hold is what an unfinished restore keeps still in one virtual host.
+// Hold names the queues, shovels and upstreams of one virtual host that an unfinished restore protects.
 type Hold struct {
-	// Queues are those from which no shovel or link takes messages. AllQueues stands for a list that would be too long.
+	// Queues lists the protected queues. In Restore.Holds, no shovel or link takes messages from them. AllQueues replaces a list that would
+	// be too long.
 	Queues    []string `json:"queues,omitempty"`
 	AllQueues bool     `json:"all_queues,omitempty"`
-	// Movers are the shovels and upstreams that the restore still has to give their queues and positions; see MoverName.
+	// Movers lists the shovels and upstreams whose queues and positions have yet to be restored; see MoverName.
 	Movers []string `json:"movers,omitempty"`
 }
 
@@ -46,18 +48,18 @@ func ParseRestore(name, value string) (r Restore, ok bool) {
 	return r, ok
 }
 
-// HoldsMover reports whether a shovel or an upstream waits for the restore, whatever it reads.
+// HoldsMover reports whether a shovel or an upstream must wait for the restore, whichever queue it reads.
 func (r Restore) HoldsMover(vhost, component, name string) bool {
 	return r.Holds.HasMover(vhost, component, name)
 }
 
-// HasMover reports whether a shovel or an upstream is named.
+// HasMover reports whether the holds name a shovel or an upstream.
 func (hs Holds) HasMover(vhost, component, name string) bool {
 	h := hs[vhost]
 	return h != nil && slices.Contains(h.Movers, MoverName(component, name))
 }
 
-// HasQueue reports whether one of the named queues matches.
+// HasQueue reports whether matches is true for one of the queues that the holds name in a virtual host. It is always true with AllQueues.
 func (hs Holds) HasQueue(vhost string, matches func(queue string) bool) bool {
 	h := hs[vhost]
 	return h != nil && (h.AllQueues || slices.ContainsFunc(h.Queues, matches))
@@ -66,8 +68,8 @@ func (hs Holds) HasQueue(vhost string, matches func(queue string) bool) bool {
 // ShovelVHost is the virtual host to which a shovel's address leads. Without a path that is "/", wherever the shovel is defined.
 func (u URI) ShovelVHost() string { return u.VHostOr("/", "/") }
 
-// VHostOr is the virtual host to which an address leads. Without a path, an address without a host means own, and any
-// other means remote.
+// VHostOr returns the virtual host to which a URI leads. If the URI has no path, the result is own for a URI without a host, and remote for
+// any other.
 func (u URI) VHostOr(own, remote string) string {
 	switch {
 	case u.HasVHost && u.VHost != "":

@@ -16,27 +16,29 @@ const (
 // Shovel moves messages from one end to the other.
 type Shovel struct {
 	Source, Destination End
-	// Prefetch is how many messages may be under way, from 1 to 65535.
+	// Prefetch is how many messages may be in flight, from 1 to 65535.
 	Prefetch     int
 	ConsumerArgs map[string]any
 	// AckMode is on-confirm, on-publish or no-ack.
 	AckMode string
 	// DropUnroutable: a message that the destination cannot route is dropped, as in RabbitMQ, instead of being kept at the source.
 	DropUnroutable bool
-	// ReconnectDelay is the wait after a failure; 0: the shovel ends with the first one.
+	// ReconnectDelay is the wait after a failure. With 0, the shovel ends at its first failure.
 	ReconnectDelay time.Duration
-	// Count is after how many messages the shovel is done; negative: never. WholeQueue: after those that are in the queue at the start.
+	// Count is the number of messages after which the shovel ends; a negative Count means never. With WholeQueue, it ends after the
+	// messages that were in the queue when it started.
 	Count      int64
 	WholeQueue bool
-	// Properties replace those of the messages.
+	// Properties override the properties of each message.
 	Properties        map[string]any
 	AddForwardHeaders bool
 	AddTimestamp      bool
 	Sections          Sections
 }
 
-// End is one side of a shovel: a queue, or an exchange with a key. At the destination both may be left out, and so may the key: messages
-// keep theirs then. Values of arguments are strings, numbers (json.Number), bools, nil, lists and maps.
+// End is the source or the destination of a shovel: a queue, or an exchange with a routing key. A destination may omit both queue and
+// exchange, and may omit the key; messages then keep their own exchange or key. Values of arguments are strings, numbers (json.Number),
+// bools, nil, lists and maps.
 type End struct {
 	URIs        []URI
 	Queue       *string
@@ -44,7 +46,7 @@ type End struct {
 	Exchange    *string
 	Key         *string
 	Predeclared bool
-	// Address is not empty if the end speaks AMQP 1.0. It then has only that and its URIs.
+	// Address is set if the end uses AMQP 1.0. Of the other fields, only URIs applies then.
 	Address string
 	// Declarations are made on each new connection. Only static shovels have them.
 	Declarations []Declaration
@@ -87,7 +89,7 @@ type shovelJSON struct {
 	AckMode        string   `json:"ack-mode"`
 	ReconnectDelay *float64 `json:"reconnect-delay"`
 
-	// Each has a name of RabbitMQ 3.6, too.
+	// Each of these settings also has an older name from RabbitMQ 3.6.
 	Prefetch        *float64        `json:"src-prefetch-count"`
 	OldPrefetch     *float64        `json:"prefetch-count"`
 	DeleteAfter     json.RawMessage `json:"src-delete-after"`
@@ -100,7 +102,7 @@ type shovelJSON struct {
 	OldTimestamp    bool            `json:"add-timestamp-header"`
 }
 
-// object is a JSON object; an empty list is an empty one.
+// object is a JSON object. An empty JSON list decodes as an empty object.
 type object map[string]any
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -158,7 +160,7 @@ func ParseShovel(value string) (Shovel, error) {
 	return s, nil
 }
 
-// ShovelForRabbitMQ returns a shovel's value without dest-unroutable, which RabbitMQ would refuse. Its shovels always drop
+// ShovelForRabbitMQ returns a shovel's value without dest-unroutable, which RabbitMQ would refuse. RabbitMQ's shovels always drop
 // unroutable messages.
 func ShovelForRabbitMQ(value []byte) []byte {
 	var keys map[string]json.RawMessage
@@ -184,7 +186,8 @@ func delay(seconds *float64) time.Duration {
 	return time.Duration(min(*seconds, 86400) * float64(time.Second))
 }
 
-// prefetch is bounded: none and 0, which RabbitMQ takes for no limit, are the default and the most that the protocol can say.
+// prefetch returns the prefetch count for a setting. A missing setting gives the default. 0, which RabbitMQ takes for no limit, gives the
+// protocol's maximum.
 func prefetch(n *float64) int {
 	switch {
 	case n == nil:

@@ -10,19 +10,20 @@ import (
 type Upstream struct {
 	Name string
 	URIs []URI
-	// Queue and Exchange are the names there; nil: the same as here.
+	// Queue and Exchange are the names at the upstream broker. nil means the same name as in this cluster.
 	Queue, Exchange *string
-	// Prefetch is how many messages may be under way, from 1 to 65535.
+	// Prefetch is how many messages may be in flight, from 1 to 65535.
 	Prefetch       int
 	ReconnectDelay time.Duration
 	MaxHops        int
-	// QueueArgs are those of a federated exchange's queue at the upstream. KeepQueue: it stays when the link is removed.
+	// QueueArgs are the arguments of the queue that a federated exchange declares at the upstream. With KeepQueue, that queue stays when
+	// the link is removed.
 	QueueArgs   map[string]any
 	KeepQueue   bool
 	TrustUserID bool
 	AckMode     string
 	ConsumerTag string
-	// BindNoWait: bindings are sent without waiting for the answers. SingleChannel: they share the channel of the messages.
+	// With BindNoWait, bindings are sent without waiting for the answers. With SingleChannel, they use the same channel as the messages.
 	BindNoWait, SingleChannel bool
 }
 
@@ -45,7 +46,8 @@ type upstreamJSON struct {
 	ConsumerTag    string          `json:"consumer-tag"`
 }
 
-// ParseUpstream reads an upstream that Check has accepted. over, if not empty, is the entry of a set, whose members come first.
+// ParseUpstream reads an upstream that Check has accepted. over, if not empty, is the upstream's entry in an upstream set, whose keys
+// override those of value.
 func ParseUpstream(name, value, over string) (Upstream, error) {
 	var j upstreamJSON
 	for _, text := range []string{value, over} {
@@ -82,7 +84,7 @@ func (j *upstreamJSON) queueArgs() map[string]any {
 	if j.MessageTTL != nil {
 		args["x-message-ttl"] = int64(*j.MessageTTL)
 	}
-	if j.QueueType == "classic" || j.QueueType == "quorum" { // earlier releases have stored any text
+	if j.QueueType == "classic" || j.QueueType == "quorum" { // earlier releases may have stored any other text
 		args["x-queue-type"] = j.QueueType
 	}
 	if j.HAPolicy != "" {
@@ -91,7 +93,7 @@ func (j *upstreamJSON) queueArgs() map[string]any {
 	return args
 }
 
-// Member is one entry of a set of upstreams: its name, and the JSON that overrides the upstream's own.
+// Member is one entry of an upstream set: the upstream's name, and the JSON whose keys override the upstream's own.
 type Member struct{ Upstream, Value string }
 
 // ParseSet reads a set of upstreams that Check has accepted.

@@ -18,13 +18,14 @@ type URI struct {
 	// User is the name in it, "" if there is none.
 	User     string
 	password string
-	// VHost is the virtual host. HasVHost is false where the URI leaves it out, which means "/" for a shovel, and its own for an upstream.
+	// VHost is the virtual host. HasVHost is false if the URI omits it. A shovel then uses "/", and an upstream uses the virtual host in
+	// which it is defined.
 	VHost    string
 	HasVHost bool
 	// Host and Port are the broker's, unless the URI is local. Secure: the scheme is amqps.
 	Host, Port string
 	Secure     bool
-	amqp10     bool // it has the options of that protocol
+	amqp10     bool // the query has the options of AMQP 1.0
 }
 
 // errNoScheme is worded as the term that RabbitMQ prints.
@@ -40,7 +41,7 @@ func ParseURI(text string) (URI, error) {
 		return URI{}, fmt.Errorf("{unexpected_uri_scheme,%q}", scheme)
 	}
 	u, err := url.Parse(text)
-	if err != nil && strings.Contains(rest, "@") { // the parser quotes the part that it stumbles over, which may be of the password
+	if err != nil && strings.Contains(rest, "@") { // the parser's error quotes the offending text, which may be part of the password
 		return URI{}, errors.New(`{unable_to_parse_uri,"it is malformed; characters such as / # ? % in a password must be URL-encoded"}`)
 	}
 	if err != nil {
@@ -71,10 +72,10 @@ func ParseURI(text string) (URI, error) {
 // Secret is the whole text, with the password.
 func (u URI) Secret() string { return u.text }
 
-// Password is the one in it, "" if there is none.
+// Password returns the password in the URI, or "" if there is none.
 func (u URI) Password() string { return u.password }
 
-// Credentials are the user and the password for another broker: guest for what the URI leaves out.
+// Credentials returns the user and the password for logging in to another broker. Each is guest if the URI omits it.
 func (u URI) Credentials() (user, password string) {
 	parsed, err := url.Parse(u.text)
 	if err != nil || parsed.User == nil {
@@ -87,8 +88,8 @@ func (u URI) Credentials() (user, password string) {
 	return u.User, password
 }
 
-// Login returns the name and the password that another broker is given, with anonymous as the name if a connection of AMQP 1.0 gives
-// none. The name is empty for an address in this cluster, and for a login by certificate.
+// Login returns the user name and the password that are sent to another broker. For an anonymous AMQP 1.0 connection, the name is the
+// argument anonymous. The name is empty for an address in this cluster, and for a login by certificate.
 func (u URI) Login(anonymous string) (user, password string) {
 	o := u.Options()
 	sendsPassword := slices.ContainsFunc(o.Mechanisms, func(m string) bool { return m != "EXTERNAL" })
@@ -104,7 +105,7 @@ func (u URI) Login(anonymous string) (user, password string) {
 // Redacted is the address without user, password and options, as statuses and logs show it.
 func (u URI) Redacted() string { return Redact(u.text) }
 
-// Redact takes user, password and options out of an address, also out of one that is none.
+// Redact removes the user, the password and the options from a URI, even from a malformed one.
 func Redact(text string) string {
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok {
@@ -122,7 +123,7 @@ func Redact(text string) string {
 	return scheme + rest
 }
 
-// Addresses are the brokers that a parameter names, of one that Check has accepted.
+// Addresses returns the URIs of the brokers that a parameter names. Check must have accepted the parameter.
 func Addresses(component, value string) (out []URI, err error) {
 	var object map[string]json.RawMessage
 	if component == ComponentUpstreamSet || json.Unmarshal([]byte(value), &object) != nil {
@@ -134,7 +135,7 @@ func Addresses(component, value string) (out []URI, err error) {
 			return nil, err
 		}
 		var protocol string
-		_ = json.Unmarshal(object[strings.TrimSuffix(key, "uri")+"protocol"], &protocol) // most parameters name none
+		_ = json.Unmarshal(object[strings.TrimSuffix(key, "uri")+"protocol"], &protocol) // most parameters name no protocol
 		for _, u := range some {
 			u.amqp10 = protocol == amqp10
 			out = append(out, u)

@@ -5,7 +5,7 @@ import (
 	"sort"
 )
 
-// Modes of a Rule; "" is not mirrored.
+// The modes of a Rule, which are the values of ha-mode. A queue with the mode "" is not mirrored.
 const (
 	ModeAll     = "all"
 	ModeExactly = "exactly"
@@ -15,20 +15,20 @@ const (
 // Rule is the mirroring policy of a queue.
 type Rule struct {
 	Mode  string
-	Count int      // ModeExactly: the master included, at least 1
+	Count int      // for ModeExactly: copies including the master, at least 1
 	Nodes []string // ModeNodes
-	// AsRelease6 has Adjust decide as version 0.6 did, which gave copies up while listed nodes were down or drained.
-	// All nodes of a cluster must decide alike, so it is set until all of them have been upgraded.
+	// AsRelease6 makes Adjust decide as version 0.6 did, which dropped copies while listed nodes were down or drained. All nodes of a
+	// cluster must decide alike, so it is set until all of them have been upgraded.
 	AsRelease6 bool
 }
 
-// Node is a node of the cluster as placement sees it. Lists of nodes stand in ascending order of their names.
+// Node is a node of the cluster as placement sees it. Lists of nodes are sorted by name.
 type Node struct {
 	Name     string
 	Up       bool
 	Draining bool
 	Witness  bool
-	Replicas int // queue copies that it has a place for, masters included
+	Replicas int // queue copies assigned to the node, including masters
 	Masters  int
 	Zone     string
 }
@@ -36,25 +36,26 @@ type Node struct {
 // takes says whether the node may be given a new copy.
 func (n Node) takes() bool { return n.Up && !n.Draining && !n.Witness }
 
-// Copy is one place of an existing queue, the master's included.
+// Copy is one member of an existing queue: the master or a mirror. It is InView if it is part of the queue's ring at present. JoinIndex is
+// the Raft index at which it last entered the view, or 0.
 type Copy struct {
 	Node         string
 	InView       bool
 	Away         bool // its node is down
 	Synchronised bool // the master always is
 	JoinIndex    uint64
-	// StandInFor names the member that this one replaces while that is away.
+	// StandInFor names the member that this copy replaces while that member is away.
 	StandInFor string
-	// Filled: this stand-in has been synchronised, so it keeps its place as any other copy does.
+	// Filled means that this stand-in has once been synchronised, so it is kept like any other copy.
 	Filled bool
-	// Leaving: it is to be dropped as soon as that is safe, and holds no place.
+	// Leaving means that the copy is dropped as soon as that is safe. It does not count towards the rule's number of copies.
 	Leaving bool
 }
 
-// fresh: it was never in a view, so it holds nothing.
+// fresh reports whether the copy was never in a view, and so has no messages.
 func (c Copy) fresh() bool { return !c.InView && c.JoinIndex == 0 }
 
-// Locators of Master.
+// The values of queue-master-locator, which Master takes.
 const (
 	ClientLocal = "client-local"
 	MinMasters  = "min-masters"
@@ -124,12 +125,14 @@ func Mirrors(rule Rule, master string, nodes []Node) []string {
 	return add
 }
 
-// Adjust compares a queue's copies with its rule: add are nodes that shall get a mirror, drop are places to give up. The
-// master is never dropped. A copy that holds something is dropped only while as many synchronised copies as the rule wants are
-// in the view; of the surplus the unsynchronised go first, then the youngest. A stand-in that was never synchronised goes when
-// the one whom it replaces is back. One that is leaving goes when as many others are synchronised as the rule wants.
+// Adjust compares a queue's copies with its rule. It returns the nodes that are to get a mirror, and the nodes whose copies are to be
+// dropped.
+//
+// The master is never dropped. A copy that may have messages is dropped only while the view has as many synchronised copies as the rule
+// asks for. Among surplus copies, the unsynchronised go first, and then the youngest. A stand-in that was never synchronised is dropped
+// when the member that it replaces is back. A leaving copy is dropped when as many others are synchronised as the rule asks for.
 func Adjust(rule Rule, master string, copies []Copy, nodes []Node) (add, drop []string) {
-	drop = overtaken(copies)
+	drop = obsoleteStandIns(copies)
 	if len(drop) > 0 {
 		copies = slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return slices.Contains(drop, c.Node) })
 	}
@@ -169,8 +172,8 @@ func (r Rule) copies(nodes []Node) (count int) {
 	return max(count, 1)
 }
 
-// dispensable returns those of the unwanted copies that may be deleted now. A copy that holds something is deleted only
-// if the needed number of other copies is synchronised.
+// dispensable returns those of the unwanted copies that may be deleted now. A copy that may have messages is deleted only if the needed
+// number of other copies is synchronised.
 func dispensable(unwanted []string, needed int, copies []Copy) (drop []string) {
 	synchronised := 0
 	for _, c := range copies {
@@ -192,8 +195,8 @@ func dispensable(unwanted []string, needed int, copies []Copy) (drop []string) {
 	return drop
 }
 
-// overtaken are the stand-ins whose originals came back before they were synchronised.
-func overtaken(copies []Copy) (drop []string) {
+// obsoleteStandIns returns the stand-ins that were not yet synchronised when the members that they replace came back.
+func obsoleteStandIns(copies []Copy) (drop []string) {
 	for _, c := range copies {
 		if c.StandInFor == "" || c.Synchronised || c.Filled {
 			continue
@@ -211,8 +214,9 @@ func has(copies []Copy, node string) bool {
 	return slices.ContainsFunc(copies, func(c Copy) bool { return c.Node == node })
 }
 
+// adjustCount is Adjust for a rule that asks for n copies. A seat is one of those n places.
 func adjustCount(n int, master string, copies []Copy, nodes []Node) (add, drop []string) {
-	replaced := 0 // away with a stand-in, or leaving: they hold no seat
+	replaced := 0 // copies that are leaving, or away with a stand-in, take no seat
 	for _, c := range copies {
 		if c.Leaving || c.Away && slices.ContainsFunc(copies, func(o Copy) bool { return o.StandInFor == c.Node }) {
 			replaced++
@@ -234,7 +238,8 @@ func adjustCount(n int, master string, copies []Copy, nodes []Node) (add, drop [
 	return add, surplus(n, seats, master, copies, nodes)
 }
 
-// surplus chooses the places to give up. seats are those that are taken: one away and its stand-in have one together.
+// surplus chooses the copies to drop when a queue has more than n. seats is the number of occupied seats; a copy that is away shares one
+// with its stand-in.
 func surplus(n, seats int, master string, copies []Copy, nodes []Node) (drop []string) {
 	synchronised := 0
 	var victims []Copy
@@ -253,7 +258,7 @@ func surplus(n, seats int, master string, copies []Copy, nodes []Node) (drop []s
 	for len(victims) > 0 && len(drop) < excess {
 		staying := slices.DeleteFunc(holders(copies, true), func(node string) bool { return slices.Contains(drop, node) })
 		crowd := func(c Copy) int { return inZone(zoneOf(c.Node, nodes), staying, nodes) }
-		sort.SliceStable(victims, func(i, j int) bool { return lessWorth(victims[i], victims[j], crowd) })
+		sort.SliceStable(victims, func(i, j int) bool { return dropsBefore(victims[i], victims[j], crowd) })
 		c := victims[0]
 		victims = victims[1:]
 		if c.fresh() && !c.Away || synchronised >= n {
@@ -263,9 +268,9 @@ func surplus(n, seats int, master string, copies []Copy, nodes []Node) (drop []s
 	return drop
 }
 
-// lessWorth: fresh ones first, then those that are leaving, then unsynchronised ones, then those whose zone has more copies (crowd), then the
-// youngest (the latest to join; ties by name, last first).
-func lessWorth(a, b Copy, crowd func(Copy) int) bool {
+// dropsBefore reports whether a is dropped before b. The order is: copies that were never in a view, leaving ones, unsynchronised ones, those
+// whose zone has more copies (crowd), and then the youngest. Ties go by name, the last first.
+func dropsBefore(a, b Copy, crowd func(Copy) int) bool {
 	if a.fresh() != b.fresh() {
 		return a.fresh()
 	}
@@ -284,6 +289,8 @@ func lessWorth(a, b Copy, crowd func(Copy) int) bool {
 	return a.Node > b.Node
 }
 
+// adjustNodes is Adjust for ModeNodes. It drops a copy on an unlisted node once all listed nodes that are up are synchronised, or at once
+// if the copy has no messages.
 func adjustNodes(list []string, master string, copies []Copy, nodes []Node) (add, drop []string) {
 	wanted, synchronised := 0, 0
 	for _, n := range nodes {
@@ -313,8 +320,8 @@ func adjustNodes(list []string, master string, copies []Copy, nodes []Node) (add
 	return add, drop
 }
 
-// MoveTo is the node to which the master shall be moved because the rule does not list its own (ModeNodes): the first listed
-// one that is synchronised and in the view. ok is false if it shall stay.
+// MoveTo returns the node to which the master should move because the rule (ModeNodes) does not list the master's node. That is the first
+// listed node whose copy is synchronised and in the view. ok is false if the master should stay.
 func MoveTo(rule Rule, master string, copies []Copy) (node string, ok bool) {
 	if rule.Mode != ModeNodes || slices.Contains(rule.Nodes, master) {
 		return "", false
@@ -329,8 +336,8 @@ func MoveTo(rule Rule, master string, copies []Copy) (node string, ok bool) {
 	return "", false
 }
 
-// StandIn is the node for a replacement of a member that is away: among those without a copy, in the zone with the fewest copies,
-// the one with the fewest replicas. ok is false if there is none.
+// StandIn chooses the node for a mirror that replaces a member which is away. Among the nodes without a copy, it prefers the zone with the
+// fewest of the queue's copies, and then the node with the fewest replicas. ok is false if no node is free.
 func StandIn(copies []Copy, nodes []Node) (node string, ok bool) {
 	var fit []Node
 	for _, n := range nodes {
@@ -344,14 +351,14 @@ func StandIn(copies []Copy, nodes []Node) (node string, ok bool) {
 	return next(fit, holders(copies, false), nodes), true
 }
 
-// Candidate is a member that could be promoted. Lists of candidates stand in age order, oldest first.
+// Candidate is a member that could be promoted. Lists of candidates are sorted by age, oldest first.
 type Candidate struct {
 	Node         string
 	Synchronised bool
 }
 
-// Promote applies the promotion table (metadata.md, Promotion): the oldest synchronised candidate; else, if always, the
-// oldest, which loses messages; else nobody.
+// Promote chooses the next master by the promotion table (metadata.md, Promotion). It returns the oldest synchronised candidate. If there
+// is none and always is true, it returns the oldest candidate, with loss set. Otherwise ok is false.
 func Promote(candidates []Candidate, always bool) (node string, loss, ok bool) {
 	for _, c := range candidates {
 		if c.Synchronised {

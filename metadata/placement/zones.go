@@ -17,7 +17,7 @@ func zoneOf(node string, nodes []Node) string {
 	return ""
 }
 
-// inZone counts the holders that are in a zone.
+// inZone counts the nodes in holders that are in a zone.
 func inZone(zone string, holders []string, nodes []Node) (n int) {
 	for _, h := range holders {
 		if zoneOf(h, nodes) == zone {
@@ -27,7 +27,8 @@ func inZone(zone string, holders []string, nodes []Node) (n int) {
 	return n
 }
 
-// holders are the nodes of the copies that stay. Those that are away count only if away is set and nobody stands in for them.
+// holders returns the nodes of the copies that are not leaving. A copy that is away is included only if away is set and the copy has no
+// stand-in.
 func holders(copies []Copy, away bool) (names []string) {
 	for _, c := range copies {
 		replaced := slices.ContainsFunc(copies, func(o Copy) bool { return o.StandInFor == c.Node })
@@ -38,7 +39,8 @@ func holders(copies []Copy, away bool) (names []string) {
 	return names
 }
 
-// next chooses among fit the node for another copy: in the zone that has the fewest of the holders, the node with the fewest replicas.
+// next chooses the node for another copy from fit. It prefers the zone with the fewest of the holders, and then the node with the fewest
+// replicas.
 func next(fit []Node, holders []string, nodes []Node) string {
 	return slices.MinFunc(fit, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(inZone(a.Zone, holders, nodes), inZone(b.Zone, holders, nodes)),
@@ -46,8 +48,8 @@ func next(fit []Node, holders []string, nodes []Node) string {
 	}).Name
 }
 
-// Misplaced names a mirror that should give its place to a node in another zone, because its own zone has at least two copies more
-// (ModeExactly). ok is false if the copies are spread as well as they can be.
+// Misplaced finds a mirror that should move to a node in another zone, because its own zone has at least two copies more (ModeExactly). ok
+// is false if the copies are spread as well as they can be.
 func Misplaced(rule Rule, master string, copies []Copy, nodes []Node) (from, to string, ok bool) {
 	to, ok = StandIn(copies, nodes)
 	if !ok || rule.Mode != ModeExactly {
@@ -69,8 +71,9 @@ func KeepsZones(copies []Copy, from, to string, nodes []Node) bool {
 	return left == entered || inZone(entered, all, nodes) < inZone(left, all, nodes)
 }
 
-// Reseat names the mirrors that have to leave a ring and enter it again, in that order, so that it visits each zone once; none if it does.
-// ring are the members in their order. Who enters comes last, and the master cannot leave.
+// Reseat returns the mirrors that have to leave a ring and rejoin it, in that order, so that the ring passes through each zone only once.
+// It returns none if the ring does so already. ring lists the members in their order. A member that joins comes last, and the master cannot
+// leave.
 func Reseat(ring []string, master string, nodes []Node) (mirrors []string) {
 	crossings, zones := 0, map[string]bool{}
 	for i, node := range ring {
@@ -88,8 +91,8 @@ func Reseat(ring []string, master string, nodes []Node) (mirrors []string) {
 	return mirrors
 }
 
-// Candidates are the nodes that should get a vote, the best first: those that are up and have none, by the voters that their zones have.
-// When all seats are taken they are those whose zone has at least two voters fewer than another.
+// Candidates returns the non-voters that are up and should get a Raft vote, those whose zones have the fewest voters first. seats is the
+// maximum number of voters. At that maximum, it returns only nodes whose zone has at least two voters fewer than another.
 func Candidates(voters []string, seats int, nodes []Node) (names []string) {
 	most := 0
 	for _, v := range voters {
@@ -106,8 +109,8 @@ func Candidates(voters []string, seats int, nodes []Node) (names []string) {
 	return names
 }
 
-// SurplusVoter is the voter that gives up its seat when there is one too many: of the zone with the most, one that is down if there is one,
-// and never the leader.
+// SurplusVoter chooses the voter that gives up its vote when there is one too many. It prefers the zone with the most voters, and then a
+// node that is down. It never chooses the leader.
 func SurplusVoter(voters []string, leader string, nodes []Node) string {
 	down := func(name string) int {
 		if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Up }) {

@@ -2,7 +2,7 @@ package gm
 
 import "slices"
 
-// Member is one incarnation of a node in one group. A restarted node is a new member, never the old one again.
+// Member is one incarnation (life) of a node in the ring of one queue. A restarted node is a new member, never the old one again.
 type Member struct {
 	Node        string
 	Incarnation uint64
@@ -19,7 +19,7 @@ type View struct {
 type Class uint8
 
 const (
-	// Bulk uses credit (R10) and is persisted at a member when that member's user says so.
+	// Bulk uses credit (R10). It counts as persisted at a member when that member's user, the copy of the queue, says so.
 	Bulk Class = iota
 	// Control uses no credit and counts as persisted when it is received.
 	Control
@@ -35,14 +35,14 @@ const (
 	Send Kind = iota + 1
 	// Deliver: message Number of Sender, exactly once, in order. Own messages are delivered too.
 	Deliver
-	// Progress: all own messages up to Received were received by every member of the view, and up to Persisted made
-	// durable by every member (R4).
+	// Progress: every member of the view has received this member's messages up to Received, and has made them durable up to Persisted
+	// (R4).
 	Progress
 	// SenderClosed: no message of Sender above Number will ever be delivered (R8).
 	SenderClosed
 	// Joined: this member has learned its baselines from its first Start (R9); Baselines holds them.
 	Joined
-	// BaselineRaised: the baseline of Sender jumped from From to Number (R9): what lies between never arrives here.
+	// BaselineRaised: the baseline of Sender has jumped from From to Number (R9). The messages in between will never be delivered here.
 	BaselineRaised
 	// Expelled: this member is not in the newest view; nothing follows.
 	Expelled
@@ -50,8 +50,8 @@ const (
 	WindowOpen
 	// ResetLink: the predecessor's link showed a gap (R2, a defect that is counted): re-establish the link to To.
 	ResetLink
-	// ViewInstalled: View is now this member's view. Number is the highest own message that was stable at that moment: a
-	// member which this view brought is reckoned to hold only own messages above it (R9).
+	// ViewInstalled: View is now this member's view. Number is this member's highest message that was stable (received by all) at that
+	// moment. A member that this view adds is guaranteed only the messages above it (R9).
 	ViewInstalled
 )
 
@@ -60,8 +60,8 @@ type Output struct {
 	Kind      Kind
 	To        Member   // Send, ResetLink
 	Frame     []byte   // Send: encoded, immutable, as is Rest
-	Rest      [][]byte // Send: what follows Frame within the same frame: large bodies, which are not copied, and what stands between them
-	Lazy      bool     // Send: nobody waits for it; it may stay until the next frame to the same member, for a short time
+	Rest      [][]byte // Send: the remaining parts of the frame, so that large bodies need not be copied
+	Lazy      bool     // Send: not urgent; it may wait briefly for the next frame to the same member
 	Sender    Member   // Deliver, SenderClosed, BaselineRaised
 	Number    uint64   // Deliver, SenderClosed, BaselineRaised
 	From      uint64   // BaselineRaised
@@ -74,7 +74,7 @@ type Output struct {
 	View      View // ViewInstalled
 }
 
-// Whole is the frame of a Send in one piece.
+// Whole returns the frame of a Send in one piece, joining Frame and Rest.
 func (o *Output) Whole() []byte {
 	if len(o.Rest) == 0 {
 		return o.Frame
@@ -82,7 +82,7 @@ func (o *Output) Whole() []byte {
 	return slices.Concat(o.Frame, slices.Concat(o.Rest...))
 }
 
-// Baseline is where a joiner's knowledge of a sender begins.
+// Baseline is the number after which a new member receives a sender's messages through the ring.
 type Baseline struct {
 	Sender Member
 	Number uint64

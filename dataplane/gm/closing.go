@@ -5,7 +5,9 @@ import (
 	"warren/dataplane/gm/internal/mutation"
 )
 
-// startTokens begins a round for every sender that is not closed, at the oldest member of a view (R8).
+// startTokens runs at the closer, the oldest member of a view, and sends a token round the ring for each sender that has left and is not
+// closed yet (R8). The token collects the lowest and the highest message number that the members have from that sender. When both are
+// equal, all members agree on the sender's last message, and the closer broadcasts SenderClosed.
 func (g *Group) startTokens() {
 	for i := 0; i < len(g.senders); i++ {
 		if s := g.senders[i]; s.state == stateClosing {
@@ -24,7 +26,8 @@ func (g *Group) startToken(s *sender) {
 	s.tokOut, s.tokStart = true, s.recv
 }
 
-// noteToken starts a returned token again once the closer's own number differs from the one it started with (R8).
+// noteToken sends a token that has returned without agreement round the ring again, once the closer has received more messages of s than
+// when it last started the token (R8).
 func (g *Group) noteToken(s *sender) {
 	if s.state != stateClosing || g.me.index != 0 || g.succ == nil || s.tokOut || !s.token || s.recv == s.tokStart {
 		return
@@ -33,8 +36,8 @@ func (g *Group) noteToken(s *sender) {
 	g.sendTokens(func(t *sender) bool { return t == s })
 }
 
-// sendTokens sends the last tokens of the chosen senders in one frame, behind the messages that are in the log (R8). While
-// the link is not started they stay remembered, and go out after its Start.
+// sendTokens sends the latest tokens of the senders that which selects in one frame, behind the messages that are in the log (R8). While
+// the link to the successor is not started, the tokens are kept, and sent after its Start.
 func (g *Group) sendTokens(which func(*sender) bool) {
 	if !g.out.started {
 		return
@@ -53,8 +56,8 @@ func (g *Group) sendTokens(which func(*sender) bool) {
 	}
 }
 
-// onTokens folds and passes on, or, at the closer, ends the round (R8). A sender that is forgotten here is closed: the token
-// ends.
+// onTokens handles a Closing frame (R8). The closer ends the round of each token. Any other member adds its own number to each token's
+// minimum and maximum, and forwards it. A token is dropped if this member has already closed and forgotten its sender.
 func (g *Group) onTokens(p *parsed) {
 	closer := g.me.index == 0
 	for _, s := range g.senders {
@@ -78,6 +81,8 @@ func (g *Group) onTokens(p *parsed) {
 	}
 }
 
+// tokenBack handles a token that has returned to the closer with the lowest and the highest number. If they agree, it broadcasts
+// SenderClosed. Otherwise it repeats the round once more messages have arrived.
 func (g *Group) tokenBack(s *sender, lo, hi uint64) {
 	if s.state != stateClosing {
 		return
@@ -94,7 +99,8 @@ func (g *Group) tokenBack(s *sender, lo, hi uint64) {
 	g.noteToken(s)
 }
 
-// deliverClosed applies SenderClosed, message num of closer (R8). A second one for the same sender is ignored.
+// deliverClosed applies a SenderClosed, which is the closer's message with the number num (R8). A second one for the same sender is
+// ignored.
 func (g *Group) deliverClosed(closer *sender, num uint64, payload []byte) {
 	r := newReader(payload)
 	target, last := r.member(), r.Uint()

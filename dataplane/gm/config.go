@@ -10,9 +10,9 @@ const (
 	DefaultWindow        = 4 << 20
 	DefaultControlWindow = 64 << 20
 	DefaultFragment      = 128 << 10 // R11
-	DefaultMaxMessage    = 600 << 20 // the largest body that clients may publish, and what goes with it
+	DefaultMaxMessage    = 600 << 20 // the largest body that clients may publish, and its overhead
 	DefaultMaxFrame      = 1 << 20
-	// MessageOverhead is what a message counts in every window besides its payload, so that empty messages are limited too.
+	// MessageOverhead is added to each message's payload size in every window, so that empty messages are limited too.
 	MessageOverhead = 64
 )
 
@@ -20,27 +20,28 @@ const (
 type Config struct {
 	// Self is this member, exactly as the views name it, JoinIndex included.
 	Self Member
-	// Window limits two things in bytes, each by itself: the own bulk that is not yet known received by all (I7), and
-	// the bulk that this member lets its predecessor send before it was forwarded and persisted here (R10).
+	// Window sets two separate limits in bytes. One is for this member's own Bulk messages that not all members are known to have received
+	// (I7). The other is the credit that this member grants its predecessor: Bulk messages that it has not yet forwarded and persisted
+	// (R10).
 	Window int
 	// ControlWindow limits the own Control and Barrier messages that are not yet known received by all.
 	ControlWindow int
-	// KeepAside limits the frames of views that this member has not installed yet (R5). Past it they are dropped and
-	// their link is reset. Default: what may be under way, which is Window and one message, and 1 MiB.
+	// KeepAside limits the bytes of buffered frames from views that this member has not installed yet (R5). Beyond it, the frames are
+	// dropped and their link is reset. The default covers all that may be in flight: Window, one message and 1 MiB.
 	KeepAside int
 	// Fragment is the size above which a payload travels in pieces of at most that size (R11).
 	Fragment int
-	// MaxMessage limits one payload, here and as a fragmented frame may announce it.
+	// MaxMessage limits the size of one payload, both in Broadcast and in received frames.
 	MaxMessage int
 	// MaxFrame limits one frame. It must leave room for Fragment and the members' names.
 	MaxFrame int
 	// BatchMessages and BatchBytes limit the messages that share one frame, and their payloads. The defaults, 1024 and
 	// 64 KiB, are also the largest values.
 	BatchMessages, BatchBytes int
-	// WaitingFrames limits the frames that wait behind messages without credit. Past it the link is reset. They are few,
-	// since each stems from a Start or a round of tokens. Default 256.
+	// WaitingFrames limits the frames that wait behind messages without credit. Beyond it, the link is reset. Such frames are few, since
+	// each stems from a Start or a round of tokens. Default 256.
 	WaitingFrames int
-	// Views is how many views a predecessor may lag behind before its frames cannot be read any more. Default 256.
+	// Views is how many past views a member keeps, and so how far its predecessor may lag before its frames cannot be read. Default 256.
 	Views int
 	// Watcher, if not nil, is told of the limits that are reached.
 	Watcher LimitWatcher
@@ -48,7 +49,7 @@ type Config struct {
 
 // LimitWatcher lets a test see which limits its histories reach.
 type LimitWatcher interface {
-	// Reached is called with the name of a field of Config whenever that limit holds something back or cuts something.
+	// Reached is called with the name of a field of Config whenever that limit takes effect.
 	Reached(name string)
 }
 
@@ -82,19 +83,20 @@ func (c Config) withDefaults() Config {
 
 // Errors of Broadcast.
 var (
-	// ErrWindowFull: try again after the output WindowOpen. Bulk gets it while the own unstable bulk fills Config.Window or
-	// while the link to the successor is not started (I7); other classes only past Config.ControlWindow.
+	// ErrWindowFull asks the caller to try again after the output WindowOpen. Bulk gets it while this member's Bulk messages in flight fill
+	// Config.Window, or while the link to the successor is not started (I7). Other classes get it only beyond Config.ControlWindow.
 	ErrWindowFull = errors.New("gm: window full")
 	// ErrExpelled: this member is not in the newest view and never will be again.
 	ErrExpelled = errors.New("gm: expelled from the group")
-	// ErrNotJoined: this member has no view yet, or is fresh: it waits for its first Start (R9). The output Joined ends it.
+	// ErrNotJoined: this member has no view yet, or is still waiting for its first Start (R9). The output Joined signals the end of that
+	// wait.
 	ErrNotJoined = errors.New("gm: not joined yet")
 	// ErrTooLarge: the payload is above Config.MaxMessage.
 	ErrTooLarge = errors.New("gm: message too large")
 )
 
-// FrameError is what Receive returns for a frame that no member of any supported version sends. The caller closes the
-// link that it came from and tells LinkDown; nothing of the frame had an effect.
+// FrameError is returned by Receive for a frame that no member of any supported version sends. The frame has had no effect. The caller
+// closes the link that it came from, and calls LinkDown.
 type FrameError struct {
 	From   Member // Node and Incarnation as the link knows them
 	Reason string

@@ -6,16 +6,15 @@ import (
 	"warren/dataplane/base/memory/bigcopy"
 )
 
-// Broadcast sends payload to every member of the group, this one included, and returns the message's number (R1). Numbers of
-// a sender grow, but not always by one: the group broadcasts SenderClosed under the same count. The group keeps payload:
-// it must not change any more. Errors: ErrWindowFull, ErrExpelled, ErrNotJoined, ErrTooLarge. Bulk may be broadcast by
-// one member at a time only (R10).
+// Broadcast sends payload to every member of the group, including this one, and returns the message's number (R1). A sender's numbers grow,
+// but not always by one, because the group's own SenderClosed messages take numbers too. The group keeps payload, so the caller must not
+// change it. Only one member at a time may broadcast Bulk (R10). The errors are ErrWindowFull, ErrExpelled, ErrNotJoined and ErrTooLarge.
 func (g *Group) Broadcast(payload []byte, c Class) (uint64, error) {
 	return g.BroadcastParts(payload, nil, c)
 }
 
-// BroadcastParts is Broadcast of head followed by tail, so that a body need not be copied behind what describes it. The other members
-// are delivered one payload; this one is delivered the parts (Output.Tail).
+// BroadcastParts is Broadcast for a payload that consists of head and tail, so that a body need not be copied behind its header. The other
+// members receive one payload. This member is delivered both parts (Output.Tail).
 func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 	switch size := len(head) + len(tail); {
 	case g.expelled:
@@ -36,7 +35,8 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 	return n, nil
 }
 
-// Full says whether the window has no room for Bulk now, so that a payload need not be made. WindowOpen follows if so.
+// Full reports whether the window has no room for Bulk now, so that the caller can avoid building a payload. If it returns true, the output
+// WindowOpen follows when there is room.
 func (g *Group) Full() bool {
 	hasSuccessor := !g.expelled && !g.fresh && g.succ != nil
 	full := hasSuccessor && (!g.out.started || g.cfg.hit("Window", g.unstable >= int64(g.cfg.Window)))
@@ -44,8 +44,8 @@ func (g *Group) Full() bool {
 	return full
 }
 
-// Lazy says that nobody waits for the own message number, the newest, so that the frame that carries it, if it carries no other,
-// may wait for company (Output.Lazy). It holds for the first hop: whoever gets the message passes it on at once.
+// Lazy marks this member's newest message, which has the given number, as not urgent. A frame that carries no other message may then wait
+// to leave with a later frame (Output.Lazy). That applies only to the first hop; the other members forward the message at once.
 func (g *Group) Lazy(number uint64) {
 	if g.me != nil && g.me.last != nil && g.me.last.num == number {
 		g.me.last.lazy = true
@@ -61,18 +61,19 @@ func (g *Group) broadcast(m message, c Class) uint64 {
 	return n
 }
 
-// message is how a message came: in one frame, in fragments, or from the user.
+// message is a message on its way into the log. It has arrived in one frame or in fragments, or comes from the user.
 type message struct {
 	view    uint64
 	frame   []byte
-	at, of  uint16 // its place in frame, among so many
+	at, of  uint16 // its position in frame, and the number of messages in frame
 	payload []byte
 	tail    []byte // see entry
-	credit  int64  // owed to the predecessor
+	credit  int64  // to be returned to the predecessor
 }
 
-// accept is the common part of R1 and R2: append, forward, deliver, in this order. What is forwarded leaves, gathered into
-// few frames, when the outputs are taken; the log keeps the order in which it may leave.
+// accept appends a message to the log, schedules it for forwarding, and delivers it, in this order. It is the common part of broadcasting
+// (R1) and receiving (R2). Forwarded messages are gathered into few frames when the outputs are taken; the log keeps their order until
+// then.
 func (g *Group) accept(s *sender, num uint64, c Class, m message) {
 	s.recv = num
 	if c == Bulk || c == Barrier {
@@ -100,7 +101,7 @@ func (g *Group) accept(s *sender, num uint64, c Class, m message) {
 	g.noteToken(s)
 }
 
-// count keeps the sums of own messages in the log, against Window and ControlWindow.
+// count adds an own message to the bytes that count against Window or ControlWindow, or subtracts it if sign is -1.
 func (g *Group) count(e *entry, sign int64) {
 	if e.class == Bulk {
 		g.unstable += sign * e.size()
@@ -116,17 +117,17 @@ func (g *Group) remove(e *entry) {
 	g.log.remove(e)
 }
 
-// verdict is what R2 says of a message that came in.
+// verdict is the outcome of checking an incoming message's number (R2).
 type verdict uint8
 
 const (
 	accepted verdict = iota
-	dropped          // a repeat, or of a closed sender
+	dropped          // a duplicate, or from a closed sender
 	refused          // a gap: the link was reset
 )
 
-// judge is R2. A message whose credit is not kept in the sender's queue gives it back at once (R10); whole is false while
-// more fragments of it follow.
+// judge checks an incoming message's number against the last one received from its sender (R2). It returns the credit of a dropped message
+// at once (R10). whole is false while more fragments of the message follow.
 func (g *Group) judge(from Member, s *sender, num uint64, credit int64, whole bool) verdict {
 	switch {
 	case s == nil || num <= s.recv:
@@ -157,7 +158,7 @@ func creditOf(c Class, size uint64) int64 {
 	return int64(size) + MessageOverhead
 }
 
-// onData is R2 for one message, or one fragment.
+// onData handles a frame with one message or one fragment (R2). It returns why the frame is malformed, or "".
 func (g *Group) onData(from Member, p *parsed) string {
 	s, ok := g.resolve(p.view, p.ref)
 	if !ok {
@@ -189,7 +190,7 @@ func (g *Group) onData(from Member, p *parsed) string {
 	return ""
 }
 
-// onBatch is R2 for several messages in one frame, one after the other.
+// onBatch handles a frame with several messages, one after the other (R2). It returns why the frame is malformed, or "".
 func (g *Group) onBatch(from Member, p *parsed) string {
 	s, ok := g.resolve(p.view, p.ref)
 	if !ok {
@@ -218,7 +219,7 @@ func (g *Group) onBatch(from Member, p *parsed) string {
 	return ""
 }
 
-// noteBulk counts a second sender of bulk beside this member (R10).
+// noteBulk counts a defect if another member broadcasts Bulk while this member has Bulk in flight (R10).
 func (g *Group) noteBulk(s *sender, c Class) {
 	if c == Bulk && g.unstable > 0 && s.state == stateMember {
 		g.defects.BulkSenders++
@@ -253,11 +254,12 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 // (bigcopy.Room) gets its final buffer at once.
 const partialBuffer = 256 << 10
 
-// finalBufferFrom is how much of a message must have arrived for it to get its final buffer: more steps would add an eighth to its memory.
+// finalBufferFrom is how much of a message must have arrived before its full buffer is allocated. Growing in further steps would add an
+// eighth to its memory.
 const finalBufferFrom = 1 << 20
 
-// dropStable removes the messages of s that are stable from the log, save those that still wait for the successor's credit:
-// a successor that the sender did not count when they became stable gets them nevertheless, or it would see a gap.
+// dropStable removes the stable messages of s, which all members have, from the log. It keeps those that have not been sent to the
+// successor yet: that successor is a new member which the sender did not count, and it would otherwise see a gap.
 func (g *Group) dropStable(s *sender) {
 	for e := s.first; e != nil && e.num <= s.stable; e = s.first {
 		if g.out.started && g.out.cursor != nil && e.pos >= g.out.cursor.pos {

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/base/fastmsgpack"
 )
 
-// reader walks a frame, and checks the limits of what it names. It allocates nothing unless the frame is malformed.
+// reader decodes the fields of a frame, and checks their limits. It allocates nothing unless the frame is malformed.
 type reader struct{ fastmsgpack.Reader }
 
 func newReader(b []byte) reader { return reader{fastmsgpack.NewReader(b)} }
@@ -33,7 +33,7 @@ func (r *reader) array(per int) int {
 
 // ref names a sender as a frame does: by index in the frame's view, or in full. The name aliases the frame.
 type ref struct {
-	index     int // -1: in full
+	index     int // -1 if the sender is named in full
 	node      string
 	inc, join uint64
 }
@@ -66,12 +66,14 @@ func (f ref) is(m Member) bool {
 	return f.join == m.JoinIndex && f.inc == m.Incarnation && f.node == m.Node
 }
 
+// item is one element of a list in a frame: a sender and one or two numbers, whose meaning depends on the frame's type.
 type item struct {
 	ref  ref
 	a, b uint64
 }
 
-// parsed is a decoded frame. It is reused: items, body and names live until the next parse.
+// parsed is a decoded frame. The trailing comments name the frame types that set each field. A parsed is reused, so its items, body and
+// names are valid only until the next parse.
 type parsed struct {
 	typ     frameType
 	view    uint64
@@ -90,8 +92,8 @@ type parsed struct {
 	raw     []byte
 }
 
-// parse decodes a whole frame into p, or says why it is malformed. What follows the fields of this version is skipped:
-// later versions may append.
+// parse decodes a whole frame into p, and returns why it is malformed, or "". It skips any bytes after the fields of this version, because
+// later versions may append fields.
 func (p *parsed) parse(frame []byte, maxMessage int) string {
 	r := newReader(frame)
 	if v := r.Uint(); r.Err() == nil && v != wireVersion {
@@ -152,7 +154,7 @@ func (p *parsed) parseItems(r *reader, per int, name func(reader) (ref, reader))
 	}
 }
 
-// parseBatch checks every message; whoever takes them walks over body again.
+// parseBatch validates every message of a Batch. onBatch reads them again from body.
 func (p *parsed) parseBatch(r *reader, maxMessage uint64) {
 	p.ref, p.num = r.ref(), r.Uint()
 	p.count = r.array(2)

@@ -2,8 +2,7 @@ package gm
 
 import "warren/dataplane/base/fastmsgpack"
 
-// Wire format, version 1: see the package documentation. Everything here appends; nothing allocates but the caller's
-// buffer.
+// wireVersion is the version of the wire format, which the package documentation describes. This file has the encoders.
 
 const wireVersion = 1
 
@@ -24,16 +23,16 @@ const (
 // classClosed marks SenderClosed among the Data frames; users never see it as a class.
 const classClosed Class = 3
 
-// Limits of what a frame may name.
+// Limits and sizes of the parts of a frame.
 const (
 	maxNode    = 255  // bytes of a node's name
 	maxSenders = 4096 // members and senders in one frame
 	headBytes  = 64   // room for a frame's fixed fields when a sender is named by index
 
-	batchBytes = 64 << 10 // bodies that one Batch gathers, at most
-	maxBatch   = 1024     // and messages
+	batchBytes = 64 << 10 // most bytes of bodies in one Batch
+	maxBatch   = 1024     // most messages in one Batch
 
-	inPlace = 1 << 10 // bytes of a body from which on it is not copied into a frame of its first hop
+	inPlace = 1 << 10 // size at which a body is referred to instead of copied into a frame
 )
 
 func appendHead(b []byte, t frameType, view uint64) []byte {
@@ -47,7 +46,7 @@ func appendMember(b []byte, m Member) []byte {
 	return fastmsgpack.AppendUint(b, m.JoinIndex)
 }
 
-// appendRef names a sender: by its place in the view if it is in it, else in full.
+// appendRef appends a reference to a sender: its index in the view, or its full identity if it is not in the view.
 func appendRef(b []byte, s *sender) []byte {
 	if s.index >= 0 {
 		return fastmsgpack.AppendUint(b, uint64(s.index))
@@ -62,13 +61,13 @@ func refBytes(s *sender) int {
 	return 24 + len(s.id.Node)
 }
 
-// encodeData makes the one buffer that carries a message over every hop of its view, and returns where its body stands.
+// encodeData encodes a message as a Data frame, which every hop of the view can forward unchanged. alias is the body within that frame.
 func encodeData(view uint64, s *sender, num uint64, c Class, body []byte) (frame, alias []byte) {
 	b := append(dataHead(view, s, num, c, len(body), len(body)), body...)
 	return b, b[len(b)-len(body) : len(b) : len(b)]
 }
 
-// dataHead is a Data frame up to its body, which has size bytes, with room behind it.
+// dataHead encodes a Data frame up to its body of size bytes. The buffer has spare capacity for room more bytes.
 func dataHead(view uint64, s *sender, num uint64, c Class, size, room int) []byte {
 	b := appendHead(make([]byte, 0, headBytes+refBytes(s)+room), frameData, view)
 	b = appendRef(b, s)
@@ -77,12 +76,12 @@ func dataHead(view uint64, s *sender, num uint64, c Class, size, room int) []byt
 	return fastmsgpack.AppendBytesHeader(b, size)
 }
 
-// encodeBatch puts n messages of one sender, from e on along the log, into one frame: frame and then rest, which has bodies that are
-// not copied (inPlace) and what stands between them.
+// encodeBatch encodes n consecutive log entries of one sender, beginning with e, as one Batch frame. The frame consists of frame followed
+// by the parts in rest. Large bodies (inPlace) and tails are parts of their own, and are not copied.
 func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 	size, large := headBytes+refBytes(e.s), 0
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
-		size += 6 // class and the longest head of a body
+		size += 6 // the class, and the longest length prefix of a body
 		if len(x.payload) < inPlace {
 			size += len(x.payload)
 		} else {
@@ -122,7 +121,7 @@ func encodeBatch(view uint64, e *entry, n int) (frame []byte, rest [][]byte) {
 	return parts[0], parts[1:]
 }
 
-// fragmentHead is a Fragment frame up to its piece, which has size bytes.
+// fragmentHead encodes a Fragment frame up to its piece of size bytes.
 func fragmentHead(view uint64, e *entry, offset, size int) []byte {
 	b := appendHead(make([]byte, 0, headBytes+refBytes(e.s)), frameFragment, view)
 	b = appendRef(b, e.s)

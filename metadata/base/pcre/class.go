@@ -2,7 +2,7 @@ package pcre
 
 import "strings"
 
-// class reads what follows an opening bracket.
+// class translates a character class. The opening bracket has been read.
 func (p *parser) class(o options) piece {
 	switch {
 	case p.take("[:<:]]"):
@@ -35,7 +35,7 @@ func (p *parser) class(o options) piece {
 	return oneOf(s)
 }
 
-// classItem adds a character, a range or a named set.
+// classItem reads one item of a character class (a character, a range or a named set), and adds it to s.
 func (p *parser) classItem(s *byteSet, o options) {
 	from, named, isSet := p.classMember(o)
 	if isSet {

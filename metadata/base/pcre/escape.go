@@ -11,7 +11,7 @@ const (
 	noNames     = `PCRE does not support \L, \l, \N{name}, \U, or \u`
 )
 
-// escape reads what follows a backslash outside a class.
+// escape translates an escape sequence outside a character class. The backslash has been read.
 func (p *parser) escape(o options) piece {
 	if s, ok := p.escapedSet(); ok {
 		return oneOf(s)
@@ -41,7 +41,7 @@ func (p *parser) escape(o options) piece {
 		return piece{`(?>\r\n|` + setOf(escapeClasses['v']).String() + ")", variable, true}
 	case "X":
 		return p.unsupported(`\X`)
-	default: // among the first 256 characters, regexp2's \b knows the same letters as Erlang's
+	default: // for the first 256 characters, regexp2's \b has the same word characters as Erlang's
 		return assertion(`\` + letter)
 	}
 }
@@ -109,7 +109,7 @@ func (p *parser) backreference() (number int, ok bool) {
 		if text != "" && (number < 8 || number <= p.groups) {
 			return number, true
 		}
-		p.at = from // a character in octal
+		p.at = from // not a backreference, but a character in octal
 	}
 	return 0, false
 }

@@ -1,44 +1,47 @@
 package pcre
 
 const (
-	// maxFrames bounds the stack of a match. A frame takes about a hundred bytes.
+	// maxFrames limits the backtracking stack of a match. A frame is one position to return to, and takes about a hundred bytes.
 	maxFrames = 5 << 17
-	// longestName is that of a queue, an exchange or a routing key, in bytes.
+	// longestName is the longest name of a queue or an exchange, and the longest routing key, in bytes.
 	longestName = 255
-	// fewFrames are not worth a closer estimate.
+	// fewFrames is the stack size up to which a closer estimate is not worth its cost.
 	fewFrames = 1 << 12
-	// maxCode is the size of the largest pattern that RabbitMQ's PCRE compiles, and groupCode what a group adds to it.
+	// maxCode is the compiled size of the largest pattern that RabbitMQ's PCRE accepts. groupCode is what a group adds to that size.
 	maxCode, groupCode = 1 << 16, 6
 )
 
-// frames estimates how many positions the engine keeps to return to: some whatever the subject is, and some for each of
-// its bytes. The engine has no limit of its own, and a counted group that matches nothing fills its stack without
-// reading a byte. All numbers stop growing just above maxFrames.
+// frames estimates the size of the engine's backtracking stack for a part of a pattern: fixed frames for any subject, and perByte more for
+// each byte of the subject. The estimate is needed because the engine has no limit of its own, and a counted group that matches nothing
+// fills its stack without reading a byte. All numbers saturate just above maxFrames.
 type frames struct {
 	fixed, perByte int64
-	// passing are those of the largest lookaround, which gives them back at its end.
+	// passing counts the temporary frames of the largest lookaround, which frees them at its end.
 	passing int64
-	// code is at most the size that PCRE compiles the part to. PCRE repeats a group by copying it.
+	// code is a lower bound of the size to which PCRE compiles the part. PCRE repeats a group by copying it.
 	code    int64
 	isGroup bool
 }
 
 func capped(n int64) int64 { return min(n, maxFrames+1) }
 
+// kept returns the frames that stay on the stack after matching a subject of length bytes.
 func (f frames) kept(length int) int64 { return capped(f.fixed + f.perByte*int64(length)) }
 
+// on returns the peak number of frames for a subject of length bytes.
 func (f frames) on(length int) int64 { return capped(f.kept(length) + f.passing) }
 
-// tooLarge is true for a pattern that RabbitMQ refuses, unless it can be matched on any name all the same.
+// tooLarge reports whether a pattern is refused for its size: RabbitMQ would refuse it, and a match on the longest name would exceed
+// maxFrames.
 func (f frames) tooLarge() bool { return f.code > maxCode && f.on(longestName) > maxFrames }
 
-// Frames estimates how many positions to return to a match on a subject of some bytes keeps.
+// Frames estimates the size of the backtracking stack for a match on a subject of length bytes.
 func (t Translation) Frames(length int) int64 {
 	estimate := t.frames.on(length)
 	if t.frames.passing == 0 || length <= longestName && estimate <= fewFrames {
 		return estimate
 	}
-	p := newParser(t.pattern, length) // what lookarounds take is not linear in the length
+	p := newParser(t.pattern, length) // parsed again, because the stack of lookarounds is not linear in the length
 	p.alternatives(options{})
 	return p.last.on(length)
 }
@@ -46,7 +49,7 @@ func (t Translation) Frames(length int) int64 {
 // Fits reports whether a number of Frames is within the bound on memory.
 func Fits(frames int64) bool { return frames <= maxFrames }
 
-// then is for two parts in a row. Each byte is read by one of them.
+// then returns the estimate for two parts in sequence. Each byte is read by only one of them.
 func (f frames) then(next frames) frames {
 	return frames{
 		fixed: capped(f.fixed + next.fixed), perByte: max(f.perByte, next.perByte),
@@ -54,21 +57,22 @@ func (f frames) then(next frames) frames {
 	}
 }
 
-// or is for two branches, of which one is on the stack at a time.
+// or returns the estimate for two alternatives, of which only one is on the stack at a time.
 func (f frames) or(other frames) frames {
 	both := f.then(other)
 	both.fixed = max(f.fixed, other.fixed)
 	return both
 }
 
-// enclosed is for the branches of a group.
+// enclosed returns the estimate for a group around the branches that f describes.
 func (f frames) enclosed() frames {
 	group := f.then(frames{fixed: 1, code: groupCode})
 	group.isGroup = true
 	return group
 }
 
-// lookedAround is for a lookaround in a subject of some bytes. What it has read is read again, and its captures may stay.
+// lookedAround returns the estimate for a lookaround around f, on a subject of the given length. The bytes that a lookaround reads are read
+// again after it, and its frames stay on the stack if it keeps captures.
 func (f frames) lookedAround(subject int, keepsCaptures bool) frames {
 	after := frames{fixed: 1, passing: f.on(subject), code: f.code}
 	if keepsCaptures {
@@ -77,7 +81,7 @@ func (f frames) lookedAround(subject int, keepsCaptures bool) frames {
 	return after
 }
 
-// repeated is for a quantifier on a part that matches length bytes, or a variable number.
+// repeated returns the estimate for a quantifier on a part that matches length bytes; length may be variable.
 func (f frames) repeated(length, least, most int) frames {
 	if f.isGroup {
 		f.code = capped(f.code * int64(max(least, most, 1)))

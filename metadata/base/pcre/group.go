@@ -11,7 +11,7 @@ const (
 	maxName        = 32
 )
 
-// group reads what follows an opening parenthesis.
+// group translates a group. The opening parenthesis has been read.
 func (p *parser) group(o *options) piece {
 	if p.sees("*") && p.at+1 < len(p.text) && strings.IndexByte(nameCharacters[len(digits)+1:]+":", p.text[p.at+1]) >= 0 {
 		return p.unsupported("(*VERB)")
@@ -106,7 +106,7 @@ func (p *parser) name(end string) string {
 	return name
 }
 
-// needGroup refuses a reference to a group that has not ended: the engines differ in what such a group holds.
+// needGroup refuses a reference to a group that does not exist or has not ended yet. PCRE and regexp2 differ in what an open group holds.
 func (p *parser) needGroup(number int) {
 	if number < 1 || number > p.groups {
 		p.fail("reference to non-existent subpattern")

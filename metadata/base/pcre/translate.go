@@ -54,7 +54,7 @@ func Translate(pattern string) (Translation, error) {
 	if p.err != nil {
 		return Translation{}, p.err
 	}
-	// .NET numbers named groups after all others.
+	// The translation has no named groups, because .NET would number them after all others.
 	return Translation{join(branches).text, pattern, p.last}, nil
 }
 
@@ -64,7 +64,7 @@ type options struct{ caseless, multiline, dotAll, extended, ungreedy bool }
 // piece is a translated part of a pattern.
 type piece struct {
 	text string
-	// length is how many characters it matches, or variable. A lookbehind needs to know.
+	// length is how many characters the piece matches, or variable. A lookbehind must have a fixed length.
 	length int
 	// repeatable: a quantifier may follow.
 	repeatable bool
@@ -76,7 +76,8 @@ func assertion(text string) piece { return piece{text: text} }
 
 func oneOf(s byteSet) piece { return piece{s.String(), 1, true} }
 
-// parser keeps the first fault, and then behaves as at the end of the pattern.
+// parser translates a pattern by recursive descent. at is its offset in text. It keeps the first error, and then behaves as if the pattern
+// had ended.
 type parser struct {
 	text string
 	at   int
@@ -87,8 +88,8 @@ type parser struct {
 	groups  int
 	names   map[string]int
 	closed  map[int]int // the lengths of the groups that have ended
-	last    frames      // of the item or the alternatives that were read last
-	subject int         // the length that frames are estimated for
+	last    frames      // stack estimate of the item or the alternatives that were read last
+	subject int         // the length of subject for which the stack is estimated
 }
 
 func newParser(pattern string, subject int) *parser {
@@ -122,7 +123,7 @@ func (p *parser) take(prefix string) bool {
 	return ok
 }
 
-// span takes up to most characters that are among chars.
+// span consumes and returns the next characters that are in chars, but no more than most.
 func (p *parser) span(chars string, most int) string {
 	from := p.at
 	for p.more() && p.at-from < most && strings.IndexByte(chars, p.text[p.at]) >= 0 {
@@ -209,7 +210,7 @@ func join(branches []piece) piece {
 	return piece{strings.Join(texts, "|"), length, true}
 }
 
-// item reads what a quantifier could follow.
+// item translates one item: a character, class, escape, assertion or group, without its quantifier.
 func (p *parser) item(o *options) piece {
 	c := p.text[p.at]
 	if p.quoted {
@@ -281,7 +282,7 @@ func (p *parser) quantifier() (least, most int, ok bool) {
 		p.at = from
 		return 0, 0, false
 	}
-	least, _ = strconv.Atoi(first) // too large a number gives the largest
+	least, _ = strconv.Atoi(first) // on overflow, Atoi returns the largest int
 	most, _ = strconv.Atoi(second)
 	switch {
 	case max(least, most) > maxRepeat:

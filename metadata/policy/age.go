@@ -9,7 +9,7 @@ const day = 24 * 3_600_000
 
 var ageUnits = map[byte]int64{'Y': 365 * day, 'M': 30 * day, 'D': day, 'h': 3_600_000, 'm': 60_000, 's': 1000}
 
-// ParseAge reads a span of time as streams name it, such as 7D or 90s, and returns it in milliseconds.
+// ParseAge parses a duration in the format of a stream's max-age, such as 7D or 90s, and returns it in milliseconds.
 func ParseAge(text string) (millis int64, ok bool) {
 	if text == "" {
 		return 0, false

@@ -12,8 +12,8 @@ import (
 // ErrJSON: the definition is not JSON. Its text is RabbitMQ's.
 var ErrJSON = errors.New("JSON decoding error. Reason: badarg")
 
-// ValidationError is a refusal by the rules. Error() is RabbitMQ's whole text (recorded, 05-policies.txt); Text is the
-// part after the "Validation failed" heading.
+// ValidationError reports an invalid policy or parameter. Error returns RabbitMQ's whole text (recorded, 05-policies.txt). Text is the part
+// after the "Validation failed" heading.
 type ValidationError struct{ Text string }
 
 // Error is what rabbitmqctl prints below "Error:".
@@ -23,10 +23,10 @@ func refuse(format string, args ...any) error {
 	return &ValidationError{Text: fmt.Sprintf(format, args...)}
 }
 
-// Parse reads and checks a definition given as JSON. For an operator policy only the keys that operators may set are
-// known. Errors: ErrJSON, or a *ValidationError about the first fault, in RabbitMQ's order: the keys of queues and exchanges
-// by name, then mirroring, then the locator, then unknown keys. Where RabbitMQ crashes (a definition that is no object, an
-// ha-mode that is no string), the text is ours in its style.
+// Parse reads and validates a definition given as JSON. An operator policy may have only the keys that operators may set. The error is
+// ErrJSON, or a *ValidationError about the first fault in RabbitMQ's order: the keys of queues and exchanges by name, then mirroring, then
+// the locator, then unknown keys. For input on which RabbitMQ crashes (a definition that is not an object, an ha-mode that is not a
+// string), Warren has its own text in the same style.
 func Parse(text string, operator bool) (Definition, error) {
 	v, err := decode(text)
 	if err != nil {
@@ -60,7 +60,7 @@ func Parse(text string, operator bool) (Definition, error) {
 	return d, nil
 }
 
-// Check checks everything else that set_policy takes: the pattern and what it applies to ("" is all). Parse comes first.
+// Check validates the other arguments of set_policy, after Parse has validated the definition: the pattern and apply-to.
 func Check(pattern string, applyTo ApplyTo) error {
 	if _, err := NewMatcher(pattern); err != nil {
 		return err
@@ -117,7 +117,7 @@ func validate(ms []member, operator bool) error {
 // setting describes one key of queues and exchanges that is not about mirroring.
 type setting struct {
 	valid    func(any) bool
-	what     string // a refusal calls it so
+	what     string // the setting's name in an error text
 	operator operatorRule
 }
 
@@ -210,10 +210,10 @@ type haKey struct {
 	key      string
 	operator bool
 	valid    func(any) bool // nil: validateMode checks it
-	format   string         // of the refusal
+	format   string         // format of the error text
 }
 
-// haSettings stand in the order in which RabbitMQ checks the keys; Warren's own come last.
+// haSettings are in the order in which RabbitMQ checks the keys; Warren's own come last.
 var haSettings = []haKey{
 	{"ha-mode", true, nil, ""},
 	{"ha-params", true, nil, ""},

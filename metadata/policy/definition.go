@@ -58,7 +58,7 @@ func (d Definition) String(key string) (value string, ok bool) {
 	if !strings.Contains(raw, `\`) {
 		return raw[1 : len(raw)-1], true
 	}
-	var unescaped string // not value, which would be allocated in every call
+	var unescaped string // a separate variable, or value would escape to the heap in every call
 	err := json.Unmarshal([]byte(raw), &unescaped)
 	return unescaped, err == nil
 }
@@ -113,7 +113,7 @@ type HA struct {
 	SyncStrategy      string // online, blocking
 	MinInSync         int    // at least 1
 	MirrorTimeout     int64  // milliseconds
-	Locator           string // client-local, min-masters, random; "": not said
+	Locator           string // client-local, min-masters, random; "" if not set
 }
 
 // HA reads the mirroring keys. Values that do not fit (a stray ha-params after a merge) are ignored.
@@ -143,7 +143,7 @@ func (d Definition) HA() HA {
 	return h
 }
 
-// Placement are ha-mode and what belongs to it of ha-params: the count (exactly) or the nodes (nodes).
+// Placement returns ha-mode, and ha-params as a count (for exactly) or as a list of nodes (for nodes).
 func (d Definition) Placement() (mode string, count int, nodes []string) {
 	mode, _ = d.String("ha-mode")
 	switch mode {
@@ -156,7 +156,7 @@ func (d Definition) Placement() (mode string, count int, nodes []string) {
 	return mode, count, nodes
 }
 
-// LongestTime is what a longer time of a policy counts as, in milliseconds: a hundred years. People write the largest number for "never".
+// LongestTime caps the durations in a policy, in milliseconds: a hundred years. People write the largest number for "never".
 const LongestTime = 100 * 365 * 24 * 60 * 60 * 1000
 
 // DefaultMirrorTimeout is ha-mirror-timeout's default in milliseconds (metadata.md, Promotion).
@@ -178,7 +178,7 @@ func (d Definition) locator() string {
 // quote is s as a JSON string without HTML escapes.
 func quote(s string) string {
 	if !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' }) {
-		return `"` + s + `"` // as all keys are, which lists write for each queue
+		return `"` + s + `"` // fast path for keys, which listings write for every queue
 	}
 	var b strings.Builder
 	enc := json.NewEncoder(&b)

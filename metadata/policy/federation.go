@@ -1,6 +1,6 @@
 package policy
 
-// Upstreams is what a definition says of federation: at most one of the three is set.
+// Upstreams holds the federation keys of a definition. At most one of the three is set.
 type Upstreams struct {
 	Name    string // federation-upstream
 	Set     string // federation-upstream-set; "all" is every upstream
@@ -20,7 +20,7 @@ func validateFederation(ms []member) error {
 	for _, m := range ms {
 		switch m.key {
 		case "federation-upstream-pattern":
-			if text, at, bad := PatternFault(m.value.(string)); bad { // a string: its setting has been checked
+			if text, at, bad := PatternFault(m.value.(string)); bad { // validate has checked that it is a string
 				return refuse("could not compile pattern %s to a regular expression. Error: {%s,%d}", m.value, quote(text), at)
 			}
 			given++

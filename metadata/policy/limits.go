@@ -11,8 +11,8 @@ type LimitValue struct {
 	Value int64
 }
 
-// ParseLimits reads a JSON object of limits (max-connections, …) with whole numbers as values; known are the names that
-// there are, and what is RabbitMQ's name of the whole ("limits", "user-limits"). Errors: ErrJSON, *ValidationError.
+// ParseLimits reads a JSON object of limits (max-connections, …) with whole numbers as values. known lists the valid names. what is
+// RabbitMQ's name for the object in error texts ("limits", "user-limits"). The error is ErrJSON or a *ValidationError.
 func ParseLimits(text, what string, known ...string) ([]LimitValue, error) {
 	v, err := decode(text)
 	if err != nil {
@@ -55,7 +55,7 @@ func sortedKeys(m map[string]any) []string {
 	return names
 }
 
-// CompactJSON is a JSON text without spaces and with sorted keys; ErrJSON if it is none.
+// CompactJSON returns a JSON text without spaces and with sorted keys, or ErrJSON if the text is not JSON.
 func CompactJSON(text string) (string, error) {
 	v, err := decode(text)
 	if err != nil {
@@ -64,7 +64,7 @@ func CompactJSON(text string) (string, error) {
 	return compact(v), nil
 }
 
-// PatternFault is what is wrong with a pattern, in PCRE's words, and where; ok is false if nothing is.
+// PatternFault returns the error in a pattern, in PCRE's words, and its offset. ok is false if the pattern is valid.
 func PatternFault(pattern string) (text string, offset int, ok bool) {
 	_, fault := compilePattern(pattern)
 	if fault == nil {

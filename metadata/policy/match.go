@@ -9,19 +9,21 @@ import (
 	"warren/metadata/base/pcre"
 )
 
-// MatchTimeout limits one match, in nanoseconds: a pattern that backtracks for longer is not let near the queues.
+// MatchTimeout limits one match, in nanoseconds. A pattern that backtracks for longer is refused.
 const MatchTimeout = 50_000_000
 
-// matchTries is how often a match is tried. The limit is one of the clock: on a busy machine all of it may pass without a step.
+// matchTries is how often a match is tried. MatchTimeout counts elapsed time, so on a busy machine it may expire before the match has run
+// at all.
 const matchTries = 3
 
-// keptFrames is the largest stack that stays with a pattern after a match.
+// keptFrames is the largest backtracking stack that a Matcher retains after a match.
 const keptFrames = 1 << 12
 
 // ErrTimeout: matching a name took longer than MatchTimeout, each time.
 var ErrTimeout = errors.New("policy: the pattern takes too long to match")
 
-// memoryError is a match that was not begun. It counts as ErrTimeout, since callers treat both alike.
+// memoryError reports a match that was not started because it could take too much memory. It counts as ErrTimeout, since callers treat both
+// alike.
 type memoryError struct {
 	pattern string
 	length  int
@@ -39,7 +41,7 @@ type Matcher struct {
 	re      *regexp2.Regexp
 	// onBytes: re matches the bytes of a name, not its characters.
 	onBytes bool
-	// translation is zero for a pattern in the older dialect.
+	// translation is zero for a pattern that an older version has stored in regexp2's own dialect (legacyMatcher).
 	translation pcre.Translation
 }
 
@@ -85,7 +87,8 @@ func (m *Matcher) Match(name string) (bool, error) {
 	return false, fmt.Errorf("%w: %q on %q", ErrTimeout, m.pattern, name)
 }
 
-// disposable is for one match that needs a large stack. A regexp2.Regexp keeps its stacks as long as it lives.
+// disposable compiles a throwaway copy of the pattern for one match that needs a large stack, because a regexp2.Regexp keeps its stacks as
+// long as it lives.
 func (m *Matcher) disposable() *regexp2.Regexp {
 	re := regexp2.MustCompile(m.translation.Expression, regexp2.None) // it was compiled before
 	re.MatchTimeout = MatchTimeout

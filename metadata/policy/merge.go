@@ -14,9 +14,9 @@ func sortRules(rules []Rule) {
 	})
 }
 
-// Merge is a policy's definition with an operator policy's laid over it, key by key as RabbitMQ does it: of
-// limits the smaller; of ha-mode the one that mirrors most; of ha-params the larger integer, the integer before the list,
-// the longer list; of all else the operator's.
+// Merge lays an operator policy's definition over a policy's definition, key by key, as RabbitMQ does. If both set a limit, the smaller
+// wins. For ha-mode, the mode that mirrors most wins. For ha-params, the larger integer wins, an integer beats a list, and the longer list
+// wins. For other keys the operator's value wins, unless settings says that the larger does.
 func Merge(user, operator Definition) Definition {
 	if len(operator) == 0 {
 		return user

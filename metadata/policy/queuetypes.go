@@ -21,9 +21,9 @@ var foreignKeys = map[ApplyTo][]string{
 	},
 }
 
-// ForeignKey returns the first key of the definition that queues of a kind do not have, or "" if there is none. A policy with such a key
-// is passed over for those queues as a whole, and the next one that matches applies (metadata.md, Effective policy). Classic queues have
-// delivery-limit only beside RetryType.
+// ForeignKey returns the first key of the definition that queues of a kind do not support, or "" if there is none. A policy with such a key
+// is skipped entirely for those queues, and the next matching policy applies (metadata.md, Effective policy). Classic queues support
+// delivery-limit only together with RetryType.
 func (d Definition) ForeignKey(kind ApplyTo) string {
 	_, counts := d.Raw(RetryType)
 	for _, e := range d {

@@ -22,7 +22,8 @@ const (
 	largestMultiplier float64 = 1000
 )
 
-// Retry has what one source says of delayed retries, by key. Valid values are a string, an int64 or a float64.
+// Retry holds the settings of delayed retries from one source, such as a policy or a queue's arguments, by key. Valid values are a string,
+// an int64 or a float64.
 type Retry map[string]any
 
 // Retry returns the keys of delayed retries that the definition has.
@@ -64,8 +65,8 @@ func (r Retry) Number(key string) float64 {
 	return n
 }
 
-// Fault says what is wrong with the value of a key, and what is allowed; "" if nothing is, or the key is missing.
-// prefix stands before the names of other keys. With partial, another source may give the shortest delay.
+// Fault returns an error text if the value of a key is invalid, and "" if it is valid or missing. The text puts prefix before the names of
+// other keys. With partial, RetryMin may be missing, because another source may set it.
 func (r Retry) Fault(key, prefix string, partial bool) string {
 	v, given := r[key]
 	whole, _ := v.(int64)

@@ -6,7 +6,7 @@ import (
 
 // The first releases have stored patterns in regexp2's own dialect, which is .NET's.
 
-// legacyMatcher compiles a pattern as those versions do; nil: they refuse it.
+// legacyMatcher compiles a pattern as those releases did, and returns nil if they would have refused it.
 func legacyMatcher(pattern string) *Matcher {
 	re, err := regexp2.Compile(pattern, regexp2.None)
 	if err != nil {
@@ -16,8 +16,8 @@ func legacyMatcher(pattern string) *Matcher {
 	return &Matcher{pattern: pattern, re: re}
 }
 
-// StoredMatcher is NewMatcher for a pattern in the metadata. One that only an older version could have accepted keeps
-// the meaning that it had there: a policy that does not compile would stop all declarations in its virtual host.
+// StoredMatcher is NewMatcher for a pattern in the metadata. A pattern that only an older version could have accepted keeps its old
+// meaning, because a policy that does not compile would stop all declarations in its virtual host.
 func StoredMatcher(pattern string) (*Matcher, error) {
 	m, err := NewMatcher(pattern)
 	if err != nil {

@@ -9,10 +9,10 @@ func DecodeJSON(text string) (any, error) {
 	return v, nil
 }
 
-// ErlangTerm is a decoded JSON value as RabbitMQ's messages show it.
+// ErlangTerm formats a decoded JSON value as RabbitMQ's error messages show it.
 func ErlangTerm(v any) string { return erlang(v) }
 
-// ErlangPairs are the members of an object with these keys as RabbitMQ's messages show them.
+// ErlangPairs formats the given keys of an object, with their values, as RabbitMQ's error messages show them.
 func ErlangPairs(object map[string]any, keys []string) string {
 	ms := make([]member, len(keys))
 	for i, k := range keys {

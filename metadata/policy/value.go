@@ -96,7 +96,7 @@ func erlang(v any) string {
 	return fmt.Sprint(v) // json.Number and bool
 }
 
-// erlangBinary is <<"text">>, or the bytes where they are not printable.
+// erlangBinary formats a string as Erlang prints a binary: as <<"text">>, or as byte values if it is not printable.
 func erlangBinary(s string) string {
 	printable := true
 	for _, r := range s {
@@ -114,7 +114,7 @@ func erlangBinary(s string) string {
 	return "<<" + quote(s) + ">>"
 }
 
-// printableList is a list of character codes as the string that ~p takes it for.
+// printableList formats a list of printable character codes as a string, as Erlang's ~p does. It returns false for any other list.
 func printableList(v []any) (string, bool) {
 	var b strings.Builder
 	for _, e := range v {

@@ -13,36 +13,38 @@ import (
 	"warren/metadata/state"
 )
 
-// addressed is a letter's message as it is published, with the queues that it goes to, and the reasons why it misses
-// others.
+// addressed is the result of routing a dead letter ("letter"): the message as it is published, the queues that it goes to, and the reasons
+// why it does not reach others.
 type addressed struct {
 	message message.Message
 	targets []backingqueue.ID
 	misses  []miss
-	// histories are those targets of a kept letter that only remember it for a while, which is no arrival.
+	// histories are the targets that are history queues, if the source must not drop the letter. Such a queue only remembers a message for
+	// a while, so reaching it does not count as an arrival.
 	histories []backingqueue.ID
 }
 
 // undeliverable is the result for a letter that goes to no queue.
 func undeliverable(why miss) addressed { return addressed{misses: []miss{why}} }
 
-// reasons are those of the header x-death.
+// reasons maps each queue.Reason to its name in the header x-death.
 var reasons = map[queue.Reason]string{
 	queue.ReasonRejected: "rejected", queue.ReasonExpired: "expired", queue.ReasonDropped: "maxlen",
 	queue.ReasonDeliveryLimit: "delivery_limit",
 }
 
-// address makes the message of a letter that died at a time, and finds the queues that it goes to at present.
+// address makes the message of a letter that died at the given time, and finds the queues to which it is routed now.
 func (o *Outbox) address(l *queue.Letter, died clock.Reading) addressed {
 	a := o.route(l, died)
-	// A restore counts the letter as passed on, and would not notice that a crash of the target has lost it.
+	// A restored letter is made persistent, because the restore counts it as passed on, and would not notice if a crash of the target lost
+	// it.
 	a.message.Persistent = a.message.Persistent || l.Restored
 	return a
 }
 
-// route makes the message of a letter, with its x-death header, and routes it through the dead letter exchange. It
-// leaves out the queues with which the letter would close a cycle, and those that would only pass a repeat
-// round (repeats.go). Delayed and released messages have routes of their own.
+// route makes the message of a letter, with its x-death header, and routes it through the dead letter exchange. It leaves out the queues
+// with which the letter would close a cycle, and the queues of a loop that have had the message already (repeats.go). Delayed messages and
+// MQTT's released messages are routed by their own functions.
 func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	q, to := o.q, o.to
 	if !to.On {
@@ -51,7 +53,7 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	if o.scratch == nil {
 		o.scratch = new(exchange.Scratch)
 	}
-	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // the next master sends it the same way
+	o.scratch.Pick = l.Position.Epoch<<32 ^ l.Position.Seq // so that an exchange that picks one queue picks the same for the next master
 	if to.Released {
 		return o.addressReleased(l, died)
 	}
@@ -71,7 +73,7 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	passed := 0
 	var all []*state.Queue
 	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
-		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // no user is there whose rights could be asked
+		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // a dead letter has no user whose permission for this queue could be checked
 			return
 		}
 		if property.Cycles(headers, m.Hops, t.Name) {
@@ -119,7 +121,7 @@ func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 	if err != nil {
 		return undeliverable(o.losses.malformed.miss("delayed message cannot be read and is dropped", "exchange", name, "error", err))
 	}
-	through := a.message // it may have come from another exchange, whose name it keeps
+	through := a.message // routed by this exchange, but delivered with the name of the one that it was published to
 	through.Exchange = name
 	err = o.targets.Route(o.q.Vhost, &through, o.scratch, func(t *state.Queue) {
 		a.targets = append(a.targets, backingqueue.ID(t.ID))
@@ -130,8 +132,8 @@ func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 	return a
 }
 
-// addressReleased unwraps a will, or a message with QoS 2, as it was published, and routes it. A retained one also goes
-// to the table of retained messages. It is no loss if nobody has subscribed to it.
+// addressReleased unwraps an MQTT will, or a message with QoS 2, into its published form, and routes it. A retained message also goes to
+// the table of retained messages. It is no loss if nobody has subscribed to it.
 func (o *Outbox) addressReleased(l *queue.Letter, released clock.Reading) (a addressed) {
 	if err := o.targets.MayRelease(o.q.Vhost, &l.Message); err != nil {
 		o.log.Warn("will dropped", "error", err)
@@ -153,5 +155,5 @@ func (o *Outbox) addressReleased(l *queue.Letter, released clock.Reading) (a add
 	return a
 }
 
-// cycleCause is what the log says of a cycle.
+// cycleCause is the log's explanation of a cycle.
 const cycleCause = "the x-death header shows a cycle without a rejection; give one of its queues another dead letter exchange or routing key"

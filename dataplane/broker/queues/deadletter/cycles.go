@@ -9,16 +9,17 @@ import (
 	"warren/metadata/state"
 )
 
-// The search for cycles is bounded, since the ways through a cycle grow with the factorial of its queues.
+// The search for cycles is bounded, since the number of paths through a cycle grows with the factorial of its queues.
 const (
 	// mostTrials is how many dead letters are followed in one virtual host.
 	mostTrials = 1000
-	// mostInCycle is into how many queues one dead letter is followed.
+	// mostInCycle is the largest number of queues into which one dead letter is followed.
 	mostInCycle = 12
 )
 
-// MultiplyingCycles finds the groups of queues in a virtual host that pass dead letters round by themselves, through a time to live or a
-// length limit, so that one message is routed to a queue several times. Each group is sorted. view is held only for single lookups.
+// MultiplyingCycles finds the groups of queues in a virtual host that dead-letter into each other by themselves, through a time to live or
+// a length limit, so that one message is routed to a queue several times. Each group is sorted. view gives access to the metadata, and is
+// called only for single lookups.
 func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]string) {
 	c := cycleSearch{view: view, vhost: vhost, passing: map[string]*loss.Queue{}, reached: map[loss.Address]map[string]bool{}}
 	var queues []*state.Queue
@@ -55,7 +56,7 @@ func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]
 type cycleSearch struct {
 	view    func(func(*state.State))
 	vhost   string
-	passing map[string]*loss.Queue // the queues in which messages die without a consumer
+	passing map[string]*loss.Queue // the queues that dead-letter messages without a consumer
 	reached map[loss.Address]map[string]bool
 }
 
@@ -69,7 +70,8 @@ func (c *cycleSearch) reach(to loss.Address) map[string]bool {
 	return c.reached[to]
 }
 
-// mayLeadOn says whether the dead letters of a queue can reach two queues that pass messages on. A cycle that multiplies has such a queue.
+// mayLeadOn reports whether the dead letters of a queue can reach at least two queues that pass messages on. Every cycle that multiplies
+// messages has such a queue.
 func (c *cycleSearch) mayLeadOn(name string) bool {
 	to := *c.passing[name].DeadLetters
 	return len(c.reach(loss.Address{VHost: to.VHost, Exchange: to.Exchange})) >= 2
@@ -90,8 +92,8 @@ func (c *cycleSearch) keysOf(name string) (keys []string) {
 	return slices.Compact(append(keys, name))
 }
 
-// try predicts the way of one dead letter with a routing key. It returns the queues on that way if the letter multiplies and leads
-// back to its queue, and nil otherwise.
+// try predicts the paths of one dead letter with a routing key. It returns the queues on those paths if the letter multiplies and returns
+// to its queue, and nil otherwise.
 func (c *cycleSearch) try(origin, key string) []string {
 	members := map[string]bool{origin: true}
 	surely := func(to loss.Address) map[string]bool {
@@ -118,7 +120,7 @@ func (c *cycleSearch) try(origin, key string) []string {
 	if !multiplies || !returns {
 		return nil
 	}
-	for member := range maps.Clone(members) { // those beyond mostInCycle
+	for member := range maps.Clone(members) { // adds the queues beyond mostInCycle
 		maps.Copy(members, surely(*c.passing[member].DeadLetters))
 	}
 	return slices.Sorted(maps.Keys(members))

@@ -1,11 +1,11 @@
 // Package deadletter routes a queue's dead letters and due delayed messages, and delivers them to their target queues through failures and
-// failovers. Each letter is sent at least once, and a target recognises a repeat (docs/design/mirroring.md, Dead
-// letters). Delayed messages that are due, and MQTT's wills and messages with QoS 2, travel in the same way.
+// failovers. Each letter is sent at least once, and a target recognises a repeat (docs/design/mirroring.md, Dead letters). Delayed messages
+// that are due, and MQTT's wills and messages with QoS 2, travel in the same way.
 //
-// An [Outbox] belongs to the master of one queue, the source. It follows each letter until every target has it or will
-// never take it. The message stays in the source until then, so the next master can send it again. A [Sweeper] belongs
-// to a node. A target remembers the origin of a letter, which is the source's ID and the message's position, until the
-// source says that the letter will not come again. Where that word was lost, the Sweeper asks.
+// An [Outbox] belongs to the master of one queue, the source. It follows each letter until every target has it or will never take it. The
+// message stays in the source until then, so the next master can send it again. A [Sweeper] belongs to a node. A target remembers the
+// origin of a letter, which is the source's ID and the message's position, until the source says that the letter will not come again. If
+// that notice was lost, the Sweeper asks the source.
 //
 // # Terms
 //   - A flight is one letter on its way to one target, without an answer yet.

@@ -11,19 +11,19 @@ import (
 	"warren/metadata/state"
 )
 
-// These are the times for which dropped letters are reported after the last one. Whether a letter would find a route
-// now can be tested, so that report ends as soon as the route exists, and may otherwise last long. Whether a target
-// would take a letter cannot be tested, so that report is short.
+// This file reports dead letters ("letters") that reach no queue. These constants say how long the report lasts after the last dropped
+// letter. Whether a letter would find a route now can be tested, so that report ends as soon as the route exists, and may otherwise last
+// long. Whether a target would accept a letter cannot be tested, so that report is short.
 const (
 	unroutedFor = time.Hour
 	refusedFor  = time.Minute
 )
 
-// dropping follows the letters that have lately reached no queue at all.
+// dropping tracks the letters that have lately reached no queue at all.
 type dropping struct {
 	count       int64
 	first, last clock.Even
-	offset      int64 // of real time, at last
+	offset      int64 // real time less internal time, at the last drop
 	// unrouted is the latest dropped letter without its body. It is nil if that letter had a route and was refused.
 	unrouted *queue.Letter
 }
@@ -36,7 +36,7 @@ func (d *dropping) over(now clock.Even) bool {
 // drop notes for Dropping that a letter has reached no queue. unrouted is the letter if it had no route, and nil if its
 // targets refused it.
 func (o *Outbox) drop(now clock.Reading, unrouted *queue.Letter) {
-	if o.to.Due { // such a message is like any other publish that nobody has asked for
+	if o.to.Due { // an unroutable delayed message is like any other unroutable publish
 		return
 	}
 	d := &o.dropping

@@ -12,7 +12,8 @@ import (
 // its dead letters go.
 func Facts(vhost string, set declare.Settings) *loss.Queue {
 	to := set.DeadLetters
-	// To dead-letter the newest message instead of the oldest changes no number.
+	// reject-publish-dlx is modelled as drop-head, since it makes no difference to the counts whether the newest or the oldest message is
+	// dead-lettered.
 	q := &loss.Queue{Refuses: set.Overflow == queue.RejectPublish || (!to.On && set.Overflow != queue.DropHead), KeepsLetters: to.Keep}
 	q.MaxLength, q.MaxBytes = set.MaxLength.OrNil(), set.MaxBytes.OrNil()
 	if to.On {
@@ -21,7 +22,7 @@ func Facts(vhost string, set declare.Settings) *loss.Queue {
 	return q
 }
 
-// settingsOf returns what a queue's arguments and policies say.
+// settingsOf returns the settings that follow from a queue's arguments and policies.
 func settingsOf(q *state.Queue) declare.Settings {
 	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
 	return declare.SettingsOf(q, args)
@@ -48,7 +49,7 @@ func Prospect(s *state.State, source *state.Queue) (routed bool, bounded []strin
 			if facts.Limits != (loss.Limits{}) {
 				bounded = append(bounded, q.Name)
 			}
-			return &loss.Queue{} // only the tools know whether it has room
+			return &loss.Queue{} // modelled as unlimited, since only the operator's tools know whether it has room
 		}
 		facts.Keys = []string{q.Name}
 		for _, b := range s.BindingsTo(q.Vhost, state.KindQueue, q.Name) {

@@ -10,7 +10,7 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// warnInterval is how long the log keeps quiet about further losses of one kind from one queue.
+// warnInterval is the least time between two warnings about the same kind of dropped dead letter from one queue.
 const warnInterval = time.Minute
 
 // lossCount counts the dead letters of a queue that are dropped for one reason.
@@ -22,20 +22,20 @@ type lossCount struct {
 // losses has a count for each reason why dead letters are dropped.
 type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed lossCount }
 
-// miss is why a letter does not reach a queue: the count to raise, and the text and fields for the log.
+// miss is a reason why a dead letter does not reach a queue: the counter to raise, and the text and fields for the log.
 type miss struct {
 	loss   *lossCount
 	text   string
 	fields []any
 }
 
-// miss makes a miss that this count counts.
+// miss returns a miss that is counted in l.
 func (l *lossCount) miss(text string, fields ...any) miss { return miss{l, text, fields} }
 
-// lose counts the misses of a letter, and logs each kind at most once in warnInterval. A queue that keeps its letters
-// counts none.
+// lose counts the misses of a dead letter, and logs each kind at most once in warnInterval. It counts nothing for a queue that keeps its
+// dead letters instead of dropping them.
 func (o *Outbox) lose(now clock.Even, misses ...miss) {
-	if o.to.Keep { // it waits for a route
+	if o.to.Keep { // the letter is not lost, but waits for a route
 		return
 	}
 	for _, m := range misses {
@@ -48,8 +48,8 @@ func (o *Outbox) lose(now clock.Even, misses ...miss) {
 	}
 }
 
-// unrouted returns the miss of a letter for which the exchange name has found no queue. what is the log's word for the
-// letter, and err is the error of the routing, if any.
+// unrouted returns the miss for a message that the exchange with this name has routed to no queue. what is the log's word for the kind of
+// message, and err is the error of the routing, if any.
 func (l *losses) unrouted(what, name, key string, err error) miss {
 	if unknown := (*exchange.UnknownExchangeError)(nil); errors.As(err, &unknown) {
 		return l.noExchange.miss(what+" dropped: the "+what+" exchange does not exist", "exchange", name)

@@ -15,8 +15,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Targets are the queues that letters go to, as this node reaches them. No method waits. The answer to Publish is told to the owner
-// of the Outbox, perhaps later and on another goroutine, who hands it to Outbox.Answered.
+// Targets is this node's access to the queues that dead letters ("letters") go to. No method waits. The answer to Publish reaches the owner
+// of the Outbox, perhaps later and on another goroutine, and the owner passes it to Outbox.Answered.
 type Targets interface {
 	// Route calls each for every queue that m goes to, published in a virtual host.
 	Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error
@@ -26,12 +26,12 @@ type Targets interface {
 	QueueByID(backingqueue.ID) (*state.Queue, bool)
 	// BindingTimes says when a queue was bound.
 	BindingTimes(vhost, queue string) routing.BindingTimes
-	// MayRelease returns why a message in a table of sessions must not be published any more.
+	// MayRelease returns an error if a message in a table of MQTT sessions must not be published any more.
 	MayRelease(vhost string, stored *message.Message) error
-	// Publish sends a letter to a queue, and again to each new master of it, until Confirm or Forget. again: it may have been sent before.
-	// kept: it is sent anew if the queue refuses it.
+	// Publish sends a letter to a queue, and again to each new master of it, until Confirm or Forget. again says that it may have been sent
+	// before, and kept that it will be sent anew if the queue refuses it.
 	Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool)
-	// Confirm says that the letter will never be sent again: the target need not remember it.
+	// Confirm says that the letter will never be sent again, so the target need not remember it.
 	Confirm(target backingqueue.ID, letter backingqueue.OriginID)
 	// Forget says that another node may send the letter again from now on.
 	Forget(target backingqueue.ID, letter backingqueue.OriginID)
@@ -43,46 +43,48 @@ type Source interface {
 	LetterLost(protocol.Position)
 }
 
-// Outbox follows the letters of one queue that are on their way from its master here. It is used by one goroutine at a time.
+// Outbox sends the dead letters of one queue whose master is on this node, and tracks each until all its targets have answered. A flight is
+// one letter on its way to one target. A line holds the letters that wait for a target that is down, full or silent; such letters are
+// "parked". An Outbox is used by one goroutine at a time.
 type Outbox struct {
 	queue    backingqueue.ID
 	targets  Targets
 	source   Source
 	log      *slog.Logger
 	scratch  *exchange.Scratch // made for the first letter
-	q        *state.Queue      // as of the last Send or Retry, like to
+	q        *state.Queue      // q and to are as of the last Send or Retry
 	to       declare.DeadLetters
 	underway map[backingqueue.OriginID]*letter
 	losses   losses
 	dropping dropping
 	// forwardings caches forwardingOf by the queue's ID.
 	forwardings map[uint64]forwarding
-	// flights holds the interval in which each flight began.
+	// flights has, for each flight, the value of intervals when it began.
 	flights map[flight]uint64
 	lines   map[backingqueue.ID]*line
 
-	// intervals counts the calls of Retry, and order the places that were given out for lines.
+	// intervals counts the calls of Retry. order is the last place that was assigned for the lines.
 	intervals, order uint64
-	done, parked     []protocol.Position // for Take
+	done, parked     []protocol.Position // collected until the next Take
 }
 
-// letter is the state of one dead letter, from Send until its removal from the source is stable.
+// letter is the state of one dead letter, from Send until its removal from the source is on the disks of all copies.
 type letter struct {
 	at     protocol.Position
 	died   clock.Reading
-	came   clock.Even // queue.Letter.Arrived
-	size   int64      // body
-	weight int64      // the whole message
+	came   clock.Even // when the message arrived in the source (queue.Letter.Arrived)
+	size   int64      // size of the body
+	weight int64      // size of the whole message
 	order  uint64     // its place in a line, unless the target has refused it
 	// targets are the queues that the letter is addressed to, and missing those for which it still waits.
 	targets []backingqueue.ID
 	missing map[backingqueue.ID]bool
-	arrived bool // at some target
+	arrived bool // some target has stored it
 	parked  bool
 	failed  bool // some target has refused the letter or was down
 	// refusals counts, by target, how often the letter was refused while much smaller letters waited.
 	refusals map[backingqueue.ID]int
-	// histories are as in addressed.
+	// histories are the targets that do not count as an arrival; see addressed.
 	histories []backingqueue.ID
 }
 
@@ -91,8 +93,8 @@ func NewOutbox(q backingqueue.ID, t Targets, source Source, log *slog.Logger) Ou
 	return Outbox{queue: q, targets: t, source: source, log: log}
 }
 
-// Send publishes a letter of queue q to where its dead letters go at present. It returns false if no queue takes it and it need not be
-// kept: there is nothing to wait for.
+// Send publishes a letter of queue q to its present dead letter exchange. It returns false if there is nothing to wait for, because the
+// letter goes to no queue and need not be kept.
 func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, now clock.Reading) bool {
 	o.q, o.to = q, to
 	a := o.address(l, now)
@@ -138,8 +140,8 @@ func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 	o.keepIfLost(l, a.misses...)
 }
 
-// keepIfLost has a letter wait for a route if the queue keeps its letters, and the letter has arrived nowhere and has
-// no target left. The first letter of that line is logged.
+// keepIfLost makes a letter wait for a route if the queue must not drop its letters, and the letter has arrived nowhere and has no target
+// left. A warning is logged for the first letter that waits in this way.
 func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
 	if !o.to.Keep || l.arrived || len(l.missing) > 0 {
 		return
@@ -169,8 +171,8 @@ func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, a
 // keepsRefused reports whether a letter that a target refuses is tried again instead of being dropped.
 func (o *Outbox) keepsRefused() bool { return o.to.Keep || o.to.Due }
 
-// land ends a flight, which frees its room in the target's line. ok is false if there was no such flight.
-func (o *Outbox) land(f flight) (ok bool) {
+// endFlight ends a flight, which frees its room in the target's line. ok is false if there was no such flight.
+func (o *Outbox) endFlight(f flight) (ok bool) {
 	if _, ok = o.flights[f]; !ok {
 		return false
 	}
@@ -195,15 +197,15 @@ func (o *Outbox) id(at protocol.Position) backingqueue.OriginID {
 	return l.ID(o.queue)
 }
 
-// Answer is what became of a letter.
+// Answer is the state of a letter after one target's answer.
 type Answer uint8
 
 const (
-	// Pending: other targets have not answered yet, or the answer is no news.
+	// Pending means that other targets have not answered yet, or that the answer was a duplicate.
 	Pending Answer = iota
-	// Delivered: every target has the letter or will never take it.
+	// Delivered means that every target has the letter or will never take it.
 	Delivered
-	// Retry: the letter waits for another attempt.
+	// Retry means that the letter waits for another attempt.
 	Retry
 )
 
@@ -212,12 +214,12 @@ const (
 // target, and lets more letters of its line go. at is the letter's position if the result is Delivered.
 func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) (a Answer, at protocol.Position) {
 	l := o.underway[id]
-	if l == nil || !o.land(flight{l, target}) {
+	if l == nil || !o.endFlight(flight{l, target}) {
 		return Pending, at
 	}
 	unretained := code == protocol.ErrRefused && o.retains(target)
 	refused := code == protocol.ErrRefused && o.keepsRefused() && !unretained
-	// A queue without a majority does not answer until it is deleted, and another may have been bound in its place by then.
+	// A queue without a majority does not answer until it is deleted, and another queue may have been bound in its place by then.
 	replaced := code == protocol.ErrDeleted && o.to.Due && l.parked
 	if refused || replaced || code == protocol.ErrDown {
 		if refused { // the target would refuse a repeat for as long as it remembers the letter
@@ -233,7 +235,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 		o.lose(l.died.Even, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))
 	case code == protocol.ErrRefused:
 		o.lose(l.died.Even, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
-	case !l.arrived && len(l.missing) == 0 && !o.to.Released: // else the subscriber has left
+	case !l.arrived && len(l.missing) == 0 && !o.to.Released: // for an MQTT message, a deleted target only means that the subscriber has left
 		o.lose(l.died.Even, o.losses.unroutable.miss("dead letter dropped: its target was deleted", "exchange", o.to.Exchange))
 	}
 	o.keepIfLost(l)
@@ -256,8 +258,8 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	return Delivered, l.at
 }
 
-// retains reports whether a target is the table of retained messages. A will does not wait for room there: it would later take the place
-// of what its device has said since.
+// retains reports whether a target is the table of retained MQTT messages. A will does not wait for room there, because it would later
+// replace a newer message of its device.
 func (o *Outbox) retains(target backingqueue.ID) bool {
 	if !o.to.Released {
 		return false
@@ -266,7 +268,7 @@ func (o *Outbox) retains(target backingqueue.ID) bool {
 	return exists && backingqueue.ID(table.ID) == target
 }
 
-// Confirm says that the letters at these positions will never be sent again: their messages are gone from every copy of the queue.
+// Confirm says that the letters at these positions will never be sent again, because their messages are gone from every copy of the queue.
 func (o *Outbox) Confirm(positions []protocol.Position) {
 	for _, at := range positions {
 		id := o.id(at)
@@ -279,7 +281,7 @@ func (o *Outbox) Confirm(positions []protocol.Position) {
 	}
 }
 
-// Forget ends the master's term. The next master sends again what is not confirmed.
+// Forget drops all letters at the end of the master's term. The next master sends the unconfirmed ones again.
 func (o *Outbox) Forget() {
 	for id, l := range o.underway {
 		o.forget(id, l)
@@ -290,7 +292,7 @@ func (o *Outbox) Forget() {
 // forget drops a letter and its flights. Its targets go on remembering its origin.
 func (o *Outbox) forget(id backingqueue.OriginID, l *letter) {
 	for _, t := range l.targets {
-		o.land(flight{l, t})
+		o.endFlight(flight{l, t})
 		o.targets.Forget(t, id)
 	}
 	delete(o.underway, id)

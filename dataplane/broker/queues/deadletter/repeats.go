@@ -14,21 +14,23 @@ import (
 	"warren/metadata/state"
 )
 
-// The check for cycles only keeps a letter out of the queues that this copy of the message has left. Queues that dead-letter into each
-// other would still pass a message along every path without a cycle: ten of them would make ten million letters of it. So where a letter
-// would go to several queues of a loop, it skips those that have had the message (mirroring.md, Loops of dead letters).
+// This file keeps dead letters ("letters") from multiplying in a loop, a group of queues that dead-letter into each other without a
+// consumer. The ordinary check for cycles only keeps a letter out of the queues that this copy of the message has left. A loop would still
+// pass a message along every path without a cycle, so ten queues would make ten million letters of it. So a letter that would go to several
+// queues of a loop skips those that have had the message (mirroring.md, Loops of dead letters).
 
 const (
 	// mostSearched is how many addresses are tried to find out whether the letters of one target lead back.
 	mostSearched = 64
-	// mostWays is the number of paths through a loop beyond which a letter skips all its queues. It bounds the loops in which the earlier
+	// mostPaths is the number of paths through a loop beyond which a letter skips all its queues. It bounds the loops in which the earlier
 	// routes of a message cannot be retraced.
-	mostWays = 1000
+	mostPaths = 1000
 	// sameSecond is the tolerance, in milliseconds, for times that come from x-death, which has only whole seconds.
 	sameSecond = 1000
 )
 
-// forwarding is where a queue sends the letters that die in it without a consumer. version is the record that it was read from.
+// forwarding says where a queue sends the messages that it dead-letters without a consumer. version is the queue's record from which that
+// was read.
 type forwarding struct {
 	version *state.Queue
 	to      declare.DeadLetters
@@ -42,14 +44,14 @@ type repeatSearch struct {
 	*Outbox
 	letter  *queue.Letter
 	died    clock.Reading
-	message *message.Message // as it is published
-	headers door.Table       // of message
+	message *message.Message // the letter as it is published
+	headers door.Table       // the headers of message
 	hops    uint8
 	routed  map[address][]*state.Queue // caches routeTo
 }
 
-// withoutRepeats removes the targets that have had the message and would pass it round again. It removes none unless there are two,
-// because a single one does not multiply the message. passed is the number of queues that the check for cycles has left out.
+// withoutRepeats removes the targets that have had the message and would pass it round again. It removes none unless there are at least
+// two, because a single one does not multiply the message. passed is the number of queues that the check for cycles has left out.
 func (s *repeatSearch) withoutRepeats(targets []*state.Queue, passed int) (kept []*state.Queue, misses []miss) {
 	if s.hops == 0 || len(targets) < 2 { // after a rejection, every queue gets the letter
 		return targets, nil
@@ -73,7 +75,7 @@ func (s *repeatSearch) withoutRepeats(targets []*state.Queue, passed int) (kept 
 		}
 	}
 	text := "dead letter dropped: its targets dead-letter into each other, and have had the message; give them another dead letter exchange"
-	if tooManyWays(len(loop)-len(skipped), passed) {
+	if tooManyPaths(len(loop)-len(skipped), passed) {
 		text = "dead letter dropped: many queues that dead-letter into each other multiply it; give them another dead letter exchange"
 		for _, t := range loop {
 			skipped[t.ID] = true
@@ -86,21 +88,21 @@ func (s *repeatSearch) withoutRepeats(targets []*state.Queue, passed int) (kept 
 	return kept, []miss{s.losses.cycle.miss(text, "exchange", s.message.Exchange)}
 }
 
-// tooManyWays reports whether a message has taken more than mostWays paths if its letter goes on to that many queues of a loop. Each
+// tooManyPaths reports whether a message has taken more than mostPaths paths if its letter goes on to that many queues of a loop. Each
 // of the passed queues had one more queue to choose from.
-func tooManyWays(onward, passed int) bool {
+func tooManyPaths(onward, passed int) bool {
 	if onward < 2 || passed < 2 {
 		return false
 	}
 	ways := onward
-	for round := 1; round <= passed && ways <= mostWays; round++ {
+	for round := 1; round <= passed && ways <= mostPaths; round++ {
 		ways *= onward + round
 	}
-	return ways > mostWays
+	return ways > mostPaths
 }
 
-// forwardingOf returns where a queue sends the letters that its time to live or its length limit ends. On is false if letters leave the
-// queue only through a consumer.
+// forwardingOf returns where a queue sends the messages that expire or exceed its length limit. On is false if messages leave the queue
+// only through a consumer.
 func (o *Outbox) forwardingOf(q *state.Queue) declare.DeadLetters {
 	if known := o.forwardings[q.ID]; known.version == q {
 		return known.to
@@ -179,7 +181,7 @@ func (s *repeatSearch) earlierTargets() map[uint64]bool {
 	if len(path) < 2 {
 		return had
 	}
-	// A headers exchange must not match what later deaths have added.
+	// The headers of later deaths are removed, so that a headers exchange routes as it did then.
 	headers := maps.Clone(s.headers)
 	maps.DeleteFunc(headers, func(name string, _ any) bool {
 		return name == "x-death" || strings.HasPrefix(name, "x-first-death-") || strings.HasPrefix(name, "x-last-death-")
@@ -199,7 +201,8 @@ func (s *repeatSearch) earlierTargets() map[uint64]bool {
 	return had
 }
 
-// retrace adds to had the queues that a message has reached when it was routed, which was not before since.
+// retrace adds to had the queues that a message reached when it was routed, which was not before since. Queues that were bound after since
+// are left out.
 func (s *repeatSearch) retrace(m *message.Message, since clock.Even, had map[uint64]bool) {
 	queues := s.reached(m)
 	if s.scratch.Picked() { // the exchange may have picked another queue then

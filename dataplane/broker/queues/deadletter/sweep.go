@@ -17,27 +17,28 @@ const (
 	MaxPositions = 4096
 )
 
-// Queues are the queues that a Sweeper asks.
+// Queues is a Sweeper's access to the queues. A source queue sends dead letters ("letters") to target queues, which remember each letter in
+// order to recognise a repeat.
 type Queues interface {
-	// Masters are the queues whose master is on this node.
+	// Masters returns the queues whose master is on this node.
 	Masters() []backingqueue.ID
-	// Sources are the letters that a queue of this node remembers as their target.
+	// Sources returns the letters that a target queue on this node remembers.
 	Sources(ctx context.Context, target backingqueue.ID) ([]backingqueue.OriginID, error)
 	// Forgotten asks the master of a source, on whatever node, which of its letters it will never send again.
 	Forgotten(ctx context.Context, source backingqueue.ID, letters []protocol.Position) ([]protocol.Position, error)
-	// Forget has a queue of this node drop what it remembers of letters.
+	// Forget makes a target queue on this node forget letters.
 	Forget(target backingqueue.ID, letters []backingqueue.OriginID)
 }
 
-// Sweeper drops what queues remember of letters whose sources will never send them again and did not say so: the source's master died
-// after it had removed the message, or the queue was deleted.
+// Sweeper makes target queues forget letters that their sources will never send again. Normally the source says so itself, but not if its
+// master died after removing the message, or if the queue was deleted.
 type Sweeper struct {
 	queues Queues
 	log    *slog.Logger
-	seen   sources // in the last round
+	seen   sources // the letters that targets remembered in the last round
 }
 
-// sources are letters that targets remember.
+// sources are the letters that targets remember, by target.
 type sources map[backingqueue.ID]map[backingqueue.OriginID]bool
 
 // NewSweeper makes a sweeper; Run does the work.
@@ -74,11 +75,11 @@ func (s *Sweeper) sweep(ctx context.Context, target backingqueue.ID, next source
 	defer cancel()
 	ids, err := s.queues.Sources(ctx, target)
 	if err != nil {
-		return // it is not master any more, or busy: the next round asks again
+		return // this node is no longer master, or the queue is busy; the next round asks again
 	}
 	old := map[backingqueue.ID][]protocol.Position{}
 	for _, id := range ids {
-		if queue.IsRestore(id) { // it ends with its restore
+		if queue.IsRestore(id) { // the origin of a restore, which is closed when the restore ends
 			continue
 		}
 		if !s.seen[target][id] {

@@ -11,19 +11,20 @@ import (
 	"warren/metadata/state"
 )
 
-// Letters for a target that is down, full or silent wait in a line of that target. They are parked: their messages stay in the store of
-// their queue and take no room in its window, so letters for other targets pass them. One letter at a time probes the target; the line's
-// window grows with each letter that the target takes.
+// Dead letters ("letters") for a target queue that is down, full or silent wait in a line of that target. They are parked: their messages
+// stay in the source queue's store and do not count towards its limit of letters in flight, so letters for other targets can pass them. One
+// letter at a time probes the target, and the line's window grows with each letter that the target accepts. Times are in intervals, the
+// calls of Retry.
 
 // RetryInterval is how often the owner calls Retry while the outbox is Busy.
 const RetryInterval = 200 * time.Millisecond
 
 const (
-	maxPause      = 5       // intervals between two probes
+	maxPause      = 5       // most intervals between two probes
 	silentAfter   = 5       // intervals without an answer after which a target gets a line
 	stalledAfter  = 5       // intervals in which a target has taken no letter of its line, after which they count as stalled
-	lineCount     = 256     // letters of one line that may be under way
-	lineBytes     = 4 << 20 // their weight
+	lineCount     = 256     // letters of one line that may be in flight
+	lineBytes     = 4 << 20 // total size of those letters
 	rerouteCount  = 256     // letters without a target that one round tries to route
 	refusedEnough = 3       // refusals after which a large letter lets smaller ones go first
 )
@@ -34,14 +35,14 @@ const unrouted backingqueue.ID = 0
 // line holds the letters that wait for one target.
 type line struct {
 	waiting letterHeap
-	flying  int   // letters under way
-	bytes   int64 // their weight
-	window  int   // how many may be under way; 0 until the next probe
+	flying  int   // letters in flight
+	bytes   int64 // total size of the letters in flight
+	window  int   // how many may be in flight; 0 until the next probe
 	pause   int   // intervals from one probe to the next
 	// probeAt is the interval from which the next probe may be sent.
 	probeAt uint64
 	movedAt uint64 // the interval in which the line was opened, or the target last took a letter
-	logged  bool   // that it has stalled
+	logged  bool   // a warning that the line has stalled was logged
 	failed  bool   // the target has refused a letter, or was down
 	// smallest is the size of the smallest body that has waited in the line.
 	smallest int64
@@ -178,7 +179,7 @@ func (o *Outbox) AwaitsFailedTarget() bool {
 	return false
 }
 
-// Stalled counts the letters whose targets take none at present. One that waits for several targets counts for each.
+// Stalled counts the letters whose targets accept none at present. A letter that waits for several targets counts once for each.
 func (o *Outbox) Stalled() (n uint64) {
 	for _, ln := range o.lines {
 		if o.stalls(ln) {
@@ -222,7 +223,7 @@ func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
 	}
 }
 
-// advance sends what the window of a line allows, and closes a line that is empty.
+// advance sends as many letters as the window of a line allows, and closes the line if it is empty.
 func (o *Outbox) advance(target backingqueue.ID, ln *line) {
 	for len(ln.waiting) > 0 && ln.flying < ln.window && ln.bytes < lineBytes {
 		o.resend(heap.Pop(&ln.waiting).(*letter), target)
@@ -249,8 +250,8 @@ func (o *Outbox) reroute(ln *line) {
 	}
 }
 
-// resend reads a parked letter and publishes it to the target that it has waited for. If the exchange does not lead there any more, the
-// letter goes where it leads now.
+// resend reads a parked letter and publishes it to the target that it has waited for. If the exchange no longer routes it there, the letter
+// goes to its present targets instead.
 func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 	id := o.id(l.at)
 	if o.underway[id] != l {

@@ -7,12 +7,13 @@ import (
 	"warren/metadata/state"
 )
 
-// Capacity holds the measurements by which a master decides whether a mirror that has held up a queue may return. Rates are in
-// bytes a second.
+// Capacity holds the measurements by which a master decides whether a mirror that was left out for slowing its queue may return. Rates are
+// in bytes a second.
 type Capacity struct {
-	// Theirs are the rates of the links of the mirror's node, and Own those of the master's, by the node at the other end.
+	// Theirs are the rates of the links of the mirror's node, and Own those of the master's node. Both are keyed by the node at the other
+	// end.
 	Theirs, Own map[string]float64
-	// Load is what the master's node has sent of late.
+	// Load is the rate at which the master's node has sent recently.
 	Load float64
 }
 
@@ -22,7 +23,7 @@ type Capacity struct {
 func (c Capacity) Suffices(q *state.Queue) bool {
 	best := slices.Max(append(slices.Collect(maps.Values(c.Own)), 0))
 	return !slices.ContainsFunc(q.Members, func(m state.Member) bool {
-		usual := c.Own[m.Node] // a member that the master reaches badly says nothing against the mirror
+		usual := c.Own[m.Node] // if the master's own link to a member is slow too, the mirror is not to blame
 		if m.Node == q.Master {
 			usual = best
 		}

@@ -5,15 +5,14 @@ import (
 	"time"
 )
 
-// intakeSamples is over how many periods a node's intake is judged: few, since a large message passes one link after
-// the other.
+// intakeSamples is over how many periods a node's intake is judged. It is small, since a large message passes one link after the other.
 const intakeSamples = 2
 
-// intake is how fast a node receives, in bytes per second.
+// intake measures how fast a node receives data, in bytes per second.
 type intake struct {
 	total  uint64
-	at     time.Duration // of total
-	rates  []float64     // of the last periods
+	at     time.Duration // when total was read
+	rates  []float64     // rates of the last periods
 	peak   float64       // the highest rate within about delayMemory
 	peakAt time.Duration
 }
@@ -43,9 +42,9 @@ func (in *intake) recent() float64 {
 	return slices.Max(in.rates)
 }
 
-// receivesMore reports whether the compared node receives more than twice as fast as each of its peers, as while a large message
-// comes to it. Probes wait on such a link, however good it is, so the link is busy and not slow. That does not hold if a peer has
-// lately received slowFactor times as fast.
+// receivesMore reports whether the compared node receives more than twice as fast as each of its peers, as it does while a large message
+// comes to it. Probes are delayed on such a link, however good it is, so the link is busy and not slow. That excuse does not apply if a
+// peer has lately received slowFactor times as fast.
 func (p *Pace) receivesMore(c Comparison) bool {
 	own := p.node(c.Node).intake.recent()
 	return !slices.ContainsFunc(c.LinkPeers, func(peer string) bool {

@@ -2,11 +2,11 @@ package mastership
 
 import "time"
 
-// Lag measures for how long the slowest mirror is behind the master. The zero value is for a ring in which all have everything.
+// Lag measures by how much time the slowest mirror is behind the master. The zero value means that all members have received everything.
 type Lag struct {
-	mark           uint64 // an operation that some member lacked when it was noted
+	mark           uint64 // the operation that is being timed, which some member lacked at the time since
 	since          time.Time
-	waited, before time.Duration // for mark up to the last look; for the mark before
+	waited, before time.Duration // the wait for mark so far, and the wait for the previous mark
 }
 
 // Look is called from time to time while the ring is busy. It times how long the newest operation takes to reach all members, and
@@ -22,9 +22,9 @@ func (l *Lag) Look(now time.Time, p Progress) {
 	}
 }
 
-// Rest says that no member lacks anything.
+// Rest resets the lag, because all members have received everything.
 func (l *Lag) Rest() { *l = Lag{} }
 
-// Behind returns the lag: the longer of the present wait and the one before it. A lag that is shorter than the time between two
-// looks counts as none.
+// Behind returns the lag: the longer of the present wait and the one before it. A lag that is shorter than the time between two calls of
+// Look counts as none.
 func (l *Lag) Behind() time.Duration { return max(l.waited, l.before) }

@@ -9,19 +9,20 @@ import (
 	"warren/metadata/state"
 )
 
-// Why a mirror may not enter the view yet. It asks again.
+// These errors say why a mirror may not enter the view yet. The mirror asks again later.
 var (
 	ErrNotJoining = errors.New("the metadata do not list that mirror as joining")
 	ErrKeptOut    = errors.New("the mirror held up the ring and is kept out for a while")
 	ErrNoLease    = errors.New("the joining node has not granted a lease yet")
 )
 
-// Leases knows which nodes' leases the master of a queue needs: those of the other members of its view, and those of mirrors
-// that it has admitted. An admitted mirror may be in the view already, whether or not this node has heard of it.
+// Leases tracks which nodes' leases the master of a queue needs in order to act. A lease is a node's promise not to take over the queue for
+// the next few seconds. The master needs those of the other members of its view (the members that are up), and of mirrors that it has
+// admitted. An admitted mirror may be in the view already, whether or not this node has heard of it.
 type Leases struct {
 	self     string
 	view     []protocol.NodeID
-	admitted map[protocol.NodeID]bool // false: its proposal got no answer
+	admitted map[protocol.NodeID]bool // false if the mirror's proposal got no answer
 }
 
 // NewLeases returns the leases that a master on node self needs by the queue's record.
@@ -49,8 +50,8 @@ func (l *Leases) Assign(q *state.Queue) {
 	}
 }
 
-// Until returns when the first of the leases ends that the master needs. heldUntil returns when the lease of a node ends, on the same clock.
-// A master that needs none may act for ever.
+// Until returns when the first of the needed leases ends. heldUntil returns when the lease of a node ends, on the same clock. A master that
+// needs no lease may act for ever.
 func (l *Leases) Until(heldUntil func(node string, incarnation uint64) time.Duration) time.Duration {
 	until := time.Duration(math.MaxInt64)
 	for _, n := range l.view {
@@ -62,15 +63,15 @@ func (l *Leases) Until(heldUntil func(node string, incarnation uint64) time.Dura
 	return until
 }
 
-// Candidate is a mirror that wants to enter the view: its copy is open.
+// Candidate is a mirror that has opened its copy, and asks to enter the view.
 type Candidate struct {
 	Node    protocol.NodeID
-	KeptOut bool // by a RingWatch
-	Leased  bool // this node holds a lease of its node
+	KeptOut bool // a RingWatch keeps it out, because it held the queue up
+	Leased  bool // this node holds a lease from the mirror's node
 }
 
-// Admit decides whether a mirror may enter the view of the queue with record q. After nil the caller proposes MirrorReady if
-// propose is true, and the master needs the mirror's lease. Errors: ErrNotJoining, ErrKeptOut, ErrNoLease.
+// Admit decides whether a mirror may enter the view of the queue with record q. If err is nil, the master needs the mirror's lease from now
+// on, and the caller proposes MirrorReady if propose is true. The errors are ErrNotJoining, ErrKeptOut and ErrNoLease.
 func (l *Leases) Admit(q *state.Queue, c Candidate) (propose bool, err error) {
 	m, ok := q.Member(c.Node.Name)
 	switch {
@@ -94,7 +95,7 @@ func (l *Leases) Admit(q *state.Queue, c Candidate) (propose bool, err error) {
 // may still be committed; that is no reason to call Dismiss.
 func (l *Leases) Dismiss(n protocol.NodeID) { delete(l.admitted, n) }
 
-// Unanswered says that nobody knows what became of a mirror's MirrorReady. Its lease stays needed, and its next offer is proposed again.
+// Unanswered says that the outcome of a mirror's MirrorReady is unknown. Its lease stays needed, and the next Admit proposes it again.
 func (l *Leases) Unanswered(n protocol.NodeID) {
 	if l.admitted[n] {
 		l.admitted[n] = false

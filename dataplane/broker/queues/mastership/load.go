@@ -6,23 +6,24 @@ import (
 	"warren/metadata/state"
 )
 
-// Load is what a master has waited for lately.
+// Load says how long a master has lately waited for its operations to be replicated.
 type Load struct {
 	Wait time.Duration // mean time until an operation was persisted by all
-	Disk bool          // it waited for disks
+	Disk bool          // the master's own disk has worked for the queue, so the wait includes disks
 }
 
-// Rounds times the operations of a master on their way round the ring, one at a time. The zero value is for an idle ring.
+// Rounds times the operations of a master on their way round the ring of copies, one at a time. A round lasts until all members have
+// received and persisted the operation. The zero value is for an idle ring.
 type Rounds struct {
-	mark  uint64        // the operation that is timed; 0: none
+	mark  uint64        // the operation that is being timed, or 0
 	since time.Duration // when it was sent
 
 	looked time.Duration
-	busy   time.Duration // since looked
-	total  time.Duration // of the rounds that ended since looked
+	busy   time.Duration // how long the ring has been busy since the last Look
+	total  time.Duration // total duration of the rounds that ended since the last Look
 	count  int
 	load   Load
-	held   int // looks in a row at which the ring had been busy for most of the time
+	held   int // calls of Look in a row at which the ring had been busy for most of the time
 }
 
 // Moved reports whether a round has begun or ended, so that Note must be called. The caller need not read the clock otherwise.
@@ -46,7 +47,7 @@ func (r *Rounds) Note(now time.Duration, p Progress) {
 	}
 }
 
-// Since is when the operation was sent that the master waits for; 0: it waits for none.
+// Since returns when the operation that the master waits for was sent, or 0 if it waits for none.
 func (r *Rounds) Since() time.Duration { return r.since }
 
 // Look is called a few times a second, and returns the load since the last look. disk says whether the master's own disk has
@@ -67,7 +68,7 @@ func (r *Rounds) Look(now time.Duration, disk bool) (load Load, held, lasting bo
 	return r.load, r.held > 0, r.held >= samples
 }
 
-// Witnesses returns the synchronised mirrors of q, other than the one on node. Their word counts on whether node is silent.
+// Witnesses returns the synchronised mirrors of q, other than the one on node. They are asked to confirm that node is silent.
 func Witnesses(q *state.Queue, node string) (names []string) {
 	for _, m := range q.Members {
 		if m.State == state.MemberUp && m.Synchronised && m.Node != node && m.Node != q.Master {

@@ -8,28 +8,27 @@ import (
 	"warren/metadata/state"
 )
 
-// MoveTimeout is after how long without a commit a planned move is taken back, and how often that is tried again
-// (docs/design/mirroring.md, Planned moves). The round trips between the nodes come on top.
+// MoveTimeout is how long a planned move of a master may go without a commit before it is cancelled, and the interval at which the
+// cancellation is retried (docs/design/mirroring.md, Planned moves). The round trips between the nodes are added to it.
 const MoveTimeout = time.Second
 
-// A move that a policy asks for and that comes to nothing is tried again after a pause, since each attempt stops the queue for
-// up to MoveTimeout.
+// A failed move that a policy asks for is retried only after a growing pause, since each attempt stops the queue for up to MoveTimeout.
 const (
 	movePauseMin = time.Second
 	movePauseMax = time.Minute
 )
 
-// ErrNoMirror: a master moves to synchronised mirrors only.
+// ErrNoMirror means that the master cannot move to a node, because it moves only to synchronised mirrors.
 var ErrNoMirror = errors.New("that node has no synchronised mirror of the queue")
 
 // Moves paces the moves that a policy asks for. The zero value has made none.
 type Moves struct {
-	pause time.Duration // after the newest attempt
-	next  time.Time     // when another may be made
+	pause time.Duration // the pause after the newest attempt
+	next  time.Time     // when another attempt may be made
 }
 
-// Due returns where the policy wants the master of q, "" if it may stay. wait is for how long the move is to be put off; 0: it is
-// made now, and counts as an attempt. fit says whether a node takes masters.
+// Due returns the node to which the policy wants the master of q moved, or "" if it may stay. wait is for how long the move is to be put
+// off. If it is 0, the move is to be made now, and counts as an attempt. fit says whether a node may have masters.
 func (m *Moves) Due(now time.Time, q *state.Queue, fit func(node string) bool) (to string, wait time.Duration) {
 	to, wanted := q.MoveTo(fit)
 	if !wanted {
@@ -44,7 +43,7 @@ func (m *Moves) Due(now time.Time, q *state.Queue, fit func(node string) bool) (
 	return to, 0
 }
 
-// MoveTarget finds the member on a node that the master of q may move to. Error: ErrNoMirror.
+// MoveTarget returns the member on a node to which the master of q may move, or ErrNoMirror.
 func MoveTarget(q *state.Queue, node string) (state.Member, error) {
 	m, ok := q.Member(node)
 	if !ok || !takesOver(q, m) {

@@ -5,7 +5,9 @@ import (
 	"time"
 )
 
-// The rule for silent and slow mirrors is in docs/design/metadata.md, Silent and slow mirrors. Times are by one clock of this node.
+// This file detects mirrors that are silent or slow, by the rule in docs/design/metadata.md, Silent and slow mirrors. A probe is a small
+// frame that a node answers at once with an Echo. A padded probe is larger, and measures the rate of the link. A witness is another mirror
+// that is asked whether it finds a node silent too. All times are by one clock of this node.
 const (
 	// ProbeInterval is the time between two probes of a node that may be silent.
 	ProbeInterval = 20 * time.Millisecond
@@ -13,57 +15,57 @@ const (
 	SampleInterval = 4 * ProbeInterval
 
 	minSilenceLimit = 130 * time.Millisecond
-	silenceFactor   = 8                      // times the longest delay that was seen lately
+	silenceFactor   = 8                      // the silence limit is this many times the longest recent delay
 	maxDelay        = 250 * time.Millisecond // longer delays count as this
-	delayMemory     = 10 * time.Second       // delays are remembered for one to two of these
+	delayMemory     = 10 * time.Second       // delays are remembered for one to two such periods
 	probeGap        = 5 * ProbeInterval      // after a longer pause between probes, silence is counted anew
 
 	samplePeriod = 250 * time.Millisecond
 	sampleGap    = 2 * time.Second // after a longer pause, samples are collected anew
-	samples      = 8               // all of which must show that a node is slow
+	samples      = 8               // this many samples must all show that a node is slow
 	slowFactor   = 4
 	minExcess    = time.Millisecond // smaller differences are noise
 
 	minPadding   = 5000
 	maxPadding   = 80_000
-	measurable   = 4 * time.Millisecond // padding that takes less to arrive is made larger
+	measurable   = 4 * time.Millisecond // if padding takes less time to arrive, it is made larger
 	rateSamples  = 3
-	rateDutyPart = 20 // padding uses at most this part of a link's time
+	rateDutyPart = 20 // padding uses at most 1/rateDutyPart of a link's time
 )
 
 // DiskWork is what a node's journal has written since it was opened.
 type DiskWork struct {
 	Commits uint64        `msgpack:"c"`
 	Bytes   uint64        `msgpack:"b"`
-	Time    time.Duration `msgpack:"t"` // that the commits took
+	Time    time.Duration `msgpack:"t"` // total time that the commits took
 }
 
 // Echo is a node's answer to a probe.
 type Echo struct {
-	Sent time.Duration `msgpack:"s"` // of the probe
+	Sent time.Duration `msgpack:"s"` // when the probe was sent
 	Disk DiskWork      `msgpack:"d"`
-	// Silences says, of each node that the probe asked about, for how long it has not answered the node that sends the echo.
+	// Silences says, for each node that the probe asked about, how long it has not answered the sender of the echo.
 	Silences map[string]time.Duration `msgpack:"i"`
-	// Padding is the size of a padded probe, and Transfer how long after the probe before it it had arrived.
+	// Padding is the size of a padded probe. Transfer is the time between its arrival and that of the preceding probe.
 	Padding  int           `msgpack:"p"`
 	Transfer time.Duration `msgpack:"x"`
 	// Received is how many bytes the node has received from all others.
 	Received uint64 `msgpack:"r"`
 }
 
-// Pace knows how fast the other nodes answer and write, and judges each against its peers. The zero value is ready for use.
+// Pace tracks how fast the other nodes answer and write, and judges each against its peers. The zero value is ready for use.
 type Pace struct {
 	nodes   map[string]*nodePace
-	longest [2]time.Duration // delays in this period of delayMemory and in the one before
+	longest [2]time.Duration // the longest delays in this period of delayMemory and in the one before
 	period  time.Duration
 }
 
-// nodePace is what Pace knows of one node: its unanswered probes, what it says as a witness, and samples of its round trips, its
-// disk and its link.
+// nodePace holds the measurements of one node: its unanswered probes, its reports as a witness, and samples of its round trips, its disk
+// and its link.
 type nodePace struct {
-	probed     time.Duration // last
-	unanswered int           // probes in a row
-	since      time.Duration // of the first of them
+	probed     time.Duration // when it was last probed
+	unanswered int           // unanswered probes in a row
+	since      time.Duration // when the first of those probes was sent
 	received   uint64
 	absent     bool          // it was found silent, or reported so
 	returned   time.Duration // when it answered again after that
@@ -71,20 +73,20 @@ type nodePace struct {
 
 	sampled  time.Duration // when the present period began
 	heard    time.Duration
-	quickest time.Duration // round trip in the present period
-	work     DiskWork      // at the last sample
+	quickest time.Duration // shortest round trip in the present period
+	work     DiskWork      // its DiskWork at the last sample
 	workAt   time.Duration
 	trips    []time.Duration
-	commits  []time.Duration // mean duration in each period
+	commits  []time.Duration // mean duration of a commit in each period
 	written  []float64       // bytes per second in each period
 
 	intake intake
 
-	padding   int
-	padAfter  time.Duration
-	transfers []time.Duration // of maxPadding bytes
-	doubted   time.Duration   // since when its link seems slow; 0: it does not
-	measured  time.Duration   // when the newest of transfers was sent
+	padding        int
+	padAfter       time.Duration
+	transfers      []time.Duration // transfer times, scaled to maxPadding bytes
+	suspectedSince time.Duration   // since when its link seems slow, or 0
+	measured       time.Duration   // when the newest of transfers was sent
 }
 
 // opinion is what a witness said of a node: for how long that node was silent. at is when the witness's echo came, and trip is the
@@ -121,7 +123,8 @@ func (p *Pace) Probe(now time.Duration, node string, interval time.Duration) boo
 	return true
 }
 
-// Arrived takes how many bytes have come from a node. Any of them ends its silence: on a full link an echo waits behind them.
+// Arrived notes how many bytes have come from a node in total. Any new byte ends its silence, because on a full link an echo waits behind
+// other data.
 func (p *Pace) Arrived(node string, total uint64) {
 	if n := p.node(node); total != n.received {
 		n.received, n.unanswered = total, 0
@@ -137,7 +140,7 @@ func (p *Pace) Silence(now time.Duration, node string) time.Duration {
 	return now - n.since
 }
 
-// Delayed notes that something took longer than it has to: an answer, or this node's own timer.
+// Delayed notes that an answer, or this node's own timer, was late by the given time.
 func (p *Pace) Delayed(now, by time.Duration) {
 	p.age(now)
 	p.longest[0] = max(p.longest[0], min(by, maxDelay))
@@ -171,7 +174,7 @@ func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 	if n.absent {
 		n.absent, n.returned = false, now
 	}
-	if e.Sent >= n.returned { // the late answers of a node that was suspended say nothing of the load
+	if e.Sent >= n.returned { // late answers from a node that was suspended say nothing about the load
 		p.Delayed(now, trip)
 	}
 	for node, silence := range e.Silences {
@@ -181,7 +184,7 @@ func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 	n.intake.note(now, e.Received)
 }
 
-// Wrote takes what this node's own journal has written.
+// Wrote takes a sample of this node's own journal.
 func (p *Pace) Wrote(now time.Duration, self string, w DiskWork) { p.node(self).sample(now, 0, w) }
 
 // Silent reports whether a node has been silent for longer than the limit, and at least half of the witnesses confirm that while
@@ -193,7 +196,7 @@ func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
 	}
 	agreeing := 0
 	for _, w := range witnesses {
-		o := p.node(w).opinions[node] // the witness began to probe later than this node
+		o := p.node(w).opinions[node] // half the limit suffices below, since the witness began to probe later than this node
 		if now-o.at <= 2*ProbeInterval && o.trip <= limit/4 && o.silence >= limit/2 {
 			agreeing++
 		}
@@ -215,7 +218,7 @@ func (p *Pace) Testify(now time.Duration, node string) time.Duration {
 // quickest round trip, mean time of a commit, and rate of writing. After a gap or a restart of the node it begins anew.
 func (n *nodePace) sample(now, trip time.Duration, w DiskWork) {
 	if n.heard == 0 || now-n.heard > sampleGap || w.Commits < n.work.Commits {
-		n.trips, n.commits, n.written, n.transfers, n.doubted = nil, nil, nil, nil, 0
+		n.trips, n.commits, n.written, n.transfers, n.suspectedSince = nil, nil, nil, nil, 0
 		n.sampled, n.quickest, n.work, n.workAt = now, trip, w, now
 	}
 	n.heard, n.quickest = now, min(n.quickest, trip)
@@ -245,7 +248,7 @@ func (p *Pace) Padding(now time.Duration, node string) int {
 	if now < n.padAfter {
 		return 0
 	}
-	n.padAfter = now + sampleGap // unless it is answered before
+	n.padAfter = now + sampleGap // an echo sets this time anew
 	return n.padding
 }
 
@@ -287,9 +290,8 @@ type Comparison struct {
 	SendRate float64
 }
 
-// Slow returns why a mirror sets the pace of its queue, or "" if it does not. A link counts as slow only after all compared links
-// were measured again since the first doubt. measure reports that the caller should send padded probes to the mirror and to
-// LinkPeers.
+// Slow returns why a mirror slows its queue down, or "" if it does not. A link counts as slow only after all compared links were measured
+// again since it was first suspected. measure reports that the caller should send padded probes to the mirror and to LinkPeers.
 func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool) {
 	n := p.node(c.Node)
 	commit, known := p.typical(c.DiskPeers, samples, func(n *nodePace) []time.Duration { return n.commits })
@@ -299,10 +301,10 @@ func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool)
 	slow, measure := p.slowLink(c, commit)
 	switch {
 	case !slow:
-		n.doubted = 0
-	case n.doubted == 0:
-		n.doubted = now
-	case p.measuredSince(n.doubted, c): // all links may have become slow, and the peers' were measured before
+		n.suspectedSince = 0
+	case n.suspectedSince == 0:
+		n.suspectedSince = now
+	case p.measuredSince(n.suspectedSince, c): // otherwise all links may have become slow since the peers' were measured
 		return CauseLink, true
 	}
 	return "", measure
@@ -325,8 +327,8 @@ func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool)
 	if !known || len(n.transfers) < rateSamples {
 		return false, true
 	}
-	// Probes wait on a link that is full, however good it is: there only the rate counts. A link that was idle needs a few round trips
-	// to reach its rate.
+	// Probes are delayed on a full link, however good it is, so only the rate counts there. A link that was idle needs a few round trips to
+	// reach its rate.
 	if full := c.SendRate*slices.Max(n.transfers).Seconds() >= maxPadding/2; full {
 		return slices.Min(n.transfers) >= slowFactor*max(transfer, trip)+minExcess, true
 	}
@@ -338,12 +340,13 @@ func (p *Pace) measuredSince(t time.Duration, c Comparison) bool {
 	return !slices.ContainsFunc(append([]string{c.Node}, c.LinkPeers...), func(node string) bool { return p.node(node).measured < t })
 }
 
-// exceeds says whether a node's best time is far above the usual one, and explains a good part of what the ring waits for.
+// exceeds reports whether a node's best time is far above the usual one, and explains a good part of the ring's waiting time.
 func exceeds(best, usual, wait time.Duration) bool {
 	return best >= slowFactor*usual && best-usual >= max(minExcess, wait/4)
 }
 
-// typical is the median of the peers' second worst samples, the upper one of two. known is false while a peer lacks samples.
+// typical returns the median of the peers' second worst samples; of two middle values, the upper. known is false while a peer lacks
+// samples.
 func (p *Pace) typical(peers []string, need int, of func(*nodePace) []time.Duration) (d time.Duration, known bool) {
 	var all []time.Duration
 	for _, peer := range peers {
@@ -360,7 +363,8 @@ func (p *Pace) typical(peers []string, need int, of func(*nodePace) []time.Durat
 	return all[len(all)/2], true
 }
 
-// writesMore says whether a node has much more to write than its peers, as while it is synchronised: then it is busy, not slow.
+// writesMore reports whether a node has much more to write than its peers, as it has while it is being synchronised. It is then busy, not
+// slow.
 func (p *Pace) writesMore(c Comparison) bool {
 	most := 0.0
 	for _, peer := range c.DiskPeers {

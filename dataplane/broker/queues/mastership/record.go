@@ -11,8 +11,8 @@ import (
 // InSync says whether as many members are synchronised as a confirm of q needs.
 func InSync(q *state.Queue) bool { return q.MinCopies() <= 1 || q.HasMinCopies() }
 
-// VouchesSince reports whether the record counts on a node's disk to hold every confirmed message of q. incarnation is that in
-// which the node was last known to hold them.
+// VouchesSince reports whether the queue's record in the metadata counts on a node's disk to hold every confirmed message of q. incarnation
+// is the node's incarnation in which it was last known to hold them.
 func VouchesSince(q *state.Queue, node string) (incarnation uint64, ok bool) {
 	for _, p := range slices.Concat(q.LastSynchronised, q.Reserve) {
 		if p.Node == node {
@@ -22,12 +22,12 @@ func VouchesSince(q *state.Queue, node string) (incarnation uint64, ok bool) {
 	return 0, false
 }
 
-// RingMember is a member as the ring knows it.
+// RingMember converts a member of a queue's record into a member of its ring.
 func RingMember(m state.Member) gm.Member {
 	return gm.Member{Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex}
 }
 
-// Assignment is what the replica needs of the queue's record.
+// Assignment extracts from a queue's record the facts that its mirror.Replica needs.
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
@@ -56,9 +56,9 @@ func Assignment(q *state.Queue) mirror.Assignment {
 	return a
 }
 
-// UnwrittenTurn decides for a copy that was never written, and whose queue is down. Its disk may be an old snapshot, so it may
-// continue the queue only if it is the last of those that vouch (last). Before that it either waits, or reports that it is
-// unwritten.
+// UnwrittenTurn decides what a copy does that has nothing on disk while its queue is down. The disk may be an old snapshot, so the copy may
+// continue the queue only if all other copies that should hold the confirmed messages are unwritten too (last). Otherwise it waits if it
+// has already reported that it is unwritten (waits), or else has to report that.
 func UnwrittenTurn(q *state.Queue, node string) (last, waits bool) {
 	last = !q.Written && q.OthersUnwritten(node)
 	return last, !last && q.IsUnwritten(node)

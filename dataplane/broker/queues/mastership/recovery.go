@@ -8,20 +8,21 @@ import (
 	"warren/metadata/state"
 )
 
-// How long a copy waits for the history of another whose node runs or is starting.
+// These timeouts say how long a copy waits to learn the history of another copy whose node runs or is starting.
 const (
 	// WaitAlone applies while the copy knows no history but its own.
 	WaitAlone = 10 * time.Second
-	// WaitCompared applies once no single disk decides.
+	// WaitCompared applies once the copy has compared its history with at least one other.
 	WaitCompared = 3 * time.Second
 )
 
-// Candidacy is what a candidate, a whole copy of a queue that is down, tells the others.
+// Candidacy is the message that a candidate sends to the other candidates. A candidate is a complete copy of a queue that is down.
 type Candidacy struct {
 	// Down is the epoch of the queue's record.
 	Down    uint64         `msgpack:"d"`
 	History mirror.History `msgpack:"h"`
-	// Proven: its node has had no power failure since it was synchronised, so its disk has forgotten nothing unnoticed.
+	// Proven is set if the candidate's node has had no power failure since it was synchronised, so its disk cannot have lost anything
+	// unnoticed.
 	Proven bool `msgpack:"p,omitempty"`
 }
 
@@ -35,10 +36,11 @@ type Recovery struct {
 	// Since is when the candidate began to wait, by the clock that Decide is given.
 	Since time.Duration
 
-	outranked time.Duration // when it last heard of a better one
+	outranked time.Duration // when the candidate last heard of a better one
 }
 
-// Rivals are the members with whose histories the candidate's is compared, be they up or away.
+// Rivals returns the other members that should hold all confirmed messages, whether they are up or away. The candidate's history is
+// compared with theirs.
 func (r *Recovery) Rivals() (rivals []state.Member) {
 	for _, m := range r.Queue.Members {
 		if m.Node != r.Self && r.Queue.Vouches(m.Node) {
@@ -100,7 +102,7 @@ func (r *Recovery) yieldsTo(node string, theirs mirror.History) bool {
 // for the queue, unless the master is away and the members that are up can confirm messages without it.
 func (r *Recovery) AwaitsMaster() bool {
 	q := r.Queue
-	if q.Master == r.Self || !q.Vouches(q.Master) || q.IsUnwritten(q.Master) { // one that came back with nothing does not count
+	if q.Master == r.Self || !q.Vouches(q.Master) || q.IsUnwritten(q.Master) { // a master that came back with an empty disk does not count
 		return false
 	}
 	master, _ := q.Member(q.Master)

@@ -9,12 +9,12 @@ import (
 	"warren/metadata/state"
 )
 
-// How long a mirror is kept out that was dropped because it held up the ring: longer each time, and as at first after it was in the
-// ring for longer than keepOutMax without being dropped.
+// These constants say how long a mirror that held up the ring is kept out of the view. The time grows with each repetition, and starts
+// again at keepOutMin once the mirror has stayed in the ring for longer than keepOutMax.
 const (
 	keepOutMin = 5 * time.Second
 	keepOutMax = 5 * time.Minute
-	// keepOutSlow is the least for a slow mirror: each return slows the queue until the mirror is judged again.
+	// keepOutSlow is the least time for a slow mirror, because each return slows the queue until the mirror is judged again.
 	keepOutSlow = 30 * time.Second
 )
 
@@ -22,18 +22,19 @@ const (
 // members have received and persisted.
 type Progress struct{ Last, Received, Persisted uint64 }
 
-// Idle says that every member has everything.
+// Idle reports whether every member has received and persisted every operation.
 func (p Progress) Idle() bool { return p.Received >= p.Last && p.Persisted >= p.Last }
 
-// Report is how much of the master's stream a member of the view has. A member that did not answer is not Answered.
+// Report says up to which of the master's operations a member of the view has received and persisted. Answered is false if the member did
+// not answer.
 type Report struct {
 	Answered            bool
 	Received, Persisted uint64
-	Sending             bool  // its link has not carried yet what the next member is to get
+	Sending             bool  // it is still sending data to the next member
 	Unsaved             int64 // bytes that it has received and not saved
 }
 
-// diskSpeed is how many bytes a disk must save per second: one that has much to save is slow later.
+// diskSpeed is how many bytes per second a disk is expected to save. A disk with much to save gets more time before it counts as slow.
 const diskSpeed = 10 << 20
 
 // saving reports whether the member's disk may still be writing its unsaved bytes, at diskSpeed, when the standstill has lasted
@@ -46,13 +47,13 @@ func (r *Report) saving(extra time.Duration) bool {
 // that holds up the queue). The zero value watches a ring that is idle.
 type RingWatch struct {
 	seen    standstill
-	since   time.Time   // of seen; zero: the ring is idle
+	since   time.Time   // when seen was first observed; zero if the ring is idle
 	next    time.Time   // when the members are to be asked
-	asked   *standstill // the members are being asked because of it
+	asked   *standstill // the standstill about which the members are being asked
 	keptOut map[protocol.NodeID]keepOut
 }
 
-// standstill is where a ring stands; Last is as of when it was seen first.
+// standstill is the point at which a ring has stopped. Its Last is the value when the standstill was first seen.
 type standstill struct {
 	Progress
 	view  uint64
@@ -64,8 +65,8 @@ func (s *standstill) lasts(p Progress, view uint64) bool {
 	return p.Received == s.Received && p.Persisted == s.Persisted && view == s.view
 }
 
-// Look is called from time to time. It returns true if the members are to be asked for their Report now, because nothing was
-// received or persisted by all of them for timeout, though something is under way. Judge follows.
+// Look is called from time to time. It returns true if operations are in flight, but the ring has made no progress for timeout. The caller
+// then asks the members for their Report, and calls Judge.
 func (w *RingWatch) Look(now time.Time, p Progress, view uint64, timeout time.Duration) (ask bool) {
 	switch {
 	case p.Idle():
@@ -81,18 +82,18 @@ func (w *RingWatch) Look(now time.Time, p Progress, view uint64, timeout time.Du
 	return false
 }
 
-// Rest says that nothing is under way: the next standstill is counted anew.
+// Rest says that nothing is in flight, so the next standstill is timed anew.
 func (w *RingWatch) Rest() { w.since = time.Time{} }
 
 // Verdict is what is to be done about a ring that makes no progress.
 type Verdict uint8
 
 const (
-	// Wait: it makes progress, what is missing is on its way, or a link or a disk is busy with it.
+	// Wait means that the ring makes progress, the missing data are on their way, or a link or a disk is busy with them.
 	Wait Verdict = iota
-	// Drop: a member holds it up and is to leave the view.
+	// Drop means that a member holds the ring up, and is to leave the view.
 	Drop
-	// MoveMaster: the disk of the master's own node holds it up.
+	// MoveMaster means that the disk of the master's own node holds the ring up.
 	MoveMaster
 )
 
@@ -122,7 +123,7 @@ func culprit(p Progress, extra time.Duration, own Report, reports []Report) (Ver
 		switch {
 		case !r.Answered:
 			return Drop, i
-		case p.Received < p.Last && r.Received <= p.Received: // those behind it cannot have more
+		case p.Received < p.Last && r.Received <= p.Received: // the members after this one cannot have received more
 			if before.Sending {
 				return Wait, 0
 			}
@@ -183,7 +184,7 @@ func Downstream(q *state.Queue) []state.Member {
 type keepOut struct {
 	pause  time.Duration
 	until  time.Time
-	joined uint64 // the join index of the membership that this is for
+	joined uint64 // the join index of the membership that was ended
 	spare  bool   // it was left out because the queue could spare it
 	cause  Cause
 }
@@ -201,8 +202,8 @@ func (k keepOut) again(now time.Time, joined uint64) keepOut {
 	return keepOut{pause: pause, until: now.Add(pause), joined: joined, cause: CauseStall}
 }
 
-// KeepOut keeps a mirror that was dropped out of the view for the time that it returns. joined is its join index: another attempt to end
-// the same membership does not make the time longer.
+// KeepOut keeps a dropped mirror out of the view, and returns for how long. joined is its join index, so that a repeated attempt to end the
+// same membership does not lengthen the time.
 func (w *RingWatch) KeepOut(now time.Time, n protocol.NodeID, joined uint64) time.Duration {
 	if w.keptOut == nil {
 		w.keptOut = map[protocol.NodeID]keepOut{}

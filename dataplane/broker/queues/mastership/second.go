@@ -8,15 +8,15 @@ import (
 	"warren/metadata/state"
 )
 
-// Remedy is what a master does about a confirm that waits for a second copy.
+// Remedy is what a master does about a confirm that waits for a second copy. A stand-in is a new mirror in place of one that is away.
 type Remedy uint8
 
 const (
-	// AwaitMirror: a mirror is about to enter the view, or the master has asked for one.
+	// AwaitMirror means to wait, because a mirror is about to enter the view, or the master has asked for one.
 	AwaitMirror Remedy = iota + 1
-	// AskForStandIn: the master proposes AddStandIn, and waits.
+	// AskForStandIn means to propose AddStandIn, and to wait.
 	AskForStandIn
-	// ConfirmAlone: no second disk is to be had.
+	// ConfirmAlone means to confirm with one copy, because no second disk is available.
 	ConfirmAlone
 )
 
@@ -25,7 +25,7 @@ const (
 // ha-mirror-timeout. The zero value is ready for use.
 type SecondCopy struct {
 	view    uint64
-	until   time.Duration     // the end of the present wait; 0: there is none
+	until   time.Duration     // the end of the present wait, or 0 if there is none
 	asked   bool              // the present wait is for the answer to AddStandIn
 	members int               // how many members the queue had at that request
 	awaited []protocol.NodeID // the members for which the master waits, or has waited in vain

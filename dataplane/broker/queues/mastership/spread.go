@@ -6,8 +6,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Spread counts the masters on each node that may keep its masters. A node whose masters have to leave has no entry. Spread.Place is
-// the one rule by which a rebalancing, a drain and a node with lossy links choose the nodes for masters.
+// Spread counts the masters on each node that is allowed to have masters. A node whose masters have to leave has no entry. Spread.Place is
+// the one rule that chooses the nodes for masters, in a rebalancing, in a drain, and when a node has lossy links.
 type Spread map[string]int
 
 // SpreadOf counts the masters of the mirrored queues on the given nodes.
@@ -39,7 +39,7 @@ func (s Spread) Place(from string, candidates ...string) (to string) {
 	return to
 }
 
-// Move counts a master on the node to instead of the node from. Nodes without an entry get none.
+// Move updates the counts for a master that moves from one node to another. Nodes without an entry are ignored.
 func (s Spread) Move(from, to string) {
 	if _, counted := s[from]; counted {
 		s[from]--
@@ -49,7 +49,7 @@ func (s Spread) Move(from, to string) {
 	}
 }
 
-// Candidates returns the nodes of MoveTargets.
+// Candidates returns the nodes to which the master of q may move; see MoveTargets.
 func Candidates(q *state.Queue, fit func(node string) bool) (nodes []string) {
 	for _, m := range MoveTargets(q, fit) {
 		nodes = append(nodes, m.Node)
@@ -57,8 +57,8 @@ func Candidates(q *state.Queue, fit func(node string) bool) (nodes []string) {
 	return nodes
 }
 
-// Heirs places each master that has to leave the node from, and returns the chosen nodes by the queue's ID. fit says whether a node
-// takes masters. The queues with the fewest candidates are placed first.
+// Heirs chooses a new node for each master that has to leave the node from, and returns the nodes by the queue's ID. fit says whether a
+// node may have masters. The queues with the fewest candidates are placed first.
 func Heirs(queues []*state.Queue, from string, fit func(node string) bool) map[uint64]string {
 	type choice struct {
 		queue      uint64

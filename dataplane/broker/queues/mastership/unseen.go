@@ -5,16 +5,16 @@ import (
 	"warren/metadata/state"
 )
 
-// Unseen tracks whether an earlier master may have delivered messages of which this copy has not heard. A master tells
-// its mirrors of a delivery, but does not wait until they know. So only a master that has handed the queue over in
-// order has told everything; after any other, the next one gives all messages the redelivered flag.
+// Unseen tracks whether an earlier master may have delivered messages without this copy's knowledge. A master broadcasts each delivery to
+// its mirrors, but does not wait until they have received that. So the mirrors know all deliveries only after an orderly handover. After
+// any other change of master, the new one gives all messages the redelivered flag.
 type Unseen struct {
 	Self    string
 	Crashed bool // this node's last process crashed, so its disk may lack the last deliveries
 
 	otherMaster bool // another node has been master since this copy last was
-	ownCrash    bool // this copy continues a queue that was down, from such a disk
-	failover    bool // a master has left without a successor that it had named
+	ownCrash    bool // this copy continues a queue that was down, after such a crash
+	failover    bool // a master has left without handing over to a successor
 }
 
 // Note takes a change of the queue's record. It remembers whether another node has been master, whether a master has failed, and
@@ -24,7 +24,7 @@ func (u *Unseen) Note(was, now *state.Queue) {
 		u.ownCrash, u.failover = true, true
 	}
 	waitsForHeir := now.Status == state.QueueDown && now.Epoch == was.Epoch && now.Master != was.Master
-	if now.MasterForgotten || waitsForHeir { // the record may name this node, which was not the last master
+	if now.MasterForgotten || waitsForHeir { // the record may name this node although it was not the last master
 		u.otherMaster, u.failover = true, true
 	}
 	if now.Epoch == was.Epoch || was.Master == u.Self {
@@ -36,10 +36,10 @@ func (u *Unseen) Note(was, now *state.Queue) {
 	}
 }
 
-// Begin says which messages get the flag in a term of this copy: those that it holds, and those that nodes publish
-// again. The latter messages may have been delivered several masters ago, since nothing limits when a node repeats them.
+// Begin says which messages get the redelivered flag in a new term of this copy: those that it holds, and those that nodes publish again.
+// The latter may have been delivered several masters ago, since nothing limits when a node repeats them.
 func (u *Unseen) Begin(t mirror.Term) (held, repeated bool) {
-	incomplete := t.Lossy || t.Missed // this copy has not heard all that earlier masters told
+	incomplete := t.Lossy || t.Missed // this copy has missed operations of earlier masters
 	untold := u.otherMaster && !t.HandedOver
 	held = u.ownCrash || incomplete || untold
 	u.failover = u.failover || incomplete

@@ -14,58 +14,58 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// Receiver is told what becomes of a channel's publishes and consumers. It is called with locks held: it must not wait, nor call the
-// channel or a proxy.
+// Receiver is notified of the confirms, deliveries and cancellations of a channel. It is called with locks held, so it must not wait, nor
+// call the channel or a proxy.
 type Receiver interface {
-	// Confirm says that every queue has taken the publishes for good (ok), or that at least one of each one's queues has not.
+	// Confirm answers publishes. If ok is true, all their queues have stored them. Otherwise at least one queue of each publish has not.
 	Confirm(seqs []uint64, ok bool)
 	// Deliver hands over deliveries in their order; Proxy.Taken makes room for more.
 	Deliver(from *Proxy, ds []origin.Delivery)
-	// ConsumerCancelled says that a consumer ended without the channel's doing. down: its queue may come back.
+	// ConsumerCancelled says that a consumer has ended without being cancelled by the channel. down says that its queue is down, and may
+	// come back.
 	ConsumerCancelled(tag string, down bool)
 }
 
-// Channel is one channel's use of queues. Publish, Settle, Flush, Close and the calls are made by one goroutine; the others may be called
-// from any.
+// Channel is one client channel's use of queues, each through the queue's Proxy. Publish, Settle, Flush, Close and the calls to the master
+// are made by one goroutine. The other methods may be called from any.
 type Channel struct {
 	table *Table
 	key   origin.Channel
 	to    Receiver
 
-	// Of the channel's own goroutine.
-	corked []*Proxy // those that gather what this channel does, until Flush
+	// These fields belong to the channel's own goroutine.
+	corked []*Proxy // the proxies that batch this channel's operations until Flush
 	// published counts the channel's publishes, and so numbers the held ones.
 	published uint64
-	// stamp is the latest reading of the clock for arrival, and stamped counts the publishes that were timed since the
-	// last Flush.
+	// stamp is the latest reading of the clock, which arrival uses to time publishes.
 	stamp   time.Duration
-	stamped int // publishes that have it
+	stamped int // publishes that were timed since the last Flush
 
 	noPenalty atomic.Bool
 
 	mu   sync.Mutex
-	uses map[*Proxy]*use // until the queue is deleted
-	// votes are the publishes that are mandatory or went to more than one queue, by sequence number.
+	uses map[*Proxy]*use // an entry stays until its queue is deleted
+	// votes gather the queues' answers to publishes that are mandatory or went to more than one queue, by sequence number.
 	votes   map[uint64]*vote
 	resends *resends // nil unless ExpectResends was called
 	retries *retries // nil unless RetryRefusals was called
 	closed  bool
 	// held are the publishes that each proxy could not take yet.
 	held  map[*Proxy][]heldPublish
-	rooms map[uint64]*room // by heldPublish.number
+	rooms map[uint64]*room // the waits for held publishes, by heldPublish.number
 }
 
-// use is what a channel keeps of a queue that it has used.
+// use is a channel's record of a queue that it has used.
 type use struct {
 	published numbering
-	repeated  numbering // of the publishes under Channel.repeatKey
-	drawn     bool      // it has consumed or got from the queue
+	repeated  numbering // numbering of the publishes that are repeated under Channel.repeatKey
+	consumed  bool      // the channel has consumed from the queue, or used a get
 }
 
-// maxCorked is how many proxies a channel lets gather at a time.
+// maxCorked is how many proxies may batch a channel's publishes at a time. Beyond that, the channel flushes.
 const maxCorked = 32
 
-// fenceTimeout bounds how long the close of a channel waits for masters; one that is just being replaced is not waited for.
+// fenceTimeout bounds how long the close of a channel waits for masters, so that it does not wait for a master that is being replaced.
 const fenceTimeout = time.Second
 
 // NewChannel makes a channel. The key must never be used twice in an incarnation of the node.
@@ -89,15 +89,15 @@ func (c *Channel) forget(p *Proxy) {
 	delete(c.uses, p)
 }
 
-// draw notes that the channel takes messages from a queue, so that Close waits until that queue has them back.
-func (c *Channel) draw(p *Proxy) {
+// noteConsuming notes that the channel takes messages from a queue, so that Close waits until that queue has got the unsettled ones back.
+func (c *Channel) noteConsuming(p *Proxy) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.admit(c)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if u := c.uses[p]; u != nil {
-		u.drawn = true
+		u.consumed = true
 	}
 }
 
@@ -107,9 +107,9 @@ func (t *Table) NewInternalChannel(to Receiver) *Channel {
 	return t.NewChannel(origin.Channel{Channel: t.internal.Add(1)}, to)
 }
 
-// Publish hands a message to all targets. If seq is not 0, one Receiver.Confirm follows, perhaps before Publish
-// returns. If wait is not nil, some target has no room yet. The channel holds the message for that target, and
-// later messages for it, too. The caller should wait until wait is closed, because nothing else limits what is held.
+// Publish hands a message to all targets. If seq is not 0, one Receiver.Confirm follows, perhaps before Publish returns. If wait is not
+// nil, some target has no room yet. The channel then holds this and later messages for that target. The caller should wait until wait is
+// closed, because nothing else limits the held messages.
 func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	if seq != 0 && (len(targets) > 1 || c.resends != nil) {
 		targets = c.openVote(targets, seq, m)
@@ -153,15 +153,14 @@ func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wai
 	return nil
 }
 
-// Settle acknowledges or rejects deliveries of one queue; ids are origin.Delivery.ID. The master hears of it by the
-// next Flush.
+// Settle acknowledges or rejects deliveries of one queue; ids are origin.Delivery.ID. They are sent to the master by the next Flush.
 func (c *Channel) Settle(p *Proxy, o protocol.Outcome, ids []uint64) {
 	p.settle(c, o, ids)
 	c.cork(p)
 }
 
-// Return gives deliveries back to their queue, by the next Flush. unseen says that the client never got them, so that
-// they lose no attempt.
+// Return requeues deliveries, by the next Flush. unseen says that the client never got them, so that they do not count as delivery
+// attempts.
 func (c *Channel) Return(p *Proxy, ids []uint64, how origin.Return, unseen bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,7 +179,7 @@ func (c *Channel) MarkUnseen(p *Proxy, ids []uint64) {
 	p.do(func(core *origin.Attachment) { core.MarkUnseen(c.key, ids) })
 }
 
-// RequeueWithoutPenalty says that no consumer is to blame for what the channel gives back from now on, to any queue.
+// RequeueWithoutPenalty says that no consumer is to blame for the channel's further requeues, to any queue.
 func (c *Channel) RequeueWithoutPenalty() { c.noPenalty.Store(true) }
 
 // Annotate attaches headers to the delivery id, which the channel settles next. See origin.Attachment.Annotate.
@@ -208,7 +207,7 @@ func (c *Channel) cork(p *Proxy) {
 	}
 }
 
-// Flush sends what publishes and settlements have gathered.
+// Flush sends the batched publishes and settlements.
 func (c *Channel) Flush() {
 	c.stamped = 0
 	for _, p := range c.corked {
@@ -241,8 +240,8 @@ func (c *Channel) output(p *Proxy, o *origin.Output) {
 	}
 }
 
-// Close ends the channel. Publishes that were taken go on; Close waits for room for those that are held until ctx ends. What was not
-// settled goes back to its queues, and is in its place there when Close returns.
+// Close ends the channel. Publishes that a proxy has taken are still delivered to their queues. Close waits until the held publishes have
+// found room, or until ctx ends. Unsettled deliveries are requeued, and are back in their queues when Close returns.
 func (c *Channel) Close(ctx context.Context) {
 	c.Flush()
 	c.mu.Lock()
@@ -269,21 +268,21 @@ func (c *Channel) Close(ctx context.Context) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for p, u := range uses {
-		if u.drawn {
+		if u.consumed {
 			wg.Go(func() { p.fence(ctx) })
 		}
 	}
 	wg.Wait()
 }
 
-// fence waits until the queue's master has all that a channel, which was closed just now, gave back. A consumer that
-// the client starts elsewhere then finds those messages in their places. It takes two round trips: deliveries that were
-// under way arrive before the first answer, and go back before the second question.
+// fence waits until the queue's master has received all requeues of a channel that was just closed. A consumer that the client starts
+// elsewhere then finds those messages in their places. It takes two round trips, because deliveries in flight arrive before the first
+// answer, and are requeued before the second request.
 func (p *Proxy) fence(ctx context.Context) {
 	c := p.table.NewInternalChannel(nil)
 	for range 2 {
 		if _, _, err := c.Depth(ctx, p); err != nil {
-			break // gone, down, or on its way to another node: the order of what comes back is the new master's
+			break // the queue is deleted, down or moving, so the next master decides the order of requeued messages
 		}
 	}
 	p.closeChannel(c)
@@ -294,12 +293,13 @@ func (p *Proxy) fence(ctx context.Context) {
 
 // Consume attaches a consumer. Deliveries may begin before it returns.
 func (c *Channel) Consume(ctx context.Context, p *Proxy, args origin.Consume) error {
-	c.draw(p)
+	c.noteConsuming(p)
 	_, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Consume(c.key, args) })
 	return err
 }
 
-// Cancel ends a consumer: no delivery for it begins after Cancel has returned. One that ended with its queue is no error.
+// Cancel ends a consumer, so that no delivery for it begins after Cancel has returned. It is no error if the consumer has ended with its
+// queue.
 func (c *Channel) Cancel(ctx context.Context, p *Proxy, tag string) error {
 	_, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Cancel(c.key, tag) })
 	p.do(func(*origin.Attachment) { c.requeueWithheld(p, tag) })
@@ -309,9 +309,9 @@ func (c *Channel) Cancel(ctx context.Context, p *Proxy, tag string) error {
 	return err
 }
 
-// Get takes one message; nil if the queue is empty. remaining is how many are ready after it.
+// Get fetches one message, or nil if the queue is empty. remaining is how many are ready after it.
 func (c *Channel) Get(ctx context.Context, p *Proxy, noAck bool) (d *origin.Delivery, remaining uint64, err error) {
-	c.draw(p)
+	c.noteConsuming(p)
 	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.Get(c.key, noAck) })
 	if err != nil {
 		return nil, 0, err
@@ -348,7 +348,7 @@ func (c *Channel) PrepareDelete(ctx context.Context, p *Proxy, ifUnused, ifEmpty
 	return r.Messages, nil
 }
 
-// PrepareExpiry is PrepareDelete for a queue that has expired. Error: protocol.ErrInUse if it has been used since.
+// PrepareExpiry is PrepareDelete for a queue that has expired. It fails with protocol.ErrInUse if the queue has been used since.
 func (c *Channel) PrepareExpiry(ctx context.Context, p *Proxy) (messages uint64, err error) {
 	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.PrepareExpiry(c.key) })
 	if err != nil {
@@ -360,12 +360,12 @@ func (c *Channel) PrepareExpiry(ctx context.Context, p *Proxy) (messages uint64,
 // AbortDelete lets a queue go on after PrepareDelete.
 func (c *Channel) AbortDelete(p *Proxy) { p.do((*origin.Attachment).AbortDelete) }
 
-// SetPrefetch changes how much a consumer may have that is not settled; 0 is no limit.
+// SetPrefetch changes how many unsettled deliveries a consumer may have; 0 is no limit.
 func (c *Channel) SetPrefetch(p *Proxy, tag string, n uint32) {
 	p.do(func(core *origin.Attachment) { core.SetPrefetch(c.key, tag, n) })
 }
 
-// ConsumerID is the number by which the queue's master knows a consumer of this node; 0: there is none.
+// ConsumerID returns the number by which the queue's master knows a consumer of this node, or 0 if there is no such consumer.
 func (c *Channel) ConsumerID(p *Proxy, tag string) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

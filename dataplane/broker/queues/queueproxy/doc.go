@@ -1,20 +1,21 @@
 // Package queueproxy lets the channels of a node publish to queues and consume from them, wherever their masters are.
 //
-// A [Table] holds the node's proxies during one incarnation of the node. A [Proxy] is the node's half of one queue: it speaks with the
-// queue process on the master's node, keeps what must not be lost when another node becomes master, and tells the new master. All of
-// that is decided by its core, origin.Attachment; the Proxy serialises the calls and carries the core's outputs out in order.
+// A [Table] holds the node's proxies during one incarnation of the node. A [Proxy] is the node's half of one queue. It talks to the queue
+// process on the master's node, keeps unconfirmed publishes and other state that must survive a failover, and repeats them to the new
+// master. All of that is decided by its core, origin.Attachment; the Proxy serialises the calls and carries the core's outputs out in
+// order.
 //
-// A [Channel] is one client channel's use of any number of queues. It publishes a message to all the queues that take it, and confirms
-// it when every one of them has it.
+// A [Channel] is one client channel's use of any number of queues. It publishes a message to all the queues to which it is routed, and
+// confirms it when every one of them has it.
 //
 //	channel ── Publish, Consume, … ──> Channel ──> Proxy (queue 1) ──> Node.Send ──> queue process on the master's node
 //	                                          └──> Proxy (queue 2) ──> …
 //
-// Each publish that wants a confirm has a sequence number (seq) on its channel, and gets exactly one answer. A vote gathers the
-// answers of its queues. A publish is held while a proxy has no room for it. A proxy is corked while it gathers a channel's
-// publishes and settlements into batches, until the channel flushes. To settle a delivery is to acknowledge, reject or return it.
-// A letter is a dead letter on its way to a target queue.
+// Each publish that wants a confirm has a sequence number (seq) on its channel, and gets exactly one answer. A vote gathers the answers of
+// its queues. A publish is held while a proxy has no room for it. A proxy is corked while it gathers a channel's publishes and settlements
+// into batches, until the channel flushes. To settle a delivery is to acknowledge, reject or return it. A letter is a dead letter on its
+// way to a target queue.
 //
-// Lock order: Table.mu, Proxy.mu, Channel.mu. What a Proxy tells its Channel, the Channel's Receiver and the Node, it tells under its lock:
-// they must not wait, and not call it back.
+// The lock order is Table.mu, Proxy.mu, Channel.mu. A Proxy holds its lock while it calls its Channel, the Channel's Receiver and the Node,
+// so these must not wait, and must not call the Proxy back.
 package queueproxy

@@ -8,8 +8,9 @@ import (
 	"warren/dataplane/origin"
 )
 
-// A publish for which a proxy has no room is held by its channel. The channel has one line of held publishes for each proxy, and later publishes
-// join that line, so none can overtake another. A line changes only under its proxy's lock, so the core's Unblocked cannot be missed.
+// A proxy, the node's half of one queue, keeps only a limited number of unconfirmed publishes. A publish for which it has no room is held
+// by its channel. The channel has one line of held publishes for each proxy, and later publishes join that line, so none can overtake
+// another. A line changes only under its proxy's lock, so the output Unblocked of the proxy's core cannot be missed.
 
 // heldPublish is a publish for one queue. number is its place among the channel's publishes, and seq its number for the
 // confirm, or 0.
@@ -17,11 +18,11 @@ type heldPublish struct {
 	number uint64
 	seq    uint64
 	m      message.Message
-	came   time.Duration // see arrival
+	came   time.Duration // when the publish arrived; see arrival
 	repeat bool          // the queue has refused it before
 }
 
-// room tracks a publish that was held. missing counts the queues that have not taken it yet, and closed is closed when
+// room lets a publisher wait for a held publish. missing counts the queues that have not taken the publish yet, and closed is closed when
 // none is left.
 type room struct {
 	missing int

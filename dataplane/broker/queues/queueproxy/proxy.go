@@ -14,7 +14,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Proxy is this node's half of one queue.
+// Proxy is this node's half of one queue. It serialises the calls to its core, an origin.Attachment that talks to the queue's master, and
+// carries out the core's outputs.
 type Proxy struct {
 	table  *Table
 	id     backingqueue.ID
@@ -27,9 +28,9 @@ type Proxy struct {
 	deleted  bool
 	held     uint64 // publishes that channels hold because the core has no room
 	replies  map[uint64]chan *origin.Reply
-	settling []settling    // in the order of their counts
-	recovery *time.Timer   // ends the wait for a queue that is down
-	confirms *confirmTimes // nil until a publisher waits for one
+	settling []settling    // callbacks of WhenSettled, in the order of their counts
+	recovery *time.Timer   // timeout of the wait for a queue that is about to recover
+	confirms *confirmTimes // nil until a publisher waits for a confirm
 }
 
 // ID returns the ID of the queue.
@@ -48,13 +49,13 @@ func newProxy(t *Table, id backingqueue.ID) *Proxy {
 	return p
 }
 
-// Taken says that the client of a consumer has read deliveries: the master may send more.
+// Taken says that the client of a consumer has read deliveries, so the master may send more.
 func (p *Proxy) Taken(consumer uint64, count, bytes int64) {
 	p.do(func(core *origin.Attachment) { core.Taken(consumer, count, bytes) })
 }
 
-// AwaitPublishes waits until the queue has answered the publishes that this node's channels have made so far, or until ctx ends. It
-// looks less often the longer it waits, since thousands may wait while the queue has no master.
+// AwaitPublishes waits until the queue has answered the publishes that this node's channels have made so far, or until ctx ends. It polls
+// less often the longer it waits, since thousands may wait while the queue has no master.
 func (p *Proxy) AwaitPublishes(ctx context.Context) {
 	count := func() (all, answered uint64) {
 		p.mu.Lock()
@@ -70,7 +71,7 @@ func (p *Proxy) AwaitPublishes(ctx context.Context) {
 	}
 }
 
-// do runs f on the core and carries out what follows.
+// do runs f on the core under the lock, and carries out the resulting outputs.
 func (p *Proxy) do(f func(core *origin.Attachment)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,7 +100,7 @@ func (p *Proxy) settle(c *Channel, o protocol.Outcome, ids []uint64) {
 	}
 }
 
-// flush carries out what publishes and settlements have gathered, unless another call has done so.
+// flush carries out the batched outputs of publishes and settlements, unless another call has done so.
 func (p *Proxy) flush() { p.do(func(*origin.Attachment) {}) }
 
 // call starts a call of c with start, and waits for its reply. If ctx or the node's incarnation ends first, the call is
@@ -140,8 +141,8 @@ func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.At
 	return r, r.Code.Err()
 }
 
-// closeChannel forgets c. The deliveries that c has not settled go back to the queue, and those that its client never
-// saw lose no attempt. Publishes that c still holds are given up, so that a late retryHeld cannot register c again.
+// closeChannel forgets c. The deliveries that c has not settled are requeued, and those that its client never saw do not count as attempts.
+// Publishes that c still holds are given up, so that a late retryHeld cannot register c again.
 func (p *Proxy) closeChannel(c *Channel) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -159,8 +160,8 @@ func (p *Proxy) closeChannel(c *Channel) {
 	p.carryOut()
 }
 
-// carryOut carries out the outputs of the core until there are no more, and then calls those who wait in WhenSettled.
-// It is called with mu held.
+// carryOut carries out the outputs of the core until there are no more, and then runs the callbacks of WhenSettled that are due. It is
+// called with mu held.
 func (p *Proxy) carryOut() {
 	for outs := p.core.Outputs(); len(outs) > 0; outs = p.core.Outputs() {
 		for i := range outs {
@@ -191,7 +192,7 @@ func (p *Proxy) output(o *origin.Output) {
 	}
 }
 
-// RecoveryTimeout is how long clients wait for a queue that only waits for its recovery. Then it is down for them.
+// RecoveryTimeout is how long clients wait for a queue that is about to recover. After that, the queue counts as down for them.
 const RecoveryTimeout = time.Minute
 
 // assign tells the core what the queue's record in the metadata says: who is master, that the queue waits for its
@@ -244,7 +245,7 @@ func (p *Proxy) down(q *state.Queue) {
 	}
 }
 
-// delete is called when the queue is gone. It answers all that waits, and has the channels forget the queue, since a
+// delete is called when the queue is gone. It answers all waiting publishes and calls, and makes the channels forget the queue, since a
 // channel may outlive any number of queues.
 func (p *Proxy) delete() {
 	p.mu.Lock()

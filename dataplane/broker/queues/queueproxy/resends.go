@@ -15,7 +15,7 @@ const maxPartial = math.MaxUint16
 // resends lets a publisher repeat a message that some of its queues refused, without a second copy in the others (amqp.Resends). Messages
 // with the same digest are interchangeable, so it does not matter which of them counts as the repeat.
 type resends struct {
-	partial map[[sha256.Size]byte][][]*Proxy // for each such message, the queues that have it
+	partial map[[sha256.Size]byte][][]*Proxy // by digest: for each partly refused message, the queues that have it
 	count   int
 }
 

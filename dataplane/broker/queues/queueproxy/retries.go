@@ -10,30 +10,31 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// retryPauses are the times between the attempts to publish a refused message. They grow, because thousands of devices may wait
-// for one queue, and its copies hear of each refusal.
+// retryPauses are the times between the attempts to publish a refused message. They grow, because thousands of devices may wait for one
+// queue, and each refusal is replicated to the queue's copies.
 var retryPauses = retry.Backoff{First: 100 * time.Millisecond, Max: 800 * time.Millisecond}
 
 // retries offers refused publishes again, each to the one queue that has refused it, so that no other queue gets it twice. The
 // channel's mu guards it.
 type retries struct {
 	patience time.Duration
-	// lines hold the publishes for each queue until the timer runs. Later publishes join a line, so that they do not overtake it.
+	// lines hold the publishes for each queue until the timer fires. Later publishes join a line, so that they do not overtake the waiting
+	// ones.
 	lines map[*Proxy][]heldPublish
 	// deadlines say, by sequence number, from when on a refusal is final.
 	deadlines map[uint64]time.Time
 	timer     *time.Timer   // nil while no line waits
-	pauses    retry.Backoff // they begin anew when a queue takes a repeat
+	pauses    retry.Backoff // the back-off, which is reset when a queue accepts a repeat
 }
 
-// RetryRefusals has refused publishes offered again for at most the given time, before the Receiver is told. It comes before the
-// channel's first publish.
+// RetryRefusals makes the channel retry refused publishes for at most the given time, before it reports the refusal to the Receiver. It
+// must be called before the channel's first publish.
 func (c *Channel) RetryRefusals(patience time.Duration) {
 	c.retries = &retries{patience: patience, pauses: retryPauses}
 }
 
-// repeatKey is the channel's name for what it publishes again. Its mark keeps a queue with reject-publish-dlx from making a dead
-// letter of each attempt. A channel that has this mark itself must not call RetryRefusals.
+// repeatKey returns the channel identity under which retries are published. Its ResendMark keeps a queue with reject-publish-dlx from
+// making a dead letter of each attempt. A channel that has this mark itself must not call RetryRefusals.
 func (c *Channel) repeatKey() origin.Channel {
 	key := c.key
 	key.Channel |= protocol.ResendMark
@@ -95,7 +96,7 @@ func (c *Channel) retryAll() {
 	}
 }
 
-// retryLine is called under the proxy's lock.
+// retryLine offers one queue its waiting publishes again. It is called under the proxy's lock.
 func (c *Channel) retryLine(p *Proxy) {
 	c.mu.Lock()
 	line := c.retries.lines[p]

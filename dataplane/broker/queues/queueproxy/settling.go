@@ -2,14 +2,15 @@ package queueproxy
 
 import "warren/dataplane/origin"
 
-// settling is a function that waits until the first count settlements of the proxy are stable.
+// settling is a callback that waits until the proxy's first count acknowledgements and rejections are stable, that is, on the disks of the
+// queue's copies.
 type settling struct {
 	count uint64
 	then  func()
 }
 
-// WhenSettled calls the function then once the deliveries that were acknowledged or rejected so far can never come
-// again, whichever node fails. The function is called under the proxy's lock, as a Receiver is.
+// WhenSettled calls the function then as soon as the messages that were acknowledged or rejected so far can never be delivered again,
+// whichever node fails. The function is called under the proxy's lock, so it must not wait or call the proxy.
 func (p *Proxy) WhenSettled(then func()) {
 	p.do(func(core *origin.Attachment) {
 		count, _ := core.Settled()

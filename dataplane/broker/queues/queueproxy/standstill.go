@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// AwaitedMasters returns the nodes in among that have a stalled master: it has confirmed nothing for the duration long,
-// a publisher has waited for it all that time, and a mirror could take over. It visits every proxy, unless among is
-// empty.
+// AwaitedMasters returns those of the nodes in among that have a stalled master. A master is stalled if it has confirmed nothing for the
+// duration long, a publisher has waited for it all that time, and a mirror could take over. AwaitedMasters visits every proxy, unless among
+// is empty.
 func (t *Table) AwaitedMasters(among []string, long time.Duration) (nodes []string) {
 	if len(among) == 0 {
 		return nil
@@ -22,8 +22,8 @@ func (t *Table) AwaitedMasters(among []string, long time.Duration) (nodes []stri
 	return nodes
 }
 
-// hasSuccessor reports whether the queue has a synchronised mirror. Without one it would stop with its master's node,
-// which is worse than being slow.
+// hasSuccessor reports whether the queue has a synchronised mirror. Without one, the queue would stop if its master's node were declared
+// down, which is worse than being slow.
 func (p *Proxy) hasSuccessor() bool {
 	q, known := p.table.cfg.Node.Queue(p.id)
 	if !known {

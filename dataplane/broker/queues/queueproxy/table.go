@@ -17,17 +17,17 @@ import (
 	"warren/metadata/state"
 )
 
-// Node is what the proxies need of their node. No method waits for other nodes.
+// Node is the interface through which the proxies use their node. No method waits for other nodes.
 type Node interface {
-	// Queue reads a queue's record.
+	// Queue returns a queue's record in the metadata.
 	Queue(backingqueue.ID) (*state.Queue, bool)
-	// Had says whether this node knows that a queue was created, though it may be deleted since.
+	// Had reports whether this node knows that a queue was created, even if it has been deleted since.
 	Had(backingqueue.ID) bool
-	// Send hands a message to the queue process on a node, this one included. Messages to one node keep their order. One that cannot be
-	// sent because the link has ended is dropped: LinkDown and LinkUp follow, and the proxy begins anew. room is how many bytes more the
-	// way there takes now. If it is not positive, Table.LinkRoom follows, or the link's end.
+	// Send sends a message to the queue process on a node, which may be this one. Messages to one node keep their order. If the link has
+	// ended, the message is dropped; LinkDown and LinkUp follow, and the proxy begins a new session. room is how many more bytes the link
+	// can take now. If it is not positive, Table.LinkRoom follows, unless the link ends.
 	Send(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64)
-	// LetterAnswered says what became of a dead letter given to PublishLetter: code is 0 if the queue has it.
+	// LetterAnswered reports the result of PublishLetter for a dead letter. code is 0 if the queue has stored it.
 	LetterAnswered(target backingqueue.ID, letter backingqueue.OriginID, code protocol.Code)
 }
 
@@ -37,38 +37,40 @@ type Config struct {
 	Node Node
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
-	// Limits bound what each proxy keeps for publishers; zero: origin's defaults.
+	// Limits bound the publishes that each proxy keeps. Zero fields have the defaults of package origin.
 	Limits origin.Limits
 	Pools  memory.Pools
-	// Calm, if not nil, returns nil unless messages come faster than this node can page them out. It must not wait.
+	// Calm, if not nil, returns a channel to wait for while messages come faster than this node can page them out, and otherwise nil. It
+	// must not wait.
 	Calm func() <-chan struct{}
 	// Timeout, if not nil, adds the round trips between nodes to a timeout.
 	Timeout func(time.Duration) time.Duration
-	// Confirmed, if not nil, is told that n publishes were confirmed after so long. It must not wait.
+	// Confirmed, if not nil, is called when n publishes were confirmed after the time took. It must not wait.
 	Confirmed func(took time.Duration, n int)
 }
 
-// maxPendingReady bounds the announcements of masters of queues that this node's metadata do not know yet. One import may bring as many as
-// a cluster holds.
+// maxPendingReady bounds the kept announcements (protocol.Ready) from masters of queues that this node's metadata do not know yet. One
+// import of definitions may create as many queues as a cluster can hold.
 const maxPendingReady = 1 << 20
 
-// Table holds the proxies of one node. QueueChanged and QueueDeleted come in the order of the metadata's log, LinkUp, LinkDown and
-// Receive in the order of each link; the other methods may be called from any goroutine.
+// Table holds the proxies of one node, one for each queue that the node's channels use. QueueChanged and QueueDeleted are called in the
+// order of the metadata's log, and LinkUp, LinkDown and Receive in the order of each link. The other methods may be called from any
+// goroutine.
 type Table struct {
 	ctx      context.Context
 	cfg      Config
 	began    time.Time
-	sessions atomic.Uint64 // later proxies of a queue get higher numbers
-	internal atomic.Uint64 // channels that no client has
+	sessions atomic.Uint64 // numbers sessions across proxies, so that a queue's later proxy gets higher numbers
+	internal atomic.Uint64 // numbers the channels that belong to no client
 	short    func() bool   // origin.Config.Short
 
 	mu      sync.RWMutex
 	proxies map[backingqueue.ID]*Proxy
 	linked  map[protocol.NodeID]bool
-	pending map[backingqueue.ID]pendingReady // of queues that this node has not heard of yet
+	pending map[backingqueue.ID]pendingReady // announcements for queues that this node does not know yet
 }
 
-// pendingReady is what a master said when its term began.
+// pendingReady is a new master's announcement, kept until this node knows the queue.
 type pendingReady struct {
 	from protocol.NodeID
 	m    protocol.Message
@@ -82,7 +84,8 @@ func New(ctx context.Context, cfg Config) *Table {
 	}
 	t.short = cfg.Pools.Small.Full
 	if cfg.Pools.FanOut == nil {
-		t.cfg.Pools.FanOut = memory.NewPool(math.MaxInt64) // a flood still makes them wait in its line
+		// unlimited, but publishes still wait in the pool's line while the node is flooded (Config.Calm)
+		t.cfg.Pools.FanOut = memory.NewPool(math.MaxInt64)
 	}
 	return t
 }
@@ -107,7 +110,7 @@ func (t *Table) proxy(id backingqueue.ID) *Proxy {
 		return p
 	}
 	p := newProxy(t, id)
-	// Read under the lock: a change that comes later finds the proxy in the table.
+	// The record is read under the lock, so that a later change finds the proxy in the table.
 	q, ok := t.cfg.Node.Queue(id)
 	if !ok {
 		p.delete()
@@ -199,7 +202,7 @@ func (t *Table) LinkUp(node protocol.NodeID) {
 	}
 }
 
-// LinkDown says that what was under way to and from a node is lost.
+// LinkDown says that the link to a node has ended, and that messages in flight are lost.
 func (t *Table) LinkDown(node protocol.NodeID) {
 	t.mu.Lock()
 	delete(t.linked, node)
@@ -210,7 +213,7 @@ func (t *Table) LinkDown(node protocol.NodeID) {
 	}
 }
 
-// LinkRoom says that the way of a queue's messages to a node, which was full, takes so many bytes. It does not wait.
+// LinkRoom says that the link to a node, which was full for a queue's messages, can take room bytes again. It does not wait.
 func (t *Table) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {
 	if p := t.find(queue); p != nil {
 		t.cfg.Go(func() { p.do(func(core *origin.Attachment) { core.Room(node, room) }) })
@@ -261,7 +264,7 @@ func (t *Table) dropUnused(p *Proxy) {
 func (t *Table) keepReady(id backingqueue.ID, r pendingReady) (early bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.cfg.Node.Had(id) { // read under the lock: a record that comes later finds the announcement
+	if t.cfg.Node.Had(id) { // checked under the lock, so that a later record finds the announcement
 		return false
 	}
 	if len(t.pending) < maxPendingReady {
@@ -281,14 +284,14 @@ func (t *Table) PublishMoved(target backingqueue.ID, all []origin.Moved) {
 	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishMoved(all) })
 }
 
-// CloseLetter says that a letter will never be sent again: its target need not remember it.
+// CloseLetter says that a dead letter will never be sent again, so its target need not remember it.
 func (t *Table) CloseLetter(target backingqueue.ID, letter backingqueue.OriginID) {
 	if p := t.find(target); p != nil {
 		p.do(func(core *origin.Attachment) { core.CloseLetter(letter) })
 	}
 }
 
-// ForgetLetter says that another node may send the letter again from now on.
+// ForgetLetter stops this node from repeating a dead letter, because another node may send it from now on.
 func (t *Table) ForgetLetter(target backingqueue.ID, letter backingqueue.OriginID) {
 	if p := t.find(target); p != nil {
 		p.do(func(core *origin.Attachment) { core.ForgetLetter(letter) })

@@ -10,18 +10,19 @@ import (
 )
 
 const (
-	// sharedStamps is how many publishes that come at once share one reading of the clock.
+	// sharedStamps is how many publishes in one burst share one reading of the clock.
 	sharedStamps = 32
 	// mostTimed is how many queues SlowestConfirms returns.
 	mostTimed = 1000
-	// persistentFor is how long after a persistent message a queue's confirms count as waiting for disks.
+	// persistentFor is how long after a persistent message a queue's confirms are assumed to wait for disks.
 	persistentFor = 30 * time.Second
 )
 
-// confirmTimes is how long this node's publishers wait for one queue.
+// confirmTimes records how long this node's publishers wait for the confirms of one queue.
 type confirmTimes struct {
 	recent vitals.Recent
-	// persistentUntil and the last confirm are by the clock of arrival.
+	// persistentUntil is until when confirms are assumed to wait for disks, and last is the time of the last confirm. Both count from the
+	// table's beginning.
 	persistentUntil, last time.Duration
 }
 
@@ -49,13 +50,13 @@ func (p *Proxy) awaitConfirm(h *heldPublish) {
 	}
 }
 
-// confirmTimer times the publishes that one answer of a queue confirms, those with the same arrival together. It is
-// used under the proxy's lock.
+// confirmTimer times the publishes that one answer of a queue confirms. Publishes with the same time of arrival are recorded together. It
+// is used under the proxy's lock.
 type confirmTimer struct {
 	proxy *Proxy
 	now   time.Time
 	came  time.Duration
-	// Of the publishes that the queue has taken, the complete ones wait for no other queue.
+	// taken counts the publishes that this queue has confirmed, and complete those of them that wait for no other queue.
 	taken, complete int
 }
 

@@ -6,10 +6,11 @@ import (
 	"warren/dataplane/origin"
 )
 
-// longestTurn keeps queues that do not answer from stopping the others.
+// longestTurn is the time after which a turn's memory is given back anyway, so that queues that do not answer cannot stop the others.
 const longestTurn = 10 * time.Second
 
-// turns is one proxy's use of the pool for messages that fan out; see origin.Turns. The proxy's lock guards it.
+// turns is one proxy's use of the memory pool for messages that go to many queues. A turn is a permit to have one such message in flight;
+// see origin.Turns. The proxy's lock guards it.
 type turns struct {
 	proxy   *Proxy
 	running map[origin.Turn]runningTurn
@@ -53,8 +54,8 @@ func (k *turns) Take(size int64) origin.Turn {
 	return k.newest
 }
 
-// resume is called when the pool has granted the size bytes that the proxy waited for. On another goroutine it waits
-// for the end of a flood, and lets the core send. What the core does not use goes back to the pool.
+// resume is called when the pool has granted the size bytes that the proxy waited for. On another goroutine it waits for the end of a
+// flood, and lets the core send. Bytes that the core does not use go back to the pool.
 func (k *turns) resume(size int64) {
 	t := k.proxy.table
 	pool := t.cfg.Pools.FanOut
@@ -86,9 +87,8 @@ func (k *turns) End(turn origin.Turn) {
 	delete(k.running, turn)
 }
 
-// flood returns nil unless messages come faster than the node can page them out, and otherwise a channel to wait for
-// (Config.Calm). Turns alone do not prevent that, because transient messages are answered while they are still in
-// memory.
+// flood returns a channel to wait for while messages come faster than the node can page them out (Config.Calm), and otherwise nil. Turns
+// alone do not prevent such a flood, because transient messages are answered while they are still in memory.
 func (t *Table) flood() <-chan struct{} {
 	if t.cfg.Calm == nil {
 		return nil

@@ -16,9 +16,10 @@ type numbering struct {
 	seqs deque.Deque[numbered]
 }
 
+// numbered is a publish that a queue has not answered yet.
 type numbered struct {
 	seq  uint64
-	came time.Duration // see arrival
+	came time.Duration // when the publish arrived; see arrival
 }
 
 // numbering returns the numbering of the channel's repeats, or that of its other publishes.
@@ -32,7 +33,7 @@ func (u *use) numbering(repeats bool) *numbering {
 // wasAnswered stands in the place of a publish that was answered before an earlier one.
 const wasAnswered = ^uint64(0)
 
-// answer is what one queue says to a publish.
+// answer is one queue's answer to a publish.
 type answer uint8
 
 const (
@@ -41,7 +42,7 @@ const (
 	answerDeleted // the queue was deleted before it answered
 )
 
-// vote gathers the answers for one publish; it is confirmed if every queue took it.
+// vote gathers the answers of all queues to one publish, which is confirmed if every queue has accepted it.
 type vote struct {
 	// missing counts the queues that have not answered yet.
 	missing int
@@ -49,7 +50,7 @@ type vote struct {
 	// needsQueue is set while no queue has taken a mandatory message.
 	needsQueue bool
 
-	// With resends: the message, and the queues that have it.
+	// message and took, the queues that have accepted it, are set only if the channel expects resends (ExpectResends).
 	message *message.Message
 	took    []*Proxy
 }
@@ -64,8 +65,8 @@ func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 	c.uses[p].numbering(h.repeat).seqs.Push(numbered{h.seq, h.came})
 }
 
-// answered takes one queue's answer to the publishes that o names. It tells the Receiver of each publish for which all
-// queues have answered now, and times the confirms. It is called under the proxy's lock.
+// answered handles one queue's answer to the publishes that o names. It notifies the Receiver of each publish for which all queues have
+// answered now, and times the confirms. It is called under the proxy's lock.
 func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 	c.mu.Lock()
 	repeats := o.Channel != c.key
@@ -111,8 +112,8 @@ func (c *Channel) answered(p *Proxy, o *origin.Output, a answer) {
 	}
 }
 
-// count adds the answer of one queue to the vote on a publish. complete says that all its queues have answered, and all
-// that the publish is to be confirmed. It is called with mu held.
+// count adds the answer of one queue to the vote on a publish. The result complete is true if all its queues have answered. The result all
+// is true if the publish is to be confirmed. It is called with mu held.
 func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted())
 
@@ -140,8 +141,9 @@ func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 	return true, !v.refused && !v.needsQueue
 }
 
-// confirmsDeleted reports whether a publish to a queue that is deleted before it answers is confirmed, as if it had gone to
-// no queue. A shovel or link gets a refusal: it would take the confirm for an arrival, and its repeat is routed anew.
+// confirmsDeleted reports whether a publish to a queue that is deleted before it answers is confirmed, as if it had gone to no queue. A
+// shovel or federation link gets a refusal instead. It would take a confirm to mean that the message has arrived, whereas its repeat is
+// routed anew.
 func (c *Channel) confirmsDeleted() bool { return c.resends == nil }
 
 // skipped counts the answer of a queue that was deleted after the publish seq had been routed, and tells the Receiver

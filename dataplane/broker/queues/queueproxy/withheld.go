@@ -2,8 +2,8 @@ package queueproxy
 
 // Withholder is a Receiver that may keep deliveries from its client for a while.
 type Withholder interface {
-	// Surrender gives up what it keeps of a queue's deliveries to one consumer, or to all if tag is empty, and returns
-	// their IDs. The client never gets them.
+	// Surrender gives up the withheld deliveries from a queue to one consumer, or to all consumers if tag is empty, and returns their IDs.
+	// The client never gets them.
 	Surrender(from *Proxy, tag string) []uint64
 }
 
@@ -20,7 +20,7 @@ func (c *Channel) reclaim(p *Proxy, tag string) []uint64 {
 	return ids
 }
 
-// requeueWithheld gives back what waited for a consumer that has ended. It is called under the proxy's lock.
+// requeueWithheld requeues the withheld deliveries of a consumer that has ended. It is called under the proxy's lock.
 func (c *Channel) requeueWithheld(p *Proxy, tag string) {
 	p.core.Requeue(c.key, c.reclaim(p, tag))
 }

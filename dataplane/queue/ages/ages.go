@@ -1,4 +1,5 @@
-// Package ages knows when the messages of a queue arrived, without a time for each (docs/design/mirroring.md, Ages).
+// Package ages records when the messages of a queue arrived, without storing a time for each message (docs/design/mirroring.md, Ages). A
+// Table has one Mark for each run of messages that arrived close together.
 package ages
 
 import (
@@ -10,13 +11,13 @@ import (
 )
 
 const (
-	// grain is how long arrivals share a mark.
+	// grain is the period, in milliseconds, within which arrivals share a mark.
 	grain = 1000
-	// Older marks are merged while they span no more than this part of their age, which is under 2 %.
+	// coarseness limits the merging of older marks: a merged mark spans at most 1/coarseness of its age, which is under 2 %.
 	coarseness = 64
 )
 
-// Arrival is the time within which a message came. From is 0 if all that is known is that it was there at To.
+// Arrival is the interval within which a message arrived. From is 0 if it is only known that the message was there at To.
 type Arrival struct{ From, To clock.Even }
 
 // Vague reports whether the message may be older than Since says, by any amount.
@@ -30,7 +31,7 @@ func (a Arrival) Since() clock.Even {
 	return a.From
 }
 
-// Seconds is the age of what arrived at since.
+// Seconds returns the age in seconds of a message that arrived at since.
 func Seconds(since, now clock.Even) int64 { return max(now.Sub(since), 0) / 1000 }
 
 // Mark is the arrival of the messages from position Seq up to the next mark.
@@ -67,13 +68,13 @@ func (t Table) Covers(now clock.Even) bool {
 	return !last.Vague() && last.From <= now && now < last.To
 }
 
-// Add marks the arrival of the queue's newest message.
+// Add adds a mark for the queue's newest message, which arrives now at the position seq.
 func (t Table) Add(seq uint64, now clock.Even) Table {
 	return append(t.Before(seq), Mark{seq, Arrival{now, now + grain}})
 }
 
-// Thin drops the marks without a message, and merges those that have become close for their age. holds reports whether
-// there is a message from first on and before end. Thin reuses the table's memory.
+// Thin drops the marks whose messages are gone, and merges neighbouring marks that are close together compared with their age. holds
+// reports whether there is a message in [first, end). Thin reuses the table's memory.
 func (t Table) Thin(now clock.Even, holds func(first, end uint64) bool) Table {
 	kept := t[:0]
 	for i, m := range t {

@@ -11,10 +11,11 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// Death is where and why a dead letter died last, and the exchange and routing key that it had there.
+// Death says in which queue and why a message was last dead-lettered, and the exchange and routing key that it had there.
 type Death struct{ Queue, Reason, Exchange, RoutingKey string }
 
-// lastDeath also returns the further routing keys. Any publisher can write the header, so nothing is taken for granted.
+// lastDeath reads the newest entry of the x-death header, and also returns its further routing keys. Any publisher can write the header, so
+// malformed values are tolerated.
 func lastDeath(p *property.Editor) (d Death, cc []any) {
 	header, _ := p.Header("x-death")
 	deaths, _ := header.([]any)
@@ -32,6 +33,7 @@ func lastDeath(p *property.Editor) (d Death, cc []any) {
 	return d, keys[1:]
 }
 
+// name returns v if it is a string that is short enough for an AMQP name, and otherwise "".
 func name(v any) string {
 	if text, _ := v.(string); len(text) <= math.MaxUint8 {
 		return text
@@ -39,7 +41,7 @@ func name(v any) string {
 	return ""
 }
 
-// content decodes only what is asked of a message.
+// content is a message that a search examines. Its properties and its x-death header are decoded only on demand.
 type content struct {
 	message.Message
 	editor    *property.Editor
@@ -62,9 +64,9 @@ func (c *content) death() Death {
 	return c.died
 }
 
-// header is a header's value as text.
+// header returns a header's value as text.
 func (c *content) header(name string) (text string, present bool) {
-	if name == "BCC" { // no consumer sees it
+	if name == "BCC" { // hidden, as it is from consumers
 		return "", false
 	}
 	v, present := c.properties().Header(name)
@@ -82,7 +84,7 @@ func (c *content) header(name string) (text string, present bool) {
 	return fmt.Sprint(v), true
 }
 
-// Legible returns a header's value as people see it and search for it: with numbers in the place of decimals.
+// Legible returns a header's value as operators see it and search for it, with AMQP decimals converted to ordinary numbers.
 func Legible(v any) any {
 	switch v := v.(type) {
 	case field.Decimal:
@@ -103,7 +105,7 @@ func Legible(v any) any {
 	return v
 }
 
-// Facet is something by which messages are counted.
+// Facet is a property by which messages are grouped when they are counted: reason, source, routing_key or header:NAME.
 type Facet string
 
 const mostFacets = 4
@@ -127,6 +129,7 @@ func ParseFacets(names []string) (all []Facet, _ error) {
 	return all, nil
 }
 
+// of returns the facet's value for a message.
 func (f Facet) of(c *content) string {
 	switch f {
 	case "reason":

@@ -10,23 +10,25 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Destination says where messages go, and how they arrive.
+// Destination says where an operator's move sends messages, and how they are rewritten on the way.
 type Destination struct {
-	// To is a queue. Without it, each dead letter returns to its source with the exchange and the keys that it had there.
+	// To is the target queue. If it is empty, each dead letter returns to the queue in which it died, with the exchange and the routing
+	// keys that it had there.
 	To string `msgpack:"to"`
-	// AsPublish makes it what a client would get by basic.get and a publish to the default exchange: the messages go in
-	// the order of delivery, and have their target's name as their key.
+	// AsPublish makes the move behave like a client's basic.get and publish to the default exchange: the messages go in the order of
+	// delivery, and have their target's name as their routing key.
 	AsPublish bool `msgpack:"as_publish"`
-	// User, if not empty, is the only user_id that a message keeps.
+	// User, if not empty, is the only user_id that a message may keep. Any other is removed.
 	User string `msgpack:"user"`
 }
 
-// Target is the queue that a message with that death goes to; "" if there is none.
+// Target returns the queue to which a message with that last death goes, or "" if there is none.
 func (d Destination) Target(death Death) string { return cmp.Or(d.To, death.Queue) }
 
-// Rewrite returns a message as it arrives. cutDeaths is for a target whose dead letters would look like a cycle.
+// Rewrite returns a message as it is to arrive. cutDeaths shortens its x-death header, for a target whose dead letters would otherwise look
+// like a cycle.
 func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) (message.Message, error) {
-	m.Hops, m.Expiry = 0, 0 // the time to live of the queue that it leaves has ended, and its own begins anew
+	m.Hops, m.Expiry = 0, 0 // the old queue's time to live no longer applies, and the message's own begins anew
 	scanned, err := property.Scan(m.Properties)
 	if scanned.Present&property.Expiration != 0 {
 		if ttl, err := property.ParseExpiration(scanned.Expiration); err == nil {
@@ -50,7 +52,7 @@ func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) 
 		if death.Queue == m.RoutingKey {
 			p.SetHeader(property.SentBack, death.Queue)
 		}
-		p.DeleteHeader("CC") // it was routed to these queues when it was published
+		p.DeleteHeader("CC") // the message was routed to the queues in CC when it was first published
 	case d.To == "":
 		death, cc := lastDeath(p)
 		m.Exchange, m.RoutingKey = death.Exchange, death.RoutingKey
@@ -65,8 +67,9 @@ func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) 
 	return m, err
 }
 
-// forgetLaterDeaths takes a dead letter's history back to its last death in a queue, or to before its first. When it dies there
-// again, the queues that it passed later would be taken for a cycle, and it would be dropped.
+// forgetLaterDeaths cuts the x-death header back to the message's last death in the given queue, or removes the header if it never died
+// there. Otherwise, when it dies in that queue again, the queues that it passed later would be mistaken for a cycle, and it would be
+// dropped.
 func forgetLaterDeaths(p *property.Editor, queue string) {
 	header, _ := p.Header("x-death")
 	deaths, _ := header.([]any)

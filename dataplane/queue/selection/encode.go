@@ -7,9 +7,9 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// A step has thousands of hits, and encoding them by reflection would cost more than finding them. A hit is an array:
-// epoch, position, size and state, then the four texts of its death, then its content. It may end after each of these
-// groups, and later versions may add to it.
+// One step of a search returns thousands of hits, and encoding them by reflection would cost more than finding them. So a Hit is encoded by
+// hand, as an array: epoch, position, size and state, then the four texts of its Death, then its Content. The array may end after each of
+// these groups, and later versions may add to it. These constants are the three lengths.
 const (
 	bareFields  = 4
 	deathFields = 8
@@ -60,7 +60,8 @@ func (h *Hit) DecodeMsgpack(d *msgpack.Decoder) error {
 	return err
 }
 
-// Numbers travel as one string of varints, for the same reason: a move stands still while its next Batch is decoded.
+// Numbers are encoded as one string of varints. That is faster than reflection, and a move of messages stands still while its next Batch is
+// decoded.
 type Numbers []uint64
 
 // EncodeMsgpack implements msgpack.CustomEncoder.

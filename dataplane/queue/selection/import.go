@@ -9,11 +9,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// largestProperties leaves room for a piece of the body in a request.
+// largestProperties limits the size of a message's properties, so that a request has room for a piece of the body too.
 const largestProperties = 4 << 20
 
-// Import has messages published into a queue. A large one comes alone and in pieces, which have the same Upload: its
-// Body is then the piece at Offset, and More follow.
+// Import is an operator's request to publish messages into a queue. A large message is sent alone and in pieces, one request for each, all
+// with the same Upload. Its Body is then the piece at Offset, and More is set unless that piece is the last.
 type Import struct {
 	VHost    string    `msgpack:"vhost"`
 	Queue    string    `msgpack:"queue"`
@@ -21,16 +21,16 @@ type Import struct {
 	Upload   string    `msgpack:"upload"`
 	Offset   int       `msgpack:"offset"`
 	More     bool      `msgpack:"more"`
-	// AllowOverflow lets the messages push others out.
+	// AllowOverflow lets the messages push others out of a full queue.
 	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
 }
 
-// Imported answers an Import, also one without messages. If Blocked says why, nothing was taken.
+// Imported answers an Import, which may have had no messages. If Blocked is not empty, it says why no message was accepted.
 type Imported struct {
-	Refused        []int  `msgpack:"refused"` // indexes; all others are confirmed
+	Refused        []int  `msgpack:"refused"` // indexes of the refused messages; all others are confirmed
 	Blocked        string `msgpack:"blocked"`
 	MaxMessageSize int64  `msgpack:"max_message_size"`
-	// Room answers an Import without messages, if more would cost messages.
+	// Room is set in the answer to an Import without messages, if the queue can take only a limited amount without losing messages.
 	Room *Room `msgpack:"room,omitempty"`
 }
 

@@ -2,19 +2,20 @@ package selection
 
 import "time"
 
-// Room is what a queue can take without a loss.
+// Room is how many more messages and bytes a queue can take before a message would be lost, in that queue or in one to which it
+// dead-letters. Operators' tools check it before they move or import messages.
 type Room struct {
 	Messages int64 `msgpack:"messages"`
 	Bytes    int64 `msgpack:"bytes"`
-	// Drained: consumers may make more, but only after the Delay of the queues before them.
+	// Drained is set if consumers may make more room. Delay is how long messages stay in delay queues before they reach those consumers.
 	Drained bool          `msgpack:"drained"`
 	Delay   time.Duration `msgpack:"delay,omitempty"`
-	// So much of it is left to other publishers for as long as consumers make more.
+	// ReservedMessages and ReservedBytes are the part of the room that is left to other publishers, for as long as consumers make more.
 	ReservedMessages int64 `msgpack:"reserved_messages,omitempty"`
 	ReservedBytes    int64 `msgpack:"reserved_bytes,omitempty"`
-	// Refuses: beyond it, the queue refuses messages, and loses none.
+	// Refuses is set if the queue refuses messages beyond the room, and so loses none.
 	Refuses bool `msgpack:"refuses,omitempty"`
-	// Beyond says in a clause what is in the way of more, unless that is the queue's own length limit.
+	// Beyond is a clause that says what limits the room, unless that is the queue's own length limit.
 	Beyond string `msgpack:"beyond,omitempty"`
 }
 
@@ -33,10 +34,11 @@ func (r *Room) Take(size int64) bool {
 	return true
 }
 
-// Patience decides how long a move, an import or a salvage waits for room in one queue.
+// Patience decides how long a move, an import or a salvage waits for consumers to make room in one queue. It remembers when the wait began.
 type Patience struct{ since time.Time }
 
-// Pause says after how long the room has to be measured again for a body. With 0, the room as it is decides.
+// Pause returns how long to wait before measuring the room again for a body of this size. 0 means not to wait, because there is enough
+// room, no consumer makes more, or the wait has timed out.
 func (p *Patience) Pause(r *Room, size int64, now time.Time) time.Duration {
 	if r == nil || !r.Drained || r.Messages > r.ReservedMessages && r.Bytes >= max(size, r.ReservedBytes) {
 		p.since = time.Time{}

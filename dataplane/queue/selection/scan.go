@@ -10,26 +10,27 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Limits of one Step. It passes that of the bytes by one message.
+// These are the limits of one Step. A step may exceed StepBytes by one message.
 const (
 	StepMessages    = 1 << 14
 	StepBytes       = 8 << 20
 	contentOverhead = 256
 )
 
-// Horizon is what a queue had when a search began: the positions below End that Epoch or an earlier one gave.
+// Horizon limits a search to the messages that the queue had when the search began: those at positions (sequence numbers) below End that
+// the master of Epoch, or an earlier one, assigned.
 type Horizon struct {
 	Queue    uint64     `msgpack:"q"`
 	End      uint64     `msgpack:"e"`
 	Epoch    uint64     `msgpack:"p"`
-	Time     clock.Even `msgpack:"t"` // ages are as of then
+	Time     clock.Even `msgpack:"t"` // ages are computed as of this time
 	Messages int        `msgpack:"n"`
 }
 
-// Detail says how much a search tells of each message.
+// Detail says how much a search returns about each message.
 type Detail uint8
 
-// Counts makes a Tally. The others make Hits: bare ones, with a Death, or with that and the Content.
+// With Counts a search returns a Tally. The other values return Hits: with positions only, with the Death too, or also with the Content.
 const (
 	Counts Detail = iota
 	Positions
@@ -37,28 +38,29 @@ const (
 	Contents
 )
 
-// Step is one part of a search. It begins after Select.After, and ends after Select.Limit messages or earlier.
+// Step requests one page of an operator's search through a queue. It begins after Select.After, and ends after Select.Limit messages or
+// earlier.
 type Step struct {
 	Queue    uint64    `msgpack:"q"`
 	Select   Selection `msgpack:"s"`
 	Horizon  Horizon   `msgpack:"h"` // zero in the first step
 	Detail   Detail    `msgpack:"d"`
 	By       []Facet   `msgpack:"b"`
-	Truncate int       `msgpack:"t"` // bytes of each body
+	Truncate int       `msgpack:"t"` // how many bytes of each body to return
 	Skip     int       `msgpack:"k"` // messages to pass over first
 	// InTurn asks for the ready messages in the order in which consumers would get them, after Skip of them.
 	InTurn bool `msgpack:"u"`
 }
 
-// State says who has a message.
+// State says whether a message is ready, or else why not.
 type State uint8
 
 // Only Ready and Delayed messages can be moved or deleted.
 const (
 	Ready   State = iota
 	Delayed       // it waits for a retry
-	Held          // by a consumer
-	Leaving       // as a dead letter
+	Held          // delivered to a consumer, and not yet settled
+	Leaving       // being dead-lettered
 	Moving
 	Gone
 )
@@ -77,7 +79,7 @@ type Hit struct {
 	Content    *Content
 }
 
-// Content is a message as it is stored, but for the end of a long body.
+// Content is a message as it is stored, except that a long body is truncated.
 type Content struct {
 	Exchange    string     `msgpack:"x"`
 	RoutingKey  string     `msgpack:"k"`
@@ -87,10 +89,10 @@ type Content struct {
 	Returns     int        `msgpack:"r"`
 	Arrived     clock.Real `msgpack:"t"`
 	Age         int64      `msgpack:"a"` // seconds
-	AtLeast     bool       `msgpack:"l"` // it may be older
+	AtLeast     bool       `msgpack:"l"` // the message may be older than Age
 }
 
-// Found answers a Step. The next one begins After that position, with what is left of Skip.
+// Found answers a Step. The next step begins after the position After, with the remaining Skip.
 type Found struct {
 	Horizon  Horizon `msgpack:"h"`
 	Hits     []Hit   `msgpack:"m"`
@@ -99,32 +101,34 @@ type Found struct {
 	After    uint64  `msgpack:"a"`
 	Skip     int     `msgpack:"k"`
 	Done     bool    `msgpack:"d"`
-	// InTurn is false if the turn of the messages is that of their positions, by which the search then goes on.
+	// InTurn is false if the order of delivery is simply that of the positions. The search then continues by position.
 	InTurn bool `msgpack:"u"`
-	// MoreAsText counts the messages that Selection.Decoded would add.
+	// MoreAsText counts the messages that would also match with Selection.Decoded.
 	MoreAsText int `msgpack:"n,omitempty"`
 	// Regainable counts the queue's messages that a disk has lost, and that another copy may still bring back.
 	Regainable int `msgpack:"g,omitempty"`
-	// Later says why the master cannot answer now.
+	// Later, if not empty, says why the master cannot answer now.
 	Later string `msgpack:"l"`
 }
 
-// ID is that of one of the hits.
+// ID returns the ID of one of the hits.
 func (f *Found) ID(hit *Hit) ID { return ID{f.Horizon.Queue, hit.Epoch, hit.Seq} }
 
-// Copy is what a search reads of a queue. Nothing in it belongs to the queue's actor.
+// Copy is a search's read-only access to a queue's copy. It shares no state with the queue's goroutine.
 type Copy struct {
 	Cursor   backingqueue.Cursor
 	EpochOf  func(seq uint64) uint64
 	Arrivals ages.Table
 	Calendar clock.Calendar
-	// Stream: each message has the time of its arrival as its expiry.
+	// Stream is set if the queue is a stream, in which a message's Expiry holds the time of its arrival.
 	Stream bool
 }
 
-// SameEpoch compares the epoch of an id with that which a copy has for its position. A copy forgets the oldest epochs.
+// SameEpoch reports whether the epoch in a message's ID matches the epoch that a copy has for its position. A copy forgets the oldest
+// epochs, so 0 matches any.
 func SameEpoch(ofID, ofPosition uint64) bool { return ofID == ofPosition || ofPosition == 0 }
 
+// scan is the state of one Step while it runs.
 type scan struct {
 	Copy
 	step  *Step
@@ -132,7 +136,7 @@ type scan struct {
 	bytes int
 }
 
-// Scan does a step. It leaves the states and the returns of the hits to its caller.
+// Scan carries out a step. The caller fills in the State and the Returns of the hits.
 func (c Copy) Scan(step *Step) (Found, error) {
 	s := scan{Copy: c, step: step, found: Found{Horizon: step.Horizon, After: step.Select.After, Skip: step.Skip}}
 	for {
@@ -152,7 +156,7 @@ func (c Copy) Scan(step *Step) (Found, error) {
 	return s.found, nil
 }
 
-// ScanInTurn is Scan for the positions whose turn it is.
+// ScanInTurn is Scan for the given positions, which are in the order of delivery.
 func (c Copy) ScanInTurn(step *Step, turn []uint64) (Found, error) {
 	s := scan{Copy: c, step: step, found: Found{Horizon: step.Horizon, InTurn: true, Done: len(turn) == 0}}
 	for i := 0; i < len(turn) && !s.full(); i++ {
@@ -187,10 +191,11 @@ func (s *scan) holds(id ID) bool {
 	return ok && seq == id.Seq && id.Queue == s.step.Queue && SameEpoch(id.Epoch, s.EpochOf(seq))
 }
 
+// examine tests the message at seq against the selection, and adds it to the hits or the tally if it matches.
 func (s *scan) examine(seq uint64) error {
 	step, now := s.step, s.step.Horizon.Time
 	arrival := s.Arrivals.Of(seq, now)
-	if !s.Stream && !step.Select.takesAge(arrival, now) {
+	if !s.Stream && !step.Select.matchesAge(arrival, now) {
 		return nil
 	}
 	e, size, held, err := s.read(seq)
@@ -201,10 +206,10 @@ func (s *scan) examine(seq uint64) error {
 		arrival = ages.Arrival{From: e.Message.Expiry, To: e.Message.Expiry}
 	}
 	c := content{Message: e.Message}
-	if !step.Select.takesAge(arrival, now) {
+	if !step.Select.matchesAge(arrival, now) {
 		return nil
 	}
-	takes, nearly := step.Select.takesContent(&c)
+	takes, nearly := step.Select.matchesContent(&c)
 	if nearly {
 		s.found.MoreAsText++
 	}
@@ -224,7 +229,7 @@ func (s *scan) examine(seq uint64) error {
 	if step.Detail >= Deaths {
 		hit.Death = c.death()
 	}
-	if step.Detail == Contents { // copied, or each would keep all that was read with it
+	if step.Detail == Contents { // the fields are copied, or each hit would keep a whole read buffer in memory
 		s.bytes += contentOverhead + 2*(len(c.Exchange)+len(c.RoutingKey))
 		hit.Content = &Content{
 			Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: bytes.Clone(c.Properties),
@@ -239,7 +244,7 @@ func (s *scan) examine(seq uint64) error {
 	return nil
 }
 
-// read leaves a message on the disk if its size is all that the step needs.
+// read reads a message, or only its size if the step needs nothing else.
 func (s *scan) read(seq uint64) (e backingqueue.Entry, size int64, held bool, err error) {
 	if s.Stream || s.step.Detail >= Deaths || len(s.step.By) > 0 || s.step.Select.needsContent() {
 		e, held, err = s.Cursor.Get(seq)

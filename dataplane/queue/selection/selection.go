@@ -1,5 +1,5 @@
-// Package selection says which messages of a queue an operator means, and what is to become of them
-// (docs/design/messages.md). It has the conditions, the search through one copy, and the requests that carry both.
+// Package selection lets an operator select messages of a queue, and say what is to be done with them (docs/design/messages.md). It has the
+// conditions, the search through one copy of the queue, and the requests that carry both.
 package selection
 
 import (
@@ -27,8 +27,8 @@ const (
 	longestText = 4096
 )
 
-// ID names one message for ever. A queue's number is never used again, and a position only in another epoch. Operators
-// see that number with the cluster's Mark added.
+// ID identifies one message for ever. A queue's number is never reused, and a position (Seq) only in another epoch (master's term).
+// Operators see the queue's number with the cluster's Mark added.
 type ID struct {
 	Queue uint64 `msgpack:"q"`
 	Epoch uint64 `msgpack:"e"`
@@ -38,16 +38,17 @@ type ID struct {
 // String implements fmt.Stringer.
 func (id ID) String() string { return fmt.Sprintf("%d-%d-%d", id.Queue, id.Epoch, id.Seq) }
 
-// leastMark is far above the numbers of a young cluster's queues.
+// leastMark is the lowest Mark. It is far above the numbers of a young cluster's queues.
 const leastMark = 1_000_000_000
 
-// Mark tells the ids of one cluster from those of another, whose queues have the same numbers.
+// Mark returns a number derived from the cluster's ID. It distinguishes this cluster's message ids from those of another cluster, whose
+// queues have the same numbers.
 func Mark(clusterID string) uint64 {
 	sum := sha256.Sum256([]byte(clusterID))
 	return leastMark + binary.BigEndian.Uint64(sum[:])%(8*leastMark)
 }
 
-// Marked is false for an id that a release before 0.6 has shown.
+// Marked reports whether the id includes a Mark. Ids from releases before 0.6 do not.
 func (id ID) Marked() bool { return id.Queue >= leastMark }
 
 // ParseID reads what String has written.
@@ -60,22 +61,22 @@ func ParseID(text string) (id ID, _ error) {
 
 // Selection has conditions, all of which must hold. One that is nil or zero holds for every message.
 type Selection struct {
-	IDs           []ID              `msgpack:"ids,omitempty"` // any of them
+	IDs           []ID              `msgpack:"ids,omitempty"` // the message has one of these IDs
 	MessageID     *string           `msgpack:"message_id,omitempty"`
 	CorrelationID *string           `msgpack:"correlation_id,omitempty"`
 	RoutingKey    *string           `msgpack:"routing_key,omitempty"`
 	Headers       map[string]string `msgpack:"headers,omitempty"`
-	// Reason and Source are those of the last death. They are empty for a message that is no dead letter.
+	// Reason and Source say why and in which queue the message was last dead-lettered. They are empty for a message that is no dead letter.
 	Reason *string `msgpack:"reason,omitempty"`
 	Source *string `msgpack:"source,omitempty"`
-	Body   string  `msgpack:"body,omitempty"` // is contained
-	// Decoded: Body is also looked for in what an application makes of the body; see content.reads.
+	Body   string  `msgpack:"body,omitempty"` // the body contains this text
+	// Decoded also searches for Body in the decoded body, for example behind JSON escapes; see content.reads.
 	Decoded bool `msgpack:"decoded,omitempty"`
 	// Without names the conditions whose values are empty on purpose.
 	Without   []string      `msgpack:"without,omitempty"`
 	OlderThan time.Duration `msgpack:"older_than,omitempty"`
 	NewerThan time.Duration `msgpack:"newer_than,omitempty"`
-	// After and Before are positions. They continue a search, or keep to what an earlier one has seen.
+	// After and Before are positions. They continue a search, or restrict it to the messages that an earlier one has seen.
 	After  uint64 `msgpack:"after,omitempty"`
 	Before uint64 `msgpack:"before,omitempty"`
 	Limit  int    `msgpack:"limit,omitempty"`
@@ -91,8 +92,8 @@ func Conditions() []string {
 
 var errTwice = errors.New("it may be given only once, since all conditions must hold")
 
-// Set adds a condition as people write it. No value of any condition means "all", so that a script's unset variable
-// selects nothing by mistake.
+// Set adds a condition from its textual form. No value of any condition means "all", so that a script's unset variable cannot select every
+// message by mistake.
 func (s *Selection) Set(name, value string) error {
 	if len(value) > longestText {
 		return fmt.Errorf("it has more than %d bytes", longestText)
@@ -152,8 +153,8 @@ func (s *Selection) SetAll(name string, values []string) error {
 	return nil
 }
 
-// optional are the conditions on what a message may lack. Source is not among them: its empty value is the documented way to
-// the messages that are no dead letters.
+// optional returns the conditions on properties that a message may lack. Source is not among them, because its empty value is the
+// documented way to select the messages that are no dead letters.
 func (s *Selection) optional() map[string]*string {
 	return map[string]*string{"message_id": s.MessageID, "correlation_id": s.CorrelationID, "routing_key": s.RoutingKey, "reason": s.Reason}
 }
@@ -166,8 +167,8 @@ func (s *Selection) addWithout(name string) error {
 	return s.Set(name, "")
 }
 
-// Blank returns a condition whose value is empty, as a script's unset variable is; "" if there is none. It selects all messages
-// that lack the property, so nothing is moved or deleted by it.
+// Blank returns the name of a condition whose value is empty and that is not in Without, or "" if there is none. Such a value probably
+// comes from a script's unset variable, and selects all messages that lack the property. So no move or deletion is carried out with it.
 func (s *Selection) Blank() string {
 	values := s.optional()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -178,6 +179,7 @@ func (s *Selection) Blank() string {
 	return ""
 }
 
+// once sets a condition, and returns err. It fails if the condition is set already.
 func once[T comparable](field *T, value T, err error) error {
 	var unset T
 	if *field != unset {
@@ -243,21 +245,21 @@ func (s *Selection) needsContent() bool {
 	return cmp.Or(s.MessageID, s.CorrelationID, s.RoutingKey, s.Reason, s.Source) != nil || len(s.Headers) > 0 || s.Body != ""
 }
 
-// takesAge takes a message only if it is surely that old, or that new.
-func (s *Selection) takesAge(a ages.Arrival, now clock.Even) bool {
+// matchesAge reports whether a message certainly meets the conditions on its age.
+func (s *Selection) matchesAge(a ages.Arrival, now clock.Even) bool {
 	return (s.OlderThan == 0 || now.Sub(a.To) >= s.OlderThan.Milliseconds()) && (s.NewerThan == 0 || !a.Vague() && now.Sub(a.From) < s.NewerThan.Milliseconds())
 }
 
-// takesContent also reports whether Decoded alone is missing for it.
-func (s *Selection) takesContent(c *content) (takes, nearly bool) {
+// matchesContent reports whether a message meets the conditions on its body and properties. nearly says that it would if Decoded were set.
+func (s *Selection) matchesContent(c *content) (takes, nearly bool) {
 	if s.Body == "" || bytes.Contains(c.Body, []byte(s.Body)) {
-		return s.takesProperties(c), false
+		return s.matchesProperties(c), false
 	}
-	reads := c.reads(s.Body) && s.takesProperties(c)
+	reads := c.reads(s.Body) && s.matchesProperties(c)
 	return reads && s.Decoded, reads && !s.Decoded
 }
 
-func (s *Selection) takesProperties(c *content) bool {
+func (s *Selection) matchesProperties(c *content) bool {
 	switch {
 	case s.RoutingKey != nil && *s.RoutingKey != c.RoutingKey,
 		s.MessageID != nil && *s.MessageID != c.properties().Text(property.MessageID),

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// MostGroups is how many groups a Tally tells apart.
+// MostGroups is the largest number of groups in a Tally.
 const MostGroups = 10_000
 
-// Values has one value for each facet, and empty ones after those.
+// Values has a message's value for each facet, a property by which messages are grouped. The unused elements are empty.
 type Values [mostFacets]string
 
 // Group counts the messages that have the same values.
@@ -20,7 +20,8 @@ type Group struct {
 	OldestAge int64  `msgpack:"a"` // seconds
 }
 
-// Tally counts messages. Others are those of Messages for whose groups there was no room.
+// Tally counts the messages that a search has selected, in groups. Others is how many of the Messages are in no group, because there were
+// MostGroups already.
 type Tally struct {
 	Messages int     `msgpack:"n"`
 	Others   int     `msgpack:"o"`
@@ -29,7 +30,7 @@ type Tally struct {
 	index map[Values]int
 }
 
-// Add counts more messages.
+// Add adds messages to the group with the same values.
 func (t *Tally) Add(more Group) {
 	t.Messages += more.Messages
 	if i, known := t.index[more.Values]; known {
@@ -45,19 +46,19 @@ func (t *Tally) Add(more Group) {
 		t.index = map[Values]int{}
 	}
 	for i, v := range more.Values {
-		more.Values[i] = strings.Clone(v) // it may be a part of something large
+		more.Values[i] = strings.Clone(v) // so that the value does not keep a whole message in memory
 	}
 	t.index[more.Values], t.Groups = len(t.Groups), append(t.Groups, more)
 }
 
-// Merge adds what a step has counted.
+// Merge adds the counts of one step of a search.
 func (t *Tally) Merge(step *Tally) {
 	for _, g := range step.Groups {
 		t.Add(g)
 	}
 }
 
-// Sort puts the largest groups first. Nothing is added afterwards.
+// Sort puts the largest groups first. Add must not be called afterwards.
 func (t *Tally) Sort() {
 	t.index = nil
 	slices.SortFunc(t.Groups, func(a, b Group) int {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Search is what an operator asks of a queue's messages.
+// Search is an operator's request to list or count the selected messages of a queue.
 type Search struct {
 	VHost    string    `msgpack:"vhost"`
 	Queue    string    `msgpack:"queue"`
@@ -14,10 +14,10 @@ type Search struct {
 	Detail   Detail    `msgpack:"detail"`
 	By       []Facet   `msgpack:"by"`
 	Truncate int       `msgpack:"truncate"`
-	Horizon  Horizon   `msgpack:"horizon"` // of the step before
+	Horizon  Horizon   `msgpack:"horizon"` // as the previous step has returned it
 }
 
-// Order has the selected messages of a queue moved, or deleted if Destination is nil.
+// Order is an operator's request to move the selected messages of a queue, or to delete them if Destination is nil.
 type Order struct {
 	VHost       string       `msgpack:"vhost"`
 	Queue       string       `msgpack:"queue"`
@@ -27,7 +27,7 @@ type Order struct {
 	DryRun      bool         `msgpack:"dry_run"`
 	// AllowOverflow lets a move push messages out of its target.
 	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
-	// Login is who runs the tool, by its own account.
+	// Login is the user who runs the tool, as the tool itself reports it.
 	Login string `msgpack:"login"`
 }
 
@@ -39,7 +39,7 @@ const (
 	Aborted   = "aborted"
 )
 
-// Task is how far an Order has come. Each selected message counts as one of Done, Skipped, Failed and Uncertain.
+// Task is the progress of an Order. Each selected message counts as one of Done, Skipped, Failed and Uncertain.
 type Task struct {
 	ID     string `msgpack:"id" json:"id"`
 	Node   string `msgpack:"node" json:"node"`
@@ -54,18 +54,18 @@ type Task struct {
 	// Note says what a running task waits for, or why it was aborted.
 	Note string `msgpack:"note" json:"note,omitempty"`
 
-	// Examined are so many of the Total that the queue had in the beginning.
+	// Examined is how many messages were examined, of the Total that the queue had at the beginning.
 	Examined int `msgpack:"examined" json:"examined"`
 	Total    int `msgpack:"total" json:"total"`
 
 	Done      int     `msgpack:"done" json:"done"`
-	Skipped   int     `msgpack:"skipped" json:"skipped"`     // somebody else has them, or had
+	Skipped   int     `msgpack:"skipped" json:"skipped"`     // somebody else holds them, or has removed them
 	Failed    int     `msgpack:"failed" json:"failed"`       // they could not move, and have stayed
 	Uncertain int     `msgpack:"uncertain" json:"uncertain"` // their answers were lost with a master
 	Causes    []Cause `msgpack:"causes" json:"causes"`
-	// Spared: some have failed that Order.AllowOverflow would move.
+	// Spared is set if some messages have failed that Order.AllowOverflow would have moved.
 	Spared bool `msgpack:"spared,omitempty" json:"needs_allow_overflow,omitempty"`
-	// MoreAsText are not selected; see Found.
+	// MoreAsText counts the unselected messages that would match with Selection.Decoded.
 	MoreAsText int `msgpack:"more_as_text,omitempty" json:"more_as_text,omitempty"`
 }
 
@@ -89,7 +89,7 @@ const HeldByConsumer = "held by a consumer"
 
 const mostCauses = 20
 
-// Explain adds a cause.
+// Explain counts messages under a cause. Beyond mostCauses, they are counted as "other causes".
 func (t *Task) Explain(messages int, text string) {
 	const others = "other causes"
 	switch i := slices.IndexFunc(t.Causes, func(c Cause) bool { return c.Text == text }); {
@@ -114,23 +114,23 @@ func (t *Task) Numbers() string {
 	return text
 }
 
-// Batch has a master move or delete messages. It may be repeated, also at another master.
+// Batch asks a queue's master to move or delete messages. It may be repeated, also at another master.
 type Batch struct {
 	Queue  uint64  `msgpack:"q"`
 	Epochs Numbers `msgpack:"e"`
 	Seqs   Numbers `msgpack:"s"`
 
 	Destination *Destination `msgpack:"w"`
-	Targets     Numbers      `msgpack:"t"` // for each message
+	Targets     Numbers      `msgpack:"t"` // the target queue of each message
 	CutDeaths   bool         `msgpack:"d"` // see Destination.Rewrite
-	Spare       bool         `msgpack:"p"` // the targets refuse what would push others out
+	Spare       bool         `msgpack:"p"` // full targets refuse the messages instead of dropping others
 	Again       bool         `msgpack:"a"` // an earlier attempt has had no answer
 }
 
 // Fate is what became of a message of a Batch.
 type Fate uint8
 
-// After the first, the message is where it was, or somebody else has removed it.
+// These are the fates. With any but Removed, the message is still in its queue, or somebody else has removed it.
 const (
 	Removed Fate = iota + 1
 	WasGone
@@ -142,7 +142,7 @@ const (
 	Unanswered // the target may have it, too
 )
 
-// Settled answers a Batch with the fates of its first messages. If Later says why, nothing was done.
+// Settled answers a Batch with the fates of its first messages. If Later is not empty, it says why nothing was done.
 type Settled struct {
 	Fates []Fate `msgpack:"f"`
 	Later string `msgpack:"l"`

@@ -13,11 +13,13 @@ import (
 const (
 	// textWindow is how much of a body is unescaped at a time.
 	textWindow = 64 << 10
-	// longestValue is how much of a value of AMQP 1.0 is decoded. Its strings are found beyond that, too.
+	// longestValue is how many bytes of an AMQP 1.0 value are decoded. Strings beyond that are still found, because the raw body is
+	// searched too.
 	longestValue = 1 << 20
 )
 
-// reads reports whether an application finds a text in the body: behind the escapes of JSON, or in a value of AMQP 1.0.
+// reads reports whether the body contains a text once it is decoded as an application would decode it: with JSON escapes resolved, or as a
+// value of AMQP 1.0.
 func (c *content) reads(text string) bool {
 	body := c.Body
 	if value, ok := amqp10text.Body(c.Properties, body[:min(len(body), longestValue)]); ok && contains([]byte(value), text) {
@@ -26,7 +28,7 @@ func (c *content) reads(text string) bool {
 	return bytes.IndexByte(body, '\\') >= 0 && contains(body, text)
 }
 
-// contains looks for a text as it is, and behind the escapes of JSON.
+// contains searches body for a text, both literally and with JSON escapes resolved.
 func contains(body []byte, text string) bool {
 	if bytes.Contains(body, []byte(text)) {
 		return true
@@ -42,7 +44,7 @@ func contains(body []byte, text string) bool {
 	return false
 }
 
-// appendUnescaped fills a window, and returns the rest of its input.
+// appendUnescaped appends input to window with JSON escapes resolved, until the window is full, and returns the rest of the input.
 func appendUnescaped(window, in []byte) (_, rest []byte) {
 	for len(in) > 0 && len(window) < textWindow {
 		plain, _, _ := bytes.Cut(in[:min(len(in), textWindow)], []byte{'\\'})
@@ -55,7 +57,7 @@ func appendUnescaped(window, in []byte) (_, rest []byte) {
 	return window, in
 }
 
-// unescape reads what begins with a backslash. One that begins no escape stands for itself.
+// unescape decodes the JSON escape at the beginning of in. A backslash that begins no escape stands for itself.
 func unescape(in []byte) (r rune, size int) {
 	if first, ok := codeUnit(in); ok {
 		second, _ := codeUnit(in[codeUnitSize:])
@@ -74,6 +76,7 @@ func unescape(in []byte) (r rune, size int) {
 
 const codeUnitSize = len(`\u0000`)
 
+// codeUnit decodes an escape of the form \uXXXX at the beginning of in.
 func codeUnit(in []byte) (rune, bool) {
 	if len(in) < codeUnitSize || in[0] != '\\' || in[1] != 'u' {
 		return 0, false

@@ -21,7 +21,7 @@ func TestEscapedTextIsSelectedOnlyOnRequest(t *testing.T) {
 	} {
 		for _, decoded := range []bool{false, true} {
 			s := Selection{Body: tc.text, Decoded: decoded}
-			takes, nearly := s.takesContent(&content{Message: message.Message{Body: []byte(tc.body)}})
+			takes, nearly := s.matchesContent(&content{Message: message.Message{Body: []byte(tc.body)}})
 			if takes != (tc.escaped && decoded) || nearly != (tc.escaped && !decoded) {
 				t.Errorf("%+v takes %.40s: %v, nearly: %v", s, tc.body, takes, nearly)
 			}

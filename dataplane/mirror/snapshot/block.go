@@ -15,7 +15,7 @@ const (
 	BlockBytes = 1 << 20
 	// PieceBytes is how much of a block one request or answer carries.
 	PieceBytes = 4 << 20
-	// MaxBlock is more than any block has: a body has at most 512 MiB.
+	// MaxBlock is an upper bound on the size of a block, since a body has at most 512 MiB.
 	MaxBlock = 1 << 30
 	// maxLookups bounds the time for which a queue waits for one Collect.
 	maxLookups = 8192
@@ -26,11 +26,13 @@ const (
 	recordOverhead = 16
 )
 
-// Block is messages of one queue and one epoch, by ascending position.
+// Block is the unit in which a backup reads and stores messages. It holds messages of one queue and one epoch (master's term), by ascending
+// position (sequence number).
 type Block struct {
 	Epoch     uint64 `msgpack:"epoch"`
 	Positions Set    `msgpack:"positions"`
-	// Next is where to go on: the positions below it that are not in the block were removed from the queue, or are Damaged.
+	// Next is the position at which reading continues. The positions below it that are not in the block were removed from the queue, or are
+	// Damaged.
 	Next uint64 `msgpack:"next"`
 	// Damaged are positions whose messages this copy's disk has lost.
 	Damaged Set `msgpack:"damaged,omitempty"`
@@ -41,7 +43,7 @@ type Block struct {
 	entries []backingqueue.Entry
 }
 
-// Detach and Attach let Data cross a connection beside the other fields; see package admin.
+// Detach separates Data from the other fields, so that it can cross a connection beside them; see package admin.
 func (b Block) Detach() (rest any, data []byte) {
 	data, b.Data = b.Data, nil
 	return b, data
@@ -55,7 +57,7 @@ const bufferBytes = BlockBytes + BlockBytes/8
 
 var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
 
-// Buffer returns memory for the data of a block. Whoever uses it last may Recycle it.
+// Buffer returns memory for the data of a block. Its last user may pass it to Recycle.
 func Buffer(size int) []byte {
 	if size < bufferBytes/8 || size > bufferBytes {
 		return make([]byte, size)
@@ -73,8 +75,8 @@ func Recycle(data []byte) {
 // Getter finds the message at a position; see backingqueue.Queue.
 type Getter func(position uint64) (e backingqueue.Entry, ok bool, err error)
 
-// Collect gathers a block from the first of the wanted positions on, which are not empty. Encode follows; it copies the messages,
-// so the queue's owner leaves it to another goroutine.
+// Collect gathers a block that begins at the first of the wanted positions, which must not be empty. The caller then calls Encode. That
+// copies the messages, so the queue's goroutine leaves it to another one.
 func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 	b := Block{Epoch: epochs.Of(wanted.First())}
 	b.entries = make([]backingqueue.Entry, 0, min(wanted.Count(), usualCount))
@@ -101,14 +103,14 @@ func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 	return b, nil
 }
 
-// NoteLosses adds to Damaged the wanted positions that Collect has passed over because the queue has lost their messages. The
-// store reports damage only to the first reader that meets it; to all others the message looks as if it had been consumed.
+// NoteLosses adds to Damaged the wanted positions that Collect has skipped because the queue has lost their messages. The store reports
+// damage only to the first reader that meets it. To all others the message looks as if it had been consumed.
 func (b *Block) NoteLosses(wanted Set, of *Losses) {
 	passed := wanted.And(Between(0, b.Next)).Without(b.Positions)
 	b.Damaged = Union(b.Damaged, passed.And(of.Positions))
 }
 
-// Encode makes Data of what Collect has gathered.
+// Encode encodes the messages that Collect has gathered into Data.
 func (b *Block) Encode() {
 	b.Data = Buffer(b.Size)[:0]
 	for i := range b.entries {

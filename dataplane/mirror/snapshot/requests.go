@@ -1,6 +1,7 @@
 package snapshot
 
-// Address says which node a request is for, and for which backup or restore. Any node passes a request on to that one.
+// Address says which node a request of the backup tool is for, and to which backup or restore it belongs. Any node forwards a request to
+// the addressed one.
 type Address struct {
 	Node    string `msgpack:"node"`
 	Session uint64 `msgpack:"session"`
@@ -15,35 +16,36 @@ const MaxTargets = 256
 // Target names a node's copy of a queue.
 type Target struct {
 	Queue uint64 `msgpack:"queue"`
-	// JoinIndex tells the copy from an earlier or later one on the same node.
+	// JoinIndex distinguishes the copy from an earlier or later one on the same node.
 	JoinIndex uint64 `msgpack:"join_index"`
 	// From is the lowest position that the backup has not read yet.
 	From uint64 `msgpack:"from"`
-	// Moves: the broker passes messages on from this queue to others.
+	// Moves is set if the broker itself passes messages on from this queue to others.
 	Moves bool `msgpack:"moves"`
 }
 
-// SurveyRequest asks what copies hold. With Watch, they keep what is removed from then on.
+// SurveyRequest asks which messages the copies hold. With Watch, the copies keep the messages that are removed from then on, until the
+// backup has read them.
 type SurveyRequest struct {
 	Address `msgpack:"address"`
 	Targets []Target `msgpack:"targets"`
 	Watch   bool     `msgpack:"watch"`
 }
 
-// MarkRequest asks where watched copies end now.
+// MarkRequest asks for the present end positions of watched copies. Later messages do not belong to the backup.
 type MarkRequest struct {
 	Address `msgpack:"address"`
 	Targets []Target `msgpack:"targets"`
 }
 
-// Mark is where a copy ended.
+// Mark answers a MarkRequest for one copy. Next is the position after its last message, and Fault is why it could not be marked.
 type Mark struct {
 	Queue uint64 `msgpack:"queue"`
 	Next  uint64 `msgpack:"next"`
 	Fault string `msgpack:"fault"`
 	// Holds is how many messages the copy had then.
 	Holds *uint64 `msgpack:"holds,omitempty"`
-	// DeletedIdle goes with a Fault: the copy was deleted, and no message had left it while it was watched.
+	// DeletedIdle qualifies a Fault: the copy was deleted, and no message had left it while it was watched.
 	DeletedIdle bool `msgpack:"deleted_idle"`
 }
 
@@ -53,11 +55,11 @@ type ReadRequest struct {
 	Target    Target `msgpack:"target"`
 	Positions Set    `msgpack:"positions"`
 	Offset    int    `msgpack:"offset"`
-	// Most, unless 0, is how many bytes the tool's line carries in time.
+	// Most, unless it is 0, is how many bytes the connection to the tool can carry before the request times out.
 	Most int `msgpack:"most,omitempty"`
 }
 
-// Piece is the size of the largest answer.
+// Piece returns the largest size of the data in the answer.
 func (r *ReadRequest) Piece() int {
 	if r.Most <= 0 {
 		return PieceBytes
@@ -76,38 +78,41 @@ type Step string
 
 // The steps of a restore.
 const (
-	// StepLook changes nothing.
+	// StepLook only reports the Progress.
 	StepLook Step = "look"
-	// StepBegin begins the restore if the queue is empty; StepAppend and StepReplace also if it is not.
+	// StepBegin begins the restore only if the queue is empty. StepAppend and StepReplace also begin it in a queue that has messages.
 	StepBegin   Step = "begin"
 	StepAppend  Step = "append"
 	StepReplace Step = "replace"
 	// StepWrite adds a block.
 	StepWrite Step = "write"
-	// StepSettle waits until all copies have on disk what was written.
+	// StepSettle waits until all copies have the written messages on disk.
 	StepSettle Step = "settle"
 	// StepCount fills in Progress.Account.
 	StepCount Step = "count"
 	// StepRewind removes the restore's messages from the queue, and begins it anew.
 	StepRewind Step = "rewind"
-	// StepForward ends the Hold of this restore, and of every other that is not among Unfinished.
+	// StepForward releases the dead letters that this restore holds back (see Hold), and those of every other restore that is not among
+	// Unfinished.
 	StepForward Step = "forward"
-	// StepEnd is StepCount, and then forgets the restore.
+	// StepEnd does the same as StepCount, and then forgets the restore.
 	StepEnd Step = "end"
 )
 
-// RestoreRequest is one step of the restore of one queue. The session is the restore's run, which is the same when it is resumed.
+// RestoreRequest is one step of the restore of one queue. Address.Session identifies the restore's run, and stays the same when the run is
+// resumed.
 type RestoreRequest struct {
 	Address `msgpack:"address"`
 	Step    Step   `msgpack:"step"`
 	Queue   uint64 `msgpack:"queue"`
 	Source  uint64 `msgpack:"source"` // the queue in the backup
-	// With Alone, StepAppend begins nothing if the queue's Progress.Turn is no longer Turn.
+	// With Alone, StepAppend begins nothing if the queue's Progress.Turn is no longer Turn, that is, if another restore has begun or ended
+	// meanwhile.
 	Alone bool   `msgpack:"alone"`
 	Turn  uint64 `msgpack:"turn"`
-	// With Hold, a step that begins the restore has the queue keep the dead letters of its messages.
+	// With Hold, a step that begins the restore makes the queue hold back the dead letters of the restored messages.
 	Hold bool `msgpack:"hold"`
-	// Unfinished are the runs of other restores that may go on.
+	// Unfinished are the runs of other restores that may still be resumed.
 	Unfinished []uint64 `msgpack:"unfinished"`
 
 	// The messages of a queue in a backup are numbered from 1. First is the number of the block's first one. After is the number that the
@@ -118,7 +123,7 @@ type RestoreRequest struct {
 	Redelivered Set    `msgpack:"redelivered"`
 	Counts      Counts `msgpack:"counts"`
 	Dues        Dues   `msgpack:"dues,omitempty"`
-	// With Spare, the queue takes no message that would push one of another source over its limit.
+	// With Spare, the queue accepts no message that would make its length limit drop a message from another source.
 	Spare bool `msgpack:"spare"`
 	// With Exempt, the queue keeps the messages although they exceed its limit.
 	Exempt bool `msgpack:"exempt,omitempty"`
@@ -130,7 +135,7 @@ type RestoreRequest struct {
 	Size   int    `msgpack:"size"`
 }
 
-// Detach and Attach let Data cross a connection beside the other fields; see package admin.
+// Detach separates Data from the other fields, so that it can cross a connection beside them; see package admin.
 func (r RestoreRequest) Detach() (rest any, data []byte) {
 	data, r.Data = r.Data, nil
 	return r, data
@@ -139,16 +144,16 @@ func (r RestoreRequest) Detach() (rest any, data []byte) {
 // Attach is the reverse of Detach.
 func (r *RestoreRequest) Attach(data []byte) { r.Data = data }
 
-// Progress is how the restore of a queue stands.
+// Progress is the state of the restore of one queue.
 type Progress struct {
 	Begun    bool   `msgpack:"begun"`
-	Number   uint64 `msgpack:"number"`   // of the last message that the queue has taken
-	Messages int    `msgpack:"messages"` // that the queue holds
+	Number   uint64 `msgpack:"number"`   // number of the last message that the queue has stored
+	Messages int    `msgpack:"messages"` // how many messages the queue holds
 	// Waiting says why the queue takes nothing at present.
 	Waiting string  `msgpack:"waiting"`
 	Account Account `msgpack:"account"`
-	// Bytes, of the bodies that the queue holds, and Turn are answers to StepLook. Turn changes whenever a restore
-	// begins or ends at this master.
+	// Bytes is the size of the bodies that the queue holds. Turn changes whenever a restore begins or ends at this master. Both are answers
+	// to StepLook.
 	Bytes int64  `msgpack:"bytes"`
 	Turn  uint64 `msgpack:"turn"`
 	// Others is how many of the Messages are not of this restore, and Next the position that the next message gets.
@@ -159,24 +164,25 @@ type Progress struct {
 	Newest uint64 `msgpack:"newest"`
 }
 
-// WaitingForSync is the Waiting of a queue that confirms no publish either.
+// WaitingForSync is the Progress.Waiting of a queue that has too few synchronised copies to confirm a publish.
 const WaitingForSync = "too few of its copies are in sync; start the nodes that have them"
 
 // Account is what has become of the messages that a restore has given a queue.
 type Account struct {
 	Held     uint64 `msgpack:"held"`
 	Consumed uint64 `msgpack:"consumed"`
-	// Dropped have expired, exceeded a limit, or fallen due.
+	// Dropped counts the messages that have expired, exceeded a limit, or were delayed and have become due.
 	Dropped uint64 `msgpack:"dropped"`
-	// Of the Dropped, the dead letters of PassedOn have reached a queue, those of Unrouted none, and Waiting are still here.
+	// PassedOn, Unrouted and Waiting are parts of Dropped: dead letters that have reached a queue, that have reached none, and that are
+	// still here.
 	PassedOn uint64 `msgpack:"passed_on"`
 	Unrouted uint64 `msgpack:"unrouted"`
 	Waiting  uint64 `msgpack:"waiting"`
-	// Purged are not accounted for, like those that a crash has lost.
+	// Purged counts purged messages. Like messages that a crash has lost, they count as unaccounted for.
 	Purged uint64 `msgpack:"purged"`
-	// Delivering: consumers have messages of the queue that they have not acknowledged.
+	// Delivering is set if consumers hold unacknowledged messages of the queue.
 	Delivering bool `msgpack:"delivering"`
-	// Holding: the dead letters wait for StepForward.
+	// Holding is set while the dead letters wait for StepForward.
 	Holding bool `msgpack:"holding"`
 }
 

@@ -17,7 +17,7 @@ const (
 	maxSessions = 16
 	// maxTransfers is how many large blocks one session may have under way.
 	maxTransfers = 32
-	// sessionLife is how long a session outlives the last request of its tool.
+	// sessionLife is how long a session is kept after the last request of the backup tool.
 	sessionLife = time.Minute
 )
 
@@ -28,20 +28,23 @@ var (
 	errNoWatch   = errors.New("the copy stopped following the queue while the backup watched it")
 )
 
-// Sessions is what backups and restores keep in the memory of a node. The zero value is ready for use by any goroutine.
+// Sessions holds the state of the backups and restores that use a node, one session for each. A session has watches, which keep messages
+// that a queue removes before the backup has read them, and large blocks that are being transferred in pieces. The zero value is ready for
+// use by any goroutine.
 type Sessions struct {
-	// Pool has the removed messages that the node keeps for backups: half of it those of queues that pass messages on,
-	// and half those of others. It is set before the first use.
+	// Pool is the memory budget for the removed messages that the node keeps for backups. One half is for queues that pass messages on to
+	// others (Target.Moves), and the other half for the rest. It is set before the first use.
 	Pool *memory.Pool
-	// Spool, if not nil, takes those for which the pool has no room. It is set with Pool.
+	// Spool, if not nil, stores the messages for which the pool has no room. It is set with Pool.
 	Spool *spool.Spool
 
-	mu      vfs.DiskLock // it is held while Spool is written
+	mu      vfs.DiskLock // also held while Spool is written
 	open    map[uint64]*session
-	kept    [2]int // bytes, by watch.half
+	kept    [2]int // bytes in use of each half of Pool
 	spilled int64  // bytes in Spool
 }
 
+// session is the state of one backup or restore.
 type session struct {
 	expiry    *time.Timer
 	watches   map[uint64]*watch // by queue
@@ -90,7 +93,7 @@ func (s *Sessions) End(id uint64) {
 	}
 }
 
-// Watch has a tap keep the messages that are removed from now on. It is called by the copy's owner.
+// Watch makes a copy's tap keep the messages that are removed from now on. It is called by the goroutine that owns the copy.
 func (s *Sessions) Watch(id uint64, t *Tap, target Target) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,7 +113,7 @@ func (s *Sessions) Watch(id uint64, t *Tap, target Target) error {
 	return nil
 }
 
-// watchOf is called with mu held.
+// watchOf returns a session's watch of a queue, or nil. It is called with mu held.
 func (s *Sessions) watchOf(id, queue uint64) *watch {
 	if one := s.find(id); one != nil {
 		return one.watches[queue]
@@ -157,8 +160,8 @@ func (s *Sessions) Getter(id, queue uint64, store backingqueue.Cursor) Getter {
 	}
 }
 
-// Served says that a backup is sent a block, whose messages need not be kept any longer. If it never arrives, the backup finds them gone,
-// and takes another cut.
+// Served says that a block is being sent to a backup, so its messages need not be kept any longer. If the block never arrives, the backup
+// finds the messages gone, and takes another snapshot.
 func (s *Sessions) Served(id, queue uint64, b Block) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +177,7 @@ func (s *Sessions) Served(id, queue uint64, b Block) {
 	}
 }
 
-// hold is called with mu held.
+// hold keeps the data of a transfer in its session. It is called with mu held.
 func (s *Sessions) hold(t Transfer, data []byte) error {
 	one, err := s.begin(t.Session)
 	if err != nil {
@@ -206,10 +209,11 @@ func (s *Sessions) Piece(t Transfer, offset, size int) ([]byte, error) {
 	if len(rest) <= size {
 		delete(one.transfers, t)
 	}
-	return slices.Clone(rest[:min(len(rest), size)]), nil // whoever sends it recycles it
+	return slices.Clone(rest[:min(len(rest), size)]), nil // a copy, because the sender recycles it
 }
 
-// Assemble takes the piece at an offset of a block of a size, and returns the block with its last piece.
+// Assemble adds a piece, at the given offset, to a block of size bytes. It returns the whole block with the last piece, and nil before
+// that.
 func (s *Sessions) Assemble(t Transfer, offset, size int, piece []byte) (whole []byte, err error) {
 	if size > MaxBlock || offset < 0 || offset > size-len(piece) {
 		return nil, fmt.Errorf("a piece of %d bytes at %d does not fit a block of %d", len(piece), offset, size)

@@ -8,27 +8,28 @@ import (
 	"warren/dataplane/message"
 )
 
-// Kept messages that find no room in memory move to temporary files. Everything here is called with Sessions.mu held.
+// While a backup watches a queue, the messages that the queue removes are kept for it (tap.go). This file spills kept messages for which
+// there is no memory to temporary files, the spool. Everything here is called with Sessions.mu held.
 
 const (
-	// maxSpilled is how many bytes of them a node has at most.
+	// maxSpilled is the most bytes that a node spills.
 	maxSpilled = 1 << 30
-	// runBytes is about how many are written at a time.
+	// runBytes is roughly how many bytes are written at a time.
 	runBytes = 1 << 20
-	// indexBytes is the memory that a message in a file still takes.
+	// indexBytes is the memory that a spilled message still takes.
 	indexBytes = 16
 	// windowPieces is how many pieces of the spool are read back at a time, at least.
 	windowPieces = 4
 )
 
-// run is messages in one extent, in the order of their positions.
+// run is a group of spilled messages in one extent of the spool, in the order of their positions.
 type run struct {
 	extent    spool.Extent
 	positions []uint64
-	ends      []int // of each message in the extent
+	ends      []int // end offset of each message in the extent
 }
 
-// makeRoom spills the watch that has the most messages in one half of the pool.
+// makeRoom frees memory in one half of the pool, by spilling the watch that keeps the most bytes there.
 func (s *Sessions) makeRoom(half int) {
 	if s.Spool == nil || s.spilled >= maxSpilled {
 		return
@@ -44,6 +45,7 @@ func (s *Sessions) makeRoom(half int) {
 	largest.spill()
 }
 
+// spill writes the messages that the watch keeps in memory to the spool.
 func (w *watch) spill() {
 	data := Buffer(runBytes)[:0]
 	defer func() { Recycle(data) }()
@@ -65,6 +67,7 @@ func (w *watch) spill() {
 	}
 }
 
+// addRun records a run that was written, and frees the memory of its messages.
 func (w *watch) addRun(r run) {
 	index := keptOverhead + indexBytes*len(r.positions)
 	w.runs, w.indexed = append(w.runs, &r), w.indexed+index
@@ -75,14 +78,14 @@ func (w *watch) addRun(r run) {
 	}
 }
 
-// window is the pieces of a run that were read last. The next message is most often in them, too.
+// window caches the pieces of a run that were read last, because the next message is usually in them too.
 type window struct {
 	of     *run
 	first  int
 	pieces []byte
 }
 
-// find returns a kept message. One that cannot be read back counts as not kept.
+// find returns a kept message, from memory or from the spool. A message that cannot be read back counts as not kept.
 func (w *watch) find(position uint64, last *window) (message.Message, bool) {
 	if m, ok := w.kept[position]; ok {
 		return m, true
@@ -98,6 +101,7 @@ func (w *watch) find(position uint64, last *window) (message.Message, bool) {
 	return message.Message{}, false
 }
 
+// read returns the i-th message of the run, and uses w as its read cache.
 func (r *run) read(i int, w *window) (message.Message, error) {
 	begin, end := 0, r.ends[i]
 	if i > 0 {

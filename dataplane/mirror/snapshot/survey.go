@@ -11,7 +11,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Survey is what a copy of a queue holds at one moment.
+// Survey lists, for a backup, the messages that a copy of a queue holds at one moment. Messages are named by their positions (sequence
+// numbers).
 type Survey struct {
 	Queue uint64 `msgpack:"queue"`
 	// Fault is why the copy cannot be read; the other fields are empty then.
@@ -22,16 +23,16 @@ type Survey struct {
 	Dues        Dues   `msgpack:"dues,omitempty"`
 	Epochs      Epochs `msgpack:"epochs"`
 	Next        uint64 `msgpack:"next"`  // the position that the next message gets
-	Bytes       int64  `msgpack:"bytes"` // of the bodies
-	Lost        uint64 `msgpack:"lost"`  // see mirror.Replica.LostInAll
-	// Losses tell a message that was lost between two surveys from one that was consumed.
+	Bytes       int64  `msgpack:"bytes"` // total size of the bodies
+	Lost        uint64 `msgpack:"lost"`  // how many messages the queue has ever lost; see mirror.Replica.LostInAll
+	// Losses distinguish a message that was lost between two surveys from one that was consumed.
 	Losses *Losses `msgpack:"losses,omitempty"`
 }
 
 // Losses are the messages that a queue has lost in its life, and has not got back from another copy.
 type Losses struct {
 	Count uint64 `msgpack:"count"`
-	// Positions may be fewer than Count: a queue remembers only so many, and a promotion may not know any.
+	// Positions may be fewer than Count, because a queue remembers only a limited number, and after a promotion they may be unknown.
 	Positions Set `msgpack:"positions"`
 }
 
@@ -79,7 +80,8 @@ func (d Dues) In(s Set) Dues { return Dues(Counts(d).In(s)) }
 
 var errDues = errors.New("malformed times of retries")
 
-// MarshalBinary writes each pair as its difference from the one before. A survey is one frame, also if a whole backlog waits.
+// MarshalBinary writes each pair as its difference from the one before, because a survey must fit into one frame even if a whole backlog
+// waits for retries.
 func (d Dues) MarshalBinary() (b []byte, _ error) {
 	var last [2]uint64
 	for _, pair := range d {
@@ -105,8 +107,8 @@ func (d *Dues) UnmarshalBinary(b []byte) error {
 	return nil
 }
 
-// Epochs is a copy's epoch table: pairs of an epoch and the first position that it gave, oldest first. A position names the same
-// message on two copies, or at two times, only if the same epoch gave it.
+// Epochs is a copy's epoch table: pairs of an epoch (a master's term) and the first position that it assigned, oldest first. A position
+// names the same message on two copies, or at two times, only if the same epoch assigned it.
 type Epochs [][2]uint64
 
 // EpochsOf returns the table of a copy.
@@ -115,7 +117,7 @@ func EpochsOf(r *mirror.Replica) (table Epochs) {
 	return table
 }
 
-// Of is the epoch that gave a position; 0 if the table does not reach back so far.
+// Of returns the epoch that assigned a position, or 0 if the table does not reach back so far.
 func (t Epochs) Of(position uint64) uint64 {
 	if i := sort.Search(len(t), func(i int) bool { return t[i][1] > position }); i > 0 {
 		return t[i-1][0]

@@ -9,13 +9,14 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Tap is the store of a queue's copy. While a backup watches the queue, the tap keeps the messages that are removed before the backup
-// has read them. It is used by the copy's owner only.
+// Tap wraps the store of a queue's copy. While a backup watches the queue, the tap keeps the messages that are removed before the backup
+// has read them. Only the goroutine that owns the copy uses it.
 type Tap struct {
 	backingqueue.Queue
 	complete func() bool
 	watches  []*watch
-	// removals reads what is about to be removed. That lies behind what consumers read, and would cost them what they have read ahead.
+	// removals reads the messages that are about to be removed. It is a separate cursor, because those messages lie behind the consumers'
+	// position, and reading them would evict the consumers' read-ahead.
 	removals backingqueue.Cursor
 }
 
@@ -24,21 +25,21 @@ func NewTap(q backingqueue.Queue, complete func() bool) *Tap {
 	return &Tap{Queue: q, complete: complete, removals: q.Cursor()}
 }
 
-// watch is one backup's interest in one copy. Its fields are guarded by Sessions.mu.
+// watch holds the removed messages of one copy for one backup. Its fields are guarded by Sessions.mu.
 type watch struct {
 	sessions *Sessions
 	tap      *Tap
-	half     int // of Sessions.Pool
-	// Removed messages are kept from position from on and below end, which is the highest position until the mark is taken.
+	half     int // which half of Sessions.Pool it uses
+	// Removed messages are kept if their positions are in [from, end). end is MaxPosition until Sessions.Mark sets the end of the backup.
 	from, end uint64
 	served    Set // the backup has read these positions, so they are not kept
 	kept      map[uint64]message.Message
-	bytes     int    // of memory
+	bytes     int    // memory in use
 	runs      []*run // the kept messages that are in files
-	indexed   int    // the share of bytes that the runs take
-	lastRun   int    // in which a message was last found
-	spoiled   bool   // a message has found no room, so the backup needs another cut
-	ended     bool   // the backup needs it no more
+	indexed   int    // the part of bytes that the index of the runs takes
+	lastRun   int    // index of the run in which a message was last found
+	spoiled   bool   // a message has found no room, so the backup needs another snapshot
+	ended     bool   // the backup no longer needs the watch
 	broken    bool   // the copy has stopped following the queue
 	deleted   bool
 	removed   bool // a message has left the queue since the watch began
@@ -55,7 +56,7 @@ func (t *Tap) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
 	return t.Queue.Remove(rs)
 }
 
-// PublishedBy passes on what the store's index knows; see queue.OriginIndex.
+// PublishedBy forwards the call to the store's index; see queue.OriginIndex.
 func (t *Tap) PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range {
 	index, ok := t.Queue.(indexed)
 	if !ok {
@@ -64,8 +65,8 @@ func (t *Tap) PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.
 	return index.PublishedBy(ref, within)
 }
 
-// keep saves what w wants of the messages that are about to be removed, and reports whether w goes on. A message that finds no room, or
-// cannot be read, is not kept: the backup notices that it is missing.
+// keep saves the messages that are about to be removed and that w needs, and reports whether w is still active. A message that finds no
+// room, or cannot be read, is not kept. The backup then notices that it is missing.
 func (t *Tap) keep(w *watch, rs []backingqueue.Range) bool {
 	wanted, active := w.removing(rs)
 	if !active {
@@ -84,7 +85,8 @@ func (t *Tap) keep(w *watch, rs []backingqueue.Range) bool {
 	return true
 }
 
-// detached returns a message that does not keep the frame or the piece of a file alive that m came in.
+// detached returns a copy of m that does not keep alive the frame or file buffer from which m was decoded. A very large message is not
+// copied.
 func detached(m message.Message) message.Message {
 	if len(m.Body) < BlockBytes {
 		m.Exchange, m.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
@@ -93,7 +95,8 @@ func detached(m message.Message) message.Message {
 	return m
 }
 
-// SetMeta implements backingqueue.Queue. A mirror that stops following its master notes that here first.
+// SetMeta implements backingqueue.Queue. A mirror that stops following its master first writes its meta, so the watches are broken off
+// here.
 func (t *Tap) SetMeta(meta []byte) (backingqueue.LSN, error) {
 	if len(t.watches) > 0 && !t.complete() {
 		t.stop(false)
@@ -101,7 +104,7 @@ func (t *Tap) SetMeta(meta []byte) (backingqueue.LSN, error) {
 	return t.Queue.SetMeta(meta)
 }
 
-// Truncate implements backingqueue.Queue. A mirror truncates when it begins anew.
+// Truncate implements backingqueue.Queue. A mirror truncates when it joins anew, which breaks the watches off.
 func (t *Tap) Truncate(seq uint64) (backingqueue.LSN, error) {
 	t.stop(false)
 	return t.Queue.Truncate(seq)
@@ -137,6 +140,7 @@ func (w *watch) removing(rs []backingqueue.Range) (wanted Set, active bool) {
 	return Union(rs).And(Between(w.from, w.end)).Without(w.served), !w.ended
 }
 
+// hasRoom reports whether another message may be kept, and spills to files if necessary. Once it has found no room, the watch is spoiled.
 func (w *watch) hasRoom() bool {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()
@@ -164,7 +168,7 @@ func (w *watch) add(position uint64, m message.Message) {
 	w.charge(keptSize(&m))
 }
 
-// forget is called with Sessions.mu held.
+// forget drops a message that is kept in memory. It is called with Sessions.mu held.
 func (w *watch) forget(position uint64) {
 	if m, ok := w.kept[position]; ok {
 		w.charge(-keptSize(&m))

@@ -7,15 +7,15 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// keptAck is an acknowledgement that is not stable yet; batch is the Number of the Ack that carried it in this session, 0
-// before it was sent.
+// keptAck is an acknowledgement or rejection that the node keeps, to repeat it to a new master, until it is stable (on the disks of the
+// queue's copies). batch is the Number of the Ack that carried it in this session, or 0 before it was sent.
 type keptAck struct {
 	protocol.Named
 	batch   uint64
 	outcome protocol.Outcome
 }
 
-// verdict is what a protocol.Ack says about all its deliveries.
+// verdict holds the fields of a protocol.Ack that apply to all its deliveries.
 type verdict struct {
 	outcome       protocol.Outcome
 	asked, unseen bool
@@ -32,8 +32,8 @@ func (v verdict) matches(ack *protocol.Ack) bool {
 // neverSeen is the verdict for deliveries that go back without having reached a client.
 var neverSeen = verdict{outcome: protocol.Requeued, unseen: true}
 
-// MarkUnseen says that the channel will not pass these deliveries on to its client. When they go back, by Requeue or
-// CloseChannel, they keep their positions and use up no attempt.
+// MarkUnseen says that the channel will not pass these deliveries on to its client. When they are requeued, by Requeue or CloseChannel,
+// they keep their positions and do not count as delivery attempts.
 func (a *Attachment) MarkUnseen(key Channel, ids []uint64) {
 	ch := a.channels[key]
 	if ch == nil {
@@ -47,16 +47,16 @@ func (a *Attachment) MarkUnseen(key Channel, ids []uint64) {
 	}
 }
 
-// Annotate gives the delivery that the channel settles next a protocol.Ack.Note. Only the present master hears of it.
+// Annotate attaches headers (a protocol.Ack.Note) to the delivery that the channel settles next. The note is not repeated to a later
+// master.
 func (a *Attachment) Annotate(key Channel, id uint64, note []byte) {
 	if ch := a.channels[key]; ch != nil {
 		ch.noted, ch.note = id, note
 	}
 }
 
-// settle ends deliveries of a channel, which may be nil, with a verdict; unknown IDs are ignored. A delivery that was
-// marked unseen goes back whatever the verdict is. Acknowledgements and rejections are sent if a session is open, and
-// are kept until they are stable.
+// settle ends deliveries of a channel, which may be nil, with a verdict; unknown IDs are ignored. A delivery that was marked unseen is
+// requeued whatever the verdict is. Acknowledgements and rejections are sent if a session is open, and are kept until they are stable.
 func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	if ch == nil || a.closed {
 		return
@@ -90,9 +90,8 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	}
 }
 
-// sendAck adds a delivery to the open Ack, or to a new one if that is full or has another verdict. It returns the Ack's
-// number, which is 0 for returns. bySeq says that the present master made the delivery, so that the position alone
-// identifies it.
+// sendAck adds a delivery to the Ack that is being batched, or to a new one if that is full or has another verdict. It returns the Ack's
+// number, which is 0 for requeues. bySeq says that the present master made the delivery, so that the position alone identifies it.
 func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
 	if ack == nil || !v.matches(ack) || a.batchFull(a.openCovered) {

@@ -14,46 +14,48 @@ import (
 type Config struct {
 	Self   protocol.NodeID
 	Limits Limits
-	// NextSession numbers sessions; over the attachments that a node has for a queue one after the other, it must grow.
-	// Nil: the attachment counts by itself, which is enough where it lives as long as the node.
+	// NextSession returns the number of a new session. The numbers must keep growing across the successive attachments that a node has for
+	// a queue. If it is nil, the attachment counts by itself, which is enough if it lives as long as the node.
 	NextSession func() uint64
-	// Turns may be nil: then no message waits for its turn.
+	// Turns limits how many messages with a large fan-out are in flight. If it is nil, there is no limit.
 	Turns Turns
-	// Short, if not nil, reports whether the node has no room for small deliveries. A consumer that has read all of them
-	// then says so at once, which earns it another memory.Allowance.
+	// Short, if not nil, reports whether the node has no memory for small deliveries. A consumer that has read all its deliveries then
+	// returns its credit at once, which earns it another memory.Allowance.
 	Short func() bool
 }
 
-// Attachment is this node's half of one queue. See the package comment for how to drive it.
+// Attachment is this node's half of one queue. It keeps its channels' publishes, acknowledgements, consumers and calls, and repeats them to
+// each new master in a new session. A removal is "stable" once the queue's copies have it on disk. See the package comment for how to drive
+// it.
 type Attachment struct {
 	cfg Config
 
-	// Who is master, and how far the session with it has come.
+	// These fields say who is master, and how far the session with it has come.
 	master  protocol.NodeID
-	epoch   uint64 // 0: none known yet
+	epoch   uint64 // the master's term, or 0 if none is known yet
 	session uint64
 	state   sessionState
 	links   map[protocol.NodeID]bool
 	// down is why the queue cannot be used, or 0. With ErrDown it has no master, and none is expected soon.
 	down protocol.Code
-	// paused is set if the queue has no master, but publishes and consumers wait for one. With awaited, calls wait too.
+	// paused is set if the queue has no master, but publishes and consumers wait for one.
 	paused  bool
-	awaited bool // paused, and calls wait, too
-	closed  bool // deleted
+	awaited bool // paused, and calls wait too
+	closed  bool // the queue was deleted
 
 	channels map[Channel]*channel
 
 	// Publishes.
-	origins     []*originState // ascending ref
+	origins     []*originState // sorted by ref
 	byRef       map[uint64]*originState
 	nextRef     uint64
 	unsent      deque.Deque[*originState] // one element per kept publish that was not sent in this session
 	credit      protocol.Credit
-	room        int64 // bytes that the link to the master takes now; of this session
+	room        int64 // bytes that the link to the master can take now
 	keptCount   int
 	keptEver    uint64
 	keptBytes   int64
-	unsentBytes int64 // of keptBytes, what was not sent in this session
+	unsentBytes int64 // the part of keptBytes that was not sent in this session
 	// blocked lists the channels that got ErrBlocked, and are to be told Unblocked.
 	blocked []*channel
 
@@ -61,14 +63,14 @@ type Attachment struct {
 	consumers    map[uint64]*consumer
 	nextConsumer uint64
 	nextDelivery uint64
-	window       protocol.Credit // of each consumer
+	window       protocol.Credit // the initial credit of each consumer
 
 	// Acknowledgements until they are stable.
 	keptAcks      deque.Deque[keptAck]
 	recent        recentReturns
 	unsentReturns []unsentReturn
-	keepsReturns  bool   // from a Pause until a Resume
-	settled       uint64 // deliveries whose acknowledgements were ever kept
+	keepsReturns  bool   // requeues are held back, from a Pause until a Resume
+	settled       uint64 // total number of deliveries that were acknowledged or rejected
 	ackNumber     uint64
 
 	// Dead letters (letters.go).
@@ -76,13 +78,13 @@ type Attachment struct {
 	letterRefs    map[uint64]*letter
 	unsentLetters deque.Deque[*letter]
 
-	calls    []*call // ascending ID
+	calls    []*call // sorted by ID
 	nextCall uint64
 
 	outs            []Output
-	openPublish     *protocol.Publish // the newest in outs, while it may still grow
+	openPublish     *protocol.Publish // the newest Publish in outs, while it may still grow
 	openBytes       int64
-	openItems       int // of the newest batch: the next one is likely to have as many
+	openItems       int // length of the newest batch, as a capacity hint for the next
 	openAck         *protocol.Ack
 	openLetters     *protocol.Attach
 	openLetterItems *protocol.Publish
@@ -106,7 +108,7 @@ type channel struct {
 	origin      *originState // nil before the first publish
 	outstanding map[uint64]outstanding
 	tags        map[string]*consumer
-	waits       bool   // to be told Unblocked
+	waits       bool   // the channel is blocked, and is to be told Unblocked
 	noted       uint64 // the delivery that note is about; see Annotate
 	note        []byte
 	noPenalty   bool // see RequeueWithoutPenalty
@@ -117,11 +119,12 @@ type consumer struct {
 	id      uint64
 	ch      *channel
 	args    Consume
-	active  bool   // the master has answered
-	pending uint64 // the call that has to be answered first
+	active  bool   // the master has accepted the consumer
+	pending uint64 // the ID of its consume call, until that is answered
 	turn    protocol.Turn
-	// Credit: untaken is what the channel has yet to take, and owed what the master is to be granted. With the master's own
-	// credit and the deliveries under way they add up to the window. So owed is negative while untaken alone is larger.
+	// untaken counts the deliveries that the channel has yet to pass on, and owed the credit that has yet to be granted to the master.
+	// Together with the master's own credit and the deliveries in flight they add up to the window. So owed is negative while untaken alone
+	// exceeds the window.
 	untaken, owed protocol.Credit
 	// rationed is set if a delivery has come while the node was short of memory (Config.Short).
 	rationed bool
@@ -155,7 +158,7 @@ func New(cfg Config) *Attachment {
 	}
 }
 
-// Outputs returns what is to be carried out since the last call, in order; the slice belongs to the caller.
+// Outputs returns, in order, the outputs since the last call. The slice belongs to the caller.
 func (a *Attachment) Outputs() []Output {
 	outs := a.outs
 	a.outs = nil
@@ -191,7 +194,7 @@ func (a *Attachment) Room(node protocol.NodeID, bytes int64) {
 	a.unblock()
 }
 
-// Kept is how many publishes and acknowledgements are kept, and the publishes' size.
+// Kept returns how many publishes and acknowledgements are kept, and the publishes' size.
 func (a *Attachment) Kept() (publishes int, bytes int64, acks int) {
 	return a.keptCount, a.keptBytes, a.keptAcks.Len()
 }
@@ -214,8 +217,8 @@ func (a *Attachment) channel(key Channel) *channel {
 	return ch
 }
 
-// CloseChannel forgets the channel: its deliveries go back to the queue, its consumers end, its calls are not answered
-// any more. Publishes that wait for their confirm are kept until they are stable all the same; nobody is told.
+// CloseChannel forgets the channel. Its deliveries are requeued, its consumers end, and its calls are no longer answered. Its unconfirmed
+// publishes are still kept until they are stable, but their confirms are not output.
 func (a *Attachment) CloseChannel(key Channel) {
 	ch := a.channels[key]
 	if ch == nil {
@@ -232,8 +235,9 @@ func (a *Attachment) CloseChannel(key Channel) {
 		cs = append(cs, c)
 	}
 	sort.Slice(cs, func(i, j int) bool { return cs[i].id < cs[j].id })
-	// The master may deliver between any two messages. What goes back must neither come here again, which counts towards a delivery
-	// limit, nor be overtaken at the next single active consumer.
+	// The master may deliver between any two messages, so the consumers' credit is taken away first. Otherwise a requeued message could be
+	// delivered here again, which counts towards a delivery limit. The consumers end last, so that no message overtakes a requeued one at
+	// the next single active consumer.
 	if len(ids) > 0 && a.state == open {
 		for _, c := range cs {
 			a.grant(c, protocol.Credit{})
@@ -260,9 +264,9 @@ func (a *Attachment) CloseChannel(key Channel) {
 	}
 }
 
-// Publish takes the channel's next message for this queue and returns its number: the numbers of a channel to a queue
-// count from 1 without gaps, and each is answered by Confirmed or Nacked, confirm mode or not. ErrBlocked: nothing was taken.
-// While the queue is down the publish is nacked at once.
+// Publish takes the channel's next message for this queue and returns its number. A channel's numbers for a queue count from 1 without
+// gaps, and each is answered by Confirmed or Nacked, whether or not the channel is in confirm mode. With ErrBlocked the message was not
+// taken. While the queue is down, the publish is nacked at once.
 func (a *Attachment) Publish(key Channel, m message.Message) (number uint64, err error) {
 	if a.closed {
 		return 0, fmt.Errorf("publish: %w", ErrClosed)
@@ -347,12 +351,12 @@ func (a *Attachment) grant(c *consumer, credit protocol.Credit) {
 	a.openGrant.Items = append(a.openGrant.Items, protocol.ConsumerCredit{Consumer: c.id, Credit: credit})
 }
 
-// Ack ends deliveries of the channel for good; unknown IDs are ignored. It is kept until its removal is stable.
+// Ack acknowledges deliveries of the channel; unknown IDs are ignored. The acknowledgement is kept until the removal is stable.
 func (a *Attachment) Ack(key Channel, ids []uint64) {
 	a.settle(a.channels[key], ids, verdict{outcome: protocol.Acked})
 }
 
-// Reject drops deliveries of the channel (to the dead letters where the queue has them); kept like an Ack.
+// Reject rejects deliveries of the channel without requeueing, so the queue drops or dead-letters them. The rejection is kept like an Ack.
 func (a *Attachment) Reject(key Channel, ids []uint64) {
 	a.settle(a.channels[key], ids, verdict{outcome: protocol.Rejected})
 }
@@ -377,16 +381,16 @@ func (a *Attachment) closeBatches() {
 type originState struct {
 	ref      uint64
 	id       backingqueue.OriginID
-	ch       *channel // nil: closed
-	base     uint64   // the number of kept's first
+	ch       *channel // nil once the channel is closed
+	base     uint64   // the number of the first publish in kept
 	kept     deque.Deque[keptPublish]
 	sent     int    // how many of kept were sent in this session
-	attached bool   // named in this session
+	attached bool   // the origin was announced to the master in this session
 	tried    uint64 // highest number that was sent to any master
 }
 
-// spares reports whether a full queue is to refuse this origin's publishes instead of dropping other messages for them.
-// That holds for the node's own channels that publish again what is refused.
+// spares reports whether a full queue is to refuse this origin's publishes instead of dropping other messages for them. That applies to the
+// node's own channels, which repeat refused publishes.
 func (o *originState) spares() bool {
 	return o.id.Connection == 0 && o.id.Channel&protocol.ResendMark != 0
 }
@@ -396,5 +400,5 @@ type keptPublish struct {
 	message message.Message
 	size    int64
 	turn    Turn
-	void    bool // answered with a nack; holds the number's place
+	void    bool // nacked, and kept only so that the numbers have no gap
 }

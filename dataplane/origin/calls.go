@@ -6,8 +6,9 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// Consume asks for a consumer; Replied with OpConsume follows, or Cancelled with the tag later. The tag must not be in use
-// on the channel (the channel's own rule; ErrClosed if the queue was deleted). Deliveries may come at once after the reply.
+// Consume asks the master for a consumer. An output Replied with OpConsume follows, and deliveries may come right after it. A Cancelled
+// with the tag may follow later. The channel must make sure that the tag is not in use. Consume fails with ErrClosed if the queue was
+// deleted.
 func (a *Attachment) Consume(key Channel, args Consume) (call uint64, err error) {
 	if a.closed {
 		return 0, fmt.Errorf("consume: %w", ErrClosed)
@@ -24,7 +25,7 @@ func (a *Attachment) Consume(key Channel, args Consume) (call uint64, err error)
 	return cl.ID, nil
 }
 
-// ConsumerID is the number of the channel's consumer in this attachment, by which the master knows it; 0: there is none.
+// ConsumerID returns the number by which the master knows the channel's consumer, or 0 if there is no such consumer.
 func (a *Attachment) ConsumerID(key Channel, tag string) uint64 {
 	ch := a.channels[key]
 	if ch == nil || ch.tags[tag] == nil {
@@ -33,7 +34,8 @@ func (a *Attachment) ConsumerID(key Channel, tag string) uint64 {
 	return ch.tags[tag].id
 }
 
-// SetPrefetch changes how much of the channel's consumer may be outstanding; 0 is no limit. What is outstanding beyond it stays so.
+// SetPrefetch changes how many unacknowledged deliveries the channel's consumer may have; 0 is no limit. Deliveries beyond a lower limit
+// are not taken back.
 func (a *Attachment) SetPrefetch(key Channel, tag string, n uint32) {
 	c := a.channel(key).tags[tag]
 	if c == nil || c.args.Prefetch == n {
@@ -48,7 +50,7 @@ func (a *Attachment) SetPrefetch(key Channel, tag string, n uint32) {
 	a.update(c)
 }
 
-// Allow sets how many deliveries a credited consumer may have had in all. Those under way arrive in any case.
+// Allow sets the total number of deliveries that a consumer with Consume.Credited may receive. Deliveries in flight arrive in any case.
 func (a *Attachment) Allow(key Channel, tag string, total uint64) {
 	if c := a.channel(key).tags[tag]; c != nil {
 		c.allowed = total
@@ -56,8 +58,8 @@ func (a *Attachment) Allow(key Channel, tag string, total uint64) {
 	}
 }
 
-// update tells the master a consumer's prefetch and quota, and wants no reply. Without a session, the next attachment
-// tells them.
+// update tells the master a consumer's prefetch and quota, and wants no reply. Without a session, they are sent when the next session
+// begins.
 func (a *Attachment) update(c *consumer) {
 	if a.state == open {
 		wire := c.wire()
@@ -66,8 +68,8 @@ func (a *Attachment) update(c *consumer) {
 	}
 }
 
-// Cancel ends the channel's consumer; Replied with OpCancel follows, and no delivery for it after that. Its deliveries
-// stay to be acknowledged. An unknown tag is answered all the same, as AMQP wants it.
+// Cancel ends the channel's consumer. Replied with OpCancel follows, and no delivery for the consumer after that. Its deliveries still have
+// to be acknowledged. An unknown tag is answered too, as AMQP requires.
 func (a *Attachment) Cancel(key Channel, tag string) (call uint64, err error) {
 	cl := protocol.Call{Op: protocol.OpCancel}
 	ch := a.channel(key)
@@ -94,9 +96,9 @@ func (a *Attachment) Depth(key Channel) (call uint64, err error) {
 	return a.request(key, protocol.Call{Op: protocol.OpDepth, Consumer: marks}, "")
 }
 
-// PrepareDelete checks the conditions of a queue.delete at the master, which then takes no further operation until Delete,
-// AbortDelete or the end of the session. Replied tells ErrInUse, ErrNotEmpty, or how many messages will go with the queue.
-// With neither condition the freeze only makes the count exact; ask with both false for that.
+// PrepareDelete checks the conditions of a queue.delete at the master, which then freezes the queue until Delete, AbortDelete or the end of
+// the session. Replied has ErrInUse, ErrNotEmpty, or the number of messages that will be deleted. Without conditions, the freeze only
+// serves to make that number exact.
 func (a *Attachment) PrepareDelete(key Channel, ifUnused, ifEmpty bool) (call uint64, err error) {
 	return a.request(key, protocol.Call{Op: protocol.OpPrepareDelete, IfUnused: ifUnused, IfEmpty: ifEmpty}, "")
 }
@@ -114,8 +116,8 @@ func (a *Attachment) AbortDelete() {
 	}
 }
 
-// Abandon gives a call up (its caller waited long enough): it will not be answered, what it brings goes back, and a
-// consumer that it made ends.
+// Abandon gives up a call whose caller has timed out. The call will not be answered, a message that it fetches is requeued, and a consumer
+// that it made ends.
 func (a *Attachment) Abandon(id uint64) {
 	c := a.takeCall(id)
 	if c == nil {
@@ -170,8 +172,8 @@ func (a *Attachment) submit(c *call) {
 
 // sendCall sends a call behind all open batches.
 func (a *Attachment) sendCall(c *call) {
-	if o := a.byRef[c.After.Ref]; o != nil { // its first publish may still wait for credit
-		a.nameOrigin(o)
+	if o := a.byRef[c.After.Ref]; o != nil { // the origin may not be announced yet, if its first publish waits for credit
+		a.announceOrigin(o)
 	}
 	a.closeBatches()
 	wire := c.Call
@@ -205,8 +207,8 @@ func (a *Attachment) reply(c *call, r *Reply) {
 	a.outs = append(a.outs, Output{Kind: Replied, Channel: c.ch.key, Reply: r})
 }
 
-// replied takes a Reply of the master, which tells a consumer's turn or answers a call. The message of a get that
-// nobody waits for any more is given back.
+// replied handles a Reply of the master, which answers a call or gives a consumer its place among single active consumers. The message of a
+// get that nobody waits for any more is requeued.
 func (a *Attachment) replied(m *protocol.Reply) {
 	if k := a.consumers[m.Consumer]; k != nil {
 		k.turn = m.Turn
@@ -256,7 +258,7 @@ func (a *Attachment) forgetConsumer(c *consumer) {
 	}
 }
 
-// cancelConsumers ends the consumers that which selects, and tells their channels the code. The master is not told.
+// cancelConsumers ends the consumers that the predicate selects, and tells their channels the code. The master is not told.
 func (a *Attachment) cancelConsumers(code protocol.Code, which func(*consumer) bool) {
 	for _, c := range a.sortedConsumers() {
 		if which(c) {
@@ -321,8 +323,7 @@ func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverIt
 	return d
 }
 
-// giveBack returns deliveries that nobody here waits for any more. For a consumer without acknowledgements the master
-// ignores it.
+// giveBack requeues deliveries that nobody here waits for any more. The master ignores that for a consumer without acknowledgements.
 func (a *Attachment) giveBack(items []protocol.DeliverItem) {
 	for i := range items {
 		a.sendAck(protocol.Named{Position: items[i].Position}, neverSeen, true)

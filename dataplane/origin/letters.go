@@ -9,10 +9,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Dead letters of a queue whose master is on this node, on their way to this attachment's queue. Each has an origin of its own,
-// which names the source's position, so that the target knows it again whichever node sends it (mirroring.md, Origins). They
-// use no credit: their source has a window of its own, and two full queues that dead-letter into each other must not wait
-// for each other.
+// This file sends dead letters ("letters") from a source queue whose master is on this node to this attachment's queue. Each letter is
+// published under an origin (publisher ID) of its own, which names its position in the source, so that the target recognises a repeat from
+// any node (mirroring.md, Origins). Letters use no flow-control credit. Their source has a window of its own, and two full queues that
+// dead-letter into each other must not wait for each other.
 
 // letter is a dead letter on its way to this queue.
 type letter struct {
@@ -22,26 +22,27 @@ type letter struct {
 	turn    Turn
 	done    bool // answered; its origin stays open until CloseLetter
 	tried   bool // it may have been sent to a master before
-	kept    bool // by its source, if it is refused
-	spares  bool // see protocol.AttachOrigin
-	waits   bool // it is to be sent
-	named   bool // its origin, in this session
+	kept    bool // its source keeps it if it is refused
+	spares  bool // a full queue is to refuse it rather than push another message out
+	waits   bool // it is in unsentLetters
+	named   bool // its origin was announced to the master in this session
 }
 
-// PublishLetter takes a dead letter, which one Lettered answers, however often the master changes. again says that an
-// earlier master of its source may have sent it. kept says that the source keeps it if it is refused.
+// PublishLetter takes a dead letter. Exactly one output Lettered answers it, however often the master changes. again says that an earlier
+// master of its source may have sent it. kept says that the source keeps it if it is refused.
 func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, again, kept bool) {
 	a.takeLetter(Moved{ID: id, Message: m, Again: again}, kept)
 }
 
-// Moved is a message that an operator moves in the way of a kept letter. Spare is protocol.AttachOrigin.Spares.
+// Moved is a message that an operator moves to this queue. It travels like a dead letter that its source keeps. With Spare, a full queue
+// refuses it rather than push another message out.
 type Moved struct {
 	ID           backingqueue.OriginID
 	Message      message.Message
 	Again, Spare bool
 }
 
-// PublishMoved is PublishLetter for many.
+// PublishMoved is PublishLetter for several moved messages.
 func (a *Attachment) PublishMoved(all []Moved) {
 	for _, m := range all {
 		a.takeLetter(m, true)
@@ -85,7 +86,7 @@ func (a *Attachment) queueLetter(l *letter) {
 func (a *Attachment) CloseLetter(id backingqueue.OriginID) {
 	if l := a.letters[id]; l != nil {
 		if a.state == open {
-			a.nameLetter(l)
+			a.announceLetter(l)
 			a.closeBatches()
 			a.send(&protocol.CloseOrigin{Header: a.head(), Ref: l.ref})
 		}
@@ -93,8 +94,8 @@ func (a *Attachment) CloseLetter(id backingqueue.OriginID) {
 	}
 }
 
-// ForgetLetter drops the letter without telling the master, which goes on remembering it. The letter's source has its
-// master elsewhere now, or will send it again.
+// ForgetLetter drops the letter without telling the master, which goes on remembering its origin. It is called when the letter's source has
+// its master elsewhere now, or will send the letter again.
 func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 	if l := a.letters[id]; l != nil {
 		a.endTurn(&l.turn)
@@ -112,8 +113,8 @@ func (l *letter) origin() protocol.AttachOrigin {
 	return o
 }
 
-// nameLetter tells the master the letter's origin, once in a session.
-func (a *Attachment) nameLetter(l *letter) {
+// announceLetter tells the master the letter's origin, once in a session.
+func (a *Attachment) announceLetter(l *letter) {
 	if l.named {
 		return
 	}
@@ -135,7 +136,7 @@ func (a *Attachment) sendLetter(l *letter) {
 	if !a.awaitsAnswer(l) {
 		return
 	}
-	a.nameLetter(l)
+	a.announceLetter(l)
 	p := a.openLetterItems
 	if p == nil || a.publishBatchFull(p, a.openLetterBytes) {
 		p = &protocol.Publish{Header: a.head()}

@@ -9,20 +9,20 @@ import (
 // Limits holds every window, cap and batch size of an attachment. Users cannot set them. Tests make them small, so that
 // short histories reach them. A field that is zero has its default, and the smallest legal value is 1.
 type Limits struct {
-	// Publishes and Bytes bound the publishes that are kept until they are confirmed. Beyond them publishers are blocked,
-	// so Bytes is passed by one message at most.
+	// Publishes and Bytes bound the publishes that are kept until they are confirmed. Beyond them publishers are blocked, so Bytes is
+	// exceeded by at most one message.
 	Publishes int
 	Bytes     int64
 	// Unsent is how many bytes of publishes may wait for a link that is full.
 	Unsent int64
-	// BatchItems and BatchBytes end a message to the master. BatchItems is at most protocol.MaxItems.
+	// BatchItems and BatchBytes limit the size of one protocol message to the master. BatchItems is at most protocol.MaxItems.
 	BatchItems, BatchBytes int
-	// RecentReturns is how many of its latest returns the node repeats in a new session (returns.go). An older return that
-	// the master has missed skips its retry delay.
+	// RecentReturns is how many of its latest requeues the node repeats in a new session (returns.go). An older requeue that the master has
+	// missed skips its retry delay.
 	RecentReturns int
 
-	// Reached, if not nil, is called with the name of a field whenever that limit holds something back or cuts something.
-	// The master's window, which only the attachment sees used up, has the names PublishCount and PublishBytes.
+	// Reached, if not nil, is called with the name of a field whenever that limit takes effect. It is also called with PublishCount or
+	// PublishBytes when the master's window is used up, which only the attachment can see.
 	Reached func(name string)
 }
 
@@ -40,7 +40,7 @@ func (l Limits) WithDefaults() Limits {
 	}
 }
 
-// hit returns reached, and tells Reached the name of the limit if reached is true.
+// hit returns reached. If reached is true, it also calls Reached with the name of the limit.
 func (l *Limits) hit(name string, reached bool) bool {
 	if reached && l.Reached != nil {
 		l.Reached(name)

@@ -8,15 +8,15 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Channel names a channel of this node. No value is used twice in one incarnation of the node: a channel number that a
-// client opens again is another Channel.
+// Channel identifies a channel of this node. No value is used twice in one incarnation of the node, so a channel number that a client opens
+// again is another Channel.
 type Channel struct{ Connection, Channel uint64 }
 
-// ErrBlocked: the attachment keeps as much as its limits allow; nothing was taken. The channel publishes the same message
-// again after an Output Unblocked.
+// ErrBlocked means that a publish was not taken, because the attachment keeps as many as its limits allow. The channel publishes the same
+// message again after an Output Unblocked.
 var ErrBlocked = errors.New("too many publishes wait for the queue's master")
 
-// ErrClosed: the queue was deleted, or the channel was closed.
+// ErrClosed means that the queue was deleted, or the channel was closed.
 var ErrClosed = errors.New("attachment or channel is closed")
 
 // Kind names an Output.
@@ -24,26 +24,28 @@ type Kind uint8
 
 // Kinds of Output.
 const (
-	// Send: hand Message to the queue process on To. Messages to one node keep their order.
+	// Send asks the owner to send Message to the queue process on To. Messages to one node keep their order.
 	Send Kind = iota + 1
-	// Deliveries for the Channel, in order.
+	// Deliveries hands messages to the Channel, in order.
 	Deliveries
-	// Confirmed: publishes First to Last of the Channel to this queue are confirmed. Each number is answered exactly once,
-	// by Confirmed or Nacked.
+	// Confirmed says that the Channel's publishes First to Last to this queue are confirmed. Each number is answered exactly once, by
+	// Confirmed or Nacked.
 	Confirmed
-	// Nacked: publishes First to Last of the Channel to this queue were not taken, or nobody can tell any more.
+	// Nacked says that the Channel's publishes First to Last to this queue were refused, or that their fate is unknown.
 	Nacked
-	// Unblocked: a publish that was refused with ErrBlocked may be tried again.
+	// Unblocked says that a publish that failed with ErrBlocked may be tried again.
 	Unblocked
 	// Replied answers a call.
 	Replied
-	// Lettered: the dead letter Letter is stable in the queue, was refused by it, or (Code) the queue is down or deleted.
+	// Lettered answers the dead letter Letter. If Code is 0, the queue's copies have stored it. Otherwise the queue has refused it, is
+	// down, or is deleted.
 	Lettered
-	// Cancelled: consumer Tag of the Channel ended because of Code; its deliveries stay valid.
+	// Cancelled says that the Channel's consumer Tag has ended because of Code. Its deliveries stay valid.
 	Cancelled
 )
 
-// Output is one effect. The owner carries outputs out in the order in which they stand.
+// Output is an action that the attachment asks of its owner, who carries the outputs out in order. The comment of each field lists the
+// kinds that use it.
 type Output struct {
 	Kind        Kind
 	To          protocol.NodeID       // Send
@@ -54,25 +56,25 @@ type Output struct {
 	Refused     []message.Message     // Nacked: the messages from First to Last
 	Reply       *Reply                // Replied
 	Tag         string                // Cancelled
-	Code        protocol.Code         // Cancelled, Lettered; Confirmed: ErrDeleted if that is why
+	Code        protocol.Code         // Cancelled, Lettered; for Confirmed, ErrDeleted if the queue was deleted before it answered
 	Letter      backingqueue.OriginID // Lettered
 }
 
-// epochStride folds the term of a message's position into its sequence number. Two terms may have used the same sequence numbers, and
-// their messages must differ also in the low 15 bits, from which MQTT makes packet identifiers. The golden section of that range keeps
-// successive terms far apart.
+// epochStride folds the epoch (master's term) of a message's position into its sequence number. Two epochs may have used the same sequence
+// numbers, and their messages must differ also in the low 15 bits, from which MQTT makes packet identifiers. The value is the golden
+// section of that range, which keeps successive epochs far apart.
 const epochStride = 20251
 
 // Delivery is one message for a channel. ID names it in Ack, Reject and Requeue; it grows with each delivery of the
 // attachment. Consumer and Size are for Taken.
 type Delivery struct {
 	ID          uint64
-	Consumer    uint64 // 0: basic.get
+	Consumer    uint64 // 0 for a basic.get
 	Tag         string
 	NoAck       bool // nothing to acknowledge
 	Redelivered bool
 	Size        int64
-	Position    uint64 // in its queue, as one number; see epochStride
+	Position    uint64 // position in its queue, as one number; see epochStride
 	Message     message.Message
 }
 
@@ -95,9 +97,9 @@ type Consume struct {
 	Exclusive bool
 	Priority  int32
 	Args      []byte
-	// CancelOnFailover: Cancelled with ErrFailover when another node becomes master (x-cancel-on-ha-failover), where the
-	// client can be told so (capability consumer_cancel_notify).
+	// CancelOnFailover ends the consumer with ErrFailover when another node becomes master (x-cancel-on-ha-failover). It is set only if the
+	// client can be notified (capability consumer_cancel_notify).
 	CancelOnFailover bool
-	// Credited: it gets only what Allow allows.
+	// Credited limits the consumer to the deliveries that Allow grants.
 	Credited bool
 }

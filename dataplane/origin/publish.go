@@ -7,7 +7,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// newOrigin makes the origin of a channel, at its first publish to this queue.
+// newOrigin makes the origin of a channel, at its first publish to this queue. An origin numbers the channel's publishes, and keeps each
+// until the master answers it. A nacked publish is "void": it is kept without its message, so that the numbers have no gap.
 func (a *Attachment) newOrigin(ch *channel) *originState {
 	a.nextRef++
 	o := &originState{ref: a.nextRef, ch: ch, base: 1, id: backingqueue.OriginID{
@@ -20,8 +21,8 @@ func (a *Attachment) newOrigin(ch *channel) *originState {
 	return o
 }
 
-// pump sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes
-// while there is credit, oldest first. A message that waits for its turn (turns.go) stops those behind it.
+// pump sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes while there is credit,
+// oldest first. A message with a large fan-out that has to wait (turns.go) blocks those behind it.
 func (a *Attachment) pump() {
 	if a.state != open {
 		return
@@ -39,7 +40,7 @@ func (a *Attachment) pump() {
 			return
 		}
 		a.unsent.Pop()
-		a.nameOrigin(o)
+		a.announceOrigin(o)
 		if a.openPublish == nil || a.publishBatchFull(a.openPublish, a.openBytes) {
 			a.openPublish, a.openBytes = &protocol.Publish{Header: a.head(), Items: make([]protocol.PublishItem, 0, a.openItems)}, 0
 			a.send(a.openPublish)
@@ -65,8 +66,8 @@ func (a *Attachment) pump() {
 	}
 }
 
-// nameOrigin tells the master an origin that is new in this session, before a publish or a call refers to it.
-func (a *Attachment) nameOrigin(o *originState) {
+// announceOrigin announces an origin to the master, once in each session, before a publish or a call refers to it.
+func (a *Attachment) announceOrigin(o *originState) {
 	if o.attached {
 		return
 	}
@@ -180,8 +181,8 @@ func (a *Attachment) unblock() {
 	a.blocked = nil
 }
 
-// closeOriginIfDone ends the origin of a closed channel once none of its publishes is kept. If the CloseOrigin is lost
-// with the link, the next session does not name the origin, which tells the master the same.
+// closeOriginIfDone ends the origin of a closed channel once none of its publishes is kept. If the CloseOrigin is lost with the link, the
+// next session does not announce the origin, which has the same effect.
 func (a *Attachment) closeOriginIfDone(o *originState) {
 	if o.ch != nil || o.kept.Len() > 0 {
 		return
@@ -199,8 +200,8 @@ func (a *Attachment) closeOriginIfDone(o *originState) {
 	}
 }
 
-// answerAll answers every kept publish. If the queue is down, they are nacked. If it was deleted, they are confirmed
-// like messages that go to no queue, as in RabbitMQ: their publisher has nothing to repeat.
+// answerAll answers every kept publish. If the queue is down, they are nacked. If it was deleted, they are confirmed like messages that go
+// to no queue, as in RabbitMQ, because their publisher has nothing to repeat.
 func (a *Attachment) answerAll(deleted bool) {
 	a.unsent = deque.Deque[*originState]{}
 	for _, o := range append([]*originState(nil), a.origins...) {

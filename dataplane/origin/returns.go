@@ -5,9 +5,10 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// A master does not answer a return, since what nobody has outstanding is ready. But a return that misses its master would skip
-// its retry delay and the delivery limit. So a return that is made between two sessions, or during a planned move, waits. And since a return
-// can be lost on its way, the node repeats its latest returns in the next session.
+// A return is the requeue of a delivery. The master does not answer a return, because a new master makes every message ready that no node
+// reports as outstanding. But a return that misses its master would skip its retry delay and the delivery limit. So a return that is made
+// between two sessions with a master, or during a planned move, is held back. And since a return can be lost on its way, the node repeats
+// its latest returns in the next session.
 
 // unsentReturn is a return that waits for a session.
 type unsentReturn struct {
@@ -28,8 +29,8 @@ func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 	}
 }
 
-// pauseOrResume starts or ends the keeping of returns during a planned move. A Pause also says which returns need no repeat. The next
-// master could take such a repeat for the return of a later delivery, and delay the message again.
+// pauseOrResume starts or stops holding returns back during a planned move. A Pause also says which returns the master has received, and
+// these are not repeated. The next master could mistake such a repeat for the return of a later delivery, and delay the message again.
 func (a *Attachment) pauseOrResume(m protocol.Message) {
 	pause, paused := m.(*protocol.Pause)
 	a.keepsReturns = paused
@@ -42,8 +43,8 @@ func (a *Attachment) pauseOrResume(m protocol.Message) {
 	}
 }
 
-// sendUnsentReturns sends the returns that have waited. The master counts those deliveries as
-// outstanding, so the master takes each return as usual.
+// sendUnsentReturns sends the returns that were held back. The master still counts those deliveries as outstanding, and so handles each
+// return as usual.
 func (a *Attachment) sendUnsentReturns() {
 	unsent := a.unsentReturns
 	a.unsentReturns = nil
@@ -52,7 +53,7 @@ func (a *Attachment) sendUnsentReturns() {
 	}
 }
 
-// recentReturns are those that were sent in the last session, which was with the master of epoch.
+// recentReturns are the latest returns that were sent in the last session, which was with the master of epoch.
 type recentReturns struct {
 	epoch uint64
 	list  deque.Deque[recentReturn]
@@ -73,8 +74,8 @@ func (r *recentReturns) add(at protocol.Position, cause protocol.Cause, limits *
 	r.list.Push(recentReturn{at, cause, r.acks})
 }
 
-// repeatReturns sends the latest returns of the previous session again, since they may have been lost. It is called before the
-// node names the deliveries that it holds, and leaves out the messages that are among those.
+// repeatReturns sends the latest returns of the previous session again, since they may have been lost. It is called before the node reports
+// the deliveries that it holds, and leaves out the messages that it holds again.
 func (a *Attachment) repeatReturns(held []heldDelivery) {
 	recent := a.recent
 	a.recent = recentReturns{epoch: a.epoch}
@@ -106,7 +107,7 @@ func (a *Attachment) Return(key Channel, ids []uint64, how Return) {
 // Requeue is Return for a basic.nack.
 func (a *Attachment) Requeue(key Channel, ids []uint64) { a.Return(key, ids, Return{Asked: true}) }
 
-// RequeueWithoutPenalty makes protocol.NoPenalty the cause of all that the channel gives back from now on.
+// RequeueWithoutPenalty makes protocol.NoPenalty the cause of all further returns of the channel.
 func (a *Attachment) RequeueWithoutPenalty(key Channel) {
 	if ch := a.channels[key]; ch != nil {
 		ch.noPenalty = true

@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// SetMaster says who is master, as the metadata has it. A lower or equal epoch than known is ignored. When another node
-// (or incarnation) takes over, consumers that asked for it are cancelled, the others move.
+// SetMaster says who is master according to the metadata. It is ignored unless the epoch is newer than the known one. When another node (or
+// incarnation) takes over, consumers with CancelOnFailover are cancelled, and the others move to the new master.
 func (a *Attachment) SetMaster(node protocol.NodeID, epoch uint64) {
 	if a.closed || epoch <= a.epoch {
 		return
@@ -42,14 +42,13 @@ func (a *Attachment) LinkDown(node protocol.NodeID) {
 	delete(a.links, node)
 	if node == a.master {
 		a.state = detached
-		a.unblock() // those that waited for room on that link
+		a.unblock() // channels may have waited for room on that link
 	}
 }
 
-// Down says that the queue has had no master since that of epoch, and that none is expected soon. Publishes are nacked,
-// calls fail and consumers end. Acknowledgements and deliveries are kept for the next master (SetMaster with a higher
-// epoch). That master's Ready may arrive before this node's metadata report the time without a master; such a late Down
-// is ignored.
+// Down says that the queue has had no master since the master of epoch, and that none is expected soon. Publishes are nacked, calls fail
+// and consumers end. Acknowledgements and deliveries are kept for the next master (SetMaster with a higher epoch). That master's Ready may
+// arrive before this node's metadata report the time without a master; such a late Down is ignored.
 func (a *Attachment) Down(epoch uint64) {
 	if a.loseMaster(epoch) {
 		a.fail(protocol.ErrDown)
@@ -73,7 +72,7 @@ func (a *Attachment) pause(epoch uint64, awaited bool) {
 	if !awaited {
 		a.failCalls(protocol.ErrDown)
 	}
-	a.unblock() // those that waited for room on the link
+	a.unblock() // channels may have waited for room on the link
 }
 
 // loseMaster notes that the master of epoch has no successor. It reports false if a later master is known, so that the
@@ -82,13 +81,13 @@ func (a *Attachment) loseMaster(epoch uint64) bool {
 	if epoch < a.epoch {
 		return false
 	}
-	if epoch > a.epoch { // the master of that epoch was never heard of, and is not to be believed if it is heard now
+	if epoch > a.epoch { // this node never heard of that epoch's master, and must ignore it from now on
 		a.master, a.epoch = protocol.NodeID{}, epoch
 	}
 	return true
 }
 
-// Delete says that the queue is gone for good: as Down, but nothing is kept and every later operation fails.
+// Delete says that the queue is gone for good. It acts like Down, but nothing is kept and every later operation fails.
 func (a *Attachment) Delete() {
 	a.fail(protocol.ErrDeleted)
 	a.closed = true
@@ -108,7 +107,7 @@ func (a *Attachment) fail(code protocol.Code) {
 	a.closeBatches()
 	a.answerAll(code == protocol.ErrDeleted)
 	a.failLetters(code)
-	a.failCalls(code) // first, so that a consumer which its channel cancels ends by that
+	a.failCalls(code) // first, so that a consumer with a pending cancel ends with the reply to that call
 	a.cancelConsumers(code, func(c *consumer) bool { return c.active })
 }
 
@@ -121,10 +120,10 @@ func (a *Attachment) failCalls(code protocol.Code) {
 	}
 }
 
-// Master is the last one that SetMaster has named.
+// Master returns the node that SetMaster has named last.
 func (a *Attachment) Master() protocol.NodeID { return a.master }
 
-// Attached reports whether the master has been told all that this node holds.
+// Attached reports whether this node has reported its state to the master, so that the session is open.
 func (a *Attachment) Attached() bool { return a.state == open }
 
 // greet ends the present session, and begins a new one with a Hello if there is a master and a link to it.
@@ -139,12 +138,12 @@ func (a *Attachment) greet() {
 	} else {
 		a.session++
 	}
-	a.state, a.room = greeting, math.MaxInt64 // until Room says otherwise
+	a.state, a.room = greeting, math.MaxInt64 // unlimited until the next call of Room
 	a.send(&protocol.Hello{Header: a.head()})
 }
 
-// Handle takes a message from the queue process on node from. Messages of other sessions than the present one are
-// ignored, except that the master gets each receipt for which it asks.
+// Handle handles a message from the queue process on node from. Messages of other sessions than the present one are ignored, except that
+// every Pause and Resume is answered with a Receipt.
 func (a *Attachment) Handle(from protocol.NodeID, m protocol.Message) {
 	h := m.Head()
 	if _, ok := m.(*protocol.Ready); ok {
@@ -195,9 +194,8 @@ func (a *Attachment) ready(from protocol.NodeID, epoch uint64) {
 	}
 }
 
-// welcome opens the session, and tells the master everything that the node holds: origins, kept acknowledgements,
-// recent returns, consumers, outstanding deliveries and unanswered calls. It then sends the kept letters and publishes
-// again.
+// welcome opens the session, and reports the node's state to the master: origins (publishing channels), kept acknowledgements, recent
+// requeues, consumers, outstanding deliveries and unanswered calls. It then sends the kept dead letters and publishes again.
 func (a *Attachment) welcome(w *protocol.Welcome) {
 	if a.state != greeting {
 		return
@@ -221,7 +219,7 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 	a.closeBatches()
 	a.send(&protocol.Attach{Header: a.head(), Last: true})
 	for _, c := range a.calls {
-		if c.Op != protocol.OpConsume { // those went with the consumers
+		if c.Op != protocol.OpConsume { // consume calls were sent with the consumers
 			a.sendCall(c)
 		}
 	}
@@ -244,7 +242,7 @@ func (a *Attachment) attachOrigins() {
 		o.attached, o.sent = true, 0
 		longest = max(longest, o.kept.Len())
 	}
-	for round := range longest { // in turn, so that no channel waits for another's backlog
+	for round := range longest { // round robin, so that no channel waits for another's backlog
 		for _, o := range a.origins {
 			if round < o.kept.Len() {
 				a.unsent.Push(o)

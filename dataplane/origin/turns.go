@@ -5,21 +5,21 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// Each queue takes a copy of a message on each of its nodes, and holds it in memory until it is safe. So a message that
-// goes to many queues (message.Message.FansOut) is sent to a few of them at a time.
+// Each queue copies a message to each of its nodes, and holds it in memory until it is confirmed. To bound that memory, a message that goes
+// to many queues (message.Message.FansOut) is sent to only a few of them at a time.
 
 // Turns lets the attachments of a node take turns with such messages.
 type Turns interface {
-	// Take returns the turn of a message of that size, or 0 if it has to wait. Attachment.Resume follows then.
+	// Take returns a turn for a message of that size, or 0 if the message has to wait. In that case Attachment.Resume is called later.
 	Take(size int64) Turn
-	// End says that the message was answered.
+	// End gives a turn back, because its message was answered.
 	End(Turn)
 }
 
-// Turn is the right to have one message under way.
+// Turn is a permit to have one such message in flight to one queue.
 type Turn uint64
 
-// Resume sends what has waited for its turn. It may cause outputs.
+// Resume sends the messages that have waited for a turn. It may cause outputs.
 func (a *Attachment) Resume() {
 	a.pump()
 	a.unblock()
@@ -31,7 +31,7 @@ func (a *Attachment) takeTurn(m *message.Message, turn *Turn) bool {
 	if !m.FansOut || a.cfg.Turns == nil {
 		return true
 	}
-	a.endTurn(turn) // of an earlier session
+	a.endTurn(turn) // a turn from an earlier session, if any
 	*turn = a.cfg.Turns.Take(protocol.Size(m))
 	return *turn != 0
 }

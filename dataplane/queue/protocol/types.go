@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// These are the limits of one message. The sender splits larger data, and the decoder refuses a message that exceeds them.
 const (
 	// MaxItems is how many elements one list of a message holds at most (and how many positions the ranges of an Ack cover).
 	MaxItems = 4096

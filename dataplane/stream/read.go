@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Headers of messages.
+// These are the message headers of streams.
 const (
 	OffsetHeader = "x-stream-offset"
 	FilterHeader = "x-stream-filter-value"
@@ -28,7 +28,7 @@ type Limit struct {
 const (
 	BatchMessages = 256
 	BatchBytes    = 256 << 10
-	// scanMessages and scanBytes end a batch whose filter lets little through.
+	// scanMessages and scanBytes limit how much is read for one batch, in case its filter matches few messages.
 	scanMessages = 4096
 	scanBytes    = 4 << 20
 )
@@ -45,7 +45,7 @@ func (f *Filter) takes(m *message.Message) bool {
 		return true
 	}
 	value, has := property.Header(m.Properties, FilterHeader).(string)
-	return f.Unfiltered && value == "" || has && slices.Contains(f.Values, value) // as in RabbitMQ, an empty value is none
+	return f.Unfiltered && value == "" || has && slices.Contains(f.Values, value) // as in RabbitMQ, an empty value counts as none
 }
 
 // Record is one message of a stream.
@@ -67,11 +67,13 @@ func (r *Record) Message() message.Message {
 type Batch struct {
 	Records []Record `msgpack:"r"`
 	Next    uint64   `msgpack:"n"`
-	// Needs is the length of the body at Next, if that was beyond Limit.Body, or is large and follows a large one.
+	// Needs is the size of the body at Next, so that the reader can reserve memory for it. It is set if that body exceeded Limit.Body, or
+	// if it is large and follows a large one.
 	Needs int64 `msgpack:"l,omitempty"`
 }
 
-// Read collects the messages from one position on that lie before safe. It stops at a position that the copy does not hold.
+// Read collects a batch of messages from the position from on. It stops at safe, the position up to which consumers may read, and at any
+// position that the copy does not hold.
 func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limit) (Batch, error) {
 	b := Batch{Next: from}
 	var taken, scanned, last int64
@@ -84,7 +86,7 @@ func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limi
 			if !memory.IsLarge(last) {
 				break
 			}
-			most = -1 // the reader will want to know how much room the next one needs
+			most = -1 // read only the next body's size, for Needs
 		}
 		e, beyond, held, err := log.GetWithin(b.Next, most)
 		if err != nil {

@@ -5,7 +5,7 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Offset is what clients call a position.
+// Offset returns the offset by which clients know a position. Offsets count from 0, and positions from 1.
 func Offset(position uint64) int64 { return int64(position) - 1 }
 
 // Position is where the message with an offset stands. A negative offset means the first message.
@@ -27,12 +27,12 @@ const (
 type Start struct {
 	Kind  StartKind `msgpack:"k"`
 	Value int64     `msgpack:"v"`
-	// AwaitCopies is the consumer argument of that name.
+	// AwaitCopies is the value of the consumer argument x-stream-await-copies.
 	AwaitCopies bool `msgpack:"-"`
 }
 
-// AwaitCopies is an argument of a consumer. If it is true, the consumer passes a lost message only when every copy has
-// been searched for it, also those on nodes that are down.
+// AwaitCopies is an argument of a consumer. If it is true, the consumer skips a lost message only when every copy has been searched for it,
+// including the copies on nodes that are down.
 const AwaitCopies = "x-stream-await-copies"
 
 // Find returns the position at which a consumer starts in a log that ends before end.

@@ -2,21 +2,23 @@ package gm
 
 import "warren/dataplane/gm/internal/mutation"
 
-// Group is one member's part in one group: a pure state machine (design/gm.md, "Shape of the code"). It has no goroutine
-// and no lock: one caller at a time. Every method may append outputs; the caller drains them with Take or Outputs after
-// each call, or after several, and carries them out in order. It may call any method while it handles an output.
+// Group is one member's state in the ring of one queue: a pure state machine (design/gm.md, "Shape of the code"; R1 to R11 are that page's
+// rules). Its user is the member's copy of the queue. A message is stable when all members are known to have it.
+//
+// A Group has no goroutine and no lock, so it allows one caller at a time. Every method may append outputs. The caller drains them with
+// Take or Outputs after one or more calls, and carries them out in order. It may call any method while it handles an output.
 type Group struct {
-	cfg      Config
-	rule     mutation.Rule
-	view     View
-	ring     []*sender // the members of view; sender.index is the place here
-	senders  []*sender // ring, closing and remembered, in a fixed order
-	ghosts   []*sender // forgotten, but their user has not persisted all of it: their credit is still owed
-	me       *sender
-	pred     *sender // nil when alone
-	succ     *sender
-	fresh    bool
-	expelled bool
+	cfg       Config
+	rule      mutation.Rule
+	view      View
+	ring      []*sender // the members of view; sender.index is the position here
+	senders   []*sender // the members, and senders that have left but are not forgotten, in a fixed order
+	forgotten []*sender // forgotten senders with messages not yet persisted here, whose credit is still owed
+	me        *sender
+	pred      *sender // nil when alone
+	succ      *sender
+	fresh     bool
+	expelled  bool
 
 	links []linkID
 	in    inLink
@@ -25,18 +27,18 @@ type Group struct {
 	aside asideFrames
 
 	log      messageLog
-	unstable int64 // own bulk in the log
-	control  int64 // own other messages in the log
-	held     int64 // predecessor's credit in use
+	unstable int64 // bytes of own Bulk messages in the log
+	control  int64 // bytes of other own messages in the log
+	held     int64 // bytes of credit not yet returned to the predecessor
 
 	outputs   []Output
 	spare     []Output
-	small     int // calls of Take in a row that needed little of a large buffer
+	small     int // consecutive calls of Take that used little of a large buffer
 	rx        parsed
 	copied    bool // see Copied
 	scratch   []byte
-	wantOpen  bool // somebody got ErrWindowFull
-	userDirty bool // the user is to be told of progress
+	wantOpen  bool // a caller found the window full, and waits for WindowOpen
+	userDirty bool // a Progress output is pending
 	userRecv  uint64
 	userPers  uint64
 
@@ -49,26 +51,26 @@ type Group struct {
 type linkID struct {
 	node        string
 	incarnation uint64
-	room        int64 // bytes that it takes now
+	room        int64 // bytes that the link accepts now
 }
 
-// viewNames is what the indexes of an older view mean.
+// viewNames keeps the members of an older view, to resolve the sender indexes in frames of that view.
 type viewNames struct {
 	version uint64
 	ring    []*sender
 }
 
-// New makes a member that has no view yet. Tell it LinkUp for every link that is up already, then Install every view from
-// the one that brought it, in order.
+// New returns a member that has no view yet. The caller then calls LinkUp for every link that is already up, and Installs every view in
+// order, from the view that added the member.
 func New(cfg Config) *Group { return NewMutated(cfg, mutation.Mutation{}) }
 
-// NewMutated is New with one rule broken. It serves the simulator, which proves with it that it can fail.
+// NewMutated is New with one rule deliberately broken. The simulator uses it to prove that its checks can fail.
 func NewMutated(cfg Config, m mutation.Mutation) *Group {
 	return &Group{cfg: cfg.withDefaults(), rule: m.Rule, fresh: true}
 }
 
-// Install makes v the view of this member (R6). Views come from the metadata log, in order and without omission; one that is
-// not newer than the present one, or older than this member, is ignored. Without Config.Self in it, the member is expelled.
+// Install makes v the view of this member (R6). Views must come in the order of the metadata log, without a gap. A view is ignored if it is
+// not newer than the present one, or is older than this member. If v lacks Config.Self, the member is expelled.
 func (g *Group) Install(v View) {
 	if g.expelled || v.Version <= g.view.Version || v.Version < g.cfg.Self.JoinIndex {
 		return
@@ -91,7 +93,7 @@ func (g *Group) Install(v View) {
 	if g.rule != mutation.OldToken {
 		g.out.dropTokens()
 	}
-	g.out.pending.session = 0 // it was of an older view
+	g.out.pending.session = 0 // an unanswered Resume belongs to the older view
 	g.emit(Output{Kind: ViewInstalled, View: g.view, Number: g.me.stable})
 	if g.fresh && g.me.index == 0 {
 		g.grow()
@@ -110,7 +112,7 @@ func (g *Group) Install(v View) {
 	g.check()
 }
 
-// newRing replaces the ring by v's and says whether this member is in it.
+// newRing replaces the ring with the members of v, and reports whether this member is among them.
 func (g *Group) newRing(v View) bool {
 	old := g.ring
 	g.view = View{Version: v.Version, Members: append([]Member(nil), v.Members...)}
@@ -160,7 +162,8 @@ func (g *Group) expel() {
 	g.emit(Output{Kind: Expelled})
 }
 
-// alone applies what holds in a view of one member: its own numbers are the numbers, at once (R4), and senders close (R8).
+// alone handles a view in which this is the only member: senders that have left are closed at once (R8), and its own messages need no
+// acknowledgement from others (R4).
 func (g *Group) alone() {
 	for i := 0; i < len(g.senders); {
 		s := g.senders[i]
@@ -178,7 +181,8 @@ func (g *Group) alone() {
 	g.complete()
 }
 
-// grow ends freshness at the oldest member of a view (R9): its baseline is what it has.
+// grow completes the joining of a member that is the oldest of its view (R9). No other member knows more, so its own numbers become its
+// baselines.
 func (g *Group) grow() {
 	g.fresh = false
 	base := make([]Baseline, 0, len(g.senders))
@@ -208,7 +212,7 @@ func (g *Group) findRef(r ref) *sender {
 	return nil
 }
 
-// forget drops what is known of a sender that left (R8).
+// forget drops the state of a sender that has left the view (R8).
 func (g *Group) forget(s *sender) {
 	for i, t := range g.senders {
 		if t == s {
@@ -219,11 +223,11 @@ func (g *Group) forget(s *sender) {
 	s.state, s.token, s.closer = stateForgotten, false, nil
 	g.returnCredit(s)
 	if len(s.queue) > 0 {
-		g.ghosts = append(g.ghosts, s)
+		g.forgotten = append(g.forgotten, s)
 	}
 }
 
-// forgetClosedBy forgets the senders whose SenderClosed by c is stable, or all of c's if c itself is closed (R8).
+// forgetClosedBy forgets the senders that c has closed, once c's SenderClosed for them is stable, or c is closed itself (R8).
 func (g *Group) forgetClosedBy(c *sender) {
 	for i := 0; i < len(g.senders); {
 		s := g.senders[i]
@@ -261,8 +265,8 @@ func (g *Group) Fresh() bool { return g.fresh && !g.expelled }
 // Expelled tells whether a view without this member was installed (R6).
 func (g *Group) Expelled() bool { return g.expelled }
 
-// Idle tells whether this member is at rest: both links started, nothing in the log, closing, kept aside or waiting. Messages
-// that its user has not persisted do not count.
+// Idle reports whether this member is at rest: both links are started, no message or frame is logged, buffered or waiting, and no sender is
+// being closed. Messages that its user has not persisted do not count.
 func (g *Group) Idle() bool {
 	if g.expelled {
 		return true
@@ -295,19 +299,19 @@ func (g *Group) Take(dst []Output) []Output {
 	return dst
 }
 
-// Capacities that an idle group keeps: for outputs, and for a sender's messages that are to be made durable.
+// The buffer capacities that an idle group keeps: for outputs, and for each sender's messages that await persistence.
 const (
 	keptOutputs = 64
 	keptQueue   = 64
 )
 
-// Outputs is Take into a buffer of the group's own, valid until the next call of Outputs or Ready.
+// Outputs is like Take, but returns the group's own buffer, which is valid until the next call of Outputs or Ready.
 func (g *Group) Outputs() []Output {
 	g.flush()
 	return g.Ready()
 }
 
-// Burst tells whether buffers grew beyond what an idle group should keep.
+// Burst reports whether buffers have grown beyond what an idle group should keep.
 func (g *Group) Burst() bool {
 	if g.log.nfree > keptFree || cap(g.outputs) > keptOutputs || cap(g.spare) > keptOutputs {
 		return true
@@ -320,7 +324,7 @@ func (g *Group) Burst() bool {
 	return false
 }
 
-// Cool gives the buffers of a burst back, as far as nothing stands in them. It ends what Ready or Outputs returned.
+// Cool frees the unused buffers that have grown in a burst. It invalidates the slice that Ready or Outputs has returned.
 func (g *Group) Cool() {
 	if g.log.nfree > keptFree {
 		g.log.free, g.log.nfree = nil, 0
@@ -336,10 +340,11 @@ func (g *Group) Cool() {
 	}
 }
 
-// Buffers is memory for outputs, which groups that seldom work pass on to each other. The zero value holds none.
+// Buffers holds the memory for outputs, which mostly idle groups pass to each other (Rest, Wake). The zero value holds none.
 type Buffers struct{ outputs, spare []Output }
 
-// Rest gives up all buffers of a group that is not expected to work soon, and puts those for outputs into b. Outputs must have been empty.
+// Rest releases all buffers of a group that is expected to stay idle, and moves those for outputs into b. The last call of Outputs must
+// have returned nothing.
 func (g *Group) Rest(b *Buffers) {
 	clear(g.spare)
 	if len(g.outputs) == 0 && !g.Burst() {
@@ -349,7 +354,7 @@ func (g *Group) Rest(b *Buffers) {
 	g.log.free, g.log.nfree, g.rx.items, g.scratch = nil, 0, nil, nil
 }
 
-// Wake gives a group that has rested the buffers in b.
+// Wake gives the buffers in b to a group that has released its own by Rest.
 func (g *Group) Wake(b *Buffers) {
 	if g.outputs == nil && g.spare == nil {
 		g.outputs, g.spare, *b = b.outputs, b.spare, Buffers{}
@@ -359,9 +364,8 @@ func (g *Group) Wake(b *Buffers) {
 // Waiting is the number of outputs that Ready would return.
 func (g *Group) Waiting() int { return len(g.outputs) }
 
-// Ready is Outputs without what is gathered until the next Take or Outputs: messages on their way to the successor,
-// Progress, Stable, credit, and what the own user is told of progress and windows. The result is valid until the next call of
-// Ready or Outputs.
+// Ready is like Outputs, but leaves out the outputs that are coalesced until the next Take or Outputs: messages for the successor, the
+// frames Progress, Stable and Credit, and the user's Progress and WindowOpen. The result is valid until the next call of Ready or Outputs.
 func (g *Group) Ready() []Output {
 	o := g.outputs
 	clear(g.spare)

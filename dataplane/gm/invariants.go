@@ -4,8 +4,7 @@ package gm
 
 import "fmt"
 
-// check panics if the state contradicts itself. It runs after every input of builds with the tag warren_invariants, which
-// race builds are too.
+// check panics if the state is inconsistent. It runs after every input in builds with the tag warren_invariants or with the race detector.
 func (g *Group) check() {
 	if g.expelled || g.view.Version == 0 {
 		return
@@ -33,7 +32,7 @@ func (g *Group) check() {
 		panic("gm: the log's totals do not match its entries")
 	}
 	held := int64(0)
-	for _, list := range [][]*sender{g.senders, g.ghosts} {
+	for _, list := range [][]*sender{g.senders, g.forgotten} {
 		for _, s := range list {
 			held += g.checkSender(s)
 		}

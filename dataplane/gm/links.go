@@ -7,17 +7,19 @@ import (
 	"warren/dataplane/gm/internal/mutation"
 )
 
-// inLink is the link from the predecessor.
+// inLink is the state of the link from the predecessor. A link carries messages only once it is started by a handshake (R7): the receiving
+// member sends a Resume with the message numbers that it has, and the predecessor answers with a Start. Each handshake begins a session of
+// flow-control credit (R10).
 type inLink struct {
-	started   bool   // R7
+	started   bool   // the handshake of R7 is done
 	session   uint64 // counts this member's Resumes; the Start that answers the last one opens the link
-	returned  int64  // credit given back in this session (R10)
-	announced int64  // of which the predecessor was told
+	returned  int64  // bytes of credit freed in this session (R10)
+	announced int64  // the part of returned that the predecessor was told of
 	partial   partial
 }
 
-// partial is a fragmented message that is not whole yet (R11). No other message of the group stands between its fragments, so there
-// is one at most.
+// partial is a fragmented message that has not arrived completely (R11). No other message of the group comes between its fragments, so
+// there is at most one.
 type partial struct {
 	s     *sender
 	num   uint64
@@ -32,21 +34,22 @@ type outLink struct {
 	started bool
 	session uint64 // of the Resume that was answered
 	window  int64
-	sent    int64  // bulk sent in this session
+	sent    int64  // bytes of Bulk sent in this session
 	credit  int64  // bytes that may still be sent; the last message may take it below zero
 	cursor  *entry // the first message not yet sent
-	offset  int    // bytes of it that were sent in fragments
-	waits   bool   // it waits for room on the link
+	offset  int    // bytes of cursor's message already sent in fragments
+	waits   bool   // cursor's message waits for room on the link
 	marks   []mark // frames that wait for the messages before them
-	pending resume // unanswered, session 0: none
+	pending resume // the successor's unanswered Resume; none if its session is 0
 }
 
-// mark is a frame that must not pass the messages which stood in the log when it arose (R8, R10): pos is the last of them.
+// mark is a queued frame that must not overtake the messages that were in the log when it was created (R8, R10). pos is the log position of
+// the last of them.
 type mark struct {
 	pos   uint64
 	frame []byte
 	token bool
-	rise  []rise // a Start{again}: what the successor has once it got it
+	rise  []rise // for a Start with the flag again: the successor's numbers once it has the frame
 }
 
 type rise struct {
@@ -54,12 +57,12 @@ type rise struct {
 	to uint64
 }
 
-// resume is what a Resume said.
+// resume is the content of a Resume frame.
 type resume struct {
 	session uint64
 	fresh   bool
 	window  int64
-	has     []Baseline // resolved when it is answered: a fresh member learns of senders by its own Start
+	has     []Baseline // resolved to senders only when answered, as a new member learns of them from its own Start
 }
 
 func (o *outLink) dropTokens() {
@@ -85,8 +88,8 @@ func (g *Group) link(node string, inc uint64) *linkID {
 
 func (g *Group) linkUp(node string, inc uint64) bool { return g.link(node, inc) != nil }
 
-// LinkUp tells that the link to that incarnation of node is there, for the first time or again. It must come before the
-// frames that arrive over it; outputs from before it must not go out over it. A LinkUp without a LinkDown counts as both.
+// LinkUp tells the group that the link to an incarnation of a node is established, for the first time or again. It must be called before
+// the link's frames are received, and earlier outputs must not be sent over the link. A LinkUp without a preceding LinkDown counts as both.
 func (g *Group) LinkUp(node string, incarnation uint64) {
 	if g.expelled {
 		return
@@ -102,9 +105,9 @@ func (g *Group) LinkUp(node string, incarnation uint64) {
 	g.check()
 }
 
-// Room tells how many bytes the link to that incarnation of node takes now. Once they are used up, messages for the successor wait in
-// the log for the next call; other frames do not wait. A link of which nothing was told since its LinkUp takes everything. waits:
-// messages did wait for this room.
+// Room tells the group how many bytes the link to an incarnation of a node accepts now. Once they are used up, messages for the successor
+// wait in the log until the next call; other frames do not wait. After LinkUp, a link has unlimited room until the first call. waits
+// reports whether messages were waiting for this room.
 func (g *Group) Room(node string, incarnation uint64, bytes int64) (waits bool) {
 	l := g.link(node, incarnation)
 	if l == nil {
@@ -114,7 +117,7 @@ func (g *Group) Room(node string, incarnation uint64, bytes int64) (waits bool) 
 	return g.out.waits && g.succ.is(node, incarnation)
 }
 
-// LinkDown tells that the link to that incarnation of node broke: frames handed to it may be lost.
+// LinkDown tells the group that the link to an incarnation of a node has broken. Frames that were sent on it may be lost.
 func (g *Group) LinkDown(node string, incarnation uint64) {
 	if g.expelled {
 		return
@@ -139,7 +142,7 @@ func (s *sender) is(node string, inc uint64) bool {
 	return s != nil && s.id.Incarnation == inc && s.id.Node == node
 }
 
-// reset gives up a link that did what the rules exclude (R2, R5); nothing from it counts until its LinkUp.
+// reset gives up a link on which a rule was violated (R2, R5). Its frames are ignored until its next LinkUp.
 func (g *Group) reset(m Member) {
 	g.LinkDown(m.Node, m.Incarnation)
 	g.emit(Output{Kind: ResetLink, To: m})
@@ -176,7 +179,7 @@ func (g *Group) sendResume() {
 	}
 	g.in.session++
 	free := int64(g.cfg.Window) - g.held
-	g.in.returned, g.in.announced = min(0, free), 0 // what is above the window must be settled before any credit
+	g.in.returned, g.in.announced = min(0, free), 0 // any excess over the window must be worked off before credit is returned
 	b := appendHead(make([]byte, 0, 64+48*len(g.senders)), frameResume, g.view.Version)
 	b = fastmsgpack.AppendUint(b, g.in.session)
 	b = fastmsgpack.AppendBool(b, g.fresh)
@@ -192,8 +195,8 @@ func (g *Group) send(to *sender, frame []byte) {
 	g.emit(Output{Kind: Send, To: to.id, Frame: frame})
 }
 
-// onResume keeps the successor's Resume. flush answers it as soon as this member is not fresh (R7), and so answers once
-// when several came at a time.
+// onResume stores the successor's Resume. flush answers it as soon as this member has joined (R7), so several Resumes that arrive together
+// get one answer.
 func (g *Group) onResume(p *parsed) {
 	r := resume{session: p.session, fresh: p.flag, window: int64(min(p.amount, 1<<40))}
 	for _, it := range p.items {
@@ -203,7 +206,8 @@ func (g *Group) onResume(p *parsed) {
 	g.out.pending = r
 }
 
-// answer opens the link to the successor: Start, the messages that it lacks in log order, Progress, tokens (R7).
+// answer starts the link to the successor by answering its Resume (R7). It sends a Start, the messages that the successor lacks in log
+// order, Progress, and the closing tokens.
 func (g *Group) answer() {
 	r := g.out.pending
 	if r.session == 0 || g.fresh && g.rule != mutation.FreshAnswers {
@@ -214,7 +218,7 @@ func (g *Group) answer() {
 		s.told, s.stableDirty, s.stableSent = false, false, s.stable
 		s.fwd = s.stable
 		if !r.fresh {
-			s.fwd = ^uint64(0) // a sender that the successor has forgotten: it would drop its messages
+			s.fwd = ^uint64(0) // unless the Resume lists it, the successor has forgotten this sender and would drop its messages
 		}
 	}
 	if !r.fresh {
@@ -285,7 +289,8 @@ func (g *Group) onStart(p *parsed) {
 	}
 }
 
-// adopt is the first Start of a fresh member: its baseline (R9).
+// adopt applies a new member's first Start, from which the member takes its baselines: the numbers after which it receives each sender's
+// messages (R9).
 func (g *Group) adopt(p *parsed) {
 	g.fresh = false
 	for _, s := range g.senders {
@@ -307,7 +312,8 @@ func (g *Group) adopt(p *parsed) {
 	g.userRecv, g.userPers = g.me.stable, g.me.persisted
 }
 
-// raise is every other Start (R7, R9). It says whether anything changed.
+// raise applies any Start after the first. It raises the stable numbers, and the baselines where this member has missed messages (R7, R9).
+// It reports whether anything changed.
 func (g *Group) raise(p *parsed) bool {
 	changed := false
 	for _, s := range g.senders {
@@ -341,7 +347,8 @@ func (g *Group) raise(p *parsed) bool {
 	return g.closeUnlisted(p.view) || changed
 }
 
-// closeUnlisted closes the senders in closing that a Start of that view could have listed and did not (R7).
+// closeUnlisted closes the departed senders that a Start of the given view could have listed but did not, because the predecessor has
+// already closed and forgotten them (R7). It reports whether there were any.
 func (g *Group) closeUnlisted(view uint64) bool {
 	changed := false
 	for i := 0; i < len(g.senders); i++ {
@@ -360,7 +367,7 @@ func (g *Group) closeUnlisted(view uint64) bool {
 	return changed
 }
 
-// addMark queues a frame behind the messages in the log and sends what may go.
+// addMark queues a frame behind the messages in the log, and sends all that can be sent.
 func (g *Group) addMark(m mark) {
 	if !g.out.started {
 		return

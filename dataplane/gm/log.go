@@ -1,7 +1,7 @@
 package gm
 
-// entry is a message in the log. It stands in two lists: the log, in the order of reception (I3 through a hand-over, R7),
-// and its sender's, in the order of numbers.
+// entry is a message in the log. It is in two linked lists: the whole log in the order of arrival, which keeps causal order (I3) when
+// messages are resent (R7), and its sender's messages in the order of their numbers.
 type entry struct {
 	s          *sender
 	num        uint64
@@ -9,19 +9,19 @@ type entry struct {
 	class      Class
 	view       uint64 // the view that frame is encoded for
 	frame      []byte // encoded; the payload aliases it. nil: to be encoded when it is sent
-	lazy       bool   // an own one that nobody waits for
-	at, of     uint16 // it is the at-th, from 0, of the messages in frame
+	lazy       bool   // an own message that is not urgent (Group.Lazy)
+	at, of     uint16 // its position in frame, from 0, and the number of messages in frame
 	payload    []byte
-	tail       []byte // of an own one: the rest of payload, which the user has elsewhere
+	tail       []byte // for an own message: the rest of the payload (Group.BroadcastParts)
 	prev, next *entry
-	after      *entry // the sender's next one
+	after      *entry // the same sender's next entry
 }
 
 func (e *entry) len() int { return len(e.payload) + len(e.tail) }
 
 func (e *entry) size() int64 { return int64(e.len()) + MessageOverhead }
 
-// parts are the bytes of the message from one offset up to another, where they stand.
+// parts returns the bytes of the message between two offsets, without copying them.
 func (e *entry) parts(from, to int) [][]byte {
 	switch n := len(e.payload); {
 	case to <= n:
@@ -33,13 +33,15 @@ func (e *entry) parts(from, to int) [][]byte {
 	}
 }
 
-// Entries kept for reuse: by a group at work, and by one that was cooled, for ten thousand groups may be idle.
+// The numbers of free entries kept for reuse: maxFree by an active group, and keptFree by an idle one (Group.Cool), because ten thousand
+// groups may be idle.
 const (
 	maxFree  = 4096
 	keptFree = 32
 )
 
-// messageLog is the log of R1–R4: what is received and not yet known stable, all senders together.
+// messageLog is the retransmission log of R1–R4. It holds the messages of all senders that this member has received and does not yet know
+// to be stable (received by all members).
 type messageLog struct {
 	head, tail *entry
 	pos        uint64
@@ -77,7 +79,7 @@ func (l *messageLog) append(s *sender, num uint64, c Class) *entry {
 	return e
 }
 
-// grow makes as many entries as the log holds, within limits: a burst allocates seldom, a quiet group little.
+// grow allocates about as many free entries as the log holds, within limits, so that a burst allocates seldom and a quiet group little.
 func (l *messageLog) grow() {
 	chunk := make([]entry, min(max(l.count, 4), 64))
 	for i := range chunk {

@@ -6,9 +6,9 @@ import (
 	"warren/dataplane/gm/internal/mutation"
 )
 
-// pump sends what may be sent to the successor: messages in log order as far as its credit (R10) and the link's room go, and the
-// frames that waited for them. Progress and Stable do not pass through here: the minimum at the receiver (R3) makes it harmless
-// that Progress overtakes a message which waits, and Stable is cut to what was sent.
+// pump sends to the successor all that may be sent now: messages in log order, as far as the credit (R10) and the link's room allow, and
+// the frames (marks) that waited behind them. Progress and Stable do not pass through here. Progress may safely overtake a waiting message,
+// because the receiver takes the minimum with its own numbers (R3), and Stable is limited to the messages that were sent.
 func (g *Group) pump() {
 	o := &g.out
 	if !o.started {
@@ -46,7 +46,7 @@ func (g *Group) pump() {
 	}
 }
 
-// finish sends the rest of a message that went in part, whatever room there is: what follows may be of another view.
+// finish sends the rest of a partly sent message regardless of the link's room, because the frames that follow may belong to another view.
 func (g *Group) finish() {
 	if g.out.offset > 0 {
 		room := int64(math.MaxInt64)
@@ -55,7 +55,7 @@ func (g *Group) finish() {
 	}
 }
 
-// passed moves the cursor over n messages of one sender that the successor now has, or needs not.
+// passed moves the cursor over n messages of one sender that were sent to the successor, or that it does not need.
 func (g *Group) passed(n int) {
 	o := &g.out
 	s := o.cursor.s
@@ -82,26 +82,26 @@ func (g *Group) passMark() {
 	g.send(g.succ, m.frame)
 }
 
-// asItCame tells whether the frame that e begins can go on byte for byte: it came under the present view, for then every
-// place in it means the same.
-func (g *Group) asItCame(e *entry) bool {
+// forwardsUnchanged reports whether e is the first message of a frame that can be forwarded byte for byte. That is so if the frame belongs to the
+// present view, because its sender index then still means the same member.
+func (g *Group) forwardsUnchanged(e *entry) bool {
 	return e.frame != nil && e.at == 0 && e.view == g.view.Version
 }
 
-// inOneFrame is the number of messages from e on that leave in one frame: those that came in one, or messages of one sender
-// that stand next to each other in the log, within limits. Credit counts by message (R10): none is sent that could not go
-// alone. A frame that waits for a message (mark) stays behind it, and before the next.
+// inOneFrame returns how many messages, beginning with e, are sent in one frame: those that arrived in one frame, or adjacent messages of
+// one sender up to the batch limits. Credit is checked for each message (R10), so no message is sent that could not be sent alone. A batch
+// ends at a mark, so that the waiting frame keeps its place.
 func (g *Group) inOneFrame(e *entry) int {
 	limit := uint64(math.MaxUint64)
 	if len(g.out.marks) > 0 {
 		limit = g.out.marks[0].pos
 	}
 	most, room := 1, 0
-	whole := g.asItCame(e)
+	whole := g.forwardsUnchanged(e)
 	switch {
 	case whole:
 		most = int(e.of)
-	case g.gathers(e):
+	case g.batchable(e):
 		most, room = g.cfg.BatchMessages, g.cfg.BatchBytes
 	}
 	n, credit := 0, g.out.credit
@@ -114,7 +114,7 @@ func (g *Group) inOneFrame(e *entry) int {
 		}
 		if n > 0 && !whole {
 			room -= x.len()
-			if g.cfg.hit("BatchBytes", room < 0) || g.asItCame(x) || !g.gathers(x) {
+			if g.cfg.hit("BatchBytes", room < 0) || g.forwardsUnchanged(x) || !g.batchable(x) {
 				break
 			}
 		} else {
@@ -126,12 +126,12 @@ func (g *Group) inOneFrame(e *entry) int {
 	return n
 }
 
-// gathers tells whether a message may share a frame with its neighbours.
-func (g *Group) gathers(e *entry) bool {
+// batchable tells whether a message may share a frame with its neighbours.
+func (g *Group) batchable(e *entry) bool {
 	return e.class != classClosed && e.len() <= g.cfg.BatchBytes
 }
 
-// charge takes the credit for n messages, from e on along the log.
+// charge deducts the credit for n messages of the log, beginning with e.
 func (g *Group) charge(e *entry, n int) {
 	g.forwards += uint64(n)
 	for x := e; n > 0; x, n = x.next, n-1 {
@@ -142,7 +142,7 @@ func (g *Group) charge(e *entry, n int) {
 	}
 }
 
-// transmit sends n messages, from e on along the log, to the successor. It returns false if part of a large one waits for room.
+// transmit sends n messages of the log, beginning with e, to the successor. It returns false if part of a large message waits for room.
 func (g *Group) transmit(e *entry, n int, room *int64) bool {
 	lazy := true
 	for x, i := e, 0; i < n; x, i = x.next, i+1 {
@@ -153,7 +153,7 @@ func (g *Group) transmit(e *entry, n int, room *int64) bool {
 	}
 	v := g.view.Version
 	switch {
-	case g.asItCame(e) && int(e.of) == n:
+	case g.forwardsUnchanged(e) && int(e.of) == n:
 		g.send(g.succ, e.frame)
 	case n > 1:
 		frame, rest := encodeBatch(v, e, n)
@@ -181,7 +181,7 @@ func (g *Group) fragment(e *entry, room *int64) bool {
 	return false
 }
 
-// leastFragment is what a fragment has at least, if the message and Config.Fragment allow it.
+// leastFragment is the minimum size of a fragment, unless the rest of the message or Config.Fragment is smaller.
 const leastFragment = 16 << 10
 
 // encode sends one message in a frame of its own.

@@ -2,7 +2,7 @@ package gm
 
 import "warren/dataplane/gm/internal/mutation"
 
-// asideFrames are frames of views that this member has not installed yet, in order (R5).
+// asideFrames buffers, in order, the frames of views that this member has not installed yet (R5).
 type asideFrames struct {
 	frames []asideFrame
 	bytes  int64
@@ -19,9 +19,9 @@ type Kept struct {
 	Frame []byte
 }
 
-// Leftover returns, once, the frames that an expelled member still kept aside, in order. Its node may join the group again
-// under the same incarnation, and they may be meant for that new member: the caller keeps them like the frames of a group
-// that it does not have yet, and hands them to the new Group's Receive, unless their link broke in between.
+// Leftover returns, once, the frames that an expelled member still had buffered, in order. Its node may join the group again under the same
+// incarnation, and the frames may be meant for that new member. The caller keeps them like the frames of a group that does not exist yet,
+// and hands them to the new Group's Receive, unless their link has broken in between.
 func (g *Group) Leftover() []Kept {
 	if !g.expelled {
 		return nil
@@ -51,9 +51,8 @@ func (a *asideFrames) drop(node string, inc uint64) {
 	}
 }
 
-// Receive takes a frame of this group from the link to that Node and Incarnation (the JoinIndex is ignored). The group
-// keeps frame: it must not change any more. A *FrameError means that the peer speaks nonsense: close the link, tell
-// LinkDown.
+// Receive processes a frame of this group that has arrived over the link to from, whose JoinIndex is ignored. The group keeps frame, so the
+// caller must not change it. A *FrameError means that the frame is malformed; the caller then closes the link and calls LinkDown.
 func (g *Group) Receive(from Member, frame []byte) error {
 	g.copied = false
 	if g.expelled || !g.linkUp(from.Node, from.Incarnation) {
@@ -76,16 +75,17 @@ func (g *Group) Receive(from Member, frame []byte) error {
 	return nil
 }
 
-// Copied says that the group has kept nothing of the frame of the last Receive, whose memory may be used again. That is so of the fragments of
-// a large message.
+// Copied reports whether the group has kept no reference to the frame of the last Receive, so that its memory may be reused. That is the
+// case for the fragments of a large message.
 func (g *Group) Copied() bool { return g.copied }
 
-// dispatch applies R5 and hands the frame to its rule. It returns why a frame is malformed.
+// dispatch checks a frame's view and origin (R5), and passes the frame to the handler of its type. It returns why the frame is malformed,
+// or "".
 func (g *Group) dispatch(from Member, p *parsed) string {
 	isPred := g.pred.is(from.Node, from.Incarnation)
 	isSucc := g.succ.is(from.Node, from.Incarnation)
 	if p.typ == frameCredit {
-		// Credit belongs to a session, not to a view: held back, it could stop a group for as long as the views differ.
+		// Credit belongs to a link's session, not to a view. Holding it back could stop a group for as long as the views differ.
 		if isSucc && p.view >= g.succ.id.JoinIndex {
 			g.onCredit(p)
 		}
@@ -137,7 +137,7 @@ func (g *Group) dispatch(from Member, p *parsed) string {
 	return ""
 }
 
-// takesOlder lists what is taken from a member whose view is older than mine (R5).
+// takesOlder reports whether a frame of an older view than this member's is accepted (R5).
 func (g *Group) takesOlder(p *parsed) bool {
 	switch p.typ {
 	case frameData, frameFragment, frameBatch, frameStable:
@@ -161,7 +161,7 @@ func (g *Group) keepAside(from Member, p *parsed) {
 	}
 }
 
-// replayAside takes up the frames whose view is now installed.
+// replayAside processes the buffered frames after a view was installed. Frames of still newer views are buffered again.
 func (g *Group) replayAside() {
 	if len(g.aside.frames) == 0 {
 		return
@@ -186,7 +186,7 @@ func (g *Group) replayAside() {
 	}
 }
 
-// trimHist drops the meaning of views that the predecessor has left behind.
+// trimHist drops the member lists of views before the given one, which the predecessor no longer uses.
 func (g *Group) trimHist(view uint64) {
 	k := 0
 	for k < len(g.hist) && g.hist[k].version < view {
@@ -222,7 +222,8 @@ func (g *Group) resolve(view uint64, r ref) (s *sender, ok bool) {
 	return s, true
 }
 
-// unreadable answers a frame that resolve could not read.
+// unreadable handles a frame whose sender resolve could not find. A frame of the present view is malformed. For any other view, it resets
+// the link.
 func (g *Group) unreadable(from Member, p *parsed) string {
 	if p.view == g.view.Version {
 		return "member index outside of the view"

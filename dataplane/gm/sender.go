@@ -6,50 +6,52 @@ type senderState uint8
 
 const (
 	stateMember     senderState = iota
-	stateClosing                // left the view, not closed yet (R8)
-	stateRemembered             // closed, its SenderClosed is not known stable (R8)
+	stateClosing                // has left the view; its last message is not agreed yet (R8)
+	stateRemembered             // closed, but not all members are known to have its SenderClosed (R8)
 	stateForgotten              // only entries and hist still point to it
 )
 
-// held is one message that must be made durable here, or whose credit the predecessor waits for.
+// held is a message that has yet to be persisted here, or whose credit has yet to be returned to the predecessor.
 type held struct {
 	num    uint64
 	credit int64 // bytes owed to the predecessor: none for own messages and for classes without credit
 }
 
-// sender is what a member knows of one sender: the row s of recv, stable, persisted and so on in design/gm.md.
+// sender is a member's record of one sender's messages ("State of a member" in design/gm.md). recv, stable and persisted are the highest
+// numbers that are received here, known to be received by all members, and durable here.
 type sender struct {
 	id    Member
-	index int // place in the view, -1 outside
+	index int // position in the view; -1 if it is not in the view
 	state senderState
 
 	recv, stable, persisted uint64
 
-	upKnown        bool // R3: heard from the predecessor in this view
+	upKnown        bool // the predecessor has reported upRecv and upPers in this view (R3)
 	upRecv, upPers uint64
-	told           bool // R3: what the successor was told last, in this view and since its Start
+	told           bool // toldRecv and toldPers were sent to the successor in this view, since the last Start (R3)
 	toldRecv       uint64
 	toldPers       uint64
-	awaited        uint64 // its receipt is told without durability
-	fwd            uint64 // the successor has, or needs not, what is up to here
-	stableDirty    bool   // Stable is to be passed on
+	awaited        uint64 // the receipt of this number is reported without waiting for the disk
+	fwd            uint64 // messages up to here need not be sent to the successor
+	stableDirty    bool   // the new value of stable has yet to be forwarded
 	stableSent     uint64
 	userPersisted  uint64 // highest number given to Persisted
 	lastDurable    uint64 // the newest Bulk or Barrier message that is persisted here
-	queue          []held // in order of numbers; [0,owed) is done with, [owed,durable) is durable but not forwarded
+	queue          []held // in order of numbers; [0,owed) is finished, [owed,durable) is durable but not forwarded
 	owed, durable  int
 	first, last    *entry
 	logged         int
-	closer         *sender // stateRemembered: who broadcast its SenderClosed, and under which number
+	closer         *sender // in stateRemembered: who broadcast its SenderClosed, whose number is closedAt
 	closedAt       uint64
-	token          bool // R8: the last token of this view
+	token          bool // tokMin and tokMax hold this view's latest closing token (R8)
 	tokMin, tokMax uint64
-	tokOut         bool   // at the closer: it is under way
-	tokStart       uint64 // at the closer: recv when it started
-	listed         bool   // scratch of a Start
+	tokOut         bool   // at the closer (the oldest member): the token is going round the ring
+	tokStart       uint64 // at the closer: recv when the token was started
+	listed         bool   // temporary mark while a Start or Closing frame is processed
 }
 
-// refreshPersisted recomputes the contiguous watermark: a control message behind an unpersisted bulk one waits for it.
+// refreshPersisted recomputes persisted, the number up to which all messages are durable, and reports whether it has risen. A Control
+// message counts as persisted only when the messages before it are.
 func (s *sender) refreshPersisted() bool {
 	for s.durable < len(s.queue) && s.queue[s.durable].num <= s.userPersisted {
 		s.lastDurable = s.queue[s.durable].num
@@ -66,7 +68,7 @@ func (s *sender) refreshPersisted() bool {
 	return true
 }
 
-// forwarded is the highest number that needs not be sent to the successor any more: sent, or no longer in the log.
+// forwarded returns the highest number that need not be sent to the successor any more, because it was sent or is no longer in the log.
 func (s *sender) forwarded() uint64 {
 	if s.first == nil {
 		return math.MaxUint64
@@ -74,7 +76,7 @@ func (s *sender) forwarded() uint64 {
 	return max(s.fwd, s.first.num-1)
 }
 
-// takeCredit returns the credit of what is now both forwarded and persisted (R10).
+// takeCredit returns the credit of the messages that are now both forwarded and persisted (R10), and removes them from queue.
 func (s *sender) takeCredit() int64 {
 	var n int64
 	if s.owed < s.durable {
@@ -95,7 +97,7 @@ func (s *sender) takeCredit() int64 {
 	return n
 }
 
-// jump sets the baseline (R9).
+// jump sets the baseline: all messages up to the given number count as received, stable and persisted (R9).
 func (s *sender) jump(to uint64) {
 	s.recv, s.stable = to, to
 	s.userPersisted = max(s.userPersisted, to)
@@ -103,7 +105,7 @@ func (s *sender) jump(to uint64) {
 	s.refreshPersisted()
 }
 
-// newView forgets what belongs to one view (R3, R8).
+// newView resets the state that is valid for only one view (R3, R8).
 func (s *sender) newView(keepWatermarks, keepToken bool) {
 	if !keepWatermarks {
 		s.upKnown, s.upRecv, s.upPers = false, 0, 0

@@ -2,7 +2,7 @@ package gm
 
 import "fmt"
 
-// Stats is what an operator wants to know of one group's member. All sizes are in bytes.
+// Stats describes one member of a ring for operators. All sizes are in bytes. A message is stable when all members are known to have it.
 type Stats struct {
 	View        uint64 // version of the newest installed view, 0 before the first
 	Members     int
@@ -12,14 +12,14 @@ type Stats struct {
 	Remembered  int // senders closed but not yet forgotten (R8)
 	LogMessages int // messages not yet known to be stable
 	LogBytes    int64
-	Unstable    int64 // own bulk not yet received by all, against Window
+	Unstable    int64 // own Bulk messages not yet received by all; limited by Window
 	Window      int64
 
 	Predecessor Neighbour
 	Successor   Neighbour
 	Unsent      int   // messages that wait for the successor's credit
-	Credit      int64 // bytes of bulk that the successor still takes
-	LinkFull    bool  // they wait because the link to the successor has no room
+	Credit      int64 // bytes of Bulk that the successor still accepts
+	LinkFull    bool  // messages wait because the link to the successor has no room
 	Held        int64 // bytes of bulk from the predecessor not yet forwarded and persisted here
 	AsideFrames int   // frames of views not installed yet (R5)
 	AsideBytes  int64
@@ -32,14 +32,14 @@ type Stats struct {
 	Defects   Defects
 }
 
-// Neighbour is one side of the ring.
+// Neighbour describes the predecessor or the successor in the ring.
 type Neighbour struct {
 	Member  Member // zero if there is none
 	Up      bool   // the link is up
-	Started bool   // R7
+	Started bool   // the handshake of R7 is done
 }
 
-// Defects count what the rules say cannot happen. Each one is a bug, here or in a peer; none of them delivers anything.
+// Defects counts events that the rules exclude. Each is a bug in this member or in a peer. None of them delivers a message.
 type Defects struct {
 	Gaps        uint64 // R2: a message number was skipped, the link was reset
 	StableAhead uint64 // Stable for a message not received, the link was reset
@@ -50,7 +50,7 @@ type Defects struct {
 	BulkSenders uint64 // R10: two members broadcast bulk at the same time
 }
 
-// Defects is the sum of Stats.Defects, and costs no walk.
+// Defects returns the sum of the counters in Stats.Defects, without the cost of Stats.
 func (g *Group) Defects() uint64 {
 	d := &g.defects
 	return d.Gaps + d.StableAhead + d.UnknownView + d.Overflow + d.AfterClose + d.CloseAt + d.BulkSenders
@@ -97,7 +97,7 @@ func (g *Group) neighbour(s *sender, started bool) Neighbour {
 	return Neighbour{Member: s.id, Up: g.linkUp(s.id.Node, s.id.Incarnation), Started: started}
 }
 
-// Senders tells the watermarks of every sender that this member knows: how far it lags behind.
+// Senders returns this member's message numbers for every sender that it knows, which show how far it lags behind.
 func (g *Group) Senders() []SenderStats {
 	list := make([]SenderStats, 0, len(g.senders))
 	for _, s := range g.senders {

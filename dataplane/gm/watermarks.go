@@ -5,16 +5,16 @@ import (
 	"warren/dataplane/gm/internal/mutation"
 )
 
-// Persisted tells that this member has made durable every Bulk and Barrier message of sender up to number upTo. Control
-// messages need no call: the group keeps the contiguous watermark itself. A number that is passed already does nothing; one
-// above what was received counts as what was received. It is also to be told of senders that are closed.
+// Persisted tells the group that this member has made every Bulk and Barrier message of the sender m durable, up to the number upTo.
+// Control messages need no call. A number that was already reported does nothing, and one above the last received message counts as that
+// message. The user must also call it for senders that are closed, so that their credit is returned.
 func (g *Group) Persisted(m Member, upTo uint64) {
 	if g.expelled {
 		return
 	}
 	s := g.find(m)
 	if s == nil {
-		for _, t := range g.ghosts {
+		for _, t := range g.forgotten {
 			if t.id == m {
 				s = t
 			}
@@ -39,16 +39,16 @@ func (g *Group) Persisted(m Member, upTo uint64) {
 	g.check()
 }
 
-// Awaited tells that sender waits for the receipt of its message number by all, whether or not anything before it is durable:
-// this member tells that receipt at once, not with durability. It takes that every member is told so by its user. Unknown
-// senders, and numbers that are told already, do nothing.
+// Awaited tells the group that sender waits until all members have received its message with the given number, whether or not earlier
+// messages are durable. This member then reports the receipt at once, instead of together with durability. That helps only if the user of
+// every member calls Awaited. It does nothing for an unknown sender, or for a number that was already reported.
 func (g *Group) Awaited(sender Member, number uint64) {
 	if s := g.find(sender); s != nil && !g.expelled {
 		s.awaited = max(s.awaited, number)
 	}
 }
 
-// onProgress is R3 at the receiver.
+// onProgress stores the predecessor's report of how far each sender's messages are received and persisted (R3).
 func (g *Group) onProgress(p *parsed) string {
 	for i := range p.items {
 		if r := p.items[i].ref.index; r >= len(g.ring) && p.view == g.view.Version {
@@ -69,7 +69,8 @@ func (g *Group) onProgress(p *parsed) string {
 	return ""
 }
 
-// flushProgress tells the successor the watermarks that changed, in one frame for all senders (R3).
+// flushProgress reports to the successor how far each sender's messages are received and persisted by the members up to this one (R3). One
+// frame carries all numbers that have changed.
 func (g *Group) flushProgress() {
 	if !g.out.started {
 		return
@@ -87,13 +88,13 @@ func (g *Group) flushProgress() {
 			}
 			recv, pers = min(recv, s.upRecv), min(pers, s.upPers)
 		}
-		// Nothing is lost by silence about a sender that has not sent anything.
+		// A sender that has sent nothing needs no report.
 		if recv == 0 || s.told && recv == s.toldRecv && pers == s.toldPers {
 			continue
 		}
-		// Receipt alone is not told while something before it is not durable: it goes with that. Nobody can use it sooner, for what
-		// is complete is told to users in order, but for what the sender waits for by itself.
-		// Control messages have only their receipt, so they wait likewise for a message that has come behind them.
+		// A mere receipt is not reported while an earlier message is not durable; it is reported together with that message's durability.
+		// Users learn of completed messages in order, so they could not use it sooner, unless the sender waits for this very receipt
+		// (Awaited). Control messages need only be received, so their report likewise waits for a later message that is not durable yet.
 		awaited := s.toldRecv < s.awaited && s.awaited <= recv
 		if s.told && (pers == s.toldPers || s.lastDurable <= s.toldPers) && pers < recv && !awaited {
 			continue
@@ -109,7 +110,8 @@ func (g *Group) flushProgress() {
 	}
 }
 
-// complete is R4: it learns what all have of the own messages.
+// complete works out up to which number all members have received and persisted this member's own messages (R4). It drops the stable ones
+// from the log, and schedules a Progress output.
 func (g *Group) complete() {
 	me := g.me
 	recv, pers := me.recv, me.persisted
@@ -134,7 +136,8 @@ func (g *Group) complete() {
 	}
 }
 
-// onStable is R4 at the members of the chain.
+// onStable handles a Stable frame, which says that all members have a sender's messages up to a number, so that they can be dropped from
+// the log (R4).
 func (g *Group) onStable(from Member, p *parsed) string {
 	for i := range p.items {
 		if _, ok := g.resolve(p.view, p.items[i].ref); !ok {
@@ -160,7 +163,7 @@ func (g *Group) onStable(from Member, p *parsed) string {
 	return ""
 }
 
-// flushStable passes on what is stable (R4), never past a message that waits for credit.
+// flushStable forwards the stable numbers to the successor (R4), but never beyond a message that has not been sent yet.
 func (g *Group) flushStable() {
 	if !g.out.started {
 		return
@@ -190,7 +193,7 @@ func (g *Group) flushStable() {
 	}
 }
 
-// flush sends and tells what is coalesced until the outputs are taken.
+// flush produces the frames and notifications that are coalesced until the outputs are taken.
 func (g *Group) flush() {
 	if g.expelled || g.view.Version == 0 {
 		return
@@ -210,7 +213,7 @@ func (g *Group) flush() {
 	}
 }
 
-// returnCredit gives the predecessor back the credit of what of s is forwarded and persisted (R10).
+// returnCredit frees the predecessor's credit for the messages of s that are both forwarded and persisted (R10).
 func (g *Group) returnCredit(s *sender) {
 	if n := s.takeCredit(); n > 0 {
 		g.held -= n
@@ -218,24 +221,25 @@ func (g *Group) returnCredit(s *sender) {
 	}
 }
 
+// settleGhosts returns the credit of forgotten senders (Group.ghosts), and drops those for which none is owed any more.
 func (g *Group) settleGhosts() {
 	k := 0
-	for _, s := range g.ghosts {
+	for _, s := range g.forgotten {
 		g.returnCredit(s)
 		if len(s.queue) > 0 {
-			g.ghosts[k] = s
+			g.forgotten[k] = s
 			k++
 		}
 	}
-	clear(g.ghosts[k:])
-	g.ghosts = g.ghosts[:k]
+	clear(g.forgotten[k:])
+	g.forgotten = g.forgotten[:k]
 }
 
 func (g *Group) giveBack(n int64) {
 	g.in.returned += n
 }
 
-// flushCredit tells the predecessor what it may send again, a quarter of the window at a time (R10).
+// flushCredit sends the freed credit to the predecessor, once a quarter of the window has accumulated (R10).
 func (g *Group) flushCredit() {
 	if !g.in.started || g.in.returned-g.in.announced < max(1, int64(g.cfg.Window)/4) {
 		return
@@ -246,7 +250,7 @@ func (g *Group) flushCredit() {
 	g.send(g.pred, fastmsgpack.AppendUint(b, uint64(g.in.returned)))
 }
 
-// onCredit is R10 at the sending end. Credit of an earlier session says nothing.
+// onCredit handles a Credit frame from the successor (R10). Credit of an earlier session is ignored.
 func (g *Group) onCredit(p *parsed) {
 	if !g.out.started || p.session != g.out.session {
 		return

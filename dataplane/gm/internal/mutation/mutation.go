@@ -1,5 +1,5 @@
-// Package mutation names the rules of design/gm.md that the simulator breaks on purpose, one at a time, to prove that its
-// checkers notice. Nothing outside dataplane/gm can reach it.
+// Package mutation names the rules of design/gm.md that the simulator breaks on purpose, one at a time, to prove that its checkers notice.
+// No package outside dataplane/gm can import it.
 package mutation
 
 // Rule is one broken rule. The zero value breaks none.

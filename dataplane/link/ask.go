@@ -10,8 +10,8 @@ type Caller interface {
 	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
 }
 
-// Ask calls a method whose question and answer are encoded by Marshal. The errors are those of Transport.Call, and of Unmarshal for an answer
-// that cannot be read.
+// Ask calls a remote method whose request and response are encoded by Marshal. It returns the errors of Transport.Call, or that of
+// Unmarshal for a response that cannot be read.
 func Ask[A any](ctx context.Context, c Caller, node, method string, question any) (answer A, err error) {
 	body, err := Marshal(question)
 	if err != nil {
@@ -27,7 +27,7 @@ func Ask[A any](ctx context.Context, c Caller, node, method string, question any
 	return answer, nil
 }
 
-// Answer makes the handler of a method that others Ask.
+// Answer wraps a typed function as the handler of a method that other nodes call with Ask.
 func Answer[Q, A any](f func(context.Context, Q) (A, error)) CallHandler {
 	return func(ctx context.Context, from PeerID, body []byte) ([]byte, error) {
 		var question Q

@@ -31,7 +31,7 @@ const (
 	bindingSize = 32
 	maxIdentity = 1024
 
-	// recordTLS is the first byte of a TLS connection: somebody speaks TLS to a listener without.
+	// recordTLS is the first byte of a TLS connection. It shows that a client speaks TLS to a listener without TLS.
 	recordTLS = 0x16
 )
 
@@ -62,7 +62,7 @@ func statusError(s byte) error {
 	return fmt.Errorf("%w: status %d", ErrHandshake, s)
 }
 
-// Identity is who stands at one end of a connection. Both ends prove it together with the cookie.
+// Identity names one end of a connection. Both ends prove their identities together with the cookie, the cluster's shared secret.
 type Identity struct {
 	Cluster string `msgpack:"c,omitempty"` // id of the node's cluster; empty: none yet, or a tool
 	Node    string `msgpack:"n,omitempty"` // empty: a tool
@@ -75,7 +75,7 @@ func (own Identity) judge(proto Proto, other Identity) byte {
 	switch {
 	case other.To != "" && other.To != own.Node:
 		return statusNode
-	case proto == ProtoPeer || proto == protoEncryptedPeer: // the hello is refused instead, once it has said where the caller is
+	case proto == ProtoPeer || proto == protoEncryptedPeer: // the link's hello is refused instead, once it has given the caller's address
 	case proto != ProtoMembers && other.Cluster != "" && own.Cluster != "" && other.Cluster != own.Cluster:
 		return statusCluster
 	}
@@ -128,8 +128,8 @@ func (t transcript) proof(role string, parts ...[]byte) []byte {
 	return h.Sum(nil)
 }
 
-// binding names the TLS session of conn as RFC 9266 does (tls-exporter), so that a proof made for one session is worth nothing in
-// another: who relays a handshake cannot go on in the place of either end. Without TLS it is all zeroes.
+// binding returns the channel binding of conn's TLS session (RFC 9266, tls-exporter), or zeroes without TLS. It makes a proof valid for
+// only one session, so that a man in the middle who relays a handshake cannot continue in the place of either end.
 func binding(conn net.Conn) ([]byte, error) {
 	if tracked, ok := conn.(*trackedConn); ok {
 		conn = tracked.Conn
@@ -149,9 +149,9 @@ func binding(conn net.Conn) ([]byte, error) {
 	return b, nil
 }
 
-// sealed reports whether the handshake adds TLS to a connection. It does so unless the connection has configured TLS already, or is a peer link in
+// addsTLS reports whether the handshake adds TLS to a connection. It does so unless the connection has configured TLS already, or is a peer link in
 // clear text.
-func sealed(proto Proto, conn net.Conn) bool {
+func addsTLS(proto Proto, conn net.Conn) bool {
 	if tracked, ok := conn.(*trackedConn); ok {
 		conn = tracked.Conn
 	}
@@ -194,9 +194,9 @@ func clientAuth(conn net.Conn, proto Proto, cookie []byte, own Identity) (net.Co
 	if err := statusError(answer[1]); err != nil {
 		return nil, err
 	}
-	if sealed(proto, conn) {
-		// The certificate is not verified: the proofs below name this TLS session, and only who knows the cookie can make them.
-		conn = tls.Client(belowTLS(proto, conn), &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: sealCurves,
+	if addsTLS(proto, conn) {
+		// The certificate is not verified, because the proofs below cover this TLS session, and only a holder of the cookie can make them.
+		conn = tls.Client(belowTLS(proto, conn), &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: handshakeCurves,
 			InsecureSkipVerify: true})
 	}
 	t := transcript{cookie: cookie, proto: proto, nonces: [2][]byte{hello[2:], answer[2:]}}
@@ -276,7 +276,7 @@ type acceptor struct {
 	cookies  func() [][]byte
 	identity func() Identity
 	served   func(net.Conn, Proto) bool // whether a protocol is served on a connection
-	cert     tls.Certificate            // of the connections that are sealed
+	cert     tls.Certificate            // for the TLS that the handshake adds by itself
 }
 
 // accept does the handshake and returns the connection that takes the place of conn, and its protocol.
@@ -311,8 +311,8 @@ func (a *acceptor) accept(conn net.Conn) (net.Conn, Proto, error) {
 	if err := statusError(answer[1]); err != nil {
 		return nil, proto, err
 	}
-	if sealed(proto, conn) {
-		conn = tls.Server(belowTLS(proto, conn), &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: sealCurves,
+	if addsTLS(proto, conn) {
+		conn = tls.Server(belowTLS(proto, conn), &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: handshakeCurves,
 			Certificates: []tls.Certificate{a.cert}, SessionTicketsDisabled: true})
 	}
 	t := transcript{proto: proto, nonces: [2][]byte{nonceC, answer[2:]}}
@@ -356,10 +356,9 @@ func (a *acceptor) answer(conn net.Conn, t transcript) error {
 	return nil
 }
 
-// DialAuthenticated connects to the inter-node listener at addr (host:port) and does the cookie handshake for one
-// protocol; tlsConf nil means without TLS. It is what a tool uses that has no Transport. The connection returned has no
-// deadline. ctx bounds the call, HandshakeTimeout each step. Errors: ErrCookie, ErrProtoUnknown, ErrAuthVersion, ErrBusy,
-// ErrHandshake, or the network's.
+// DialAuthenticated connects to the inter-node listener at addr (host:port), and does the cookie handshake for one protocol. It is for
+// tools that have no Transport. A nil tlsConf means no configured TLS. ctx bounds the call, and HandshakeTimeout each step; the returned
+// connection has no deadline. The errors are ErrCookie, ErrProtoUnknown, ErrAuthVersion, ErrBusy, ErrHandshake, and those of the network.
 func DialAuthenticated(ctx context.Context, addr string, proto Proto, cookie []byte, tlsConf *tls.Config) (net.Conn, error) {
 	return tcp.Authenticated(ctx, addr, proto, cookie, tlsConf)
 }
@@ -417,11 +416,11 @@ func secure(conn net.Conn, addr string, conf *tls.Config) net.Conn {
 	return tls.Client(conn, conf)
 }
 
-// sealCurves are those of the TLS that the handshake adds by itself: one that is quick, and one that Go's mode for FIPS 140-3 allows.
-var sealCurves = []tls.CurveID{tls.X25519, tls.CurveP256}
+// handshakeCurves are the curves for the TLS that the handshake adds by itself: a fast one, and one that Go's FIPS 140-3 mode allows.
+var handshakeCurves = []tls.CurveID{tls.X25519, tls.CurveP256}
 
-// sealCertificate makes the certificate that TLS cannot do without. Nobody verifies it; see clientAuth.
-func sealCertificate() (tls.Certificate, error) {
+// selfSignedCertificate makes a self-signed certificate, because TLS requires one. Nobody verifies it; see clientAuth.
+func selfSignedCertificate() (tls.Certificate, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("link: make a key: %w", err)

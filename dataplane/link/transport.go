@@ -81,7 +81,7 @@ func New(cfg Config) (*Transport, error) {
 		conns:    map[*trackedConn]struct{}{},
 		methods:  map[string]CallHandler{},
 	}
-	cert, err := sealCertificate()
+	cert, err := selfSignedCertificate()
 	if err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}

@@ -13,17 +13,17 @@ import (
 	"warren/dataplane/link"
 )
 
-// What is handled before EndBatch at most, so that confirms do not wait for a long mailbox: events, and bytes of ring frames,
-// each of which may carry many messages.
+// The limits of one batch, so that confirms do not wait for a long mailbox: the number of events, and the bytes of ring frames, each of
+// which may carry many messages.
 const (
 	batchLimit = 512
 	batchBytes = 256 << 10
 )
 
-// readyLimit is how many outputs may wait while ring frames are handed over.
+// readyLimit is how many outputs may accumulate while ring frames are handed to the member.
 const readyLimit = 512
 
-// Output buffers: more outputs at once than burstOutputs are a burst; see trim.
+// These constants decide when large output buffers are kept; see trim. More than burstOutputs outputs at once are a burst.
 const (
 	burstOutputs = 64
 	quietRuns    = 16
@@ -48,30 +48,30 @@ type Handler interface {
 	EndBatch()
 }
 
-// Actor is a mailbox and its handler. The zero value is not usable: see Host.NewActor. Post, PostAlways, Do and Close may
-// be called from any goroutine.
+// Actor is a mailbox and its handler, usually for one queue. A worker goroutine runs it only while it has events. The zero value is not
+// usable: see Host.NewActor. Post, PostAlways, Do and Close may be called from any goroutine.
 type Actor struct {
 	host    *Host
 	handler Handler
 	member  *Member // touched on the actor's goroutine only
 
-	buffers *gm.Buffers // taken from the host when the member was woken, and empty since
+	buffers *gm.Buffers // borrowed from the host when the member was woken; empty until trim refills it
 
 	grown bool // the member's output buffers have grown in a burst
-	burst bool // there was one since the actor last went idle
-	warm  bool // grown, and kept within maxWarm
+	burst bool // there was a burst since the actor last went idle
+	warm  bool // the grown buffers are kept, and count against maxWarm
 	quiet int  // times gone idle since the last burst
 
 	busyUntil atomic.Int64 // by Host.age
-	waiting   atomic.Bool  // in the workers' line
-	listed    atomic.Bool  // among the audience's busy ones
+	waiting   atomic.Bool  // the actor waits in workers.line
+	listed    atomic.Bool  // the actor is in audience.busy
 
 	closed  atomic.Bool // set under mu
 	mu      sync.Mutex
 	queue   []event
 	bytes   int // of ring frames in queue
 	running bool
-	noticed *notice       // the last one that is in queue, or was
+	noticed *notice       // the last notice (event for all actors) that was put into queue
 	shut    []link.PeerID // links whose ring frames are dropped until the peer has answered a reset
 }
 
@@ -83,10 +83,10 @@ const (
 	evFrame
 	evLinkUp
 	evLinkDown
-	evReset     // give the group's link up and ask the peer to start it afresh
-	evPeerReset // the peer asks
-	evResetDone // the peer did: what comes now is of the new start
-	evLate      // what the member kept because nobody waits for it is to leave
+	evReset     // take the group's link down, and ask the peer to restart it
+	evPeerReset // the peer asks for a restart of the group's link
+	evResetDone // the peer has restarted; later frames belong to the new start
+	evLate      // the member's lazy frames must be sent now
 	evRoom      // a link that was full takes frames again
 )
 
@@ -97,8 +97,8 @@ type event struct {
 	member *Member // ring events: dropped if it is not the actor's member any more
 	from   link.PeerID
 	frame  []byte
-	room   int    // evRoom: as the link said; 0: as the group knows
-	notice uint64 // its number, if it is one
+	room   int    // evRoom: the room that the link has reported; 0 if the group knows it already
+	notice uint64 // the number of the notice; 0 for other events
 }
 
 // NewActor makes an actor that runs on the host's goroutines. It costs nothing while it has nothing to do.
@@ -108,13 +108,13 @@ func (h *Host) NewActor(handler Handler) *Actor {
 	return a
 }
 
-// Post puts ev into the mailbox and returns at once. Events of one poster keep their order. Errors: ErrMailboxFull once
-// Config.MailboxEvents wait (the caller must slow down its source: promise 6), ErrClosed. An event that was taken is
-// handled, unless the actor is closed before.
+// Post puts ev into the mailbox and returns at once. The events of one poster keep their order, and an accepted event is handled unless the
+// actor is closed first. Post returns ErrClosed, or ErrMailboxFull once Config.MailboxEvents events wait; the caller must then slow down
+// its source (promise 6 in docs/design/README.md).
 func (a *Actor) Post(ev any) error { return a.post(event{kind: evPosted, ev: ev}, true) }
 
-// PostAlways is Post without the limit, for events that must not get lost and whose number is bounded by where they come
-// from: views, changes of the metadata, ends of connections.
+// PostAlways is Post without the limit, for events that must not be lost and whose source bounds their number: views, changes of the
+// metadata, and ends of connections.
 func (a *Actor) PostAlways(ev any) error { return a.post(event{kind: evPosted, ev: ev}, false) }
 
 // busyFor is for how long an actor counts as busy.
@@ -133,9 +133,9 @@ func (a *Actor) Busy() {
 // IsBusy says whether the actor counts as busy. It may be called from any goroutine.
 func (a *Actor) IsBusy() bool { return a.host.age() < a.busyUntil.Load() }
 
-// Do runs f on the actor's goroutine, as an event, and waits for it. It must not be called from there. Its callers wait, so their
-// number bounds these events, and a full mailbox takes them. Errors: ctx's, in which case f may still run; ErrClosed when the actor
-// is closed before f ran.
+// Do runs f on the actor's goroutine, as an event, and waits for it. It must not be called from that goroutine. Even a full mailbox accepts
+// the event, because the number of waiting callers bounds such events. Do returns ctx's error, in which case f may still run, or ErrClosed
+// if the actor is closed before f has run.
 func (a *Actor) Do(ctx context.Context, f func()) error {
 	c := &closure{f: f, done: make(chan struct{})}
 	if err := a.post(event{kind: evClosure, ev: c}, false); err != nil {
@@ -158,8 +158,9 @@ type closure struct {
 	done chan struct{}
 }
 
-// Close ends the actor: events that wait are dropped, the one being handled is finished, and its member leaves. It does
-// not wait (Host.Close does); from inside the handler the batch ends with the present event, without EndBatch.
+// Close ends the actor: waiting events are dropped, the event being handled is finished, and the actor's member leaves its group. Close
+// does not wait for that (Host.Close does). If it is called from inside the handler, the batch ends with the present event, without
+// EndBatch.
 func (a *Actor) Close() {
 	a.host.audience.leave(a)
 	a.mu.Lock()
@@ -181,8 +182,8 @@ func (a *Actor) post(e event, limited bool) error {
 	return a.push(e)
 }
 
-// postFrame takes a ring frame. When the mailbox is full, the group's link is given up, and starts afresh once the mailbox
-// has been worked off. What arrives before the peer has answered is of the old start: it must not fill the mailbox again.
+// postFrame posts a ring frame. If the mailbox is full, the group's link is taken down, and is restarted once the mailbox has been worked
+// off. Frames that arrive before the peer has answered the reset are dropped, so that they do not fill the mailbox again.
 func (a *Actor) postFrame(m *Member, from link.PeerID, frame []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -230,7 +231,7 @@ func (a *Actor) start() error {
 	return nil
 }
 
-// ended: nothing more is to be handled.
+// ended reports whether the actor or its host is closed.
 func (a *Actor) ended() bool { return a.closed.Load() || a.host.closing.Load() }
 
 // run handles batches until the mailbox is empty.
@@ -242,7 +243,7 @@ func (a *Actor) run() {
 		}
 		batch := a.queue
 		a.queue, a.bytes = nil, 0
-		// Asked once: after running is false another goroutine may handle the member, unless the actor had ended by then.
+		// ended is read only once, because after running is false another goroutine may use the member, unless the actor had ended by then.
 		if ended := a.ended(); ended || len(batch) == 0 {
 			a.trim()
 			a.running = false
@@ -285,7 +286,7 @@ func batchOf(events []event) int {
 	return len(events)
 }
 
-// end releases who waits for closures that will not run, and leaves the group.
+// end wakes the callers of Do whose functions will not run, and leaves the group.
 func (a *Actor) end(batch []event) {
 	for _, e := range batch {
 		if c, ok := e.ev.(*closure); ok && e.kind == evClosure && !c.ran {
@@ -340,13 +341,13 @@ func (a *Actor) user(e *event) {
 	close(c.done)
 }
 
-// drain carries out the member's outputs until there are none, and says whether the handler saw any. What the group gathers
-// leaves it, too: messages for the successor, progress and credit.
+// drain carries out the member's outputs until there are none, and reports whether the handler saw any. That includes the outputs that the
+// group coalesces: messages for the successor, progress and credit.
 //
-// Outputs and not Take: it does not give up its buffer on each empty answer, and copies nothing.
+// It uses Outputs and not Take, because Outputs copies nothing, and does not give up its buffer after empty results.
 func (a *Actor) drain() bool { return a.carry((*gm.Group).Outputs) }
 
-// drainReady leaves what the group gathers for the end of the batch.
+// drainReady is like drain, but leaves the outputs that the group coalesces for the end of the batch.
 func (a *Actor) drainReady() { a.carry((*gm.Group).Ready) }
 
 func (a *Actor) carry(outputs func(*gm.Group) []gm.Output) bool {
@@ -381,10 +382,10 @@ func (a *Actor) carry(outputs func(*gm.Group) []gm.Output) bool {
 	return seen
 }
 
-// trim is called when the actor goes idle. A member's buffers that grew in a burst are kept for the next one, on at most
-// maxWarm actors, until the actor has gone idle quietRuns times without a burst. There are no outputs.
+// trim frees buffers when the actor goes idle, at which point it has no outputs. A member's buffers that grew in a burst are kept for the
+// next burst, on at most maxWarm actors, until the actor has gone idle quietRuns times without a burst.
 func (a *Actor) trim() {
-	if a.member != nil && !a.warm && !a.IsBusy() { // there may be a hundred thousand such
+	if a.member != nil && !a.warm && !a.IsBusy() { // there may be a hundred thousand idle actors, so they keep no buffers
 		if a.buffers == nil {
 			a.buffers = new(gm.Buffers)
 		}
@@ -446,7 +447,7 @@ func (a *Actor) reopenAll() {
 	a.shut = nil
 }
 
-// postResetDone lets ring frames in again, behind the event.
+// postResetDone posts the peer's answer to a reset, and accepts the link's ring frames again after that event.
 func (a *Actor) postResetDone(m *Member, id link.PeerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -5,11 +5,11 @@ import "warren/dataplane/link"
 // asidePerGroup is the most frames that are kept for one group.
 const asidePerGroup = 256
 
-// asideFrames are frames of groups that are not hosted yet, in order of arrival (R5). When there are too many, those of
-// the group that has waited longest are dropped: most likely it was deleted.
+// asideFrames buffers the frames of groups that are not hosted on this node yet, in order of arrival (R5). When there are too many, the
+// frames of the group that has waited longest are dropped, because that group was most likely deleted.
 type asideFrames struct {
 	groups map[uint64][]asideFrame
-	order  []uint64 // groups by their first frame; some are gone already
+	order  []uint64 // group ids in the order of their first frames; may include removed groups
 	count  int
 	bytes  int
 }
@@ -19,7 +19,7 @@ type asideFrame struct {
 	frame []byte
 }
 
-// keep takes a frame and returns the links of frames that had to be dropped for it.
+// keep buffers a frame. It returns the links of all frames that had to be dropped, which may include this one.
 func (a *asideFrames) keep(group uint64, from link.PeerID, frame []byte, cfg Config) (evicted []link.PeerID) {
 	if len(frame) > cfg.AsideBytes || len(a.groups[group]) >= asidePerGroup {
 		evicted = append(a.evict(group), from)
@@ -34,7 +34,7 @@ func (a *asideFrames) keep(group uint64, from link.PeerID, frame []byte, cfg Con
 	if _, known := a.groups[group]; !known {
 		a.order = append(a.order, group)
 	}
-	// A copy: the frame stands in a chunk that it would hold for an unknown time.
+	// The frame is copied, because it would otherwise keep the link's whole read buffer alive for an unknown time.
 	a.groups[group] = append(a.groups[group], asideFrame{from, append([]byte(nil), frame...)})
 	a.count++
 	a.bytes += len(frame)
@@ -69,7 +69,7 @@ func (a *asideFrames) take(group uint64) []asideFrame {
 	return frames
 }
 
-// compact removes the groups that are gone from order; of one that came back, the earlier place stays.
+// compact removes the groups without frames from order. A group that is listed twice keeps its earlier place.
 func (a *asideFrames) compact() {
 	seen := make(map[uint64]bool, len(a.groups))
 	order := make([]uint64, 0, len(a.groups))
@@ -82,7 +82,7 @@ func (a *asideFrames) compact() {
 	a.order = order
 }
 
-// drop forgets what came over a link that is gone.
+// drop discards all frames that came over a link.
 func (a *asideFrames) drop(id link.PeerID) {
 	for group := range a.groups {
 		a.dropFrom(group, id)
@@ -90,7 +90,7 @@ func (a *asideFrames) drop(id link.PeerID) {
 	a.compact()
 }
 
-// dropFrom forgets what came over one link for one group.
+// dropFrom discards one group's frames that came over a link.
 func (a *asideFrames) dropFrom(group uint64, id link.PeerID) {
 	frames := a.groups[group]
 	k := 0

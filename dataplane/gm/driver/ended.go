@@ -22,8 +22,8 @@ func (e *endedGroups) add(group uint64) {
 	e.oldest = (e.oldest + 1) % endedKept
 }
 
-// Forget says that a group has ended for good, after its member has left. The host keeps nothing for a next member,
-// and drops the frames that are still on their way.
+// Forget tells the host that a group has ended for good, after its member has left. The host keeps no state for a later member, and drops
+// the group's frames that still arrive.
 func (h *Host) Forget(group uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/link"
 )
 
-// Kinds of the link frames that this package sends and takes (doc.go).
+// The kinds of link frames that this package sends and receives (doc.go).
 const (
 	KindRing      = link.FirstUserKind
 	KindReset     = link.FirstUserKind + 1
@@ -34,7 +34,7 @@ type Links interface {
 	Recycle(body []byte)
 }
 
-// Lane is the one that a group's frames take on a link, in the flow whose queue is the group's id.
+// Lane is the lane of a link.Flow that ring frames use. The flow's Queue is the group's id.
 const Lane = 0
 
 // Config holds a Host's limits. Zero values mean the defaults named.
@@ -44,8 +44,8 @@ type Config struct {
 	// MailboxBytes limits the ring frames that wait in one actor. Default 640 MiB, above what credit allows (R10): a group's
 	// window and the largest message.
 	MailboxBytes int
-	// AsideFrames and AsideBytes limit the frames kept for groups that are not hosted yet, all together. Default 262144
-	// frames and 32 MiB: a node may lag behind the others by one import of as many queues as a cluster holds.
+	// AsideFrames and AsideBytes limit the buffered frames of all groups that are not hosted yet. The defaults are 262144 frames and 32
+	// MiB, because a node may lag behind the others by one import of as many queues as a cluster holds.
 	AsideFrames, AsideBytes int
 	// Log, default slog.Default.
 	Log *slog.Logger
@@ -82,7 +82,7 @@ type Host struct {
 	audience audience
 	late     lateMembers
 
-	// Mailboxes that only an actor at work needs: 10,000 idle ones hold none.
+	// queues pools the slices of mailboxes. Only a running actor needs one, so 10,000 idle actors hold none.
 	queues  sync.Pool
 	buffers sync.Pool // of *gm.Buffers, likewise
 
@@ -92,7 +92,7 @@ type Host struct {
 
 	mu      sync.RWMutex
 	members map[uint64]*Member
-	// left are the groups that had a member here; leftUnknown: there were too many to remember.
+	// left holds the groups that had a member here. leftUnknown means that there were too many to remember, so any group may have had one.
 	left        map[uint64]struct{}
 	leftUnknown bool
 	nodes       map[string]*nodeLink
@@ -104,7 +104,7 @@ type Host struct {
 type nodeLink struct {
 	id      link.PeerID
 	up      bool
-	evicted bool // frames of groups that were not hosted were dropped: a group that joins resets its end
+	evicted bool // buffered frames from this link were dropped, so a group that joins must reset its link
 }
 
 // NewHost makes a Host and registers it with the links, which must not have been started yet.
@@ -124,8 +124,8 @@ func NewHost(links Links, cfg Config) *Host {
 	return h
 }
 
-// Close ends every actor: those at work finish the event at hand, what waits is dropped, posting fails with ErrClosed.
-// It waits for all their goroutines. The links may be closed before or after.
+// Close ends every actor, and waits for all their goroutines. Running actors finish their present event, waiting events are dropped, and
+// posting fails with ErrClosed. The links may be closed before or after.
 func (h *Host) Close() {
 	h.closing.Store(true)
 	h.late.stop()
@@ -146,7 +146,7 @@ func (h *Host) register(m *Member) error {
 		return ErrHosted
 	}
 	h.members[m.id] = m
-	// Under the lock, so that no frame that arrives now overtakes those kept aside.
+	// This runs under the lock, so that no frame that arrives now overtakes the buffered ones.
 	rejoins := h.rejoins(m.id)
 	for _, n := range h.nodes {
 		if n.up && (n.evicted || rejoins) {
@@ -159,7 +159,7 @@ func (h *Host) register(m *Member) error {
 	return nil
 }
 
-// unregister returns the peers that the member owes an answer.
+// unregister removes a member, and returns the peers whose resets it has not answered.
 func (h *Host) unregister(m *Member) []link.PeerID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -170,8 +170,8 @@ func (h *Host) unregister(m *Member) []link.PeerID {
 	return m.unanswered
 }
 
-// noteLeft remembers that a member of the group left. What was on its way to it, a neighbour's Resume among it, may be meant
-// for the member that this node has next, so that one begins by having the group's links started afresh. h.mu is held.
+// noteLeft remembers that a member of the group has left. Frames that were on their way to it, such as a neighbour's Resume, may be meant
+// for this node's next member, so that member begins by resetting the group's links. h.mu is held.
 func (h *Host) noteLeft(group uint64) {
 	if len(h.left) >= maxLeft {
 		h.left, h.leftUnknown = nil, true
@@ -199,7 +199,7 @@ func (h *Host) at(node string) *nodeLink {
 	return n
 }
 
-// linkTo returns the present link to node. Notices tell of all later changes.
+// linkTo returns the present state of the link to node. Later changes reach the member as notices (events for all actors).
 func (h *Host) linkTo(node string) *memberLink {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -243,7 +243,7 @@ func (h *Host) LinkRoom(id link.PeerID, f link.Flow, room int) {
 	}
 }
 
-// resetPeer has the whole link to a node made anew: it spoke nonsense.
+// resetPeer has the whole link to a node re-established, after the node has sent a malformed frame.
 func (h *Host) resetPeer(id link.PeerID) {
 	h.mu.RLock()
 	n := h.nodes[id.Node]
@@ -302,7 +302,7 @@ func (h *Host) resetFrame(from link.PeerID, body []byte) {
 		}
 		_ = m.actor.post(event{kind: evPeerReset, member: m, from: from}, false)
 	} else {
-		// Nothing was started at this end; what came before is not to be mixed with what comes now.
+		// The group has no member here, so only its buffered frames from before the reset have to be dropped.
 		h.aside.dropFrom(group, from)
 	}
 	h.mu.Unlock()

@@ -7,13 +7,14 @@ import (
 	"warren/dataplane/link"
 )
 
-// lateness bounds how long a lazy frame (gm.Output) waits for another one of its ring.
+// lateness is how long a lazy frame, which is not urgent (gm.Output.Lazy), may wait to leave together with another frame of its ring.
 const lateness = link.Lateness
 
-// maxLazy bounds how many of them wait for one node.
+// maxLazy is how many lazy frames of a member may wait for one node.
 const maxLazy = 64
 
-// lateMembers are the members that keep lazy frames. There is a timer only while there are some.
+// lateMembers tracks the members that are holding back lazy frames, and makes them send those frames in time. Its timer runs only while
+// there are such members.
 type lateMembers struct {
 	mu      sync.Mutex
 	due     map[*Member]time.Time
@@ -21,7 +22,7 @@ type lateMembers struct {
 	stopped bool
 }
 
-// add has evLate posted to a member, unless it is removed before.
+// add schedules evLate for a member after lateness, unless the member is removed first.
 func (l *lateMembers) add(m *Member) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,7 +36,7 @@ func (l *lateMembers) add(m *Member) {
 	switch {
 	case l.timer == nil:
 		l.timer = time.AfterFunc(lateness, l.release)
-	case len(l.due) == 1: // so it never fires while a ring is in steady use
+	case len(l.due) == 1: // restarted, so that it never fires while a single ring is in steady use
 		l.timer.Reset(lateness)
 	}
 }
@@ -46,7 +47,7 @@ func (l *lateMembers) remove(m *Member) {
 	delete(l.due, m)
 }
 
-// release has the members send what they keep. Those that are nearly due go along, so that the timer fires seldom.
+// release posts evLate to the members whose time is up. It includes those whose time is nearly up, so that the timer fires seldom.
 func (l *lateMembers) release() {
 	var members []*Member
 	l.mu.Lock()

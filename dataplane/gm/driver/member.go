@@ -19,38 +19,39 @@ type Member struct {
 	host  *Host
 	actor *Actor
 	id    uint64
-	head  []byte // id on the wire
+	head  []byte // id as it is encoded before each frame
 	group *gm.Group
 	links []*memberLink
 	left  bool
 	late  bool // the host will post evLate
 	parts [][]byte
-	// broadcast: it has done so since the last flush.
+	// broadcast is set if the member has broadcast since the last flush.
 	broadcast bool
-	// unanswered are the peers that have asked to start afresh, and keep their link down until the answer. Guarded by Host.mu.
+	// unanswered lists the peers that have asked for a reset of the group's link, and keep it down until they get the answer. It is guarded
+	// by Host.mu.
 	unanswered []link.PeerID
 }
 
-// memberLink is what the group was told of the link to one node, and the frames that are to go there.
+// memberLink is the state of the link to one node as the group knows it, with the frames that wait to be sent there.
 type memberLink struct {
 	node  string
-	since uint64 // the last notice that id and up were read after
+	since uint64 // the newest notice (event for all actors) at the time when id and up were read
 	id    link.PeerID
 	up    bool
-	reset bool // the peer was asked to start afresh and has not answered: down, for the group
+	reset bool // a reset was requested and is not answered yet; the group sees the link as down
 	queue []outFrame
-	lazy  bool // nobody waits for what is in queue
+	lazy  bool // no frame in queue is urgent
 }
 
 // outFrame is one frame of a group, or the reset of its link.
 type outFrame struct {
 	kind  link.FrameKind
 	frame []byte
-	rest  [][]byte // of the frame, see gm.Output
+	rest  [][]byte // the remaining parts of the frame; see gm.Output
 }
 
-// Join makes the actor a member of a group, in a view that is to be installed next. It is called from inside the actor's
-// handler. The group id is the queue's id, the same on all nodes. Errors: ErrHosted (Leave first), ErrClosed.
+// Join makes the actor a member of a group; the caller installs the first view next. It must be called from inside the actor's handler. The
+// group id is the queue's id, which is the same on all nodes. The errors are ErrHosted (call Leave first) and ErrClosed.
 func (h *Host) Join(a *Actor, group uint64, cfg gm.Config) (*Member, error) {
 	if a.member != nil {
 		return nil, fmt.Errorf("%w: group %d, actor of group %d", ErrHosted, group, a.member.id)
@@ -78,7 +79,7 @@ func (m *Member) Install(v gm.View) error {
 	return nil
 }
 
-// neighbour tells whether the i-th member of v stands next to one of this node.
+// neighbour reports whether the i-th member of v is next to this node's member in the ring.
 func (m *Member) neighbour(v gm.View, i int) bool {
 	n := len(v.Members)
 	return v.Members[(i+1)%n].Node == m.host.node || v.Members[(i+n-1)%n].Node == m.host.node
@@ -93,7 +94,7 @@ func (m *Member) Broadcast(class gm.Class, payload []byte) (uint64, error) {
 // Full says whether the window has no room for bulk now (gm.Group.Full).
 func (m *Member) Full() bool { return !m.left && m.group.Full() }
 
-// Lazy says that nobody waits for the newest own message (gm.Group.Lazy).
+// Lazy marks this member's newest message as not urgent (gm.Group.Lazy).
 func (m *Member) Lazy(number uint64) {
 	if !m.left {
 		m.group.Lazy(number)
@@ -120,7 +121,7 @@ func (m *Member) Leave() {
 		return
 	}
 	for _, l := range m.links {
-		if l.lazy && len(l.queue) > 0 { // removals that wait for company: the next master would deliver their messages again
+		if l.lazy && len(l.queue) > 0 { // lazy removals must not be lost, or the next master would deliver their messages again
 			m.submit(l)
 		}
 	}
@@ -129,7 +130,7 @@ func (m *Member) Leave() {
 		m.host.answerReset(peer, m.id)
 	}
 	if m.actor.member == m {
-		m.actor.reopenAll() // the answers that it waits for may find no member
+		m.actor.reopenAll() // the answers to its resets may arrive when there is no member to reopen the links
 		m.actor.member = nil
 	}
 }
@@ -148,13 +149,13 @@ func (m *Member) Sending() bool {
 	return false
 }
 
-// Group is the core, for reading: View, Received, Stable, Stats, ….
+// Group returns the member's state machine, for reading only: View, Received, Stable, Stats, ….
 func (m *Member) Group() *gm.Group { return m.group }
 
 // ID is the group's.
 func (m *Member) ID() uint64 { return m.id }
 
-// link returns what is known of the link to node; at the first time it begins to watch it.
+// link returns the member's record of the link to node. At the first call, the member begins to watch that link.
 func (m *Member) link(node string) *memberLink {
 	for _, l := range m.links {
 		if l.node == node {
@@ -169,12 +170,12 @@ func (m *Member) link(node string) *memberLink {
 	return l
 }
 
-// concerned says whether an event is news of a link that the member watches.
+// concerned reports whether an event is a change of a link that the member watches, and is newer than the member's record of that link.
 func (m *Member) concerned(e *event) bool {
 	return e.notice != 0 && slices.ContainsFunc(m.links, func(l *memberLink) bool { return l.node == e.from.Node && l.since < e.notice })
 }
 
-// firstRoom is how many bytes a group sends before the link has said how many it takes.
+// firstRoom is how many bytes a group may send before the link has reported its room.
 const firstRoom = 64 << 10
 
 func (m *Member) linkUp(l *memberLink) {
@@ -182,8 +183,8 @@ func (m *Member) linkUp(l *memberLink) {
 	m.group.Room(l.node, l.id.Incarnation, firstRoom)
 }
 
-// ring handles one event of the links. Outputs are drained around changes of a link, so that none from before goes out
-// over the new one; frames are handed over several at a time, for the core gathers progress and credit.
+// ring handles one event from the links. It drains the outputs before a link changes, so that no earlier output is sent over the new link.
+// It does not drain them after each frame, so that the group can coalesce progress and credit.
 func (m *Member) ring(a *Actor, e *event) {
 	if e.kind == evLate {
 		m.late = false
@@ -220,14 +221,14 @@ func (m *Member) ring(a *Actor, e *event) {
 	default:
 		if l.up && l.id == e.from {
 			a.drain()
-			m.afresh(l, e.kind)
+			m.restartLink(l, e.kind)
 		}
 	}
 }
 
-// afresh starts the group's link anew at both ends, as if it had broken and come back (R7). The end that wants it asks
-// (evReset), and is down until the answer (evResetDone); the answer stands before all that the other end sends anew.
-func (m *Member) afresh(l *memberLink, why eventKind) {
+// restartLink handles the steps that restart the group's link at both ends, as if it had broken and come back (R7). One end asks (evReset), and
+// treats the link as down until the answer (evResetDone). The other end sends that answer before any frame of the restarted link.
+func (m *Member) restartLink(l *memberLink, why eventKind) {
 	switch why {
 	case evReset:
 		m.actor.shutOut(l.id)
@@ -258,7 +259,8 @@ func (m *Member) receive(l *memberLink, frame []byte) {
 	}
 }
 
-// resetLink carries out gm.ResetLink: the group has given the link up; both ends start afresh. No other group's link does.
+// resetLink carries out gm.ResetLink: the group has given the link up, so both ends restart it. Other groups on the same link are not
+// affected.
 func (m *Member) resetLink(to gm.Member) {
 	l := m.link(to.Node)
 	if !l.up || l.id.Incarnation != to.Incarnation {
@@ -275,7 +277,7 @@ func (m *Member) send(o *gm.Output) {
 	}
 }
 
-// flush gives the gathered frames to the links. What nobody waits for stays until something joins it, or until evLate.
+// flush gives the collected frames to the links. Lazy frames stay until an urgent frame joins them, or until evLate.
 func (m *Member) flush() {
 	keeps := false
 	for _, l := range m.links {
@@ -314,7 +316,7 @@ func (m *Member) submit(l *memberLink) {
 		m.parts = append(append(m.parts[:0], m.head, f.frame), f.rest...)
 		var err error
 		if room, err = m.host.links.Queue(l.id, flow, f.kind, m.parts...); err != nil {
-			// Without a link LinkDown follows, and then all is sent again.
+			// If the link is gone, LinkDown follows, and everything is sent again on the next link.
 			if !errors.Is(err, link.ErrNotConnected) {
 				m.host.log.Error("ring frame not sent", "queue", m.id, "peer", l.node, "error", err)
 			}
@@ -328,6 +330,6 @@ func (m *Member) submit(l *memberLink) {
 		m.host.links.FlushNow(l.id)
 	}
 	if m.group.Room(l.node, l.id.Incarnation, int64(room)) && room > 0 {
-		_ = m.actor.post(event{kind: evRoom, member: m, from: l.id}, false) // in the next batch it goes on
+		_ = m.actor.post(event{kind: evRoom, member: m, from: l.id}, false) // the group sends more in the next batch
 	}
 }

@@ -9,29 +9,31 @@ import (
 )
 
 const (
-	// manyActors is from how many actors on a notice wakes only the busy ones at once.
+	// manyActors is the number of actors at which a notice wakes only the busy ones at once. An actor is busy while clients use it
+	// (Actor.Busy).
 	manyActors = 2000
-	// headStart is how long the others sleep on then, and the line stands: about what the failover of a busy queue takes.
+	// headStart is how long the actors that are not busy are then delayed. It is about the time that the failover of a busy queue takes.
 	headStart = 400 * time.Millisecond
-	// headStartPerActor lengthens it, because that failover waits until the metadata of all queues have changed.
+	// headStartPerActor lengthens the delay, because that failover waits until the metadata of all queues have changed.
 	headStartPerActor = 10 * time.Microsecond
 )
 
-// notice is an event for every actor. Notices form a list, and each actor knows the last one that it has taken. It takes the newer ones
-// before any other event, so they keep their order among what is posted, and yet a notice costs nothing for an actor until it runs.
+// notice is an event for every actor. Notices form a linked list, and each actor remembers the last one that it has taken. An actor takes
+// the newer notices before any other event is added to its mailbox. So notices keep their order among posted events, and yet cost an actor
+// nothing until it runs.
 type notice struct {
 	event
 	next atomic.Pointer[notice]
 }
 
-// audience are the actors that notices go to.
+// audience is the set of actors that receive notices.
 type audience struct {
-	last atomic.Pointer[notice] // grows under Host.mu
+	last atomic.Pointer[notice] // the newest notice; changed under Host.mu
 
 	mu    sync.Mutex
 	all   map[*Actor]struct{}
-	busy  map[*Actor]struct{} // and some that were
-	sweep *time.Timer         // wakes all
+	busy  map[*Actor]struct{} // may include actors that are no longer busy
+	sweep *time.Timer         // wakes all actors after the busy ones' head start
 }
 
 func (s *audience) init() {
@@ -59,7 +61,7 @@ func (h *Host) BusyHandlers() (busy []Handler) {
 	return busy
 }
 
-// Yield has the actors that are not busy stand for a while, if they are many.
+// Yield suspends the actors that are not busy for d, if the host has at least manyActors.
 func (h *Host) Yield(d time.Duration) {
 	h.audience.mu.Lock()
 	defer h.audience.mu.Unlock()
@@ -68,7 +70,7 @@ func (h *Host) Yield(d time.Duration) {
 	}
 }
 
-// add is called with Host.mu held; Host.wake follows.
+// add appends a notice. The caller holds Host.mu, and calls Host.wake afterwards.
 func (s *audience) add(e event) {
 	last := s.last.Load()
 	e.notice = last.notice + 1
@@ -77,7 +79,7 @@ func (s *audience) add(e event) {
 	s.last.Store(n)
 }
 
-// wake has the actors take the notices.
+// wake runs the actors so that they take the new notices. With many actors, the busy ones get a head start.
 func (h *Host) wake() {
 	s := &h.audience
 	s.mu.Lock()
@@ -140,7 +142,7 @@ func (s *audience) list(a *Actor) {
 	}
 }
 
-// unlist reports whether the actor is not busy any more, and has its next Busy list it again.
+// unlist reports whether the actor is no longer busy. In that case its next call of Busy adds it to audience.busy again.
 func (a *Actor) unlist() bool {
 	a.listed.Store(false)
 	if !a.IsBusy() { // in this order, so that a Busy in between is not missed
@@ -155,7 +157,7 @@ func (a *Actor) wake() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.closed.Load() && a.noticed.next.Load() != nil {
-		_ = a.start() // the host is closing
+		_ = a.start() // fails only if the host is closing
 	}
 }
 

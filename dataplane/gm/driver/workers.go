@@ -7,66 +7,67 @@ import (
 )
 
 const (
-	// crowd is how many actors that are not busy work at the same time, as long as they get on.
-	crowd = 4
-	// slowCrowd is how many do when they get on slowly, stuckCrowd when none gets on. Workers that wait for a lock look like those that
-	// wait for a disk, and each further one makes that worse.
-	slowCrowd  = 64
-	stuckCrowd = 2048
-	// growAfter is how long the line of actors may stand still before workers are added: those at work may wait for a disk.
+	// baseWorkers is how many workers normally run the actors that are not busy.
+	baseWorkers = 4
+	// slowWorkers is the limit on those workers while the line of waiting actors moves slowly, and stuckWorkers while it does not move at all.
+	// Workers that wait for a lock look like those that wait for a disk, and each further worker makes lock contention worse.
+	slowWorkers  = 64
+	stuckWorkers = 2048
+	// growAfter is how long the line may stand still before workers are added, because the running ones may be waiting for a disk.
 	growAfter = 10 * time.Millisecond
-	// yieldEvery is after how many actors from the line a worker lets other goroutines run.
+	// yieldEvery is the number of actors after which a worker lets other goroutines run.
 	yieldEvery = 32
-	// maxResting is how many workers wait for work, and restFor for how long. A new goroutine would have to grow its stack first, which
-	// takes longer than most events.
+	// maxResting is how many idle workers are kept, and restFor for how long. They are kept because a new goroutine would first have to
+	// grow its stack, which takes longer than most events.
 	maxResting = 256
 	restFor    = time.Second
 )
 
-// workers run the actors that have events: busy ones at once, others in the order of a line. The death of a node wakes every
-// actor several times; without the line, each step of a busy one would wait for a step of all others.
+// workers is the pool of goroutines that run the actors with events. A busy actor, which clients use, runs at once. The others wait in a
+// line (a FIFO queue) that a limited number of workers serve. The death of a node wakes every actor several times; without the line, each
+// step of a busy actor would wait for a step of all others.
 type workers struct {
 	all sync.WaitGroup
 
 	mu      sync.Mutex
 	stopped bool
-	line    []*Actor // those that are not waiting any more have been hurried
+	line    []*Actor // an entry whose Actor.waiting is false was already run by hurry
 	serving int      // workers that take from the line
-	extra   int      // how many of them may be beyond crowd
+	extra   int      // how many workers beyond crowd may serve the line
 	served  int      // actors of the line that have run since watch was set
 	watch   *time.Timer
-	set     time.Time // when watch was
-	paused  time.Time // until when the line stands
+	set     time.Time // when watch was last set
+	paused  time.Time // until when the line is not served
 	resting []chan job
 	dismiss *time.Timer
 }
 
-// job is what a worker is to do: run an actor, if there is one, and then the line, if it serves.
+// job tells a worker to run an actor, if one is set, and then to serve the line, if serves is set.
 type job struct {
 	actor  *Actor
 	serves bool
 }
 
-// add has an actor run. False: the workers were stopped.
+// add schedules an actor to run. It returns false if the workers were stopped.
 func (w *workers) add(a *Actor, busy bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
 	case w.stopped:
 		return false
-	case busy || w.serving < crowd && w.paused.IsZero():
+	case busy || w.serving < baseWorkers && w.paused.IsZero():
 		w.give(job{a, !busy})
 	default:
 		a.waiting.Store(true)
 		w.line = append(w.line, a)
 		if w.watch == nil {
-			w.served, w.set, w.watch = 0, time.Now(), time.AfterFunc(growAfter, w.look)
+			w.served, w.set, w.watch = 0, time.Now(), time.AfterFunc(growAfter, w.adaptSize)
 		}
 	}
 	return true
 }
 
-// pause leaves the processors to busy actors for a while.
+// pause stops serving the line for d, which leaves the processors to busy actors.
 func (w *workers) pause(d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -75,14 +76,14 @@ func (w *workers) pause(d time.Duration) {
 	}
 	w.paused = time.Now().Add(d)
 	if w.watch == nil {
-		w.watch = time.AfterFunc(growAfter, w.look)
+		w.watch = time.AfterFunc(growAfter, w.adaptSize)
 	}
 }
 
-// resume is called with mu held.
+// resume ends a pause, and starts workers for the line. mu is held.
 func (w *workers) resume() {
 	w.paused = time.Time{}
-	for range min(crowd-w.serving, len(w.line)) {
+	for range min(baseWorkers-w.serving, len(w.line)) {
 		w.give(job{serves: true})
 	}
 }
@@ -99,7 +100,7 @@ func (w *workers) hurry(a *Actor) {
 	}
 }
 
-// give is called with mu held.
+// give hands a job to an idle worker, or starts a new one. mu is held.
 func (w *workers) give(j job) {
 	if j.serves {
 		w.serving++
@@ -136,14 +137,14 @@ func (w *workers) serve() {
 	}
 }
 
-// next takes the first actor of the line. After nil the caller serves no more.
+// next removes and returns the first actor of the line. After it has returned nil, the caller no longer counts as serving.
 func (w *workers) next(servedOne bool) *Actor {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if servedOne {
 		w.served++
 	}
-	if w.serving > crowd+w.extra || !w.paused.IsZero() && !w.stopped {
+	if w.serving > baseWorkers+w.extra || !w.paused.IsZero() && !w.stopped {
 		w.serving--
 		return nil
 	}
@@ -159,18 +160,18 @@ func (w *workers) next(servedOne bool) *Actor {
 	return nil
 }
 
-// look doubles the workers of a line that hardly moves, and halves them when it moves again. If it is late itself the processors are
-// overloaded, and more workers would only delay heartbeats.
-func (w *workers) look() {
+// adaptSize runs every growAfter, and adapts the number of workers. It doubles them while the line hardly moves, and halves the extra ones when
+// it moves again. If look itself runs late, it adds none: the processors are overloaded, and more workers would only delay heartbeats.
+func (w *workers) adaptSize() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopped || len(w.line) == 0 && w.paused.IsZero() {
 		w.watch, w.extra = nil, 0
 		return
 	}
-	most := slowCrowd
+	most := slowWorkers
 	if w.served == 0 {
-		most = stuckCrowd
+		most = stuckWorkers
 	}
 	switch {
 	case !w.paused.IsZero():
@@ -183,7 +184,7 @@ func (w *workers) look() {
 		for range min(w.serving, len(w.line), most-w.serving) {
 			w.give(job{serves: true})
 		}
-		w.extra = max(w.serving-crowd, 0)
+		w.extra = max(w.serving-baseWorkers, 0)
 	}
 	w.served, w.set = 0, time.Now()
 	w.watch.Reset(growAfter)

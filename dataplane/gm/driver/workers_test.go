@@ -53,7 +53,7 @@ func TestBusyActorsGoFirst(t *testing.T) {
 		if runs.Load() != 1 {
 			t.Error("an actor that became busy stayed in the line")
 		}
-		if d := turn(t, once); d != 1000/crowd*time.Millisecond {
+		if d := turn(t, once); d != 1000/baseWorkers*time.Millisecond {
 			t.Errorf("an actor that was busy long ago had its turn after %v", d)
 		}
 	})
@@ -85,8 +85,8 @@ func TestWorkersDoNotMultiplyBehindALock(t *testing.T) {
 			<-lock
 		})
 		turn(t, h.NewActor(calls{}))
-		if most.Load() > slowCrowd {
-			t.Errorf("%d workers waited for the lock, want at most %d", most.Load(), slowCrowd)
+		if most.Load() > slowWorkers {
+			t.Errorf("%d workers waited for the lock, want at most %d", most.Load(), slowWorkers)
 		}
 		time.Sleep(time.Second) // for the last of them
 	})

@@ -8,7 +8,8 @@ import (
 	"warren/dataplane/gm"
 )
 
-// message is one that a user broadcast. deps are the numbers of each member's last message that the user had delivered.
+// message is a message that a simulated user has broadcast. deps holds, for each member, the number of the last message that the user had
+// been delivered at that time.
 type message struct {
 	number uint64
 	class  gm.Class
@@ -16,7 +17,8 @@ type message struct {
 	deps   []uint64
 }
 
-// inst is one member as its user sees it: what was delivered and told, nothing of the core.
+// inst is one member of the ring as its user sees it. The checkers in this file test the invariants I1 to I7 of design/gm.md against the
+// deliveries and notifications that are recorded here.
 type inst struct {
 	id       int
 	self     gm.Member
@@ -29,18 +31,19 @@ type inst struct {
 	expelled bool
 	raised   bool
 	leaving  map[int]bool // left the view, not closed
-	recv     uint64       // told by Progress
+	recv     uint64       // recv and pers are the numbers of the last Progress output
 	pers     uint64
-	needFrom map[int]uint64 // what was stable when the view came that brought a member (R9)
+	needFrom map[int]uint64 // by member: this one's stable number when that member joined its view (R9)
 }
 
-// row is what one member knows of one sender. base and next are places in the sender's sent.
+// row is one member's record of one sender. base and next are indexes into the sender's inst.sent: of the first message after the baseline,
+// and of the next message to be delivered.
 type row struct {
 	seen       bool
-	known      bool // from its baseline on, or from the view that brought it
+	known      bool // the member has a baseline for the sender, or saw the sender join
 	base, next int
-	last       uint64 // number of the last delivered one
-	depMax     uint64 // the highest number that something delivered depends on
+	last       uint64 // number of the last delivered message
+	depMax     uint64 // the highest number on which a delivered message depends
 	pending    []uint64
 	durable    uint64
 	closed     bool
@@ -66,7 +69,7 @@ func (in *inst) mayLead() bool {
 	return in.joined && len(in.view.Members) > 0 && in.view.Members[0] == in.self && len(in.leaving) == 0
 }
 
-// after is the place in sent of the first message above number n.
+// after returns the index in sent of the first message whose number is above n.
 func (in *inst) after(n uint64) int {
 	return sort.Search(len(in.sent), func(i int) bool { return in.sent[i].number > n })
 }
@@ -146,7 +149,7 @@ func (w *world) onView(in *inst, o gm.Output) {
 	in.view = o.View
 }
 
-// onDeliver checks I2, I3 and I5's last half.
+// onDeliver checks sender order (I2), causal order (I3), and that no message of a closed sender is delivered (I5).
 func (w *world) onDeliver(in *inst, o gm.Output) {
 	w.tracef("%s: delivers %s/%d number %d", in.node.name, o.Sender.Node, o.Sender.JoinIndex, o.Number)
 	id := w.ids[o.Sender]
@@ -181,7 +184,7 @@ func (w *world) onDeliver(in *inst, o gm.Output) {
 	}
 }
 
-// onProgress checks I4: what is told now and was not before.
+// onProgress checks that every member really has received or persisted the messages that a Progress output newly reports (I4).
 func (w *world) onProgress(in *inst, o gm.Output) {
 	w.tracef("%s: told received %d persisted %d", in.node.name, o.Received, o.Persisted)
 	if o.Received < in.recv || o.Persisted < in.pers || o.Persisted > o.Received {
@@ -204,7 +207,8 @@ func (w *world) onProgress(in *inst, o gm.Output) {
 	in.recv, in.pers = o.Received, o.Persisted
 }
 
-// onClosed checks I5: who closes a sender has delivered the same of it as everybody who closed it before.
+// onClosed checks that a member which closes a sender has delivered the same messages of that sender as every member that closed it before
+// (I5).
 func (w *world) onClosed(in *inst, o gm.Output) {
 	w.tracef("%s: closes %s/%d at %d", in.node.name, o.Sender.Node, o.Sender.JoinIndex, o.Number)
 	id := w.ids[o.Sender]
@@ -251,7 +255,7 @@ func (w *world) checkStep() {
 	}
 }
 
-// checkHeld is I6: if q lacks a message of s that somebody else in the view has, it stands in somebody's log.
+// checkHeld checks I6: if q lacks a message of s that another member of the view has, that message is still in some member's log.
 func (w *world) checkHeld(q, s *inst) {
 	if q.rows[s.id].closed {
 		return
@@ -273,16 +277,17 @@ func (w *world) checkHeld(q, s *inst) {
 	if most == have || logged {
 		return
 	}
-	// What was stable before the sender counted q is no loss for q: a Start will raise its baseline (R9).
+	// Messages that were stable before the sender counted q as a member are no loss for q, because a Start will raise q's baseline (R9).
 	if need, counted := s.needFrom[q.id]; counted && have >= need || q.counted(s) {
 		w.fail("I6", "member %d lacks %d of member %d, which others dropped", q.id, have+1, s.id)
 	}
 }
 
-// counted tells whether q belonged to the group from its first view, so that every sender counts it.
+// counted reports whether q joined no later than s, so that s has always counted q as a member.
 func (q *inst) counted(s *inst) bool { return q.self.JoinIndex <= s.self.JoinIndex }
 
-// checkMemory is I7: the own unstable bulk, what the predecessor may fill, and what is kept aside stay in their limits.
+// checkMemory checks I7: a member's own unstable Bulk messages, the bytes that it holds of its predecessor, and its buffered frames stay
+// within their limits.
 func (w *world) checkMemory(in *inst) {
 	st := in.g.Stats()
 	w.res.Covered.Blocked += min(1, st.Unsent)
@@ -298,7 +303,7 @@ func (w *world) checkMemory(in *inst) {
 	}
 }
 
-// checkRest is what must hold when nothing moves any more: I1, I5, and everything at rest.
+// checkRest runs at the end of a history. It checks I1 and I5, and that every member is idle.
 func (w *world) checkRest() {
 	v := w.latest()
 	for _, m := range v.Members {

@@ -1,14 +1,13 @@
-// Package gmtest plays the ring core (package gm) through random histories, one event at a time, and checks the promises I1 to
-// I7 of design/gm.md.
+// Package gmtest is a simulator that plays the ring core (package gm) through random histories, one event at a time, and checks the
+// promises I1 to I7 of design/gm.md.
 //
-// Run plays one seed; all that happens follows from it. A history has two to eight nodes, each with its own copy of the
-// metadata that applies views late; links that keep order, lose what is under way when they break, and tell both ends so
-// late, some of them without room for more than a few frames; users that broadcast, answer what they are delivered, and persist slowly. Members crash (two at once, the closer
-// while it closes, a joiner's predecessor, between any two outputs), are expelled while they live, join in rows and
-// again under the same incarnation. In the end everything is mended and must come to rest.
+// Run plays one seed, which determines everything that happens. A history has two to eight nodes, and each node applies the views of the
+// metadata with its own delay. Links keep their frames in order, lose the frames in flight when they break, and report a break to both ends
+// late. Some links have room for only a few frames. Users broadcast, answer the messages that they are delivered, and persist slowly.
+// Members crash (two at once, the closer while it closes, a joiner's predecessor, between any two outputs), are expelled while they are
+// alive, join one after another, and rejoin under the same incarnation. At the end all faults are repaired, and the ring must come to rest.
 //
-// The checkers see what users see: deliveries and notifications. Only I6 and I7 also ask the core's accessors (Received,
-// Stable, Stats).
+// The checkers see what users see: deliveries and notifications. Only I6 and I7 also ask the core's accessors (Received, Stable, Stats).
 //
 //	world.go   nodes, links, connections
 //	steps.go   the events
@@ -21,14 +20,15 @@
 //	SEEDS=50000 go test -run TestSimulation -v ./dataplane/gm/gmtest   as many as you like
 //	SEED=123 FULL=1 go test -run TestSimulation -v ./dataplane/gm/gmtest   one seed with its whole trace
 //
-// A failing seed prints the end of its trace by itself. With -tags warren_invariants (or -race) the core checks its own
-// state after every input, too.
+// A failing seed prints the end of its trace by itself. With -tags warren_invariants (or -race) the core checks its own state after every
+// input, too.
 //
 // # Proof that it can fail
 //
-// Each rule broken on purpose (internal/mutation), the first seed found that notices, and what it violates; "rest" is a history
-// that does not come to rest, "frame" a frame refused as malformed. TestMutations proves every line, and
-// TestFindMutations (go test -tags soak -v) prints the table anew after a change of the core or of the histories, which gives seeds another meaning.
+// The table lists each rule that can be broken on purpose (internal/mutation), the first seed that detects the break, and the invariant
+// that is violated. "rest" is a history that does not come to rest, and "frame" a frame that is refused as malformed. TestMutations proves
+// every line. A change of the core or of the histories gives the seeds another meaning; TestFindMutations (go test -tags soak -v) then
+// prints the table anew.
 //
 //	ProgressAlone      R3 without the minimum over the chain         2  I4
 //	KeepWatermarks     R3 watermarks outlive their view             12  I4
@@ -47,6 +47,5 @@
 //	StableOvertakes    R10 Stable passes data without credit    script  TestScriptBlockedJoiner
 //	KeepPartial        R11 half a message outlives its link         11  frame
 //
-// KeepStarted and OldToken are also what the scripts (a) and (b) of design/gm.md notice: TestScriptRegainedPredecessor and
-// TestScriptOldToken.
+// The scripts (a) and (b) of design/gm.md, TestScriptRegainedPredecessor and TestScriptOldToken, also detect KeepStarted and OldToken.
 package gmtest

@@ -78,7 +78,8 @@ func (w *world) noteJoins(joined, dead int) {
 	}
 }
 
-// join adds a node to a view: one that is not in it, with an incarnation that is its process's.
+// join adds a random node to a view under its present incarnation, unless that is a member already. It may restart a node that is down. It
+// returns the number of members added, 0 or 1.
 func (w *world) join(v *gm.View) int {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	if !n.up {
@@ -94,7 +95,7 @@ func (w *world) join(v *gm.View) int {
 		if m.Incarnation == n.inc {
 			return 0
 		}
-		v.Members = slices.Delete(v.Members, i, i+1) // its former process is dead: the join takes it out
+		v.Members = slices.Delete(v.Members, i, i+1) // the node's earlier incarnation is dead, and the join removes it
 		break
 	}
 	w.res.Covered.Rejoined += min(1, int(n.inc-1))
@@ -118,7 +119,8 @@ func (w *world) restart(n *node) {
 	}
 }
 
-// someCrash kills a member: any, two at once, the closer while it closes, a joiner's predecessor.
+// someCrash kills a random member, two members at once, the closer (the oldest member) while it closes a sender, or a new member's
+// predecessor.
 func (w *world) someCrash() {
 	if w.alive() < 2 {
 		return
@@ -164,7 +166,7 @@ func (w *world) crash(n *node) {
 	}
 }
 
-// someBreak cuts a link without any change of the view, or mends one.
+// someBreak cuts a link without any change of the view, or repairs one.
 func (w *world) someBreak() {
 	i, j := w.rng.IntN(len(w.nodes)), w.rng.IntN(len(w.nodes))
 	if ms := w.latest().Members; len(ms) > 1 && w.chance(40) { // the youngest and its predecessor
@@ -185,7 +187,7 @@ func (w *world) someBreak() {
 	}
 }
 
-// settle mends everything, lets the metadata take out the dead, and plays until nothing moves any more.
+// settle repairs all links, removes the dead members from the view, and plays on until nothing happens any more.
 func (w *world) settle() {
 	w.quiet = true
 	for i := range w.nodes {
@@ -221,7 +223,7 @@ func (w *world) settle() {
 	w.checkRest()
 }
 
-// atRest: nothing under way, every output taken, every view applied, everything persisted.
+// atRest reports whether no frame is in flight, every output is taken, every view is applied and every message is persisted.
 func (w *world) atRest() bool {
 	for i, n := range w.nodes {
 		for j := range w.nodes {

@@ -107,7 +107,7 @@ func (w *world) someArrival() bool {
 	return false
 }
 
-// someNode picks a node with an instance.
+// someNode picks a random running node that hosts a member, or returns nil.
 func (w *world) someNode() *node {
 	at := w.rng.IntN(len(w.nodes))
 	for d := range w.nodes {
@@ -138,7 +138,8 @@ func (w *world) someView() bool {
 	return false
 }
 
-// apply lets a node's metadata take in the next view: it makes the instance that the view brings, or installs it.
+// apply lets a node apply the next view of the metadata. The node creates the member that the view adds, or installs the view in its
+// existing member.
 func (w *world) apply(n *node) {
 	v := w.views[n.applied]
 	n.applied++
@@ -162,13 +163,13 @@ func (w *world) apply(n *node) {
 			n.aside = append(n.aside, asideItem{int(k.From.Node[0] - 'a'), k.From.Incarnation, k.Frame})
 		}
 		n.inst = nil
-		// The metadata may bring the node back in the very view that expelled its older instance.
+		// The very view that has expelled the node's older member may add the node again.
 		n.applied--
 		w.apply(n)
 	}
 }
 
-// instance does what a driver does when a view brings its node into the group.
+// instance creates a node's member, as a driver does when a view adds the node to the group.
 func (w *world) instance(n *node, self gm.Member, v gm.View) {
 	cfg := w.plan.config
 	cfg.Self = self
@@ -207,7 +208,7 @@ func (w *world) after(n *node) {
 	}
 }
 
-// drainAll lets every node take its outputs and says whether there were any under way then.
+// drainAll lets every node take its outputs, and then delivers some items from one link. It reports whether any were in flight.
 func (w *world) drainAll() bool {
 	for _, n := range w.nodes {
 		w.drain(n)
@@ -263,7 +264,7 @@ func (w *world) carry(n *node, o gm.Output) {
 	}
 }
 
-// broadcast is the user of a member.
+// broadcast has the user of a node's member broadcast a random message.
 func (w *world) broadcast(n *node) {
 	in := n.inst
 	if in.expelled {
@@ -312,7 +313,7 @@ func (w *world) somePersist() bool {
 	return false
 }
 
-// persist makes durable some of what a member has delivered, of one sender.
+// persist makes a random number of one sender's delivered messages durable at a member. It returns false if none were waiting.
 func (w *world) persist(n *node) bool {
 	in := n.inst
 	start := 0

@@ -16,7 +16,7 @@ import (
 type Options struct {
 	Trace    io.Writer // one line per event, or nil
 	Mutation mutation.Rule
-	// KeepAside replaces Config.KeepAside if it is not 0: a narrow one makes members give links up (R5).
+	// KeepAside replaces Config.KeepAside if it is not 0. A small value makes members reset their links (R5).
 	KeepAside int
 }
 
@@ -27,7 +27,7 @@ type Result struct {
 	Covered  Coverage
 }
 
-// Coverage counts the situations that a schedule must reach now and then to be worth anything.
+// Coverage counts the situations that the random histories must reach now and then for the simulation to be meaningful.
 type Coverage struct {
 	Crashes, TwoAtOnce, CloserClosing, JoinerPred, Expelled, Zombie                      int
 	Lag2, Joins, JoinsWithFault, TwoJoiners, JoinBehindSender                            int
@@ -35,7 +35,7 @@ type Coverage struct {
 	Crowded                                                                              int
 }
 
-// Add sums up.
+// Add adds the counts of d to c.
 func (c *Coverage) Add(d Coverage) {
 	for i, p := range c.fields() {
 		*p += *d.fields()[i]
@@ -56,7 +56,7 @@ type Violation struct{ Rule, Detail string }
 
 func (v Violation) Error() string { return v.Rule + ": " + v.Detail }
 
-// itemKind is what travels on a link: a frame, or what its end learns about the link itself.
+// itemKind says what travels on a simulated link: a frame, or the news that the link is up or down.
 type itemKind uint8
 
 const (
@@ -67,12 +67,12 @@ const (
 
 type item struct {
 	kind  itemKind
-	inc   uint64 // the peer's
+	inc   uint64 // the incarnation of the node at the other end
 	gen   int
 	frame []byte
 }
 
-// node is one machine: at most one process, with at most one instance of the group.
+// node is one simulated machine. It has at most one process, with at most one member of the group. slot is its index in world.nodes.
 type node struct {
 	slot    int
 	name    string
@@ -80,9 +80,9 @@ type node struct {
 	up      bool
 	applied int // views of world.views that this node's metadata has applied
 	inst    *inst
-	aside   []asideItem // frames that came while there was no instance (the driver keeps them)
+	aside   []asideItem // frames that came while there was no member, which a driver would buffer
 	known   []int       // generation of the link to each slot that this node knows, 0: none
-	peer    []uint64    // and the incarnation at its other end
+	peer    []uint64    // the incarnation at the other end of each of those links
 }
 
 type asideItem struct {
@@ -98,7 +98,7 @@ type world struct {
 	plan  plan
 	nodes []*node
 	gen   [][]int             // generation of the link between two slots, 0: down
-	queue [][][]item          // from, to
+	queue [][][]item          // items in flight, by sending and receiving slot
 	wire  [][]map[string]bool // messages sent since the last Start or connection
 	next  int                 // next generation
 	views []gm.View
@@ -109,24 +109,24 @@ type world struct {
 	quiet bool // no more faults
 }
 
-// plan is what one seed varies besides the order of events.
+// plan holds the parameters of a history, which are drawn from its seed.
 type plan struct {
 	members, slots    int
 	steps             int
 	config            gm.Config
-	oneBulk           bool // one bulk sender and narrow windows, or all of them and wide ones (R10)
+	oneBulk           bool // one Bulk sender and small windows; otherwise all send Bulk, with large windows (R10)
 	maxBody           int
 	react             int // percent of deliveries that the user answers with a broadcast
 	lazy              int // percent of inputs whose outputs are not taken at once
-	crash, change     int // weights
+	crash, change     int // relative frequencies of these events, as are the next four
 	breaks, persist   int
 	broadcast, viewIn int
 	arrive            int        // weight of arrivals: low ones fill the links
-	ambush            int        // percent of first Starts whose link breaks, or whose sender dies, right behind them
-	sudden            int        // one in how many outputs is a member's last, 0: none
-	warm              bool       // the first view starts before anything else happens
+	ambush            int        // percent of first Starts right after which the link breaks or the sender dies
+	sudden            int        // a member crashes at one in so many outputs; 0: never
+	warm              bool       // the ring of the first view is started before anything else happens
 	slow              int        // slot whose metadata lags far behind, or -1
-	crowd             *rand.Rand // of some seeds, whose links have little room, drawn from this
+	crowd             *rand.Rand // draws the links' small amounts of room; nil if their room is unlimited
 }
 
 func newWorld(seed uint64, opt Options) *world {
@@ -203,7 +203,7 @@ func (w *world) fail(rule, format string, args ...any) {
 	panic(Violation{rule, fmt.Sprintf(format, args...)})
 }
 
-// connect makes a new connection between two processes; both ends learn of it behind what is still on its way to them.
+// connect makes a new connection between two processes. Each end learns of it after the items that are still on their way to that end.
 func (w *world) connect(i, j int) {
 	w.next++
 	w.gen[i][j], w.gen[j][i] = w.next, w.next
@@ -211,13 +211,13 @@ func (w *world) connect(i, j int) {
 		w.wire[p[0]][p[1]] = nil
 		q := &w.queue[p[0]][p[1]]
 		if n := len(*q); n > 0 && (*q)[n-1].kind == itemDown && w.chance(30) {
-			*q = (*q)[:n-1] // a link that comes again before its loss was told: LinkUp counts as both
+			*q = (*q)[:n-1] // the link returns before its loss was reported, so LinkUp counts as both
 		}
 		*q = append(*q, item{kind: itemUp, inc: w.nodes[p[0]].inc, gen: w.next})
 	}
 }
 
-// cut breaks a connection: of the frames under way to each end, some first ones still arrive.
+// cut breaks a connection. In each direction, a random number of the first frames in flight still arrive.
 func (w *world) cut(i, j int) {
 	if w.gen[i][j] == 0 {
 		return
@@ -236,7 +236,7 @@ func (w *world) cut(i, j int) {
 	}
 }
 
-// send puts a frame on the connection that its sender knows; one that is gone swallows it.
+// send puts a frame on the connection that its sender knows. The frame is lost if that connection is gone.
 func (w *world) send(from *node, to gm.Member, frame []byte) {
 	j := int(to.Node[0] - 'a')
 	g := w.gen[from.slot][j]
@@ -247,7 +247,7 @@ func (w *world) send(from *node, to gm.Member, frame []byte) {
 	w.queue[from.slot][j] = append(w.queue[from.slot][j], item{kind: itemFrame, inc: from.inc, frame: frame})
 }
 
-// once checks the cost of R2: between two Starts a message goes over a link once, since repeats are not forwarded.
+// once checks that a message crosses a link only once between two Starts, since duplicates are not forwarded (R2).
 func (w *world) once(i, j int, frame []byte) {
 	const data, fragment, start, batch = 1, 2, 7, 9
 	switch frame[1] {
@@ -268,7 +268,7 @@ func (w *world) once(i, j int, frame []byte) {
 	}
 }
 
-// carried names what a frame carries: each message of a batch, a single one, or a fragment.
+// carried returns a key for each message or fragment in a frame.
 func (w *world) carried(frame []byte) []string {
 	var view, from, n uint64
 	var sender string
@@ -287,7 +287,7 @@ func (w *world) carried(frame []byte) []string {
 	return []string{string(frame)}
 }
 
-// arrive hands the first item from one slot to another.
+// arrive delivers the next item on the link from slot i to slot j.
 func (w *world) arrive(i, j int) {
 	q := w.queue[i][j]
 	it := q[0]
@@ -320,7 +320,8 @@ func (w *world) arrive(i, j int) {
 	w.after(to)
 }
 
-// ambush loses what follows a joiner's first Start: what became stable just then can only reach it as a raised baseline.
+// ambush loses the frames that follow a new member's first Start. Messages that became stable just then can reach that member only as a
+// raised baseline.
 func (w *world) ambush(from, to *node) {
 	w.tracef("ambush behind the Start from %s to %s", from.name, to.name)
 	if w.plan.crash > 0 && w.alive() > 2 && w.chance(30) {
@@ -342,7 +343,7 @@ func (w *world) ambush(from, to *node) {
 	}
 }
 
-// room tells a member how much its link to another slot takes, where that is little.
+// room tells a member how little room its link to another slot has, in histories that limit the room.
 func (w *world) room(n *node, slot int) {
 	if w.plan.crowd == nil || n.inst == nil || n.known[slot] == 0 {
 		return

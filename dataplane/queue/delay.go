@@ -1,9 +1,9 @@
 package queue
 
 import (
-	"container/heap"
 	"slices"
 
+	"warren/dataplane/base/minheap"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/clock"
@@ -24,29 +24,16 @@ type later struct {
 	seq uint64
 }
 
-// dueHeap is a heap with the message that is due first on top. Of two with the same time, the older comes first.
-type dueHeap []later
-
-func (h dueHeap) Len() int { return len(h) }
-func (h dueHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || (h[i].at == h[j].at && h[i].seq < h[j].seq)
-}
-func (h dueHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *dueHeap) Push(x any)   { *h = append(*h, x.(later)) }
-func (h *dueHeap) Pop() any {
-	old := *h
-	x := old[len(old)-1]
-	*h = old[:len(old)-1]
-	return x
-}
+// byDueTime orders a heap with the message that is due first on top. Of two with the same time, the older comes first.
+var byDueTime = minheap.Order[later]{Less: func(a, b later) bool { return a.at < b.at || (a.at == b.at && a.seq < b.seq) }}
 
 // delayLine is the kind of queue that sends each message on when it is due.
 type delayLine struct {
 	defaults
 	*term
 	letters forwarder
-	later   dueHeap
-	cursor  uint64 // the first position that load has not read
+	later   []later // a heap
+	cursor  uint64  // the first position that load has not read
 	loaded  bool
 }
 
@@ -66,7 +53,7 @@ func (d *delayLine) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 // stored schedules a new message. Until the term's load has ended, load finds the message instead.
 func (d *delayLine) stored(seq uint64, m *message.Message) {
 	if d.loaded {
-		heap.Push(&d.later, later{m.Expiry, seq})
+		byDueTime.Push(&d.later, later{m.Expiry, seq})
 	}
 }
 
@@ -95,7 +82,7 @@ func (d *delayLine) load() (more bool) {
 // schedule notes when a stored message is due.
 func (d *delayLine) schedule(seq uint64) {
 	if e, ok := d.read(seq); ok {
-		heap.Push(&d.later, later{e.Message.Expiry, seq})
+		byDueTime.Push(&d.later, later{e.Message.Expiry, seq})
 	}
 }
 
@@ -110,7 +97,7 @@ func (d *delayLine) expire() clock.Even {
 		if !d.letters.canForward() {
 			break // until earlier messages have been forwarded
 		}
-		heap.Pop(&d.later)
+		byDueTime.Pop(&d.later)
 		if d.stillHolds(next) {
 			d.letters.forward(next.seq, 0)
 			d.discarded++

@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"container/heap"
-
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -73,7 +71,7 @@ func (r *ready) giveBackLevel(seq uint64) {
 	}
 	if l, ok := r.levelAt(seq); ok {
 		r.redelivered[seq] = struct{}{}
-		heap.Push(&r.levels[l].returned, seq)
+		bySeq.Push(&r.levels[l].returned, seq)
 	}
 }
 
@@ -82,7 +80,7 @@ func (r *ready) regainLevels(rs []backingqueue.Range) {
 	for _, g := range rs {
 		for seq := g.First; seq <= g.Last && (r.scanned || seq < r.cursor); seq++ {
 			if l, ok := r.levelAt(seq); ok {
-				heap.Push(&r.levels[l].returned, seq)
+				bySeq.Push(&r.levels[l].returned, seq)
 			}
 		}
 	}
@@ -98,7 +96,7 @@ func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {
 			ok = true
 			break
 		}
-		heap.Pop(&v.returned)
+		bySeq.Pop(&v.returned)
 	}
 	for v.line.Len() > 0 {
 		first := v.line.At(0)
@@ -138,7 +136,7 @@ func (r *ready) dropFirst(l int) {
 func (r *ready) popHeadOfLevel(l int, seq uint64) {
 	v := &r.levels[l]
 	if len(v.returned) > 0 && v.returned[0] == seq {
-		heap.Pop(&v.returned)
+		bySeq.Pop(&v.returned)
 	}
 	if v.line.Len() > 0 && v.line.At(0).First == seq {
 		r.dropFirst(l)

@@ -1,11 +1,12 @@
 package queue
 
 import (
-	"container/heap"
+	"cmp"
 	"math"
 	"slices"
 
 	"warren/dataplane/base/deque"
+	"warren/dataplane/base/minheap"
 	"warren/dataplane/storage/backingqueue"
 )
 
@@ -18,7 +19,7 @@ type ready struct {
 	takers interface{ taken(seq uint64) bool }
 
 	cursor   uint64
-	returned seqHeap // requeued positions below cursor; may name messages that are gone
+	returned []uint64 // a heap of requeued positions below cursor; may name messages that are gone
 	// behind are messages below cursor that were given back to the tail, in that order; it may name messages that are
 	// gone.
 	behind deque.Deque[requeued]
@@ -40,28 +41,11 @@ type requeued struct{ seq, before uint64 }
 // that were given back to their old positions. Both may name messages that are gone.
 type level struct {
 	line     deque.Deque[backingqueue.Range]
-	returned seqHeap
+	returned []uint64 // a heap
 }
 
-// keptHeapSize is for how many positions an empty seqHeap keeps its memory.
-const keptHeapSize = 4096
-
-// seqHeap is a heap of positions with the lowest on top.
-type seqHeap []uint64
-
-func (h seqHeap) Len() int           { return len(h) }
-func (h seqHeap) Less(i, j int) bool { return h[i] < h[j] }
-func (h seqHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *seqHeap) Push(x any)        { *h = append(*h, x.(uint64)) }
-func (h *seqHeap) Pop() any {
-	old := *h
-	x := old[len(old)-1]
-	*h = old[:len(old)-1]
-	if len(*h) == 0 && cap(old) > keptHeapSize { // a whole backlog may have been here
-		*h = nil
-	}
-	return x
-}
+// bySeq orders a heap of positions, with the lowest on top.
+var bySeq = minheap.Order[uint64]{Less: cmp.Less[uint64]}
 
 // levelCount is the number of levels. A queue without priorities has one.
 func (r *ready) levelCount() int { return max(1, len(r.levels)) }
@@ -72,7 +56,7 @@ func (r *ready) giveBack(seq uint64) {
 	case r.levels != nil:
 		r.giveBackLevel(seq)
 	case seq < r.cursor:
-		heap.Push(&r.returned, seq)
+		bySeq.Push(&r.returned, seq)
 	default:
 		r.redelivered[seq] = struct{}{}
 	}
@@ -92,7 +76,7 @@ func (r *ready) regain(rs []backingqueue.Range) {
 		}
 		return seq >= r.cursor
 	})
-	heap.Init(&r.returned)
+	bySeq.Init(r.returned)
 }
 
 // giveBackBehind makes a message ready again, behind all that are there now. Only this master knows that order.
@@ -149,7 +133,7 @@ func (r *ready) headOf(l int) (seq uint64, again, ok bool) {
 		if at, held := r.b.Next(seq); held && at == seq && !r.takers.taken(seq) {
 			return seq, true, true
 		}
-		heap.Pop(&r.returned)
+		bySeq.Pop(&r.returned)
 	}
 	for {
 		seq, ok := r.b.Next(r.cursor)
@@ -185,7 +169,7 @@ func (r *ready) popHead(l int, seq uint64) {
 		return
 	}
 	if len(r.returned) > 0 && r.returned[0] == seq {
-		heap.Pop(&r.returned)
+		bySeq.Pop(&r.returned)
 		return
 	}
 	if r.behind.Len() > 0 && r.behind.At(0).seq == seq {

@@ -2,12 +2,12 @@ package queue
 
 import (
 	"cmp"
-	"container/heap"
 	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
 
+	"warren/dataplane/base/minheap"
 	"warren/dataplane/message"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/clock"
@@ -82,7 +82,7 @@ type rows struct {
 	byKey  btree.Map[string, *row]
 	bytes  int64
 	cursor uint64 // the first position that was not read
-	timed  dueRows
+	timed  []*row // a heap
 	// spent are the positions of messages that are no longer needed. They are removed in one operation, since a later master must not find
 	// a row without the change that ended it.
 	spent   []backingqueue.Range
@@ -97,37 +97,20 @@ func newRows() *rows {
 	return &rows{causes: map[uint64]*cause{}, leaving: map[string]int{}, waiting: map[string]int{}}
 }
 
-// dueRows is a heap of the rows that have a due time, with the earliest on top.
-type dueRows []*row
-
-func (h dueRows) Len() int { return len(h) }
-func (h dueRows) Less(i, j int) bool {
-	return h[i].due < h[j].due || (h[i].due == h[j].due && h[i].seq < h[j].seq)
-}
-func (h dueRows) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].at, h[j].at = i, j
-}
-func (h *dueRows) Push(x any) {
-	r := x.(*row)
-	r.at = len(*h)
-	*h = append(*h, r)
-}
-func (h *dueRows) Pop() any {
-	old := *h
-	r := old[len(old)-1]
-	old[len(old)-1], *h = nil, old[:len(old)-1]
-	return r
+// rowsByDueTime orders the heap of the rows that have a due time, with the earliest on top.
+var rowsByDueTime = minheap.Order[*row]{
+	Less:   func(a, b *row) bool { return a.due < b.due || (a.due == b.due && a.seq < b.seq) },
+	Placed: func(r *row, index int) { r.at = index },
 }
 
 // setDue changes when a row is due.
 func (t *rows) setDue(r *row, due clock.Even) {
 	if r.due != 0 {
-		heap.Remove(&t.timed, r.at)
+		rowsByDueTime.Remove(&t.timed, r.at)
 	}
 	r.due = due
 	if due != 0 {
-		heap.Push(&t.timed, r)
+		rowsByDueTime.Push(&t.timed, r)
 	}
 }
 

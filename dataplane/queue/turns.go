@@ -2,9 +2,9 @@ package queue
 
 import (
 	"cmp"
-	"container/heap"
 	"slices"
 
+	"warren/dataplane/base/minheap"
 	"warren/dataplane/queue/protocol"
 )
 
@@ -15,9 +15,9 @@ import (
 // turns knows which consumer of a queue with a single active consumer is active, and which ones are next.
 type turns struct {
 	*term
-	moments uint64    // the counter behind moment; kept across terms
-	sole    *consumer // the active consumer; nil while the nodes attach
-	waiting waiting
+	moments uint64      // the counter behind moment; kept across terms
+	sole    *consumer   // the active consumer; nil while the nodes attach
+	waiting []*consumer // a heap of the other consumers
 	// former holds the consumers that are not active and may still hold messages. The active one waits for them.
 	former []*consumer
 }
@@ -40,7 +40,7 @@ func (t *turns) join(c *consumer) {
 		c.tellTurn()
 	}
 	c.idle = true
-	heap.Push(&t.waiting, c)
+	byTurn.Push(&t.waiting, c)
 	t.nextSole()
 }
 
@@ -51,7 +51,7 @@ func (t *turns) leave(c *consumer) {
 		t.former = append(t.former, c)
 	}
 	if t.sole != c {
-		heap.Remove(&t.waiting, c.at)
+		byTurn.Remove(&t.waiting, c.at)
 		return
 	}
 	t.sole = nil
@@ -68,7 +68,7 @@ func (t *turns) nextSole() {
 
 // makeSole makes a waiting consumer the active one, and tells its node. The consumer stays idle until begin.
 func (t *turns) makeSole(c *consumer) {
-	heap.Remove(&t.waiting, c.at)
+	byTurn.Remove(&t.waiting, c.at)
 	t.sole = c
 	c.args.Turn.Active = t.moment()
 	c.tellTurn()
@@ -132,7 +132,7 @@ func (t *turns) stepDown() bool {
 	}
 	c.args.Turn.Active = protocol.Moment{}
 	c.tellTurn()
-	heap.Push(&t.waiting, c)
+	byTurn.Push(&t.waiting, c)
 	t.makeSole(t.waiting[0])
 	return true
 }
@@ -163,35 +163,11 @@ func (c *consumer) continues(former *consumer) bool {
 	return carries(&c.args) && (sameChannel || former.carrierNode == c.node)
 }
 
-// waiting is a heap of the consumers that are not active. On top is the one that has waited longest among those of the
+// byTurn orders the heap of the consumers that are not active. On top is the consumer that has waited longest among those of the
 // highest priority.
-type waiting []*consumer
-
-// Len implements heap.Interface.
-func (w waiting) Len() int { return len(w) }
-
-// Less implements heap.Interface.
-func (w waiting) Less(i, j int) bool {
-	a, b := w[i], w[j]
-	return cmp.Or(cmp.Compare(b.args.Priority, a.args.Priority), a.args.Turn.Came.Compare(b.args.Turn.Came)) < 0
-}
-
-// Swap implements heap.Interface.
-func (w waiting) Swap(i, j int) {
-	w[i], w[j] = w[j], w[i]
-	w[i].at, w[j].at = i, j
-}
-
-// Push implements heap.Interface.
-func (w *waiting) Push(x any) {
-	c := x.(*consumer)
-	c.at, *w = len(*w), append(*w, c)
-}
-
-// Pop implements heap.Interface.
-func (w *waiting) Pop() any {
-	last := len(*w) - 1
-	c := (*w)[last]
-	(*w)[last], *w = nil, (*w)[:last]
-	return c
+var byTurn = minheap.Order[*consumer]{
+	Less: func(a, b *consumer) bool {
+		return cmp.Or(cmp.Compare(b.args.Priority, a.args.Priority), a.args.Turn.Came.Compare(b.args.Turn.Came)) < 0
+	},
+	Placed: func(c *consumer, index int) { c.at = index },
 }

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"container/heap"
 	"math"
 	"math/bits"
 	"slices"
@@ -15,7 +14,7 @@ type waitlist struct {
 	count int
 	words map[uint64]uint64 // a bitmap of the waiting positions, keyed by position/64
 	// byTime is a heap of the due times. It may have stale entries, but never on top.
-	byTime dueHeap
+	byTime []later
 	// latest is a time by which all messages are due.
 	latest clock.Even
 	// times gives the stored due times, by which stale entries are recognised.
@@ -32,7 +31,7 @@ func (w *waitlist) add(seq uint64, due clock.Even) {
 	}
 	w.words[seq/64] |= 1 << (seq % 64)
 	w.count, w.latest = w.count+1, max(w.latest, due)
-	heap.Push(&w.byTime, later{due, seq})
+	byDueTime.Push(&w.byTime, later{due, seq})
 }
 
 // first is the message that is due next.
@@ -90,10 +89,10 @@ func (w *waitlist) stale(l later) bool { return !w.has(l.seq) || w.times.Due(l.s
 func (w *waitlist) tidy() {
 	if cap(w.byTime) > 4*w.count {
 		w.byTime = slices.Clone(slices.DeleteFunc(w.byTime, w.stale))
-		heap.Init(&w.byTime)
+		byDueTime.Init(w.byTime)
 	}
 	for len(w.byTime) > 0 && w.stale(w.byTime[0]) {
-		heap.Pop(&w.byTime)
+		byDueTime.Pop(&w.byTime)
 	}
 	if len(w.byTime) == 0 {
 		*w = waitlist{times: w.times}
@@ -112,6 +111,6 @@ func (w *waitlist) shorten(to clock.Even, store func(seq uint64, due clock.Even)
 			store(l.seq, to)
 		}
 	}
-	heap.Init(&w.byTime)
+	byDueTime.Init(w.byTime)
 	w.tidy()
 }

@@ -1,11 +1,11 @@
 package tasks
 
 import (
-	"container/heap"
 	"context"
 	"sync"
 	"time"
 
+	"warren/dataplane/base/minheap"
 	"warren/metadata/base/clock"
 )
 
@@ -16,7 +16,8 @@ type Schedule[K comparable] struct {
 	kick chan struct{} // the earliest call has changed
 
 	mu    sync.Mutex
-	heap  wakeHeap[K]
+	heap  []*wakeCall[K]
+	order minheap.Order[*wakeCall[K]]
 	byKey map[K]*wakeCall[K]
 }
 
@@ -28,7 +29,11 @@ type wakeCall[K any] struct {
 
 // NewSchedule returns an empty schedule on the clock now. wake must neither block nor call Set.
 func NewSchedule[K comparable](now func() clock.Even, wake func(K)) *Schedule[K] {
-	return &Schedule[K]{now: now, wake: wake, byKey: map[K]*wakeCall[K]{}, kick: make(chan struct{}, 1)}
+	earliestFirst := minheap.Order[*wakeCall[K]]{
+		Less:   func(a, b *wakeCall[K]) bool { return a.at < b.at },
+		Placed: func(call *wakeCall[K], index int) { call.index = index },
+	}
+	return &Schedule[K]{now: now, wake: wake, order: earliestFirst, byKey: map[K]*wakeCall[K]{}, kick: make(chan struct{}, 1)}
 }
 
 // Set replaces the time at which key is woken; 0: never. Any goroutine may call it.
@@ -40,16 +45,16 @@ func (s *Schedule[K]) Set(key K, at clock.Even) {
 	case at == 0 && known == nil:
 		return
 	case at == 0:
-		heap.Remove(&s.heap, known.index)
+		s.order.Remove(&s.heap, known.index)
 		delete(s.byKey, key)
 		return
 	case known == nil:
 		known = &wakeCall[K]{key: key, at: at}
 		s.byKey[key] = known
-		heap.Push(&s.heap, known)
+		s.order.Push(&s.heap, known)
 	default:
 		known.at = at
-		heap.Fix(&s.heap, known.index)
+		s.order.Fix(s.heap, known.index)
 	}
 	if s.heap[0] == known {
 		select {
@@ -81,7 +86,7 @@ func (s *Schedule[K]) ring(now clock.Even) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.heap) > 0 && s.heap[0].at <= now {
-		due := heap.Pop(&s.heap).(*wakeCall[K])
+		due := s.order.Pop(&s.heap)
 		delete(s.byKey, due.key)
 		s.wake(due.key)
 	}
@@ -89,25 +94,4 @@ func (s *Schedule[K]) ring(now clock.Even) int64 {
 		return -1
 	}
 	return s.heap[0].at.Sub(now)
-}
-
-type wakeHeap[K any] []*wakeCall[K]
-
-func (h wakeHeap[K]) Len() int           { return len(h) }
-func (h wakeHeap[K]) Less(i, j int) bool { return h[i].at < h[j].at }
-func (h wakeHeap[K]) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
-}
-func (h *wakeHeap[K]) Push(x any) {
-	call := x.(*wakeCall[K])
-	call.index = len(*h)
-	*h = append(*h, call)
-}
-func (h *wakeHeap[K]) Pop() any {
-	old := *h
-	last := old[len(old)-1]
-	old[len(old)-1] = nil
-	*h = old[:len(old)-1]
-	return last
 }

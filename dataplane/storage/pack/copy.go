@@ -2,11 +2,11 @@ package pack
 
 import (
 	"cmp"
-	"container/heap"
 	"fmt"
 	"iter"
 	"slices"
 
+	"warren/dataplane/base/minheap"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/record"
 )
@@ -192,22 +192,22 @@ func (s *Set) Copy(to *Writer, sources []Source, damaged func(pack uint32, l rec
 // result is then only partly sorted, which costs some seeks.
 func merged(sources []Source) iter.Seq[entry] {
 	return func(yield func(entry) bool) {
-		var next cursors
+		var next []cursor
 		for i, source := range sources {
 			if c := source.Wanted.Cursor(); c.Next() {
 				next = append(next, cursor{c, int32(i)})
 			}
 		}
-		heap.Init(&next)
+		lowestCursor.Init(next)
 		for len(next) > 0 {
 			first := next[0]
 			if !yield(entry{Location: first.Location, source: first.source}) {
 				return
 			}
 			if first.Next() {
-				heap.Fix(&next, 0)
+				lowestCursor.Fix(next, 0)
 			} else {
-				heap.Pop(&next)
+				lowestCursor.Pop(&next)
 			}
 		}
 	}
@@ -218,16 +218,5 @@ type cursor struct {
 	source int32
 }
 
-// cursors is a heap.Interface whose first cursor has the lowest position.
-type cursors []cursor
-
-func (h cursors) Len() int           { return len(h) }
-func (h cursors) Less(i, j int) bool { return byPosition(h[i].Location, h[j].Location) < 0 }
-func (h cursors) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *cursors) Push(c any)        { *h = append(*h, c.(cursor)) }
-
-func (h *cursors) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
-}
+// lowestCursor orders a heap of cursors, with the cursor at the lowest position on top.
+var lowestCursor = minheap.Order[cursor]{Less: func(a, b cursor) bool { return byPosition(a.Location, b.Location) < 0 }}

@@ -1,11 +1,11 @@
 package deadletter
 
 import (
-	"container/heap"
 	"maps"
 	"slices"
 	"time"
 
+	"warren/dataplane/base/minheap"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/state"
@@ -34,11 +34,11 @@ const unrouted backingqueue.ID = 0
 
 // line holds the letters that wait for one target.
 type line struct {
-	waiting letterHeap
-	flying  int   // letters in flight
-	bytes   int64 // total size of the letters in flight
-	window  int   // how many may be in flight; 0 until the next probe
-	pause   int   // intervals from one probe to the next
+	waiting []waiter // a heap
+	flying  int      // letters in flight
+	bytes   int64    // total size of the letters in flight
+	window  int      // how many may be in flight; 0 until the next probe
+	pause   int      // intervals from one probe to the next
 	// probeAt is the interval from which the next probe may be sent.
 	probeAt uint64
 	movedAt uint64 // the interval in which the line was opened, or the target last took a letter
@@ -63,19 +63,8 @@ type waiter struct {
 // behindAll is added to the place of a letter that is sent only when no other letter waits in its line.
 const behindAll = 1 << 63
 
-// letterHeap is a heap of waiting letters with the lowest place on top.
-type letterHeap []waiter
-
-func (h letterHeap) Len() int           { return len(h) }
-func (h letterHeap) Less(i, j int) bool { return h[i].place < h[j].place }
-func (h letterHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *letterHeap) Push(x any)        { *h = append(*h, x.(waiter)) }
-func (h *letterHeap) Pop() any {
-	old := *h
-	l := old[len(old)-1].letter
-	old[len(old)-1], *h = waiter{}, old[:len(old)-1]
-	return l
-}
+// byPlace orders a heap of waiting letters, with the lowest place on top.
+var byPlace = minheap.Order[waiter]{Less: func(a, b waiter) bool { return a.place < b.place }}
 
 // lineOf finds or opens the line of a target.
 func (o *Outbox) lineOf(target backingqueue.ID) *line {
@@ -97,7 +86,7 @@ func (o *Outbox) lineOf(target backingqueue.ID) *line {
 // wait parks a letter at a place in the line of a target, and returns that line.
 func (o *Outbox) wait(l *letter, target backingqueue.ID, place uint64) *line {
 	ln := o.lineOf(target)
-	heap.Push(&ln.waiting, waiter{l, place})
+	byPlace.Push(&ln.waiting, waiter{l, place})
 	ln.smallest = min(ln.smallest, l.size)
 	o.park(l)
 	return ln
@@ -226,7 +215,7 @@ func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
 // advance sends as many letters as the window of a line allows, and closes the line if it is empty.
 func (o *Outbox) advance(target backingqueue.ID, ln *line) {
 	for len(ln.waiting) > 0 && ln.flying < ln.window && ln.bytes < lineBytes {
-		o.resend(heap.Pop(&ln.waiting).(*letter), target)
+		o.resend(byPlace.Pop(&ln.waiting).letter, target)
 	}
 	if len(ln.waiting) == 0 && ln.flying == 0 {
 		delete(o.lines, target)
@@ -238,7 +227,7 @@ func (o *Outbox) advance(target backingqueue.ID, ln *line) {
 func (o *Outbox) reroute(ln *line) {
 	ln.probeAt = o.intervals + maxPause
 	for range min(len(ln.waiting), rerouteCount) {
-		l := heap.Pop(&ln.waiting).(*letter)
+		l := byPlace.Pop(&ln.waiting).letter
 		l.order = o.nextOrder()
 		o.resend(l, unrouted)
 		if !l.missing[unrouted] {

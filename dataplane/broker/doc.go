@@ -9,5 +9,17 @@
 // (queueproxy). After an incarnation that was declared down, clients' connections are closed with 320, and the next one begins
 // (metadata.md, failure detection).
 //
-// Start reading at [Start] and [Node.Run]. The parts are the packages below this one; docs/design/packages.md lists them.
+// Start reading at [Start] and [Node.Run].
+//
+// Each of its parts imports only the parts below it in this list:
+//
+//   - brokertest: a cluster without processes, for the tests of the other parts.
+//   - clients: the listeners, and what clients ask for: publishing, consuming, transactions, MQTT's sessions, quotas and the firehose.
+//   - queues: the copies of queues on this node, the ways to the queues on other nodes, and dead letters.
+//   - bridge: the movement of messages between brokers: shovels, federation, and the cutover of a migration.
+//   - cluster: membership, heartbeats, maintenance, events, and changes of the metadata.
+//   - auth: logins, permissions and TLS.
+//   - host: the computer, the data directory, and the memory and disk alarms.
+//   - declare: the meaning of declarations, of queue arguments and of policy keys.
+//   - config: the reading of rabbitmq.conf and advanced.config.
 package broker

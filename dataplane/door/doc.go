@@ -21,6 +21,16 @@
 //	overdue.go     the consumer timeout
 //	backend.go     what the broker behind the door implements
 //
+// Each of its parts imports only the parts below it in this list:
+//
+//   - amqp: the server of AMQP 0-9-1, with its codec and the client that shovels use.
+//   - amqp10: the server of AMQP 1.0.
+//   - mqtt: the server of MQTT.
+//   - stomp: the server of STOMP.
+//   - websocket: WebSockets as a transport for any protocol.
+//   - incoming: the memory limit for the bodies that clients are still sending.
+//   - outgoing: the memory limit for the deliveries that clients have yet to read.
+//
 // # Terms
 //
 //   - A local connection comes from within this process. A job is a local shovel, federation link or mover.

@@ -1,0 +1,9 @@
+// Package base groups the utilities that the metadata plane and the data plane both need. They import nothing else of Warren.
+//
+// Each of its parts imports only the parts below it in this list:
+//
+//   - bounds: the limits on what users define and send, such as the lengths of names.
+//   - clock: the two kinds of time in a cluster, and the translation between them.
+//   - pcre: regular expressions with the meaning that they have in RabbitMQ.
+//   - retry: sleeps that a context can end, backoff, and retries.
+package base

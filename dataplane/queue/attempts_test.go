@@ -67,9 +67,9 @@ func TestCarryingIsNoAttempt(t *testing.T) {
 	for _, failover := range []bool{false, true} {
 		r.get("c", carrier)
 		if failover {
-			counts := r.b.returns
+			counts := r.b.Counts
 			r.failover("b", len(r.b.log), false)
-			r.b.returns = counts
+			r.b.Counts = counts
 		}
 		r.atts["c"].CloseChannel(ch(carrier))
 		r.run()

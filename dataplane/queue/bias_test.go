@@ -16,7 +16,7 @@ type flood struct {
 
 // period publishes as many of the messages as the queue takes, acknowledges some, lets 100 ms pass, and returns how many were taken.
 func (f *flood) period(publishes, acks int) (taken int) {
-	before := len(f.b.seqs) + f.acked
+	before := len(f.b.Seqs) + f.acked
 	for range publishes {
 		if f.atts["b"].Blocked() {
 			break
@@ -29,7 +29,7 @@ func (f *flood) period(publishes, acks int) (taken int) {
 		f.ack("c", 1, strconv.Itoa(f.acked))
 		f.acked++
 	}
-	taken = len(f.b.seqs) + f.acked - before
+	taken = len(f.b.Seqs) + f.acked - before
 	f.at(f.now + 100)
 	f.stable()
 	return taken

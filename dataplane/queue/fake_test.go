@@ -1,21 +1,19 @@
 package queue_test
 
 import (
-	"iter"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"sort"
 
 	"warren/dataplane/queue"
+	"warren/dataplane/queue/queuetest"
 	"warren/dataplane/storage/backingqueue"
-	"warren/metadata/base/clock"
 )
 
 // fake is a Backing: a log of operations, and what it amounts to. A promotion is a new fake made from the first part of
 // the old one's log: what the ring had brought to the survivor. It is honest about origins (repeats, gaps, refused
 // publishes, losses) and about when something is confirmable, and knows nothing else.
 type fake struct {
+	queuetest.Contents
 	ev        queue.Events
 	log       []fakeOp
 	persisted int // how much of log is persisted by all
@@ -24,9 +22,6 @@ type fake struct {
 	epochs    []fakeEpoch
 	repeats   []fakeRepeat
 
-	seqs            []uint64 // held, ascending
-	entries         map[uint64]backingqueue.Entry
-	nextSeq         uint64
 	table           map[backingqueue.OriginID]*backingqueue.Origin
 	refs            map[uint64]backingqueue.OriginID
 	nextRef         uint64
@@ -35,11 +30,9 @@ type fake struct {
 	publishes       int                              // unpersisted
 	closed          int
 	purgesOfLost    int
-	lacksPriorities bool   // as a store of an earlier release does
-	read            func() // called by Get; nil: nothing
-	returns         map[uint64]int
+	lacksPriorities bool           // as a store of an earlier release does
+	read            func()         // called by Get; nil: nothing
 	markedAt        map[uint64]int // the length of log when a count was set; only death marks reach the next master
-	dues            map[uint64]clock.Even
 
 	consumerStats queue.ConsumerStats // as the master has stored them last
 	logPersisted  func(end uint64)    // tells a stream how far all copies have it on disk
@@ -71,7 +64,7 @@ type fakeOp struct {
 
 func newFake(epoch uint64, window int) *fake {
 	f := &fake{
-		window: window, entries: map[uint64]backingqueue.Entry{}, nextSeq: 1,
+		Contents: queuetest.NewContents(), window: window, markedAt: map[uint64]int{},
 		table: map[backingqueue.OriginID]*backingqueue.Origin{}, refs: map[uint64]backingqueue.OriginID{},
 		refused: map[fakeKey]bool{}, lossyUpTo: map[backingqueue.OriginID]uint64{},
 	}
@@ -88,7 +81,7 @@ func (f *fake) promote(epoch uint64, n int) *fake {
 	}
 	for seq := range f.DeathMarks() {
 		if f.markedAt[seq] <= n {
-			g.SetReturns(seq, f.returns[seq])
+			g.SetReturns(seq, f.Counts[seq])
 		}
 	}
 	g.persisted = min(f.persisted, n)
@@ -105,9 +98,9 @@ func (f *fake) promote(epoch uint64, n int) *fake {
 // lose forgets messages as a mirror lacks them that was promoted without being synchronised.
 func (f *fake) lose(r *rand.Rand) (lost []backingqueue.Entry) {
 	var rs []backingqueue.Range
-	for _, seq := range f.seqs {
+	for _, seq := range f.Seqs {
 		if r.IntN(3) == 0 {
-			lost = append(lost, f.entries[seq])
+			lost = append(lost, f.Entries[seq])
 			rs = append(rs, backingqueue.Range{First: seq, Last: seq})
 		}
 	}
@@ -119,29 +112,23 @@ func (f *fake) append(op fakeOp) int {
 	f.log = append(f.log, op)
 	switch op.kind {
 	case 'n':
-		f.epochs = append(f.epochs, fakeEpoch{op.epoch, f.nextSeq})
+		f.epochs = append(f.epochs, fakeEpoch{op.epoch, f.NextSeq})
 	case 'p':
-		f.seqs = append(f.seqs, op.entry.Seq)
-		f.entries[op.entry.Seq] = op.entry
-		f.nextSeq = op.entry.Seq + 1
+		f.Add(op.entry)
 		f.table[op.origin].Number = op.number
 		f.publishes++
 	case 'f':
 		f.table[op.origin].Number = op.number
 		f.refused[fakeKey{op.origin, op.number}] = true
 	case 'r':
-		f.each(op.ranges, f.drop)
+		f.Drop(op.ranges)
 	case 'l':
-		f.each(op.ranges, f.drop)
+		f.Drop(op.ranges)
 		for id, o := range f.table {
 			f.lossyUpTo[id] = o.Number
 		}
 	case 'd':
-		f.each(op.ranges, func(seq uint64) {
-			e := f.entries[seq]
-			e.Delivered = true
-			f.entries[seq] = e
-		})
+		f.MarkDelivered(op.ranges)
 	case 'a':
 		o := f.table[op.origin]
 		if o == nil {
@@ -159,27 +146,6 @@ func (f *fake) append(op fakeOp) int {
 		f.closed++
 	}
 	return len(f.log)
-}
-
-func (f *fake) each(rs []backingqueue.Range, do func(uint64)) {
-	for _, r := range rs {
-		for {
-			seq, ok := f.Next(r.First)
-			if !ok || seq > r.Last {
-				break
-			}
-			do(seq)
-			r.First = seq + 1
-		}
-	}
-}
-
-func (f *fake) drop(seq uint64) {
-	if i, ok := slices.BinarySearch(f.seqs, seq); ok {
-		f.seqs = slices.Delete(f.seqs, i, i+1)
-		delete(f.entries, seq)
-		delete(f.returns, seq)
-	}
 }
 
 // advance makes n more operations persisted, and tells what follows from that.
@@ -224,7 +190,7 @@ func (f *fake) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.Ta
 		f.full = true
 		return queue.TakenFull, 0, nil
 	}
-	e.Seq, e.Ref = f.nextSeq, o.Ref
+	e.Seq, e.Ref = f.NextSeq, o.Ref
 	f.append(fakeOp{kind: 'p', origin: id, number: e.Number, entry: e})
 	return queue.TakenNew, e.Seq, nil
 }
@@ -275,45 +241,16 @@ func (f *fake) PurgeLost() (queue.Op, error) {
 	return 0, nil
 }
 
-func (f *fake) Marked(seq uint64) bool { return f.entries[seq].Delivered }
-
-func (f *fake) Returns(seq uint64) int { return f.returns[seq] }
-
 func (f *fake) SetReturns(seq uint64, count int) {
-	if f.returns == nil {
-		f.returns, f.markedAt = map[uint64]int{}, map[uint64]int{}
-	}
-	f.returns[seq], f.markedAt[seq] = count, len(f.log)
-	delete(f.dues, seq)
-}
-
-func (f *fake) Due(seq uint64) clock.Even { return f.dues[seq] }
-
-func (f *fake) SetDue(seq uint64, due clock.Even) {
-	if f.dues == nil {
-		f.dues = map[uint64]clock.Even{}
-	}
-	f.dues[seq] = due
-}
-
-func (f *fake) Dues() iter.Seq2[uint64, clock.Even] {
-	maps.DeleteFunc(f.dues, func(seq uint64, _ clock.Even) bool { _, held := f.entries[seq]; return !held })
-	return maps.All(f.dues)
+	f.Contents.SetReturns(seq, count)
+	f.markedAt[seq] = len(f.log)
 }
 
 func (f *fake) Priority(seq uint64) (uint8, bool) {
-	e, held := f.entries[seq]
 	if f.lacksPriorities {
 		return 0, false
 	}
-	return e.Message.Priority, held
-}
-
-func (f *fake) BodySize(seq uint64) int64 { return int64(len(f.entries[seq].Message.Body)) }
-
-func (f *fake) DeathMarks() iter.Seq[uint64] {
-	unmarked := func(seq uint64) bool { return seq == queue.DoubtLine || f.returns[seq] <= queue.DeathMark }
-	return slices.Values(slices.DeleteFunc(slices.Collect(maps.Keys(f.returns)), unmarked))
+	return f.Contents.Priority(seq)
 }
 
 func (f *fake) Delivered(rs []backingqueue.Range, _ bool) error {
@@ -322,8 +259,8 @@ func (f *fake) Delivered(rs []backingqueue.Range, _ bool) error {
 }
 
 func (f *fake) Find(id backingqueue.OriginID, number uint64) (uint64, bool) {
-	for _, seq := range f.seqs {
-		if e := f.entries[seq]; e.Number == number && f.refs[e.Ref] == id {
+	for _, seq := range f.Seqs {
+		if e := f.Entries[seq]; e.Number == number && f.refs[e.Ref] == id {
 			return seq, true
 		}
 	}
@@ -334,16 +271,7 @@ func (f *fake) Get(seq uint64) (backingqueue.Entry, bool, error) {
 	if f.read != nil {
 		f.read()
 	}
-	e, ok := f.entries[seq]
-	return e, ok, nil
-}
-
-func (f *fake) Next(from uint64) (uint64, bool) {
-	i, _ := slices.BinarySearch(f.seqs, from)
-	if i == len(f.seqs) {
-		return 0, false
-	}
-	return f.seqs[i], true
+	return f.Contents.Get(seq)
 }
 
 func (f *fake) EpochOf(seq uint64) uint64 {
@@ -352,17 +280,6 @@ func (f *fake) EpochOf(seq uint64) uint64 {
 		return 0
 	}
 	return f.epochs[i-1].epoch
-}
-
-func (f *fake) Stats() backingqueue.Stats {
-	s := backingqueue.Stats{Messages: len(f.seqs), NextSeq: f.nextSeq}
-	for _, e := range f.entries {
-		s.Bytes += int64(len(e.Message.Body))
-	}
-	if len(f.seqs) > 0 {
-		s.FirstSeq, s.LastSeq = f.seqs[0], f.seqs[len(f.seqs)-1]
-	}
-	return s
 }
 
 func (f *fake) OriginOf(ref uint64) (backingqueue.OriginID, bool) {

@@ -161,7 +161,7 @@ func rejectedLetter(t *testing.T) *rig {
 
 func TestLetterWhoseMessageIsLostIsGivenUp(t *testing.T) {
 	r := rejectedLetter(t)
-	r.b.drop(1)
+	r.b.Drop([]backingqueue.Range{{First: 1, Last: 1}})
 	_, ok := r.proc.LetterAt(r.letters[0].Position)
 	wantEqual(t, "the letter is there", ok, false)
 	wantEqual(t, "waiting letters", r.proc.Counters().DeadLetters, 0)

@@ -12,9 +12,9 @@ import (
 // lose takes messages from the Backing without a removal, as the promotion of an unsynchronised mirror does.
 func (r *rig) lose(seqs ...uint64) {
 	for _, seq := range seqs {
-		delete(r.b.entries, seq)
+		delete(r.b.Entries, seq)
 	}
-	r.b.seqs = r.b.seqs[len(seqs):]
+	r.b.Seqs = r.b.Seqs[len(seqs):]
 }
 
 func TestRegainedMessagesComeAheadOfNewerOnes(t *testing.T) {

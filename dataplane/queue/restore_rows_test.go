@@ -28,7 +28,7 @@ func (spelled) AsSend(m message.Message) (message.Message, error) {
 func (f *fake) PublishedBy(ref uint64, within backingqueue.Range) (runs []backingqueue.Range) {
 	for _, op := range f.log {
 		seq := op.entry.Seq
-		if _, held := f.entries[seq]; held && op.entry.Ref == ref && within.First <= seq && seq <= within.Last {
+		if _, held := f.Entries[seq]; held && op.entry.Ref == ref && within.First <= seq && seq <= within.Last {
 			runs = append(runs, backingqueue.Range{First: seq, Last: seq})
 		}
 	}

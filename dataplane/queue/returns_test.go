@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/storage/backingqueue"
 	"warren/metadata/base/clock"
 )
 
@@ -101,7 +102,7 @@ func TestMessageThatAnotherCopyGivesBackIsDeliveredAsRedelivered(t *testing.T) {
 	for _, priorities := range []int{0, 3} {
 		r := newRig(t, queue.Options{Priorities: priorities})
 		r.fill("a b c")
-		r.b.drop(1)
+		r.b.Drop([]backingqueue.Range{{First: 1, Last: 1}})
 		r.get("c", 1)
 		r.regain(1)
 		r.consume("c", 1, origin.Consume{})

@@ -358,8 +358,8 @@ func (r *rig) idsOf(n string, bodies []string) (ids []uint64) {
 // held are the bodies that the queue holds.
 func (r *rig) held() string {
 	var bs []string
-	for _, seq := range r.b.seqs {
-		bs = append(bs, string(r.b.entries[seq].Message.Body))
+	for _, seq := range r.b.Seqs {
+		bs = append(bs, string(r.b.Entries[seq].Message.Body))
 	}
 	return strings.Join(bs, " ")
 }

@@ -155,7 +155,7 @@ func (s *sim) promote(fresh bool) {
 	s.must(s.proc.SetNodes(s.ups()))
 	s.must(s.proc.Promote(s.b, s.epoch, fresh))
 	if s.trace != nil {
-		s.trace("PROMOTE %v epoch %d holds %v of %d", s.master.id, s.epoch, s.b.seqs, len(s.b.log))
+		s.trace("PROMOTE %v epoch %d holds %v of %d", s.master.id, s.epoch, s.b.Seqs, len(s.b.log))
 	}
 	master, epoch := s.master.id, s.epoch
 	for _, n := range s.nodes {

@@ -15,7 +15,7 @@ func (f *fake) WatchLog(persisted func(end uint64)) { f.logPersisted = persisted
 func (f *fake) SetSafe(end uint64) { f.safeEnd = end }
 
 func (f *fake) SkipTo(seq uint64) error {
-	f.nextSeq = seq
+	f.NextSeq = seq
 	return nil
 }
 
@@ -38,8 +38,8 @@ func streamOf(t *testing.T, limits queue.Limits, bodies ...string) *rig {
 }
 
 func (r *rig) times() (times []clock.Even) {
-	for _, seq := range r.b.seqs {
-		times = append(times, r.b.entries[seq].Message.Expiry)
+	for _, seq := range r.b.Seqs {
+		times = append(times, r.b.Entries[seq].Message.Expiry)
 	}
 	return times
 }
@@ -105,7 +105,7 @@ func TestStreamWakesUntilItsRetentionIsMet(t *testing.T) {
 	r.set(queue.Settings{Retention: queue.Retention{MaxBytes: limit(0)}})
 	wantEqual(t, "wake", r.proc.Wake(), 2500)
 	r.at(2500)
-	if len(r.b.seqs) == 1 {
+	if len(r.b.Seqs) == 1 {
 		t.Fatal("one Flush has removed more than its limit allows")
 	}
 	for i := 0; i < 10 && r.proc.Wake() == r.now; i++ {
@@ -120,7 +120,7 @@ func TestAdoptedMessagesKeepTheirOffsets(t *testing.T) {
 	r.pub("c", protocol.AdoptMark|1, "2", "5", "5", "none")
 	r.stable()
 	r.wantHeld("9 2 5 none")
-	wantEqual(t, "positions", r.b.seqs, []uint64{1, 2, 5, 6})
+	wantEqual(t, "positions", r.b.Seqs, []uint64{1, 2, 5, 6})
 }
 
 func TestRestoredStreamKeepsItsTimesAndOffsets(t *testing.T) {
@@ -132,6 +132,6 @@ func TestRestoredStreamKeepsItsTimesAndOffsets(t *testing.T) {
 		queue.Restoring{Position: 2, Message: message.Message{Expiry: 400}},
 		queue.Restoring{Position: 8, Message: message.Message{Expiry: 5000}},
 		queue.Restoring{Position: 20})
-	wantEqual(t, "positions", r.b.seqs, []uint64{4, 5, 8, 9})
+	wantEqual(t, "positions", r.b.Seqs, []uint64{4, 5, 8, 9})
 	wantEqual(t, "times", r.times(), []clock.Even{300, 400, 1000, 1000})
 }

@@ -206,10 +206,10 @@ func (r *rig) regain(seq uint64) {
 	r.t.Helper()
 	for _, op := range r.b.log {
 		if op.kind == 'p' && op.entry.Seq == seq {
-			r.b.entries[seq] = op.entry
+			r.b.Entries[seq] = op.entry
 		}
 	}
-	r.b.seqs = slices.Sorted(maps.Keys(r.b.entries))
+	r.b.Seqs = slices.Sorted(maps.Keys(r.b.Entries))
 	r.proc.Restored([]backingqueue.Range{{First: seq, Last: seq}})
 	r.run()
 }

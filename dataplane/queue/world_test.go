@@ -163,7 +163,7 @@ func (s *sim) rest() {
 	}
 	for round := 0; !s.drained(); round++ {
 		if round > 20000 {
-			s.fatalf("does not come to rest: %+v, %d messages", s.proc.Counters(), len(s.b.seqs))
+			s.fatalf("does not come to rest: %+v, %d messages", s.proc.Counters(), len(s.b.Seqs))
 		}
 		s.stepRoom()
 		n := s.nodes[s.r.IntN(simNodes)]
@@ -210,7 +210,7 @@ func (s *sim) wind() {
 
 func (s *sim) drained() bool {
 	c := s.proc.Counters()
-	if s.procUp != nil || len(s.b.seqs) > 0 || c.Unacked > 0 || c.Held > 0 || c.Waiting > 0 || !s.proc.Serving() {
+	if s.procUp != nil || len(s.b.Seqs) > 0 || c.Unacked > 0 || c.Held > 0 || c.Waiting > 0 || !s.proc.Serving() {
 		return false
 	}
 	for _, n := range s.nodes {

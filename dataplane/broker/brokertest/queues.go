@@ -106,16 +106,16 @@ func (q *Queues) Lose(node string) { q.post(func() { q.lost = node }) }
 
 // Len is how many messages a queue holds, delivered or not.
 func (q *Queues) Len(id uint64) (n int) {
-	q.do(id, func(m *master) { n = len(m.store.seqs) })
+	q.do(id, func(m *master) { n = len(m.store.Seqs) })
 	return n
 }
 
 // Bodies are those of the messages that a queue holds and that are durable, in their order.
 func (q *Queues) Bodies(id uint64) (bodies []string) {
 	q.do(id, func(m *master) {
-		for _, seq := range m.store.seqs {
+		for _, seq := range m.store.Seqs {
 			if seq < m.store.durable {
-				bodies = append(bodies, string(m.store.entries[seq].Message.Body))
+				bodies = append(bodies, string(m.store.Entries[seq].Message.Body))
 			}
 		}
 	})

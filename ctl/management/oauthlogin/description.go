@@ -3,19 +3,16 @@ package oauthlogin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"time"
+
+	"warren/dataplane/broker/auth/oauthtoken"
 )
 
-const (
-	descriptionLasts = time.Minute // before the provider is asked again
-	maxDescription   = 1 << 20     // bytes
-)
+// descriptionLasts is how long a description is used before the provider is asked again.
+const descriptionLasts = time.Minute
 
 // description is what a provider says of itself (OpenID Connect Discovery).
 type description struct {
@@ -35,7 +32,7 @@ func (p *Provider) describe(ctx context.Context) (*description, error) {
 	own := p.cfg.Endpoints
 	d := &description{read: time.Now()}
 	if own.Authorization == "" || own.Token == "" {
-		if err := p.fetchDescription(ctx, d); err != nil {
+		if err := oauthtoken.FetchDocument(ctx, p.client, p.cfg.MetadataURL, d); err != nil {
 			return nil, fmt.Errorf("read the provider's description: %w", err)
 		}
 	}
@@ -49,22 +46,6 @@ func (p *Provider) describe(ctx context.Context) (*description, error) {
 	}
 	p.described.Store(d)
 	return d, nil
-}
-
-func (p *Provider) fetchDescription(ctx context.Context, to *description) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.cfg.MetadataURL, nil)
-	if err != nil {
-		return err
-	}
-	answer, err := p.client.Do(request)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answered with status %d", request.URL.Redacted(), answer.StatusCode)
-	}
-	return json.NewDecoder(io.LimitReader(answer.Body, maxDescription)).Decode(to)
 }
 
 func isWebAddress(text string) bool {

@@ -24,7 +24,6 @@ const (
 	keysPause = 10 * time.Second
 	// fetchTimeout bounds a question to the issuer.
 	fetchTimeout = 5 * time.Second
-	maxDocument  = 1 << 20 // bytes of an issuer's answer
 	maxKeys      = 1000
 )
 

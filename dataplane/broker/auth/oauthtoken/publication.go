@@ -4,9 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -32,7 +30,7 @@ func (k *keys) fetch(ctx context.Context) (publication, error) {
 			AccessTokenIssuer string `json:"access_token_issuer"`
 		}
 		at := strings.TrimSuffix(k.cfg.Issuer, "/") + "/" + strings.TrimPrefix(k.cfg.Discovery, "/")
-		if err := k.get(ctx, at, &about); err != nil {
+		if err := FetchDocument(ctx, k.client, at, &about); err != nil {
 			return publication{}, err
 		}
 		from, names = about.Keys, []string{about.Issuer, about.AccessTokenIssuer}
@@ -51,7 +49,7 @@ func (k *keys) fetchKeys(ctx context.Context, from string) (publication, error) 
 	var set struct {
 		Keys []map[string]any `json:"keys"`
 	}
-	switch err := k.get(ctx, from, &set); {
+	switch err := FetchDocument(ctx, k.client, from, &set); {
 	case err != nil:
 		return publication{}, err
 	case set.Keys == nil:
@@ -85,23 +83,4 @@ func readKey(members map[string]any) (any, error) {
 	var key jose.JSONWebKey
 	err = key.UnmarshalJSON(text)
 	return key.Key, err
-}
-
-func (k *keys) get(ctx context.Context, from string, to any) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, from, nil)
-	if err != nil {
-		return err
-	}
-	answer, err := k.client.Do(request)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answered with status %d", from, answer.StatusCode)
-	}
-	if err := json.NewDecoder(io.LimitReader(answer.Body, maxDocument)).Decode(to); err != nil {
-		return fmt.Errorf("read the answer of %s: %w", from, err)
-	}
-	return nil
 }

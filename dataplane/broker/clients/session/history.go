@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"warren/dataplane/broker/declare"
@@ -13,7 +12,6 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
-	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/metadata/base/retry"
 	"warren/metadata/state"
@@ -123,12 +121,10 @@ func (c *topology) replay(ctx context.Context, history []message.Message, b *sta
 // publishHistory publishes the history to the binding's destination on an internal channel, and waits for all confirms. It fails
 // if a queue lacks the messages for another reason than being full.
 func (c *topology) publishHistory(ctx context.Context, history []message.Message, b *state.Binding) error {
-	confirms := &replayConfirms{done: make(chan struct{})}
-	confirms.open.Store(int64(len(history)) + 1)
-	ch := c.service.cfg.Queues.NewInternalChannel(confirms)
-	defer ch.Close(ctx)
+	publisher := queueproxy.NewPublisher(c.service.cfg.Queues.NewInternalChannel)
+	defer publisher.Close(ctx)
 	used := map[string]bool{}
-	for i, m := range history {
+	for _, m := range history {
 		queues, err := c.replayTargets(m, b)
 		if err != nil {
 			return err
@@ -138,20 +134,16 @@ func (c *topology) publishHistory(ctx context.Context, history []message.Message
 			targets, used[q.Name] = append(targets, c.service.proxy(q)), true
 		}
 		if len(targets) == 0 {
-			confirms.answered(1)
-		} else if room := ch.Publish(targets, uint64(i+1), m); room != nil {
-			ch.Flush()
-			if err := await(ctx, room); err != nil {
-				return err
-			}
+			continue
+		}
+		if _, err := publisher.Publish(ctx, targets, m); err != nil {
+			return err
 		}
 	}
-	ch.Flush()
-	confirms.answered(1)
-	if err := await(ctx, confirms.done); err != nil {
+	if err := publisher.AwaitAnswers(ctx); err != nil {
 		return err
 	}
-	if why := c.shortfall(used, confirms.refused.Load()); why != "" {
+	if why := c.shortfall(used, len(publisher.Refused()) > 0); why != "" {
 		return replayFailed(b, why)
 	}
 	return nil
@@ -191,16 +183,6 @@ func replayFailed(b *state.Binding, why string) error {
 	return door.Errorf(door.NotFound, "the history of exchange '%s' cannot be replayed at present; bind again: %s", b.Source, why)
 }
 
-// await waits until done is closed, or returns the cause of ctx's end.
-func await(ctx context.Context, done <-chan struct{}) error {
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 // replayTargets are the queues that a message of the history reaches through a binding.
 func (c *topology) replayTargets(m message.Message, b *state.Binding) (queues []*state.Queue, err error) {
 	if b.Kind == state.KindExchange {
@@ -214,31 +196,3 @@ func (c *topology) replayTargets(m message.Message, b *state.Binding) (queues []
 	}
 	return slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Name == state.HistoryQueue(b.Source) }), nil
 }
-
-// replayConfirms closes done when all publishes of a replay are answered.
-type replayConfirms struct {
-	open    atomic.Int64 // one more than the unanswered publishes until the last one is sent
-	done    chan struct{}
-	refused atomic.Bool
-}
-
-// answered counts n answers, and closes done after the last one.
-func (r *replayConfirms) answered(n int) {
-	if n > 0 && r.open.Add(-int64(n)) == 0 {
-		close(r.done)
-	}
-}
-
-// Confirm implements queueproxy.Receiver.
-func (r *replayConfirms) Confirm(seqs []uint64, ok bool) {
-	if !ok {
-		r.refused.Store(true)
-	}
-	r.answered(len(seqs))
-}
-
-// Deliver implements queueproxy.Receiver.
-func (*replayConfirms) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
-
-// ConsumerCancelled implements queueproxy.Receiver.
-func (*replayConfirms) ConsumerCancelled(string, bool) {}

@@ -9,7 +9,6 @@ import (
 	"warren/dataplane/broker/queues/queueproxy"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
-	"warren/dataplane/origin"
 	"warren/dataplane/queue/selection"
 	"warren/dataplane/storage/backingqueue"
 )
@@ -98,49 +97,19 @@ func (s *Service) assemble(r *selection.Import) ([]byte, error) {
 func publish(ctx context.Context, up Incarnation, queue backingqueue.ID, all []message.Message, spare bool) (refused []int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, taskWait)
 	defer context.AfterFunc(up.Context, cancel)()
-	answers := make(confirms, len(all))
-	ch := up.Proxies.NewOperatorChannel(answers, spare)
-	defer ch.Close(ctx)
+	publisher := queueproxy.NewPublisher(func(to queueproxy.Receiver) *queueproxy.Channel { return up.Proxies.NewOperatorChannel(to, spare) })
+	defer publisher.Close(ctx)
 	defer cancel() // first, so that Close waits for nothing
-	for i, m := range all {
-		if wait := ch.Publish([]*queueproxy.Proxy{up.Proxies.Proxy(queue)}, uint64(i+1), m); wait != nil {
-			ch.Flush()
-			select {
-			case <-wait:
-			case <-ctx.Done():
-				return nil, ctx.Err()
-			}
+	for _, m := range all {
+		if _, err := publisher.Publish(ctx, []*queueproxy.Proxy{up.Proxies.Proxy(queue)}, m); err != nil {
+			return nil, err
 		}
 	}
-	ch.Flush()
-	for range all {
-		select {
-		case a := <-answers:
-			if !a.taken {
-				refused = append(refused, a.index)
-			}
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	if err := publisher.AwaitAnswers(ctx); err != nil {
+		return nil, err
+	}
+	for _, number := range publisher.Refused() {
+		refused = append(refused, int(number-1))
 	}
 	return refused, nil
 }
-
-type confirm struct {
-	index int
-	taken bool
-}
-
-// confirms has room for the answer to each publish.
-type confirms chan confirm
-
-// Confirm implements queueproxy.Receiver.
-func (c confirms) Confirm(seqs []uint64, ok bool) {
-	for _, seq := range seqs {
-		c <- confirm{int(seq - 1), ok}
-	}
-}
-
-// Deliver and ConsumerCancelled implement queueproxy.Receiver: nothing is consumed.
-func (confirms) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
-func (confirms) ConsumerCancelled(string, bool)               {}

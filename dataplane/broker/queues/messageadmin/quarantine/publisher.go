@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"warren/dataplane/broker/cluster/proposer"
@@ -17,10 +14,10 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/dataplane/mirror"
-	"warren/dataplane/origin"
 	"warren/dataplane/queue/selection"
 	"warren/dataplane/storage/backingqueue"
 	"warren/dataplane/storage/store"
+	"warren/metadata/base/retry"
 	"warren/metadata/state"
 )
 
@@ -31,18 +28,12 @@ type publisher struct {
 	aside   *store.Aside
 	to      Request
 	target  string
-	ch      *queueproxy.Channel
+	out     *queueproxy.Publisher
 	scratch exchange.Scratch
 
-	seq     uint64 // of the newest publish
 	pending []pending
 	bytes   int
 	rooms   map[uint64]*allowance // by queue
-
-	refused atomic.Bool // some publish was
-	mu      sync.Mutex
-	answers map[uint64]bool
-	told    chan struct{} // has room for one
 }
 
 // allowance is the room of a queue as last measured, less what was published since.
@@ -55,23 +46,22 @@ type allowance struct {
 type pending struct{ seq, position uint64 }
 
 func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, target string) *publisher {
-	p := &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, answers: map[uint64]bool{}, told: make(chan struct{}, 1)}
-	// An exchange may have a history, which is meant to drop its head.
-	spare := !to.AllowOverflow && to.Exchange == ""
-	p.rooms = map[uint64]*allowance{}
-	if to.owedTo != 0 {
-		p.ch = up.Proxies.NewGiveBackChannel(p)
-	} else {
-		p.ch = up.Proxies.NewOperatorChannel(p, spare)
+	open := up.Proxies.NewGiveBackChannel
+	if to.owedTo == 0 {
+		// An exchange may have a history, which is meant to drop its head.
+		spare := !to.AllowOverflow && to.Exchange == ""
+		open = func(answers queueproxy.Receiver) *queueproxy.Channel {
+			return up.Proxies.NewOperatorChannel(answers, spare)
+		}
 	}
-	return p
+	return &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, out: queueproxy.NewPublisher(open), rooms: map[uint64]*allowance{}}
 }
 
 // close waits for nothing: what was not confirmed will be published again.
 func (p *publisher) close() {
 	ctx, cancel := context.WithCancel(p.up.Context)
 	cancel()
-	p.ch.Close(ctx)
+	p.out.Close(ctx)
 }
 
 func (p *publisher) run(ctx context.Context) error {
@@ -82,7 +72,7 @@ func (p *publisher) run(ctx context.Context) error {
 		if err := p.publish(ctx, &e); err != nil {
 			return errors.Join(err, p.mark(ctx))
 		}
-		if len(p.pending) < batchCount && p.bytes < batchBytes && !p.refused.Load() {
+		if len(p.pending) < batchCount && p.bytes < batchBytes && len(p.out.Refused()) == 0 {
 			continue
 		}
 		if err := p.mark(ctx); err != nil {
@@ -105,7 +95,7 @@ func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
 		err = p.aside.FreePublished()
 	}
 	for err == nil && p.cfg.Blocked() {
-		err = p.wait(ctx, nil, alarmPause)
+		err = p.pause(ctx, alarmPause)
 	}
 	return err
 }
@@ -134,14 +124,12 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 		}
 		targets = append(targets, p.up.Proxies.Proxy(backingqueue.ID(q.ID)))
 	}
-	p.seq++
-	p.pending, p.bytes = append(p.pending, pending{p.seq, e.Seq}), p.bytes+len(m.Body)+len(m.Properties)
-	wait := p.ch.Publish(targets, p.seq, m)
-	p.ch.Flush()
-	if wait == nil {
-		return nil
-	}
-	return p.wait(ctx, wait, 0)
+	return p.whileUp(ctx, func(ctx context.Context) error {
+		seq, err := p.out.Publish(ctx, targets, m)
+		p.out.Flush()
+		p.pending, p.bytes = append(p.pending, pending{seq, e.Seq}), p.bytes+len(m.Body)+len(m.Properties)
+		return err
+	})
 }
 
 // salvaged returns a message as an operator's salvage publishes it, and its queues.
@@ -208,7 +196,7 @@ func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) er
 		if pause == 0 {
 			return &fullError{q.Name, room}
 		}
-		if err := p.wait(ctx, nil, pause); err != nil {
+		if err := p.pause(ctx, pause); err != nil {
 			return err
 		}
 	}
@@ -226,38 +214,31 @@ func (p *publisher) route(m *message.Message) (targets []*state.Queue, err error
 	return targets, err
 }
 
-// wait waits until gate is closed or has something, or until some time has passed, if after is not 0.
-func (p *publisher) wait(ctx context.Context, gate <-chan struct{}, after time.Duration) error {
-	var passed <-chan time.Time
-	if after > 0 {
-		passed = time.After(after)
-	}
-	select {
-	case <-gate:
-	case <-passed:
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-p.up.Context.Done():
-		return proposer.ErrNotUp
-	}
-	return nil
+// whileUp calls wait with a context that also ends when the node stops being up, with the cause proposer.ErrNotUp.
+func (p *publisher) whileUp(ctx context.Context, wait func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(p.up.Context, func() { cancel(proposer.ErrNotUp) })()
+	return wait(ctx)
+}
+
+// pause sleeps. It fails if ctx ends or the node stops being up meanwhile.
+func (p *publisher) pause(ctx context.Context, duration time.Duration) error {
+	return p.whileUp(ctx, func(ctx context.Context) error {
+		retry.Sleep(ctx, duration)
+		return context.Cause(ctx)
+	})
 }
 
 // mark waits until all that is under way is answered, and marks as published what was confirmed, up to the first that was not.
 func (p *publisher) mark(ctx context.Context) error {
 	batch := p.pending
 	p.pending, p.bytes = nil, 0
-	var waiting error
-	for waiting == nil && !p.answered(batch) {
-		waiting = p.wait(ctx, p.told, 0)
-	}
-	p.mu.Lock()
+	waiting := p.whileUp(ctx, p.out.AwaitAnswers)
 	n := 0
-	for n < len(batch) && (batch[n].seq == 0 || p.answers[batch[n].seq]) {
+	for n < len(batch) && (batch[n].seq == 0 || p.out.Confirmed(batch[n].seq)) {
 		n++
 	}
-	clear(p.answers)
-	p.mu.Unlock()
 	if n > 0 {
 		if err := p.aside.Mark(batch[n-1].position, n); err != nil {
 			return errors.Join(waiting, err)
@@ -271,32 +252,3 @@ func (p *publisher) mark(ctx context.Context) error {
 	}
 	return waiting
 }
-
-func (p *publisher) answered(batch []pending) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return !slices.ContainsFunc(batch, func(one pending) bool {
-		_, answered := p.answers[one.seq]
-		return one.seq != 0 && !answered
-	})
-}
-
-// Confirm implements queueproxy.Receiver.
-func (p *publisher) Confirm(seqs []uint64, ok bool) {
-	if !ok {
-		p.refused.Store(true)
-	}
-	p.mu.Lock()
-	for _, seq := range seqs {
-		p.answers[seq] = ok
-	}
-	p.mu.Unlock()
-	select {
-	case p.told <- struct{}{}:
-	default:
-	}
-}
-
-// Deliver and ConsumerCancelled implement queueproxy.Receiver: nothing is consumed.
-func (p *publisher) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
-func (p *publisher) ConsumerCancelled(string, bool)               {}

@@ -111,15 +111,15 @@ func asBroken(err error) error {
 	return brokenError{err}
 }
 
-// questions counts the calls of await that Raft has not answered, so that Close can wait for them.
-type questions struct {
+// openFutures counts the calls of await that Raft has not answered, so that Close can wait for them.
+type openFutures struct {
 	mu     sync.Mutex
 	closed bool
 	open   sync.WaitGroup
 }
 
 // begin counts a new question, and returns false if the Store is closing.
-func (q *questions) begin() bool {
+func (q *openFutures) begin() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.closed {
@@ -130,7 +130,7 @@ func (q *questions) begin() bool {
 
 // close refuses further calls of await, and waits up to stallTimeout for the open ones. It runs before Raft's shutdown, after which some
 // futures are never answered.
-func (q *questions) close() {
+func (q *openFutures) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
@@ -148,12 +148,12 @@ func (q *questions) close() {
 // await calls ask on a goroutine of its own, and waits for the future's answer or the end of ctx, because Raft's futures have no timeout. What was
 // asked for may still happen after ctx has ended.
 func (s *Store) await(ctx context.Context, ask func() raft.Future) error {
-	if !s.questions.begin() {
+	if !s.openFutures.begin() {
 		return ErrClosed
 	}
 	done := make(chan error, 1)
 	go func() {
-		defer s.questions.open.Done()
+		defer s.openFutures.open.Done()
 		done <- ask().Error()
 	}()
 	select {

@@ -121,17 +121,17 @@ const maxUrgent = 64
 
 // Store is one node's member of the Raft group that replicates the metadata. Its methods may be called from any goroutine.
 type Store struct {
-	cfg       Config
-	log       *slog.Logger
-	fsm       *fsm
-	marks     marks
-	raft      *raft.Raft
-	trans     *transport
-	disk      *checked
-	questions questions
-	logs      *raft.LogCache
-	cluster   clusterID
-	damage    atomic.Bool // noteDamage was called
+	cfg         Config
+	log         *slog.Logger
+	fsm         *fsm
+	marks       marks
+	raft        *raft.Raft
+	trans       *transport
+	disk        *checked
+	openFutures openFutures
+	logs        *raft.LogCache
+	cluster     clusterID
+	damage      atomic.Bool // noteDamage was called
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -283,7 +283,7 @@ func (s *Store) Close() error {
 	s.over.Store(true)
 	shutDown := make(chan struct{})
 	s.wg.Go(func() { s.giveUpWrites(shutDown) })
-	s.questions.close()
+	s.openFutures.close()
 	err := s.raft.Shutdown().Error()
 	close(shutDown)
 	terr := s.trans.close()

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// CallHandler answers a call. ctx ends with the caller's deadline or the link. The error crosses as text; a *CallError
-// keeps its code. It owns body.
+// CallHandler answers a remote call, and owns body. ctx ends at the caller's deadline, or when the link goes down. An error reaches the
+// caller as text; a *CallError also keeps its code.
 type CallHandler func(ctx context.Context, from PeerID, body []byte) ([]byte, error)
 
 // PeerInfo describes an established link.
@@ -21,7 +21,7 @@ type PeerInfo struct {
 	Protocol  int // the version that the pair speaks
 	Remote    net.Addr
 	Encrypted bool
-	Via       string // the nodes that carry the link; "": it is direct
+	Via       string // the nodes that relay the link; "" if it is direct
 }
 
 // answer is the outcome of a call: the peer's code and body, or err if the link ended before the answer came.
@@ -38,11 +38,12 @@ func (t *Transport) HandleCall(method string, h CallHandler) {
 	t.methods[method] = h
 }
 
-// Call asks a node to run a method and returns its answer. Calls are not ordered, neither among each other nor with
-// frames. A call to the own node runs the handler in the caller's goroutine. ctx's deadline is the time that the other
-// node has for its work: the call waits for up to twice the round trip more. Errors: *CallError as the other side
-// answered; ErrBusy when Config.MaxCalls wait already; ErrNotConnected without a link, or when it broke before the
-// answer, so that whether the method ran is not known; ErrTooLarge; ctx's error.
+// Call asks a node to run a method, and returns its answer. Calls are not ordered, neither among each other nor with frames. A call to this
+// node runs the handler on the caller's goroutine. ctx's deadline is the time that the other node has for its work, so the call waits up to
+// two round trips longer.
+//
+// The errors are: a *CallError that the other node has answered; ErrBusy if Config.MaxCalls calls are already waiting; ErrNotConnected if
+// there is no link, or if it broke before the answer, in which case the method may have run; ErrTooLarge; and ctx's error.
 func (t *Transport) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
 	if len(method) > 255 {
 		return nil, fmt.Errorf("link: call: method name of %d bytes", len(method))
@@ -209,7 +210,8 @@ func (s *session) serveCall(c callFrame) {
 	}
 }
 
-// sendCall sends a call or an answer. A small one is urgent. A large one waits in callFlow, where it shares the link with the queues.
+// sendCall sends a call or an answer. A small one is urgent, and overtakes all queued frames. A large one waits in callFlow, where it
+// shares the link with the queues.
 func (s *session) sendCall(kind FrameKind, head, body []byte) (err error) {
 	if len(body) <= urgentLimit {
 		err = s.send(kind, head, body)

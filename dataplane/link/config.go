@@ -17,15 +17,15 @@ type Proto byte
 // The protocols of a Warren node. A caller may register others with [Transport.Handle].
 const (
 	ProtoRaft  Proto = 'R'
-	ProtoPeer  Proto = 'L' // served by this package alone
+	ProtoPeer  Proto = 'L' // the link between two nodes; only this package serves it
 	ProtoAdmin Proto = 'A'
 	// ProtoLife is a connection whose end tells the end of a process (dataplane/link/exitwatch).
 	ProtoLife Proto = 'V'
-	// ProtoMembers is for nodes that are not linked: one question about membership, one answer.
+	// ProtoMembers is for nodes that have no link yet. It carries one request about membership, and its answer.
 	ProtoMembers Proto = 'M'
 	// protoEncryptedPeer is ProtoPeer inside the TLS that the handshake adds.
 	protoEncryptedPeer Proto = 'E'
-	// protoTunnel is a connection that this node carries to another (tunnel.go).
+	// protoTunnel is a connection that this node relays to another node (tunnel.go).
 	protoTunnel Proto = 'T'
 )
 
@@ -41,16 +41,16 @@ const (
 	MaxProtocol = 2
 )
 
-// HandshakeTimeout bounds each step of a new connection: connecting; the proof of the cookie, TLS included; the hello.
-// No round trip is known yet, and the longest step takes three.
+// HandshakeTimeout bounds each step of a new connection: connecting, proving the cookie (including TLS), and exchanging hellos. It is fixed
+// because no round trip is measured yet. The longest step takes three round trips.
 const HandshakeTimeout = 5 * time.Second
 
-// MinCookie is the least length of a cookie in bytes: an empty one would let everybody in.
+// MinCookie is the minimum length of a cookie, the cluster's shared secret, in bytes. An empty cookie would let everybody in.
 const MinCookie = 8
 
 // Hello is what a node says of itself in the handshake of a peer link (design/upgrades.md).
 type Hello struct {
-	Cluster     string // cluster id; empty: not yet in a cluster, fits every other
+	Cluster     string // cluster id; empty if the node is in no cluster yet, which matches any
 	Node        string // node name
 	Incarnation uint64
 	Min, Max    int // protocol versions; both 0: MinProtocol and MaxProtocol
@@ -72,19 +72,21 @@ type PeerID struct {
 	Session     uint64
 }
 
-// Watcher is told of peer links. The calls for one peer are serialised, frames included: Up, then frames, then Down
-// before the next Up. They run on the link's own goroutines: they must not block, and must not call Transport.Close.
+// Watcher is notified when peer links go up and down. The calls for one peer, including those of frame handlers, are serialised: LinkUp,
+// then frames, then LinkDown before the next LinkUp. They run on the link's own goroutines, so they must not block, and must not call
+// Transport.Close.
 type Watcher interface {
-	// LinkUp: the link can be sent to from now on.
+	// LinkUp reports that frames can be sent on the link from now on.
 	LinkUp(PeerID)
-	// LinkDown: no frame of this link will follow, what was not sent is lost.
+	// LinkDown reports that no further frame of this link will arrive. Frames that were not sent yet are lost.
 	LinkDown(PeerID, Cause)
-	// LinkRoom: the flow, which was full, may add room bytes. Unlike the other two it comes from the writer's goroutine: after
-	// LinkUp and before LinkDown, but unordered with frames.
+	// LinkRoom reports that a flow which was full may add room bytes. It is called from the writer's goroutine, between LinkUp and
+	// LinkDown, and is not ordered with frames.
 	LinkRoom(id PeerID, f Flow, room int)
 }
 
-// Flow names a stream of frames on a link. What shares a link shares it by Queue: a queue's id, or 0 for what belongs to none.
+// Flow names an ordered stream of frames on a link. The link's bandwidth is shared equally by Flow.Queue, which is a queue's id, or 0 for
+// traffic that belongs to no queue.
 type Flow = fair.Flow
 
 // Dialer opens a connection, as a net.Dialer's DialContext does.
@@ -107,17 +109,20 @@ type Config struct {
 	Node string
 	// Cookie is the cluster's secret, at least MinCookie bytes.
 	Cookie []byte
-	// Cookies is asked in every handshake for the secrets that count now: at least one, the preferred one first. Default: Cookie.
+	// Cookies is called in every handshake, and returns the secrets that are valid now: at least one, with the preferred one first.
+	// Default: Cookie.
 	Cookies func() [][]byte
-	// Hello is asked in every handshake; its Node is overwritten with Node. When the answer changes, call Rehello.
+	// Hello is called in every handshake. The Node of its result is overwritten with Config.Node. Call Rehello when the result changes.
 	Hello func() Hello
-	// Called, if not nil, is told of each node that knows the cookie and wants a link, also if that is refused. It must not block.
+	// Called, if not nil, is called for each node that has proved the cookie and asks for a link, even if the link is refused. It must not
+	// block.
 	Called func(Hello)
 	// RequiredFeature, if not empty, is a feature flag without which a node is too old for a link. See Transport.TooOld.
 	RequiredFeature string
-	// NoDetours: this node's links are direct or missing, and it carries none for others.
+	// NoDetours turns relaying off: this node's links are direct or missing, and it relays none for other nodes.
 	NoDetours bool
-	// Rerouted, if not nil, is told of a link that another node carries now, or nobody any more. It must not block.
+	// Rerouted, if not nil, is called when a link changes its route. via lists the relaying nodes, and is "" for the direct route. It must
+	// not block.
 	Rerouted func(node, via string)
 	// Pinged, if not nil, is told of each round trip that was measured. It must not block.
 	Pinged func(node string, took time.Duration)
@@ -128,8 +133,8 @@ type Config struct {
 	Keepalive time.Duration
 	// Timeout is the time after which a link that receives nothing is closed. Default 10 s.
 	Timeout time.Duration
-	// MaxFrame is the largest body of a frame in bytes, in both directions. Default 640 MiB: the largest message, and what goes
-	// with it.
+	// MaxFrame is the largest body of a frame in bytes, in both directions. The default of 640 MiB fits the largest message with its
+	// overhead.
 	MaxFrame int
 	// MaxCalls limits the own calls that wait for an answer, per peer, and the calls of peers that wait for a
 	// goroutine, per method. Default 4096.

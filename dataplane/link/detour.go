@@ -13,28 +13,30 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A link that is silent, while its node answers through a third one, takes that detour until the direct route has
-// proved itself again (docs/design/network.md).
+// If the direct link to a node is silent while that node still answers through a third one, the link takes a detour: other nodes, the
+// carriers, relay it. It returns to the direct route when that has worked for a probation period (docs/design/network.md).
 
-// callHears names a node, and is answered without an error if the callee hears it: with the detour of its own link.
+// callHears is the method that asks a node whether it hears the peer named in the body. On success, the answer lists the carriers of that
+// node's own link to the peer.
 const callHears = "link.hears"
 
 const (
 	// detourAfter is for how long, beyond two round trips, a link may be silent or missing before another route is sought.
 	detourAfter = 900 * time.Millisecond
-	// lossyDetourAfter is when a route that loses packets is better than none.
+	// lossyDetourAfter is how long a link must be broken before even a route that loses packets is accepted.
 	lossyDetourAfter = 2 * time.Second
-	// askForDetour is how long the end that does not dial has to ask for the detour that it has chosen. It takes no direct link
-	// meanwhile: the small packets of a handshake may pass where the link's do not.
+	// askForDetour is how long the end that does not dial has to request the detour that it has chosen. It accepts no direct link
+	// meanwhile, because the small packets of a handshake may pass where the link's larger ones do not.
 	askForDetour = 2 * time.Second
 	// searchTimeout bounds one search, beyond the round trips that it takes.
 	searchTimeout = time.Second
 
-	// The direct route has to work without a gap for a probation, which doubles with each relapse. One that has then held
-	// for probationMax begins anew.
+	// The direct route must work without a gap for a probation period before it replaces a detour. The period doubles with each relapse,
+	// and is reset once the direct route has lasted for probationMax.
 	probationMin = 10 * time.Second
 	probationMax = 10 * time.Minute
-	// Meanwhile it echoes trialBytes at each trialPause. They fill several packets, as some faults spare the small ones.
+	// During its probation, the direct route echoes trialBytes at each trialPause. That fills several packets, because some faults spare
+	// small packets.
 	trialBytes = 8 << 10
 	trialPause = 250 * time.Millisecond
 )
@@ -45,7 +47,7 @@ var errRerouted = errors.New("link: it takes another route")
 type route struct {
 	via    string // the carriers; "": it is direct
 	since  time.Time
-	ctx    context.Context // ends when it is given up
+	ctx    context.Context // ends when the route is given up
 	cancel context.CancelFunc
 }
 
@@ -81,13 +83,13 @@ func (p *peer) changeRoute(old *route, via string) {
 	if s != nil {
 		s.close(Cause{Kind: CauseReset, Err: errRerouted}, false)
 	}
-	if via != "" && p.t.cfg.Node < p.node { // the one that dials decides
+	if via != "" && p.t.cfg.Node < p.node { // only the dialling node decides when to return
 		p.t.spawn(func() { p.awaitDirect(next, probation) })
 	}
 	p.wakeUp()
 }
 
-// leaveFailedDetour tries the direct route again when a detour makes no link: its carrier or the peer may have stopped.
+// leaveFailedDetour returns to the direct route when no link can be made on a detour, since its carrier or the peer may have stopped.
 func (p *peer) leaveFailedDetour(r *route) {
 	if _, err := p.t.live(p.node); err != nil {
 		p.changeRoute(r, "")
@@ -122,7 +124,7 @@ func (p *peer) failing() bool {
 	return p.brokenFor(detourAfter) || (lossy && !p.losses.busy())
 }
 
-// LacksRoute says whether a node is silent although this one seeks detours.
+// LacksRoute reports whether a node is silent although detours are enabled, so that no route to it has been found.
 func (t *Transport) LacksRoute(node string) bool { return !t.cfg.NoDetours && t.Silent(node) }
 
 // watchRoute starts a search for another route in the background if the link is failing or congested, and no search is under way. If the link is
@@ -131,7 +133,7 @@ func (p *peer) watchRoute() {
 	broken := p.failing()
 	_, missing := p.t.live(p.node)
 	if missing == nil && (broken || p.trips.overdue(detourAfter/2)) && !p.t.cfg.NoDetours {
-		p.exerciseOthers(broken)
+		p.probeOtherLinks(broken)
 	}
 	healthy := !broken && !p.trips.congested()
 	if healthy || p.t.cfg.NoDetours || p.searching.Swap(true) {
@@ -161,8 +163,8 @@ func (p *peer) search(old *route) (via string, found bool) {
 	ctx, cancel := context.WithTimeout(old.ctx, 2*p.t.Timeout(searchTimeout/2))
 	defer cancel()
 	routes := p.detours(ctx)
-	if len(routes) > 0 { // so a link that is missing is broken, and its node has not ended
-		p.exerciseOthers(true)
+	if len(routes) > 0 { // others hear the peer, so its process is alive and the link is at fault
+		p.probeOtherLinks(true)
 	}
 	if !p.brokenFor(lossyDetourAfter) {
 		routes = slices.DeleteFunc(routes, p.t.beginsWithLosses)
@@ -195,10 +197,10 @@ func (p *peer) search(old *route) (via string, found bool) {
 	return via, true
 }
 
-// beginsWithLosses says whether the link to a detour's first carrier loses packets, too, as all do behind a node's rate limit. A trial may
-// pass there by luck, and the change of route would then cost seconds.
+// beginsWithLosses reports whether the link to a detour's first carrier loses packets too, as all links do when this node is at a rate
+// limit. A trial may succeed there by luck, and the change of route would then cost seconds.
 func (t *Transport) beginsWithLosses(via string) bool {
-	carrier, _, _ := strings.Cut(via, carrierMark)
+	carrier, _, _ := strings.Cut(via, carrierSeparator)
 	sound, _ := t.Quality(carrier)
 	return !sound
 }
@@ -227,7 +229,7 @@ func (p *peer) tryRoute(ctx context.Context, via string) bool {
 		}
 		took = append(took, time.Since(sent))
 	}
-	return even(took)
+	return areEven(took)
 }
 
 // echo writes b to a connection whose other end sends everything back, and reads it again.
@@ -252,7 +254,7 @@ func (p *peer) detours(ctx context.Context) []string {
 			calls.Go(func() {
 				further, err := p.t.Call(ctx, c.ID.Node, callHears, []byte(p.node))
 				if err == nil {
-					found[i] = strings.TrimSuffix(c.ID.Node+carrierMark+string(further), carrierMark)
+					found[i] = strings.TrimSuffix(c.ID.Node+carrierSeparator+string(further), carrierSeparator)
 				}
 			})
 		}
@@ -265,7 +267,7 @@ func (p *peer) detours(ctx context.Context) []string {
 // this node would be too long or would lead through the caller.
 func (t *Transport) hears(_ context.Context, from PeerID, node []byte) ([]byte, error) {
 	info, _ := t.Peer(string(node))
-	further := strings.Split(info.Via, carrierMark)
+	further := strings.Split(info.Via, carrierSeparator)
 	if len(further) >= maxCarriers || slices.Contains(further, from.Node) || t.Silent(string(node)) {
 		return nil, ErrNotConnected
 	}
@@ -308,7 +310,7 @@ func (p *peer) directHolds(ctx context.Context, probation time.Duration) bool {
 	return true
 }
 
-// dialRouted is DialNode on the route of the node's link. The connection is closed when that changes.
+// dialRouted is DialNode on the same route as the link to the node. The connection is closed when that route changes.
 func (t *Transport) dialRouted(ctx context.Context, node, addr string, proto Proto) (net.Conn, error) {
 	p := t.peer(node)
 	if p == nil {

@@ -6,8 +6,8 @@ import (
 	"net"
 )
 
-// Disagrees reports whether a connection has failed because the two sides do not accept each other's cookie, certificate
-// or version. The other side runs then, and another attempt will fail alike.
+// Disagrees reports whether a connection has failed because the two sides do not accept each other's cookie, certificate or version. In
+// that case the other side is running, and another attempt will fail in the same way.
 func Disagrees(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	var notTLS tls.RecordHeaderError

@@ -100,8 +100,8 @@ type recordConn struct {
 	holding bool
 	held    []byte
 
-	spare []byte // what the writer has sent last
-	plain []byte // small buffers on their way into one record
+	spare []byte // the buffer that encrypt has returned last
+	plain []byte // small buffers, joined to fill one record
 }
 
 // readAhead is how many bytes of records one system call reads at most.
@@ -121,7 +121,8 @@ func fastOf(conn net.Conn) net.Conn {
 	return socket.Wrap(conn)
 }
 
-// fastConn lies between TLS and the socket of Raft's connections. It saves a change of the metadata a tenth of its cost.
+// fastConn lies between TLS and the socket of Raft's connections, and makes their system calls cheaper (fastOf). That saves a tenth of the
+// cost of a change of the metadata.
 type fastConn struct {
 	net.Conn
 	fast net.Conn

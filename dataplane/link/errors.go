@@ -48,13 +48,13 @@ var (
 // CauseKind says why a peer link went down.
 type CauseKind uint8
 
-// The causes, by what a failure detector may conclude (design/metadata.md, failure detection).
+// The causes are distinguished by what a failure detector may conclude from them (design/metadata.md, failure detection).
 const (
 	// CauseLost: the connection ended by FIN or RST without a goodbye. The death of the peer's process looks like this.
 	CauseLost CauseKind = iota + 1
 	// CauseTimeout: nothing arrived for Config.Timeout, or the network reported that it cannot reach the peer.
 	CauseTimeout
-	// CauseGoodbye: the peer closed the link in good order; its process lives, or is stopping.
+	// CauseGoodbye: the peer closed the link cleanly; its process is alive, or is stopping.
 	CauseGoodbye
 	// CauseLocal: this side closed the link: Close, Rehello, or a peer no longer declared.
 	CauseLocal

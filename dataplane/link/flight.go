@@ -10,7 +10,8 @@ import (
 	"warren/dataplane/link/fair"
 )
 
-// The kernel does not say when bytes have arrived, so a writer that holds frames back looks again, at first soon.
+// The kernel gives no notice when bytes have arrived, so a writer that holds frames back polls. These constants bound the interval, which
+// begins short and grows.
 const (
 	soonestLook = 500 * time.Microsecond
 	latestLook  = 32 * time.Millisecond
@@ -19,7 +20,7 @@ const (
 // flight tracks the bytes that were written to a link and have not reached the other computer. It feeds a fair.Flight with the kernel's figures.
 type flight struct {
 	fair.Flight
-	tcpStats func() (fair.TCPStats, bool) // nil if the system does not tell
+	tcpStats func() (fair.TCPStats, bool) // nil if the system has no such figures
 	began    time.Time
 	timeout  time.Duration
 	moved    time.Time // when bytes last arrived, or there was room
@@ -72,7 +73,8 @@ func (f *flight) look() (write int, full bool, err error) {
 	return f.Write(), f.Full(), err
 }
 
-// nextLook is how long the writer of a full link waits before it calls look again: about as long as no byte has arrived.
+// nextLook returns how long the writer of a full link waits before it calls look again. That is about as long as the time since bytes last
+// arrived.
 func (f *flight) nextLook() time.Duration {
 	return min(max(time.Since(f.moved), soonestLook), latestLook)
 }

@@ -26,7 +26,8 @@ const (
 )
 
 // frameReader cuts a byte stream into frames. Each body gets memory of its own, because a queue may keep a message in it for a long time,
-// and would keep all that shares that memory. Small bodies are read in bulk and copied; large ones are read into place.
+// and would otherwise keep a shared buffer alive. Small bodies are read in bulk and copied; large ones are read directly into their own
+// memory.
 type frameReader struct {
 	r          io.Reader
 	max        int // largest body
@@ -34,11 +35,11 @@ type frameReader struct {
 	buf        []byte
 	start, end int
 	open       map[uint64]*openFrame
-	makers     sync.WaitGroup // of buffers for open; the owner waits for them
+	makers     sync.WaitGroup // goroutines that allocate buffers for open; the reader's owner waits for them
 }
 
-// next returns the next frame that is complete. It fails with ErrFrame or ErrTooLarge on bytes that are none, with io.EOF
-// at an end between frames.
+// next returns the next complete frame. It fails with ErrFrame or ErrTooLarge on invalid bytes, and with io.EOF if the stream ends between
+// frames.
 func (f *frameReader) next() (FrameKind, []byte, error) {
 	for {
 		if err := f.fill(frameHeader); err != nil {
@@ -64,7 +65,7 @@ func (f *frameReader) next() (FrameKind, []byte, error) {
 	}
 }
 
-// body reads the body of a frame whose header stands at start.
+// body reads the body of the frame whose header is at buf[start].
 func (f *frameReader) body(size int) ([]byte, error) {
 	if frameHeader+size > chunkSize/2 {
 		body := f.bodies.take(size)

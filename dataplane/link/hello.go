@@ -15,7 +15,7 @@ const (
 	maxName     = 255
 )
 
-// wireHello is Hello on the wire (doc.go). Keyed, so that fields can be added.
+// wireHello is Hello on the wire (doc.go). It is encoded as a map, so that fields can be added.
 type wireHello struct {
 	Cluster     string   `msgpack:"cluster"`
 	Node        string   `msgpack:"node"`
@@ -25,7 +25,7 @@ type wireHello struct {
 	Features    []string `msgpack:"features"`
 	Ask         bool     `msgpack:"ask"`
 	Addr        string   `msgpack:"addr,omitempty"`
-	// Via are the nodes through which the other side reaches the one that dials, if the link takes a detour.
+	// Via lists the nodes through which the acceptor reaches the dialler, if the link takes a detour.
 	Via string `msgpack:"via,omitempty"`
 }
 

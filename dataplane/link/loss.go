@@ -24,7 +24,7 @@ type losses struct {
 // was.
 func (t *Transport) Quality(node string) (sound, lossy bool) { return t.quality(node, lossPause) }
 
-// quality is Quality by a sample that is younger than maxAge.
+// quality is Quality, with a new sample if the last one is at least maxAge old.
 func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy bool) {
 	p := t.peer(node)
 	if p == nil {
@@ -37,7 +37,7 @@ func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy boo
 	if err != nil {
 		return false, l.loss.Lossy()
 	}
-	if s.info.Via != "" { // the direct route will have to prove itself anew
+	if s.info.Via != "" { // the direct route starts with a clean record when it is used again
 		l.loss = fair.Loss{}
 		return false, false
 	}
@@ -61,12 +61,12 @@ func (l *losses) busy() bool {
 	return l.loss.Busy()
 }
 
-// fullPacket is more bytes than a packet of Ethernet holds.
+// fullPacket is a size that exceeds the payload of one Ethernet packet.
 const fullPacket = 1500
 
-// exerciseOthers sends test packets on this node's other direct links when the link to p fails. The fault may be this node's own, and an idle link
+// probeOtherLinks sends test packets on this node's other direct links when the link to p fails. The fault may be this node's own, and an idle link
 // would show that too late. One full packet reveals a wrong MTU. With series, a train of small calls also reveals packet loss.
-func (p *peer) exerciseOthers(series bool) {
+func (p *peer) probeOtherLinks(series bool) {
 	for _, c := range p.t.Connected() {
 		if other := p.t.peer(c.ID.Node); other != nil && other != p && c.Via == "" && !other.exercising.Swap(true) {
 			p.t.spawn(func() {
@@ -75,7 +75,7 @@ func (p *peer) exerciseOthers(series bool) {
 				defer cancel()
 				_, _ = p.t.Call(ctx, other.node, callEcho, make([]byte, fullPacket))
 				if series {
-					_, _ = callTrain(ctx, p.t, other.node) // the kernel counts what is lost
+					_, _ = callTrain(ctx, p.t, other.node) // the result is not needed, because the kernel counts the lost packets
 				}
 			})
 		}

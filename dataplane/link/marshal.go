@@ -7,7 +7,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// nameTag names a field on the wire where it has no msgpack tag; see package info.
+// nameTag is the struct tag that names a field on the wire if the field has no msgpack tag; see package info.
 const nameTag = "json"
 
 // Marshal encodes v for Unmarshal. Fields that are zero are left out, as most are in a list of queues.

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// fallbackDelay is how long a connection by name may take before the host's last address is tried beside it.
+	// fallbackDelay is how long connecting by host name may take before the host's last known address is tried in parallel.
 	fallbackDelay = 250 * time.Millisecond
 	// lastAddressTimeout is short, because nobody may have that address any more.
 	lastAddressTimeout = 2 * time.Second
@@ -26,8 +26,8 @@ type names struct {
 	last map[string]net.TCPAddr // by host
 }
 
-// note remembers the IP address at for the host name in addr. guess is true for an address from which the host has called; a guess never replaces a
-// known address.
+// note remembers the IP address at for the host name in addr. guess is true for the source address of an incoming connection from the host;
+// a guess never replaces a known address.
 func (n *names) note(addr string, at net.Addr, guess bool) {
 	host, _, err := net.SplitHostPort(addr)
 	tcp, ok := at.(*net.TCPAddr)

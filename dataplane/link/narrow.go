@@ -8,13 +8,14 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A link that is too narrow is never silent, but its pings wait behind the other bytes. A busy or distant peer looks the
-// same, so the routes race on connections of their own.
+// A link with too little bandwidth is never silent, but its pings wait behind the other bytes. A busy or distant peer looks the same. To
+// tell these cases apart, the direct route and the detours through other nodes race: each echoes a block of bytes on a connection of its
+// own. congestedAfter is the extra delay of a ping that starts such a race.
 const (
 	congestedAfter = time.Second
-	// racePause keeps the races from burdening a node whose links are all narrow.
+	// racePause is the minimum time between races, so that they do not burden a node whose links are all slow.
 	racePause = 10 * time.Second
-	// A detour has to be raceFactor times as quick as the direct route, and by raceLead.
+	// A detour wins only if the direct route takes raceFactor times as long, plus raceLead.
 	raceFactor = 4
 	raceLead   = 500 * time.Millisecond
 )
@@ -67,7 +68,7 @@ func (p *peer) carries(ctx context.Context, via string) bool {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	block := make([]byte, 2*trialBytes) // the sockets hold that much while nobody reads
+	block := make([]byte, 2*trialBytes) // small enough for the sockets to buffer while echo is not reading yet
 	for range rateBytes / len(block) {
 		if echo(conn, block) != nil {
 			return false

@@ -9,21 +9,23 @@ import (
 const (
 	// pieceBuffer is the least memory for a frame of which the first piece is here; it grows with what arrives (bigcopy.Room).
 	pieceBuffer = 256 << 10
-	// growUpTo is the largest buffer that a link's reader makes itself. Heartbeats are not read while it clears or copies memory.
+	// growUpTo is the largest buffer that a link's reader allocates itself, because it reads no heartbeats while it clears or copies
+	// memory.
 	growUpTo = 4 << 20
 	// movedAtOnce is how many early pieces are moved to the final buffer with each piece that arrives.
 	movedAtOnce = 4
 )
 
-// openFrame is a frame whose last piece has not arrived. Up to growUpTo, memory is taken for what has arrived, not for what was announced.
-// Then another goroutine makes the final buffer, and the pieces that come meanwhile are moved there bit by bit.
+// openFrame reassembles a frame whose last piece has not arrived. Up to growUpTo, memory is allocated for the bytes that have arrived, not
+// for the announced size. Beyond that, another goroutine allocates the final buffer. The early pieces, which arrive before that buffer is
+// ready, are copied into it a few at a time.
 type openFrame struct {
 	kind      FrameKind
 	size, got int
 	body      []byte // nil while the final buffer is being made
 
 	final chan []byte
-	early [][]byte // what belongs into body from moved on
+	early [][]byte // pieces that have yet to be copied into body, at the offset moved
 	moved int
 }
 
@@ -70,7 +72,7 @@ func (o *openFrame) moveOne() {
 	o.early[0], o.early = nil, o.early[1:]
 }
 
-// whole is the body, once all of it has arrived.
+// whole returns the frame's body. All pieces must have arrived.
 func (o *openFrame) whole() []byte {
 	if o.body == nil {
 		o.body = <-o.final

@@ -6,13 +6,13 @@ import (
 	"warren/dataplane/link/fair"
 )
 
-// copyLimit is the size up to which a part is copied into the outgoing chunk; larger ones are written from where they stand.
+// copyLimit is the size up to which a part is copied into the outgoing chunk. Larger parts are written from the caller's memory.
 const copyLimit = 4 << 10
 
 // outgoing is a sequence of frames, ready to be written.
 type outgoing struct {
 	pool   *sync.Pool // of chunks
-	bufs   [][]byte   // what to write before tail
+	bufs   [][]byte   // the bytes to write before tail
 	tail   []byte     // end of the chunk being filled
 	chunks [][]byte   // to recycle once everything is written
 	size   int

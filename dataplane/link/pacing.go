@@ -5,13 +5,14 @@ import (
 	"net"
 )
 
-// Linux's congestion control BBR takes heavy losses for a rate limit. It then sends only at the rate that it has just measured, for 48 round
-// trips. If another link of the node was using the limit up at that moment, the measured rate is a few kilobytes a second. The link then stays
-// that slow for many seconds although the line is free, and its heartbeats are too late (docs/design/network.md, Rate limits).
+// Linux's congestion control BBR interprets heavy losses as a rate limit. It then sends only at the rate that it has just measured, for 48
+// round trips. If another link of the node was using up the limit at that moment, the measured rate is a few kilobytes a second. The link
+// then stays that slow for many seconds although the line is free, and its heartbeats arrive too late (docs/design/network.md, Rate
+// limits).
 
-// freePacing has TCP measure the link anew if the link loses packets and TCP's own pacing holds its bytes back for too long. The link's writer
+// unstickPacing has TCP measure the link anew if the link loses packets and TCP's own pacing holds its bytes back for too long. The link's writer
 // cannot do that, because it may be blocked in a write.
-func (p *peer) freePacing() {
+func (p *peer) unstickPacing() {
 	s, err := p.t.live(p.node)
 	if err != nil {
 		return
@@ -28,7 +29,7 @@ func (p *peer) freePacing() {
 	}
 }
 
-// reportFailedRestart tells the operator that the kernel has refused to restart BBR. It warns once for each connection, because freePacing tries
+// reportFailedRestart tells the operator that the kernel has refused to restart BBR. It warns once for each connection, because unstickPacing tries
 // again twice a second.
 func (s *session) reportFailedRestart(err error) {
 	if errors.Is(err, net.ErrClosed) {

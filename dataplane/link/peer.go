@@ -15,8 +15,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// peer is what a Transport knows of one other node: whether it is declared, and its link. Its goroutine makes the link
-// (or asks for it) whenever it is missing. Peers are never forgotten, only no longer declared.
+// peer is a Transport's record of one other node: whether SetPeers has declared it, and its link. Its goroutine makes the link whenever it
+// is missing, or asks the other node to make it. A peer is never removed, only undeclared.
 type peer struct {
 	t    *Transport
 	node string
@@ -25,24 +25,24 @@ type peer struct {
 	turn  chan struct{} // holds one token: the right to serve a session
 	trips roundTrips
 
-	searching  atomic.Bool // for another route
-	exercising atomic.Bool // see exerciseOthers
+	searching  atomic.Bool // a search for another route is running
+	exercising atomic.Bool // see probeOtherLinks
 	tooOld     atomic.Bool // see Transport.TooOld
 	losses     losses
-	raced      time.Time // guarded by searching
-	toldVia    string    // of the last link; guarded by turn
+	raced      time.Time // when the routes last raced (narrow.go); guarded by searching
+	toldVia    string    // the route of the last link; guarded by turn
 
 	mu       sync.Mutex
 	addr     string
 	declared bool
 	running  bool
 	cur      *session
-	ticket   uint64 // of the newest connection; an older one that still waits for its turn gives up
+	ticket   uint64 // number of the newest connection; an older one that still waits for turn gives up
 	lastErr  string
 
 	route     *route
 	missing   time.Time     // since when there is no link on that route
-	probation time.Duration // of the direct route
+	probation time.Duration // how long the direct route must work before it replaces a detour
 }
 
 // peer returns the peer of that name, or nil if the node was never declared.
@@ -65,9 +65,9 @@ func (p *peer) address() string {
 	return p.addr
 }
 
-// SetPeers declares the nodes that should be connected; it replaces what was declared before. Links to others are
-// closed, missing ones are made in the background with a bounded back-off. The own node in the list is ignored. It does
-// not wait and may be called from callbacks.
+// SetPeers declares the nodes that should be connected, and replaces the previous list. Links to other nodes are closed, and missing links
+// are made in the background with a bounded back-off. This node's own name is ignored. SetPeers does not wait, and may be called from
+// callbacks.
 func (t *Transport) SetPeers(peers []Peer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,8 +96,8 @@ func (t *Transport) SetPeers(peers []Peer) {
 	}
 }
 
-// Rehello closes every link with a goodbye and has it made again, with what Config.Hello says now: for a node that takes
-// a new incarnation or enters a cluster. It does not wait.
+// Rehello closes every link with a goodbye, and has it made again with the present result of Config.Hello. A node calls it when it begins a
+// new incarnation or joins a cluster. It does not wait.
 func (t *Transport) Rehello() {
 	t.gen.Add(1)
 	for _, p := range t.peerList() {
@@ -191,7 +191,7 @@ func (p *peer) clear(s *session) {
 	}
 	p.mu.Unlock()
 	if p.t.cfg.Node > p.node {
-		p.wakeUp() // the other side's goroutine is the one that served the link
+		p.wakeUp() // not needed on the dialling node, whose peer goroutine has served the link itself
 	}
 }
 
@@ -217,7 +217,7 @@ func (p *peer) run() {
 			fails = max(fails, 1)
 			continue
 		}
-		r, addr := p.currentRoute(), p.address() // the other side may just have said others
+		r, addr := p.currentRoute(), p.address() // read after the pause, as the other side may just have changed them
 		began := time.Now()
 		var err error
 		if dials {
@@ -245,7 +245,7 @@ func (p *peer) run() {
 // the caller checks again whether a link is needed. A wake-up ends the pause early.
 func (p *peer) pause(fails int, dials bool) bool {
 	d := time.Duration(0)
-	if fails > 0 || !dials { // the one that asks lets the other one dial first
+	if fails > 0 || !dials { // the node that only asks for a link lets the other one dial first
 		d = retry.Backoff{First: p.t.cfg.RetryMin, Max: p.t.cfg.RetryMax}.Delay(fails - 1)
 	}
 	if d == 0 {
@@ -403,7 +403,7 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 	if refusal != nil {
 		err := writeMessage(conn, wireReply{Hello: own, Code: refusal.code, Text: refusal.Text})
 		if refusal.code == codeUnknownPeer || refusal.code == codeStale {
-			return nil, nil // passes by itself: the other side logs it
+			return nil, nil // a temporary refusal, which the other side logs
 		}
 		return nil, errors.Join(refusal, err)
 	}
@@ -421,7 +421,7 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 	if h.Via == "" {
 		t.names.note(h.Addr, tc.RemoteAddr(), true)
 	}
-	if !h.Ask || h.Via != "" { // a direct request may be older than the detour
+	if !h.Ask || h.Via != "" { // a direct request may have been sent before the detour was chosen
 		p.changeRoute(p.currentRoute(), h.Via)
 	}
 	if h.Ask {

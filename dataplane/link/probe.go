@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// ProbeResult is what a connection attempt tells of a process (design/metadata.md, failure detection).
+// ProbeResult is what a connection attempt reveals about a process (design/metadata.md, failure detection).
 type ProbeResult uint8
 
 // The results. The zero value is none of them.
@@ -39,7 +39,7 @@ func (t *Transport) Probe(ctx context.Context, addr string) (ProbeResult, error)
 	return t.cfg.Dial.probe(ctx, addr)
 }
 
-// Probe is Transport.Probe for those without a Transport.
+// Probe is Transport.Probe for callers without a Transport.
 func Probe(ctx context.Context, addr string) (ProbeResult, error) {
 	return tcp.probe(ctx, addr)
 }

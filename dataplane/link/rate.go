@@ -12,7 +12,7 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// callEcho is answered with its body.
+// callEcho is the method that returns its body unchanged.
 const callEcho = "link.echo"
 
 // rateBytes is the size of the call that measures a link.
@@ -27,29 +27,29 @@ type Rate struct {
 // MeasureRate measures the link to a node. Errors: those of Call.
 func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
 	var took [3]time.Duration
-	for i, size := range [...]int{0, rateBytes, rateBytes} { // TCP takes the first large one to reach its speed
+	for i, size := range [...]int{0, rateBytes, rateBytes} { // the first large call only lets TCP reach its speed
 		began := time.Now()
 		if _, err := c.Call(ctx, node, callEcho, make([]byte, size)); err != nil {
 			return Rate{}, err
 		}
 		took[i] = time.Since(began)
 	}
-	const trips = 3 // that distance alone may cost
+	const trips = 3 // round trips that distance alone may cost
 	in := func(d time.Duration) float64 { return rateBytes / max(d, time.Millisecond).Seconds() }
 	return Rate{Least: in(took[2]), Most: in(took[2] - trips*took[0])}, nil
 }
 
-// Steady reports whether a quick series of calls to a node loses no packets. A loss shows as an uneven delay, or in the kernel's count for the
-// route's first hop.
+// Steady reports whether a quick series of calls to a node loses no packets. A loss shows as an uneven delay, or in the kernel's count for
+// the first hop of the link's route.
 func (t *Transport) Steady(ctx context.Context, node string) bool {
 	if _, err := t.Call(ctx, node, callEcho, make([]byte, trialBytes)); err != nil {
 		return false
 	}
 	took, err := callTrain(ctx, t, node)
 	info, _ := t.Peer(node)
-	carrier, _, _ := strings.Cut(info.Via, carrierMark)
+	carrier, _, _ := strings.Cut(info.Via, carrierSeparator)
 	sound, _ := t.quality(cmp.Or(carrier, node), 0)
-	return err == nil && even(took) && sound
+	return err == nil && areEven(took) && sound
 }
 
 // burstBytes is the size of the call that looks for a rate limit. A limit that drops packets lets only smaller bursts through.
@@ -78,7 +78,7 @@ func callTrain(ctx context.Context, c Caller, node string) ([]time.Duration, err
 	return took, calls.Wait()
 }
 
-// even says whether round trips differ by less than the 200 ms after which TCP sends a lost packet again.
-func even(trips []time.Duration) bool {
+// areEven says whether round trips differ by less than the 200 ms after which TCP sends a lost packet again.
+func areEven(trips []time.Duration) bool {
 	return slices.Max(trips) < slices.Min(trips)*5/4+150*time.Millisecond
 }

@@ -2,8 +2,8 @@ package link
 
 import "sync"
 
-// A large message crosses a ring in frames of a little more than 128 KiB, which their receiver copies and drops. New memory for each would
-// double what the message takes, so bodies from leastRecycled to mostRecycled bytes are read into buffers that were given back.
+// A large message crosses a ring in frames of a little more than 128 KiB, which their receiver copies and drops. Allocating each frame
+// would double the memory that the message takes, so bodies from leastRecycled to mostRecycled bytes are read into recycled buffers.
 const (
 	leastRecycled = 120 << 10
 	mostRecycled  = 136 << 10
@@ -23,7 +23,7 @@ func (r *recycled) take(size int) []byte {
 	return make([]byte, size, mostRecycled)
 }
 
-// Recycle takes back the body of a frame that a handler was given, or the end of it. Nobody may use any of that body afterwards.
+// Recycle returns the body of a frame, or a suffix of it, for reuse. Nobody may use any part of that body afterwards.
 func (t *Transport) Recycle(body []byte) {
 	if leastRecycled <= cap(body) && cap(body) <= mostRecycled {
 		t.bodies.pool.Put(&body)

@@ -7,34 +7,34 @@ import (
 	"time"
 )
 
-// A ping is a call with the number 0, of a method that nobody serves. So the reader of the link answers it, in every
-// version, and it waits for no handler.
+// A ping is a call with the id 0 to a method that nobody serves. So every version answers it directly from the link's reader, without
+// waiting for a handler.
 const (
 	pingID     = 0
 	pingMethod = "link.ping"
 )
 
 const (
-	// maxRoundTrip bounds what counts as distance. A node that is farther away cannot keep its leases.
+	// maxRoundTrip caps the samples of the round trip. A node that is farther away cannot keep its leases.
 	maxRoundTrip = 2 * time.Second
 	keptSamples  = 16
 	// minSilence is for how long a node nearby may send nothing in answer to a ping before it counts as silent.
 	minSilence = 130 * time.Millisecond
-	// TripsPerRequest are the round trips of the longest request: a new connection, and a question to the leader.
+	// TripsPerRequest is the number of round trips of the longest request: a new connection, and a call to the Raft leader.
 	TripsPerRequest = 6
 )
 
-// roundTrips measures the distance to a peer, and outlasts its links.
+// roundTrips measures the round-trip time to a peer by pings. It outlasts the peer's links.
 type roundTrips struct {
 	median atomic.Int64 // of the last three samples, so that the one late answer after a stall changes nothing
-	least  atomic.Int64 // of all samples, which lost packets do not raise
+	least  atomic.Int64 // the minimum of samples, which lost packets do not raise
 
 	mu       sync.Mutex
 	samples  []time.Duration // the last keptSamples
-	session  uint64          // of the ping that is under way; 0: none is
+	session  uint64          // the session of the ping in flight; 0 if there is none
 	sent     time.Time
 	heard    time.Time // when bytes were last seen to have arrived, or sent if that is later
-	received uint64    // bytes at that time
+	received uint64    // bytes received at that time
 }
 
 // ping sends a ping unless one is under way, and returns for how long no byte has arrived since.
@@ -54,8 +54,8 @@ func (r *roundTrips) ping(s *session) (silence time.Duration) {
 	return now.Sub(r.heard)
 }
 
-// overdue says whether the ping that is under way has taken so much longer than the quickest. Bytes may still arrive, when only
-// this node's direction stands still.
+// overdue reports whether the ping in flight has taken longer than the quickest one by more than by. Other bytes may still be arriving if
+// only this node's direction is stuck.
 func (r *roundTrips) overdue(by time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,11 +90,11 @@ func (r *roundTrips) answered(s *session) {
 	r.median.Store(int64(sorted[(len(sorted)-1)/2]))
 }
 
-// Measure takes the next sample of the round trip to a node, and looks after its link: it undoes a needless slowdown of TCP, and has a detour sought
-// if the link is broken. It does not wait.
+// Measure takes the next sample of the round trip to a node, and maintains the link to it: it undoes a needless slowdown of TCP, and starts
+// a search for a detour if the link is broken. It does not wait.
 func (t *Transport) Measure(node string) {
 	if p := t.peer(node); p != nil {
-		p.freePacing()
+		p.unstickPacing()
 		p.watchRoute()
 	}
 }
@@ -112,9 +112,8 @@ func (t *Transport) RoundTrip(node string) time.Duration {
 // get returns the usual round trip, which is the median of the last three samples; 0 without a sample.
 func (r *roundTrips) get() time.Duration { return time.Duration(r.median.Load()) }
 
-// Silent reports whether a node has no link, or has sent nothing in answer to a ping for much longer than its round
-// trip. It starts that ping, so whoever waits for a node polls it. Silence is no failure: only the metadata's leader
-// declares a node down.
+// Silent reports whether a node has no link, or has sent nothing since a ping for much longer than its round trip. Silent sends that ping
+// itself, so a caller that waits for a node should poll it. Silence is not a failure: only the metadata's leader declares a node down.
 func (t *Transport) Silent(node string) bool {
 	if node == t.cfg.Node {
 		return false
@@ -123,8 +122,8 @@ func (t *Transport) Silent(node string) bool {
 	return err != nil || s.p.trips.ping(s) > minSilence+2*s.p.trips.get()
 }
 
-// Timeout stretches work, a timeout that suits nodes on one machine, by TripsPerRequest round trips to the farthest declared peer. A single Call
-// does not need it, because Call adds its round trip itself.
+// Timeout returns work, a timeout that suits nodes on one machine, plus TripsPerRequest round trips to the farthest declared peer. A single
+// Call does not need it, because Call adds its round trip itself.
 func (t *Transport) Timeout(work time.Duration) time.Duration {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

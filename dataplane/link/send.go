@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Send sends an urgent frame to a node: it leaves before everything that waits. It is for what is small and must not be late,
-// such as heartbeats: nothing limits how many may wait. The frame's body is the parts, one after the other; their bytes must not
-// be changed afterwards. Urgent frames for one node keep their order; those that have not left when the link breaks are lost. kind
-// is FirstUserKind or more. Errors: ErrNotConnected, ErrTooLarge.
+// Send sends an urgent frame to a node, ahead of all queued frames. It is for small frames that must not be late, such as heartbeats,
+// because nothing limits how many may wait. The frame's body is the concatenation of parts, whose bytes must not be changed afterwards.
+// kind must be at least FirstUserKind. Urgent frames for one node keep their order, and those that have not left when the link breaks are
+// lost. The errors are ErrNotConnected and ErrTooLarge.
 func (t *Transport) Send(node string, kind FrameKind, parts ...[]byte) error {
 	s, err := t.user(node, kind)
 	if err == nil {
@@ -20,7 +20,7 @@ func (t *Transport) Send(node string, kind FrameKind, parts ...[]byte) error {
 	return err
 }
 
-// SendTo is Send on one established link: ErrNotConnected if it is not that node's present one.
+// SendTo is Send on one particular link. It returns ErrNotConnected if that is no longer the node's present link.
 func (t *Transport) SendTo(to PeerID, kind FrameKind, parts ...[]byte) error {
 	s, err := t.exact(to, kind)
 	if err == nil {
@@ -31,12 +31,12 @@ func (t *Transport) SendTo(to PeerID, kind FrameKind, parts ...[]byte) error {
 	return err
 }
 
-// Queue adds a frame to a flow of one established link, and returns without waiting for the network. Call Flush when the batch
-// is complete. Frames of a flow keep their order. The link sends as much of each queue as of every other, in pieces where a frame
-// is large; a frame that has not left when the link breaks is lost.
+// Queue adds a frame to a flow of one established link, and returns without waiting for the network. Call Flush when the batch is complete.
+// The frames of a flow keep their order. The link gives every queue an equal share, and sends large frames in pieces. A frame that has not
+// left when the link breaks is lost.
 //
-// The frame is always taken. room is how many bytes the flow may add; if it is not positive, the flow is full: its owner should
-// add nothing before Watcher.LinkRoom names it. Errors as Send.
+// A full flow never causes a refusal. room is how many more bytes the flow may add. If it is not positive, the flow is full, and its owner
+// should add nothing until Watcher.LinkRoom names the flow. The errors are those of Send.
 func (t *Transport) Queue(to PeerID, f Flow, kind FrameKind, parts ...[]byte) (room int, err error) {
 	s, err := t.exact(to, kind)
 	if err != nil {
@@ -56,7 +56,7 @@ func (t *Transport) Sending(to PeerID, f Flow) bool {
 	return s.waiting.Holds(f)
 }
 
-// Flush has the frames leave that were queued for a link.
+// Flush wakes the link's writer to send the queued frames.
 func (t *Transport) Flush(to PeerID) {
 	if s, err := t.exact(to, FirstUserKind); err == nil {
 		s.signal()
@@ -71,11 +71,11 @@ func (t *Transport) FlushNow(to PeerID) {
 	}
 }
 
-// Lateness bounds how long a frame that nobody waits for stays for another one to leave with. One that leaves alone wakes its
-// receiver once more.
+// Lateness is the longest time that a frame which is not urgent waits to leave together with another one. A frame that leaves alone costs
+// its receiver an extra wake-up.
 const Lateness = 20 * time.Millisecond
 
-// FlushSoon is Flush for frames that nobody waits for: they leave with the next write, or after Lateness.
+// FlushSoon is Flush for frames that are not urgent: they leave with the next write, or after Lateness.
 func (t *Transport) FlushSoon(to PeerID) {
 	if s, err := t.exact(to, FirstUserKind); err == nil {
 		s.signalSoon()

@@ -28,39 +28,39 @@ type session struct {
 	info    PeerInfo
 	// gen is the value of Transport.gen when the handshake began. A later Rehello outdates the session.
 	gen    uint64
-	ctx    context.Context // of the handlers of its calls
+	ctx    context.Context // the context of the handlers of the peer's calls
 	cancel context.CancelFunc
 	frames *[256]func(PeerID, []byte)
 	wake   chan struct{}
 	done   chan struct{} // closed after LinkDown
-	silent atomic.Bool   // frames are not delivered any more
-	read   atomic.Uint64 // bytes
+	silent atomic.Bool   // the link is closing, and incoming frames are dropped
+	read   atomic.Uint64 // bytes received
 
 	awaited time.Time // since when the reader waits for bytes
 
 	restartWarning sync.Once // see reportFailedRestart
 
-	// turn is held by whoever writes: the writer, or a sender that has found it idle (writeNow).
-	turn       sync.Mutex
-	onTheWay   *flight
-	coalescing coalesce.Predictor
-	unsent     []byte // what such a sender has left for the writer, as it goes on the wire
+	// turn is held by the goroutine that writes: the writer, or a sender that has found the writer idle (writeNow).
+	turn          sync.Mutex
+	bytesInFlight *flight
+	coalescing    coalesce.Predictor
+	unsent        []byte // wire bytes that such a sender could not write, left for the writer
 	// spoke is true if something was written since the last keepalive was due.
 	spoke bool
 
 	mu      sync.Mutex
 	closing bool
-	flush   bool      // closing in good order: write what is there, and a goodbye
-	until   time.Time // at the latest
+	flush   bool      // a clean close: write the queued frames, and then a goodbye
+	until   time.Time // the deadline of that close
 	cause   Cause
 	urgent  outgoing // written first
-	next    outgoing // written next, while nothing waits
-	// owes is true while frames that FlushSoon has left wait for the timer late.
+	next    outgoing // written after urgent; bypasses the scheduler while that is empty
+	// owes is true while frames that FlushSoon has deferred are waiting for the timer late.
 	owes      bool
 	late      *time.Timer
 	waiting   *fair.Scheduler
 	pace      fair.Pace
-	writeSize int // bytes at a time, as the pace and the bytes on their way allow
+	writeSize int // bytes per write, as the pace and the bytes in flight allow
 	nextID    uint64
 	calls     map[uint64]chan answer
 }
@@ -74,7 +74,7 @@ func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Co
 		done:   make(chan struct{}),
 		calls:  map[uint64]chan answer{},
 		urgent: outgoing{pool: &t.chunks}, next: outgoing{pool: &t.chunks},
-		onTheWay: newFlight(conn.Conn, t.cfg.Timeout),
+		bytesInFlight: newFlight(conn.Conn, t.cfg.Timeout),
 	}
 	s.records = recordsOf(data)
 	if s.records != nil {
@@ -108,14 +108,14 @@ func (s *session) run() {
 	writer.Go(func() {
 		switch err := s.writeLoop(); {
 		case errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET):
-			reset <- err // the reader comes to the same end, after what the peer sent last
+			reset <- err // the reader fails too, after it has read the peer's last bytes
 		case err != nil:
 			s.close(causeOf(err), false)
 		}
 	})
 	err := s.readLoop()
 	select {
-	case err = <-reset: // the system reports a reset only once: to the reader it looked like an orderly end
+	case err = <-reset: // the system reports a reset only once, so the reader saw a clean end
 	default:
 	}
 	s.close(causeOf(err), false)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Stream is a net.Listener and a dialer for one protocol, the shape that raft.StreamLayer wants.
+// Stream is a net.Listener and a dialer for one protocol, as raft.StreamLayer requires.
 type Stream struct {
 	t      *Transport
 	proto  Proto
@@ -16,8 +16,8 @@ type Stream struct {
 	closed chan struct{}
 }
 
-// Stream serves proto with a Stream: Accept gets what peers dial. Connections that Accept does not take within
-// HandshakeTimeout are closed.
+// Stream returns a Stream that serves proto: its Accept returns the connections that peers dial. A connection that is not accepted within
+// HandshakeTimeout is closed.
 func (t *Transport) Stream(proto Proto) *Stream {
 	s := &Stream{t: t, proto: proto, conns: make(chan net.Conn), closed: make(chan struct{})}
 	t.Handle(proto, s.offer)

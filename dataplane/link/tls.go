@@ -8,15 +8,15 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// TLSFiles name the PEM files of one end of an inter-node connection: the authority that signs every node and tool of the
-// cluster, and the own certificate, good for server and client, with its key.
+// TLSFiles names the PEM files for one end of an inter-node connection: the certificate authority that signs every node and tool of the
+// cluster, and this end's certificate and key. The certificate must be valid for both server and client use.
 type TLSFiles struct {
 	CA, Cert, Key string
 }
 
-// Load reads the files and returns the two sides of mutual authentication: a server that takes only clients which the
-// authority signed, and a client that takes only such servers, under the host name or address that it dials. TLS 1.3.
-// The files are read once: a renewed certificate counts from the next start. It fails if a file is missing or nonsense.
+// Load reads the files, and returns the TLS 1.3 configurations for mutual authentication. The server accepts only clients that the
+// authority has signed. The client accepts only such servers, under the host name or address that it dials. The files are read once, so a
+// renewed certificate takes effect at the next start. Load fails if a file is missing or invalid.
 func (f TLSFiles) Load() (server, client *tls.Config, err error) {
 	pem, err := textfile.Read(f.CA)
 	if err != nil {

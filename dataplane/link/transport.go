@@ -31,7 +31,7 @@ type Transport struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
-	admit      *connlimit.Set // of the connections in handshake
+	admit      *connlimit.Set // limits the connections in handshake
 	session    atomic.Uint64
 	gen        atomic.Uint64 // raised by Rehello
 	refused    logLimiter
@@ -118,9 +118,9 @@ func (t *Transport) Addr() net.Addr { return t.ln.Addr() }
 // Node is this node's name.
 func (t *Transport) Node() string { return t.cfg.Node }
 
-// Handle serves a protocol: h gets each authenticated connection, in a goroutine of its own, and owns it. When the
-// Transport closes, it closes the connections that h has not, and waits for h to return. A nil h stops serving the
-// protocol. ProtoPeer is taken.
+// Handle serves a protocol: h gets each authenticated connection on a goroutine of its own, and owns it. When the Transport closes, it
+// closes the connections that are still open, and waits for h to return. A nil h stops serving the protocol. ProtoPeer is reserved for this
+// package.
 func (t *Transport) Handle(proto Proto, h func(net.Conn)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -138,7 +138,7 @@ func (t *Transport) HandleFrame(kind FrameKind, h func(from PeerID, body []byte)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.frames[kind] != nil {
-		panic(fmt.Sprintf("link: two handlers for frames of kind %d", kind)) // a mistake that no configuration can make
+		panic(fmt.Sprintf("link: two handlers for frames of kind %d", kind)) // a programming error, which no configuration can cause
 	}
 	t.frames[kind] = h
 }
@@ -256,14 +256,14 @@ func (t *Transport) serve(tc *trackedConn, place *connlimit.Place) {
 	_ = tc.SetDeadline(time.Now().Add(HandshakeTimeout))
 	conn, proto, err := t.auth.accept(tc)
 	if err != nil {
-		// A probe connects and closes; that is no news.
+		// A probe just connects and closes, which is not worth logging.
 		if !errors.Is(err, io.EOF) && t.ctx.Err() == nil {
 			t.logRefusal(tc.RemoteAddr(), err)
 		}
 		_ = tc.Close()
 		return
 	}
-	place.Keep() // it knows the cookie
+	place.Keep() // the client has proved the cookie
 	if proto == ProtoPeer || proto == protoEncryptedPeer {
 		t.acceptPeer(tc, conn, place.Leave)
 		return
@@ -316,7 +316,7 @@ func (t *Transport) track(conn net.Conn) (*trackedConn, error) {
 	return tc, nil
 }
 
-// NetConn is the connection that this one stands for.
+// NetConn returns the underlying connection.
 func (c *trackedConn) NetConn() net.Conn { return c.Conn }
 
 // Close closes the connection once; later calls return the first result.

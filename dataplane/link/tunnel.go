@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// A tunnel is a connection to a node that a third one carries byte for byte. The two ends do their usual handshakes
-// inside it, so an encrypted link stays encrypted from end to end.
+// A tunnel is a connection to a node that a third node, the carrier, relays byte for byte. The two ends do their usual handshakes inside
+// it, so an encrypted link stays encrypted from end to end.
 
 const (
 	// maxCarriers is through how many nodes one tunnel may lead.
 	maxCarriers = 3
-	// carriedBytes is about what a carrier holds of each direction. Heartbeats cannot overtake it.
+	// carriedBytes is about how many bytes a carrier buffers in each direction. Heartbeats cannot overtake those bytes.
 	carriedBytes = 64 << 10
 )
 
@@ -31,14 +31,14 @@ type tunnelRequest struct {
 	Via string `msgpack:"via"`
 }
 
-// A detour is written as the names of its carriers, from the nearest on, with this between them.
-const carrierMark = ", "
+// carrierSeparator separates the names of the carriers in a detour, which are listed from the nearest on.
+const carrierSeparator = ", "
 
 // reversed is a detour as its other end sees it.
 func reversed(via string) string {
-	carriers := strings.Split(via, carrierMark)
+	carriers := strings.Split(via, carrierSeparator)
 	slices.Reverse(carriers)
-	return strings.Join(carriers, carrierMark)
+	return strings.Join(carriers, carrierSeparator)
 }
 
 // dialer connects to a node by a detour, or directly if via is empty.
@@ -47,7 +47,7 @@ func (t *Transport) dialer(node, via string) Dialer {
 		return t.cfg.Dial
 	}
 	return func(ctx context.Context, _, _ string) (net.Conn, error) {
-		first, further, _ := strings.Cut(via, carrierMark)
+		first, further, _ := strings.Cut(via, carrierSeparator)
 		conn, err := t.openTunnel(ctx, t.cfg.Dial, first, tunnelRequest{To: node, Via: further})
 		if err != nil { // the carrier's refusal says nothing about the node
 			return nil, fmt.Errorf("through %s: %s", via, err.Error())
@@ -83,8 +83,8 @@ func (t *Transport) openTunnel(ctx context.Context, dial Dialer, carrier string,
 	})
 }
 
-// bare is the socket below a connection. Both ends leave TLS after the request and its answer, when neither has sent
-// anything else.
+// bare returns the socket below a connection's TLS and tracking. Both ends of a tunnel can leave TLS after the request and its answer,
+// because neither has sent anything else.
 func bare(conn net.Conn) net.Conn {
 	for {
 		switch c := conn.(type) {
@@ -103,7 +103,7 @@ func bare(conn net.Conn) net.Conn {
 func (t *Transport) carry(conn net.Conn) {
 	near := bare(conn)
 	defer conn.Close()
-	defer near.Close() // first, or TLS would write its farewell into the tunnel
+	defer near.Close() // closed first, or TLS would write its close notification into the tunnel
 	defer context.AfterFunc(t.ctx, func() { _ = near.Close() })()
 	_ = conn.SetDeadline(time.Now().Add(2 * HandshakeTimeout))
 	var request tunnelRequest
@@ -143,10 +143,10 @@ func (t *Transport) dialFor(request tunnelRequest) (net.Conn, error) {
 	return t.dialer(request.To, request.Via)(ctx, "tcp", s.p.address())
 }
 
-// pump copies one direction of a tunnel, and ends both when it ends. The meter is shown all that passes.
+// pump copies one direction of a tunnel, and closes both connections when it ends. It also writes all bytes to meter.
 func pump(to, from net.Conn, meter io.Writer) {
 	if tcp, ok := to.(*net.TCPConn); ok {
-		_ = setUnsentLimit(tcp, carriedBytes) // without it, heartbeats only wait longer
+		_ = setUnsentLimit(tcp, carriedBytes) // if this fails, heartbeats only wait longer
 	}
 	// The wrappers keep the kernel from splicing, which would put a buffer of a mebibyte in between.
 	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, io.TeeReader(from, meter), make([]byte, carriedBytes))

@@ -9,15 +9,15 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// maxDepth is how deep arrays and maps of a message may lie in each other; decoding them recurses.
+// maxDepth is how deeply the arrays and maps of a message may nest, because decoding them recurses.
 const maxDepth = 100
 
 // ErrMalformed is a message whose bytes are not the msgpack value that they claim to be.
 var ErrMalformed = errors.New("malformed msgpack")
 
-// Unmarshal decodes a msgpack value that came from a peer into v. What it allocates is in proportion to the bytes that are
-// there, whatever lengths they claim: an array of four billion elements is believed only if four billion bytes follow.
-// Bytes after the value are not looked at. Errors: ErrMalformed, or those of msgpack about a value of another type.
+// Unmarshal decodes a msgpack value from a peer into v. It allocates memory only in proportion to the bytes that are present, whatever
+// lengths they claim: an array of four billion elements is accepted only if four billion bytes follow. Bytes after the value are ignored.
+// The error is ErrMalformed, or msgpack's for a value of the wrong type.
 func Unmarshal(b []byte, v any) error {
 	if err := checkClaims(b); err != nil {
 		return err

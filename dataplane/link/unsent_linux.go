@@ -24,8 +24,8 @@ func setUnsentLimit(c *net.TCPConn, bytes int) error {
 	return set
 }
 
-// deliveryRate is how fast data reached the other computer of late, in bytes per second; 0 if the kernel does not say. It does not
-// depend on how fast the process there reads.
+// deliveryRate returns the recent rate at which data reached the other computer, in bytes per second, or 0 if the kernel does not say. It
+// does not depend on how fast the process there reads.
 func deliveryRate(c *net.TCPConn) (rate uint64) {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -41,7 +41,7 @@ func deliveryRate(c *net.TCPConn) (rate uint64) {
 	return rate
 }
 
-// tcpStats asks the kernel what is on its way.
+// tcpStats returns the kernel's figures for a connection, such as its bytes in flight and its lost packets.
 func tcpStats(c *net.TCPConn) (s fair.TCPStats, known bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {

@@ -8,13 +8,13 @@ import (
 	"warren/dataplane/link/fair"
 )
 
-// setUnsentLimit limits the bytes that the kernel takes and has not sent yet, and here also those on their way.
+// setUnsentLimit limits the bytes that the kernel accepts and has not sent yet. On this system, the limit also covers the bytes in flight.
 func setUnsentLimit(c *net.TCPConn, bytes int) error { return c.SetWriteBuffer(bytes) }
 
-// deliveryRate is not known here.
+// deliveryRate returns 0, because this system does not report the rate.
 func deliveryRate(*net.TCPConn) uint64 { return 0 }
 
-// tcpStats knows nothing here; the write buffer limits what is on its way.
+// tcpStats has no figures on this system. The write buffer limits the bytes in flight instead.
 func tcpStats(*net.TCPConn) (s fair.TCPStats, known bool) { return s, false }
 
 // restartBBR does nothing, because only Linux tells how fast TCP paces a connection.

@@ -5,11 +5,12 @@ import (
 	"slices"
 )
 
-// CountAsProbes has the frames of some kinds left out of Work. It is called before Start.
+// CountAsProbes excludes the frames of the given kinds from Work. Call it before Start.
 func (t *Transport) CountAsProbes(kinds ...FrameKind) { t.probeKinds = kinds }
 
-// Work is Traffic in both directions without the probes, of which a failing link draws many. It can fall while probes are under way.
-// It includes what this node carries for the detours of others, since that fills its line just as well.
+// Work returns the bytes of real traffic on this node's links: Traffic in both directions, less the test traffic (probes), of which a
+// failing link causes a lot. The number can fall while probes are in flight. It includes the bytes that this node relays for the detours of
+// other nodes, since they use its bandwidth too.
 func (t *Transport) Work() int64 {
 	sent, received := t.Traffic()
 	return int64(sent+received) + t.relayed.Load() - t.probed.Load()

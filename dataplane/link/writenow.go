@@ -11,8 +11,8 @@ const fewBytes = 8 << 10
 // tryWriter is a connection that can be written to without waiting; see socket.Conn.
 type tryWriter interface{ TryWrite(b []byte) int }
 
-// writeNow writes on the caller's goroutine if the writer is idle, nobody else is likely to have frames, and only a few bytes are queued. It
-// never waits. False: there is work left for the writer.
+// writeNow writes the queued frames on the caller's goroutine if the link's writer is idle, no other sender is likely to have frames, and
+// only a few bytes are queued. It never waits. It returns false if work is left for the writer.
 func (s *session) writeNow() bool {
 	conn, ok := s.wire().(tryWriter)
 	if !ok || len(s.wake) > 0 || !s.turn.TryLock() {
@@ -22,7 +22,7 @@ func (s *session) writeNow() bool {
 	if s.unsent != nil || s.coalescing.ShouldYield() {
 		return false
 	}
-	if _, full, err := s.onTheWay.look(); full || err != nil {
+	if _, full, err := s.bytesInFlight.look(); full || err != nil {
 		return false
 	}
 	batch, ok := s.takeFew()
@@ -36,7 +36,7 @@ func (s *session) writeNow() bool {
 		return false
 	}
 	s.spoke = true
-	s.onTheWay.Wrote(batch.size)
+	s.bytesInFlight.Wrote(batch.size)
 	s.t.sent.Add(uint64(batch.size))
 	if n := conn.TryWrite(b); n < len(b) {
 		s.unsent = slices.Clone(b[n:])

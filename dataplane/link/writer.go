@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/link/fair"
 )
 
-// closeTimeout bounds the orderly end of a link; half of it is for what still waits.
+// closeTimeout bounds the clean end of a link. Half of it is for writing the frames that are still queued.
 const closeTimeout = time.Second
 
 // urgentLimit is the size up to which calls and answers are urgent.
@@ -74,8 +74,8 @@ func (s *session) signal() {
 	}
 }
 
-// signalSoon has the writer woken after Lateness, unless that is arranged already. A write does not stop the timer: it is cheaper to move a running
-// timer than to start one, which would wake a thread.
+// signalSoon arranges for the writer to be woken after Lateness, unless that is arranged already. A write does not stop the timer, because
+// resetting a running timer is cheaper than starting one, which would wake a thread.
 func (s *session) signalSoon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +133,7 @@ func (s *session) writeLoop() error {
 		if err := s.writeTo(s.wire(), s.takeUnsent()); err != nil {
 			return err
 		}
-		most, full, err := s.onTheWay.look()
+		most, full, err := s.bytesInFlight.look()
 		if err != nil {
 			return fmt.Errorf("link: write to %s: %w", s.id.Node, err)
 		}
@@ -150,7 +150,7 @@ func (s *session) writeLoop() error {
 			if err := s.write(batch.bufs); err != nil {
 				return err
 			}
-			s.onTheWay.Wrote(batch.size)
+			s.bytesInFlight.Wrote(batch.size)
 			batch.recycle()
 			now := time.Now()
 			s.wrote(batch.size, now.Sub(last))
@@ -176,7 +176,7 @@ func (s *session) writeLoop() error {
 func (s *session) rest(full bool, keepalive <-chan time.Time) {
 	var again <-chan time.Time
 	if full {
-		again = time.After(s.onTheWay.nextLook())
+		again = time.After(s.bytesInFlight.nextLook())
 	}
 	s.turn.Unlock()
 	select {
@@ -262,7 +262,8 @@ func (s *session) writeTo(conn net.Conn, bufs net.Buffers) error {
 	return nil
 }
 
-// tlsRecord is the most that TLS encrypts at a time. A write that timed out halfway cannot be continued, so each gets its time.
+// tlsRecord is the most bytes that TLS encrypts in one record. A TLS write that has timed out halfway cannot be continued, so each record
+// gets a deadline of its own.
 const tlsRecord = 16 << 10
 
 // writeRecord writes at most one TLS record from the beginning of bufs, and removes those bytes from bufs. It serves connections without vectored
@@ -289,7 +290,7 @@ func (s *session) extend() {
 	}
 }
 
-// wrote notes how long the link took for size bytes, and adapts what is handed to the kernel at a time.
+// wrote records how long the link took for size bytes, and adapts how many bytes are handed to the kernel at a time.
 func (s *session) wrote(size int, took time.Duration) {
 	s.t.sent.Add(uint64(size))
 	s.mu.Lock()

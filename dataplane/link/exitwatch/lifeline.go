@@ -27,19 +27,21 @@ const (
 	retryMax        = 5 * time.Second
 )
 
-// Config is what a Keeper needs. All fields are set.
+// Config configures a Keeper. All fields are required.
 type Config struct {
 	Self string
-	// Incarnation is this process's present one; call Renew when it changes.
+	// Incarnation returns the number of this node's present life. Call Renew when it changes.
 	Incarnation func() uint64
 	// Dial connects to a node's Serve.
 	Dial func(ctx context.Context, node, addr string) (net.Conn, error)
-	// Ended is told that the process of a node has ended for certain, and with it the incarnation and all before. It must not block.
+	// Ended is called when a node's process has ended for certain, and with it the given incarnation and all earlier ones. It must not
+	// block.
 	Ended func(node string, incarnation uint64)
 	Log   *slog.Logger
 }
 
-// Keeper keeps a line to each peer. Its methods may be called from any goroutine.
+// Keeper keeps a lifeline to each peer: an idle TCP connection whose closing without a goodbye proves that the peer's process has ended.
+// Its methods may be called from any goroutine.
 type Keeper struct {
 	cfg    Config
 	ctx    context.Context
@@ -59,7 +61,7 @@ func New(cfg Config) *Keeper {
 	return k
 }
 
-// line is one connection.
+// line is one lifeline. It is direct if both ends see the same addresses, so that no proxy between them could close it.
 type line struct {
 	conn net.Conn
 	in   *bufio.Reader
@@ -70,14 +72,14 @@ type line struct {
 	node        string
 	incarnation uint64
 	direct      bool
-	leaving     bool // this side ends it
+	leaving     bool // this side is ending the line
 }
 
 // Serve takes a line that a peer has dialled, and returns when it has ended.
 func (k *Keeper) Serve(conn net.Conn) { k.run(conn) }
 
-// Connect has a line made to a peer that is linked, unless there is one. Of two nodes the one whose name is lower dials; for the
-// other the call does nothing.
+// Connect starts to make a lifeline to a linked peer, unless one to that incarnation exists. Of two nodes, the one whose name sorts lower
+// dials; on the other, the call does nothing.
 func (k *Keeper) Connect(node, addr string, incarnation uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -98,7 +100,8 @@ func (k *Keeper) Connect(node, addr string, incarnation uint64) {
 	})
 }
 
-// Disconnect ends the attempts to reach a peer whose link is gone. A line that stands is left alone: how it ends is what counts.
+// Disconnect ends the attempts to reach a peer whose link is gone. An established line is left alone, because the way in which it ends is
+// the evidence.
 func (k *Keeper) Disconnect(node string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -117,7 +120,7 @@ func (k *Keeper) keep(ctx context.Context, node, addr string) {
 			continue
 		}
 		if k.run(conn) {
-			return // its process has ended: the next link begins anew
+			return // the peer's process has ended; its next link calls Connect again
 		}
 		backoff.Reset()
 	}
@@ -155,7 +158,7 @@ func (k *Keeper) run(conn net.Conn) (ended bool) {
 	return true
 }
 
-// hold makes l the line to its node; the one before it ends.
+// hold registers l as the line to its node, and ends the previous one. It returns false if the Keeper is closed.
 func (k *Keeper) hold(l *line) bool {
 	k.mu.Lock()
 	old := k.lines[l.node]
@@ -194,7 +197,7 @@ func (k *Keeper) Renew() {
 	}
 }
 
-// Close says goodbye on all lines and waits for them. Nothing of this node may act as a master any more.
+// Close says goodbye on all lines, and waits for them. It may be called only when no queue on this node acts as master any more.
 func (k *Keeper) Close() {
 	k.mu.Lock()
 	k.closed = true
@@ -262,7 +265,7 @@ func (l *line) readGreeting(local, remote string) error {
 	return nil
 }
 
-// sameAddress compares host:port as two ends see it: one may have an IPv4 address in the clothes of IPv6.
+// sameAddress compares a host:port as the two ends see it. One end may see an IPv4 address as an IPv4-mapped IPv6 address.
 func sameAddress(a, b string) bool {
 	if a == b {
 		return true
@@ -294,7 +297,7 @@ func (l *line) listen() error {
 		case sayIncarnation:
 			n, err := l.readNumber()
 			if err != nil {
-				return fmt.Errorf("truncated: %v", err) // not wrapped: it is no end of the process
+				return fmt.Errorf("truncated: %v", err) // not wrapped, so that an io.EOF is not taken for the end of the process
 			}
 			l.mu.Lock()
 			l.incarnation = max(l.incarnation, n)
@@ -333,8 +336,8 @@ func (l *line) goodbye() {
 	_ = l.conn.Close()
 }
 
-// abort ends the line by a reset, which proves nothing to the peer. The innermost connection goes first: TLS would end in good
-// order, which looks like the end of the process.
+// abort ends the line by a TCP reset, which proves nothing to the peer. It closes the innermost connection first, because TLS would close
+// cleanly, which looks like the end of the process.
 func (l *line) abort() {
 	conn := l.conn
 	for {

@@ -1,18 +1,18 @@
 package fair
 
-// flightTime is how many nanoseconds data may wait in the network's buffers, beyond the time that the way takes.
+// flightTime is how many nanoseconds data may wait in the network's buffers, in addition to the round trips.
 const flightTime = 250e6
 
-// While a link drops packets, TCP may slow down to a trickle at any moment, and heartbeats then wait for all bytes that the kernel has. So the
-// data may wait only for lossyFlightTime. That holds from a period in which lossyShare of the packets and at least lossyPackets were lost,
-// until none has been lost for lossMemory.
+// While a link drops packets, TCP may slow down to a trickle at any moment, and heartbeats then wait behind all bytes that the kernel has.
+// So data may then wait only for lossyFlightTime. That applies from a period in which lossyShare of the packets, and at least lossyPackets,
+// were lost, until none has been lost for lossMemory.
 const (
 	lossyFlightTime = flightTime / 10
 	lossyPackets    = 4
 	lossMemory      = 5e9
 )
 
-// leastFlight lets two of the smallest writes be on their way.
+// leastFlight lets two of the smallest writes be in flight.
 const leastFlight = 2 * LeastWrite
 
 // TCPStats is what the kernel knows of a connection.
@@ -20,7 +20,8 @@ type TCPStats struct {
 	Unacknowledged int   // bytes that were written, and have not reached the other computer
 	RoundTrip      int64 // the shortest that was seen, in nanoseconds
 	Segment        int   // bytes of a full packet
-	// Packets are those with data since the connection began, and Lost those that had to be sent again. Arrived is in bytes.
+	// Packets counts the data packets since the connection began, and Lost those that had to be sent again. Arrived counts the acknowledged
+	// bytes.
 	Packets, Lost uint32
 	Arrived       uint64
 	// PacingRate is how many bytes a second TCP allows itself to send; 0 if that is unknown.
@@ -33,9 +34,9 @@ func (s TCPStats) PacedTooSlowly() bool {
 	return s.PacingRate > 0 && float64(s.Unacknowledged) > float64(s.PacingRate)*seconds
 }
 
-// Flight limits the bytes on their way to what the link carries in flightTime. TCP alone fills every buffer of a narrow link, and
-// heartbeats would wait there for seconds. The limit grows with what arrives, and shrinks only when something arrives late.
-// The zero value has the least limit.
+// Flight limits the bytes in flight to what the link carries in flightTime. TCP alone fills every buffer of a slow link, and heartbeats
+// would wait there for seconds. The limit grows with the bytes that arrive, and shrinks only when bytes arrive late. The zero value has the
+// lowest limit.
 type Flight struct {
 	limit, least     int64
 	written, arrived int64
@@ -64,7 +65,7 @@ func (f *Flight) allowed() int64 {
 	return max(limit, f.least, leastFlight)
 }
 
-// Full reports whether, for all that is known, only urgent frames may be written.
+// Full reports whether so many bytes were in flight at the last sample, or were written since, that only urgent frames may be written.
 func (f *Flight) Full() bool { return f.written-f.arrived >= f.allowed() }
 
 // Due reports whether Observe must be called before the next write: the link seems full, or the period of measurement may be over.
@@ -99,7 +100,8 @@ func (f *Flight) Observe(now int64, s TCPStats) {
 	f.packetsThen, f.lostThen = s.Packets, s.Lost
 }
 
-// noteLosses sets the share of the limit that may be in flight. The bytes that a long way holds are not reduced.
+// noteLosses sets the share of the limit that may be in flight. Only the allowance for waiting in buffers is reduced, not the bytes that a
+// long round trip needs.
 func (f *Flight) noteLosses(now int64, s TCPStats) {
 	packets, lost := int32(s.Packets-f.packetsThen), int32(s.Lost-f.lostThen)
 	begins := lost >= lossyPackets && float64(lost) >= lossyShare*float64(packets)

@@ -1,7 +1,7 @@
 package fair
 
-// A link is lossy if it has lost a lossyShare of its packets over the last lossSamples, and some at lossySamples of them.
-// A busy or distant peer loses none, and a short cut shows at one sample only.
+// A link is lossy if it has lost at least lossyShare of its packets within the last lossSamples samples, with losses in at least
+// lossySamples of them. A busy or distant peer loses no packets, and a brief outage shows in only one sample.
 const (
 	lossSamples  = 10
 	lossySamples = 3
@@ -21,7 +21,8 @@ type Loss struct {
 	count int
 }
 
-// Observe takes a sample, about twice a second. While nothing arrives, the link is silent and not lossy.
+// Observe takes a sample, and is called about twice a second. It ignores a sample in which nothing has arrived, because such a link is
+// silent and not lossy.
 func (l *Loss) Observe(s TCPStats) {
 	if s.Arrived == l.last.Arrived {
 		return
@@ -42,7 +43,7 @@ func (l *Loss) Lossy() bool { return l.lostAt(lossySamples) }
 // Doubtful reports the first sign of a lossy link: the share of lost packets is reached, if only with losses in a single sample.
 func (l *Loss) Doubtful() bool { return l.lostAt(1) }
 
-// Busy says whether the link has carried much at half of the samples with losses, as it does at a rate limit.
+// Busy reports whether the link has carried at least busyBytes in at least half of the samples with losses, as it does at a rate limit.
 func (l *Loss) Busy() bool {
 	var lossy, busy int
 	for _, sample := range l.samples {

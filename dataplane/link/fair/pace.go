@@ -1,7 +1,6 @@
 package fair
 
-// What a Pace lies between, in bytes: below the least, each write costs more than it carries; above the most, larger writes are
-// not faster.
+// The bounds of a Pace, in bytes. Below LeastWrite, the overhead of each write dominates; above MostWrite, larger writes are no faster.
 const (
 	LeastWrite = 16 << 10
 	MostWrite  = 256 << 10
@@ -14,7 +13,8 @@ const (
 	maxDeliveryFactor = 16
 )
 
-// Pace finds out how many bytes to write at a time. The zero value writes the most.
+// Pace measures a link's rate, and derives how many bytes to write at a time, so that urgent frames never wait long behind a write. The
+// zero value starts with MostWrite.
 type Pace struct {
 	write int
 	bytes int
@@ -55,5 +55,6 @@ func (p *Pace) Adapt(delivered uint64) {
 	p.Idle()
 }
 
-// Idle says that there was nothing to write: what was measured says nothing about the link.
+// Idle discards the present measurement. It is called when there was nothing to write, because the measured time then says nothing about
+// the link.
 func (p *Pace) Idle() { p.bytes, p.time = 0, 0 }

@@ -5,7 +5,8 @@ import "warren/dataplane/base/deque"
 // Lanes is the number of lanes that a queue has.
 const Lanes = 4
 
-// Flow names a stream of frames: they keep their order, frames of different flows do not. Flows of one queue share its turns.
+// Flow names a stream of frames. The frames of one flow keep their order; frames of different flows may overtake each other. The flows of
+// one Queue share that queue's turns.
 type Flow struct {
 	Queue uint64
 	Lane  uint8 // below Lanes
@@ -13,7 +14,8 @@ type Flow struct {
 
 // Limits of a Scheduler, in bytes.
 const (
-	// backlog is how much may wait in all, in turns, before the flows are told that they are full; they share it equally.
+	// backlog is how much data, counted in turns, may wait in total before the flows are told that they are full. The flows share it
+	// equally.
 	backlog = 8
 	// leastShare is the share that a flow has at least.
 	leastShare = 8 << 10
@@ -21,7 +23,7 @@ const (
 	overhead = 32
 )
 
-// Frame is what a flow hands over. The scheduler keeps Parts, and the bytes must not change any more.
+// Frame is one frame of a flow. The scheduler keeps Parts, so their bytes must not change any more.
 type Frame struct {
 	Kind  uint8
 	Parts [][]byte
@@ -34,22 +36,23 @@ type Piece struct {
 	Len    int    // bytes in Parts
 	Size   int    // bytes of the whole frame
 	Offset int    // where in the frame the piece begins
-	Stream uint64 // names the frame until its last piece, if there are several; from 1
+	Stream uint64 // identifies a frame that is sent in several pieces, from 1; otherwise 0
 }
 
 // Last tells whether the piece ends its frame.
 func (p *Piece) Last() bool { return p.Offset+p.Len == p.Size }
 
-// Scheduler holds the frames that wait for one link. Create it with New.
+// Scheduler holds the frames that wait for one link, and shares the link among the queues by deficit round robin. Create it with New.
 type Scheduler struct {
 	turn   int // bytes that a queue may send in a round
 	bytes  int
 	queues map[uint64]*queue
-	// Queues with frames, and those that have just sent their last. fresh ones had nothing to send for a round: they go first.
+	// fresh and rest list the queues that have frames, or have just sent their last. The fresh ones had nothing to send for a round, and go
+	// first.
 	fresh, rest deque.Deque[*queue]
 
-	streams uint64   // highest name given to a frame
-	free    []uint64 // names that can be given again
+	streams uint64   // highest stream number given to a frame
+	free    []uint64 // stream numbers that can be reused
 	drained []Flow
 }
 
@@ -66,7 +69,7 @@ type queue struct {
 type lane struct {
 	frames deque.Deque[waiting]
 	bytes  int
-	full   bool // its owner was told so
+	full   bool // its owner was told that it is full
 }
 
 // waiting is a frame of which sent bytes have been taken. stream is its number if it leaves in pieces, and otherwise 0.
@@ -132,7 +135,7 @@ func (s *Scheduler) Next() (p Piece, ok bool) {
 		q := *line.At(0)
 		switch {
 		case q.bytes == 0 && line == &s.fresh:
-			s.rest.Push(line.Pop()) // it is not fresh again before the others had a turn
+			s.rest.Push(line.Pop()) // it cannot become fresh again before the other queues have had a turn
 		case q.bytes == 0:
 			delete(s.queues, line.Pop().id)
 		case q.credit <= 0:
@@ -153,7 +156,7 @@ func (s *Scheduler) take(q *queue) Piece {
 	l := &q.lanes[q.lane]
 	w := l.frames.At(0)
 	p := Piece{Kind: w.Kind, Len: w.size - w.sent, Size: w.size, Offset: w.sent}
-	if p.Len > s.turn+s.turn/8 { // a small rest would cost more than it delays others
+	if p.Len > s.turn+s.turn/8 { // a small remainder would cost more as a piece of its own than it delays others
 		p.Len = s.turn
 		if w.stream == 0 {
 			w.stream = s.name()

@@ -2,8 +2,11 @@ package store
 
 import "time"
 
-// The free space of a full disk moves around the limit with every write and every deleted file. If the disk alarm followed each of these
-// moves, it would block and unblock all publishers many times a second.
+// This file decides when the disk alarm, which blocks publishers, begins and ends. The free space of a full disk moves around the limit
+// with every write and every deleted file. If the alarm followed each of these moves, it would block and unblock all publishers many times
+// a second.
+//
+// The floor is the free space below which the store refuses messages.
 
 // alarmSettleTime is how long the free space must stay above the limit to end a disk alarm, if the free space does not reach the margin.
 const alarmSettleTime = 3 * time.Second
@@ -36,8 +39,8 @@ func (d *space) alarmMargin() int64 { return d.floor / 2 }
 // needed returns the free space below which the disk alarm begins. A refused message raises that limit until the message fits.
 func (d *space) needed() int64 { return max(d.alarm(), d.floor+d.wanted.Load()) }
 
-// spareFloors is how many times the floor is kept free above the alarm's limit by work that can wait. It covers what the journal
-// allocates in one step, and leaves some room for publishers.
+// spareFloors is the free space, in multiples of the floor, that background work must leave above the alarm's limit. It covers what the
+// journal allocates in one step, and leaves some room for publishers.
 const spareFloors = 4
 
 // CanSpare reports whether the disk can take n more bytes and still stay clear of its alarm. Work that can wait asks before it
@@ -48,8 +51,9 @@ func (s *Store) CanSpare(n int64) bool {
 	return fits() || (s.measure() == nil && fits())
 }
 
-// noteMissing computes how many more bytes must become free to end the disk alarm. Above the limit, an alarm that is still on lacks its
-// margin, so that a purge ends the alarm without the wait for alarmSettleTime. The caller holds space.mu.
+// noteMissing computes how many more bytes must become free to end the disk alarm. If the alarm is still on although the free space is
+// above the limit, the result includes the margin, so that a purge of that size ends the alarm without the wait for alarmSettleTime. The
+// caller holds space.mu.
 func (s *Store) noteMissing() {
 	d := &s.space
 	free, goal := d.free.Load(), d.needed()

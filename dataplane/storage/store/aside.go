@@ -15,15 +15,18 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// asideFor is how long what was set aside is kept at least (design/storage.md).
-const asideFor = 7 * 24 * time.Hour
+// asideRetention is how long quarantined data is kept at least (design/storage.md).
+//
+// To set aside is to quarantine: to move data to the directory aside/. A set is a directory there with messages of one queue, which an
+// operator can publish again.
+const asideRetention = 7 * 24 * time.Hour
 
 // asidePath returns a new path in aside/. The name begins with the current time, from which ExpireAsides tells its age.
 func (s *Store) asidePath(name string) string {
 	return s.dir("aside", strconv.FormatInt(time.Now().UnixNano(), 10)+"-"+name)
 }
 
-// moveAside moves a file that cannot be used out of the way, and says so.
+// moveAside moves an unusable file to aside/, and logs an error.
 func (s *Store) moveAside(file string) error {
 	to := s.asidePath(path.Base(path.Dir(file)) + "-" + path.Base(file))
 	if err := errors.Join(s.fs.Rename(file, to), s.fs.SyncDir(path.Dir(file)), s.fs.SyncDir(s.dir("aside"))); err != nil {
@@ -39,8 +42,8 @@ func (s *Store) sweepAside() {
 	s.ExpireAsides(func(set *AsideSet) bool { return set.Noted && set.Label.Name == "" })
 }
 
-// ExpireAsides deletes what was set aside at least seven days ago: the sets for which expires is true, and all files that are no
-// sets. A failure is logged only: nothing depends on it.
+// ExpireAsides deletes data that was set aside at least seven days ago: the sets for which expires is true, and all files that are not
+// sets. A failure is only logged, because nothing depends on the deletion.
 func (s *Store) ExpireAsides(expires func(*AsideSet) bool) {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
@@ -52,7 +55,7 @@ func (s *Store) ExpireAsides(expires func(*AsideSet) bool) {
 	for _, name := range names {
 		stamp, _, _ := strings.Cut(name, "-")
 		ns, err := strconv.ParseInt(stamp, 10, 64)
-		if err != nil || now.Sub(time.Unix(0, ns)) < asideFor {
+		if err != nil || now.Sub(time.Unix(0, ns)) < asideRetention {
 			continue
 		}
 		set, isSet, err := s.asideSet(name)
@@ -70,7 +73,7 @@ func (s *Store) ExpireAsides(expires func(*AsideSet) bool) {
 	}
 }
 
-// SetAside implements backingqueue.Store; what is known of the queue is its id.
+// SetAside implements backingqueue.Store. The set has no label, so only the queue's ID identifies it.
 func (s *Store) SetAside(id backingqueue.ID) (string, error) { return s.SetAsideAs(id, Label{}) }
 
 // SetAsideAs is SetAside with a label for the set. It moves the queue's messages to a directory in aside/, as segment files with a STATE
@@ -98,13 +101,14 @@ func (q *queue) storedBytes() int64 {
 	return q.stored
 }
 
-// SetAsideContext is SetAsideAs that gives up when ctx ends. The queue keeps what is in no set by then.
+// SetAsideContext is like SetAsideAs, but gives up when ctx ends. The queue keeps the messages that have not been moved to a set by then.
 func (s *Store) SetAsideContext(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
 	return s.setAside(ctx, id, &asideMover{s: s, label: l})
 }
 
-// SetDeletedAside is SetAsideContext for a queue that nobody will open again. It waits for room on the disk. If the messages cannot
-// be copied at once, their set is listed from the beginning, and deleting its directory also discards those that are not in it yet.
+// SetDeletedAside is SetAsideContext for a queue that nobody will open again. It waits for room on the disk. If the messages have to be
+// moved in steps, their set is listed from the beginning, and deleting its directory also discards the messages that have not been moved
+// yet.
 func (s *Store) SetDeletedAside(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
 	return s.setAside(ctx, id, &asideMover{s: s, label: l, ofDeleted: true})
 }
@@ -135,7 +139,7 @@ func (s *Store) setAside(ctx context.Context, id backingqueue.ID, m *asideMover)
 	return to, nil
 }
 
-// claimQueue keeps others from opening a queue until unclaimQueue.
+// claimQueue marks a closed queue as busy, so that nobody can open it until unclaimQueue is called.
 func (s *Store) claimQueue(id backingqueue.ID) (*queue, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,15 +162,15 @@ func (s *Store) unclaimQueue(q *queue) {
 	q.busy = false
 }
 
-// trySetAside makes one attempt, after whose success the store has forgotten the queue.
+// trySetAside makes one attempt to move a whole queue into a set. If it succeeds, the store forgets the queue.
 func (s *Store) trySetAside(ctx context.Context, m *asideMover) (to string, err error) {
 	s.work.Lock()
 	if s.packing.Load() {
 		s.work.Unlock()
-		to, err = s.copyOff(ctx, m)
+		to, err = s.setAsideByCopy(ctx, m)
 	} else {
 		defer s.work.Unlock()
-		to, err = s.carryOff(m.q, m.label)
+		to, err = s.setAsideByRename(m.q, m.label)
 	}
 	if err != nil {
 		return "", err
@@ -176,10 +180,10 @@ func (s *Store) trySetAside(ctx context.Context, m *asideMover) (to string, err 
 	return to, s.forget(m.q)
 }
 
-// carryOff sets a queue aside in a store without packs. It copies the queue's messages from the journal to its segments, and renames the
+// setAsideByRename sets a queue aside in a store without packs. It copies the queue's messages from the journal to its segments, and renames the
 // queue's directory into aside/. The rename happens before the journal records the deletion, so a crash in between loses nothing. The
 // caller holds Store.work.
-func (s *Store) carryOff(q *queue, l Label) (string, error) {
+func (s *Store) setAsideByRename(q *queue, l Label) (string, error) {
 	if err := s.j.Flush(); err != nil {
 		return "", err
 	}
@@ -193,7 +197,7 @@ func (s *Store) carryOff(q *queue, l Label) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := errors.Join(q.segs.Close(), q.spill.Close()); err != nil { // they are synced, so nothing depends on it
+	if err := errors.Join(q.segs.Close(), q.spill.Close()); err != nil { // The files are already synced, so this failure loses nothing.
 		s.log.Warn("cannot close the files of set-aside messages", "file", to, "error", err)
 	}
 	return to, nil
@@ -274,7 +278,7 @@ func (q *queue) payload(at slot) ([]byte, error) {
 	return payload, nil
 }
 
-// copyJournal adds the entries that are in the journal to the segments. Nobody has the queue open, so they stay as they are meanwhile.
+// copyJournal copies the queue's entries from the journal to its segments. The queue is not open, so the entries cannot change meanwhile.
 func (q *queue) copyJournal(g *moving) error {
 	entries, removed, delivered := q.journaled()
 	for _, it := range entries {
@@ -298,7 +302,8 @@ func (q *queue) copyJournal(g *moving) error {
 	return g.control(record.TypeDelivered, delivered)
 }
 
-// journaled lists the entries that are in the journal, the positions that the queue does not hold, and those that it has delivered.
+// journaled returns the queue's entries whose records are in the journal, the positions at which the queue has no message, and the
+// positions that it has delivered.
 func (q *queue) journaled() (entries []moved, removed, delivered []backingqueue.Range) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// unfinishedAside begins the name of a set that is being copied. Its queue still has all of it, so a start removes it.
+// unfinishedAside is the name prefix of a set (a directory of quarantined messages in aside/) that is still being written. The queue still
+// has all those messages, so a start deletes such a directory.
 const unfinishedAside = "unfinished-"
 
 // unfinishedPath returns the directory in which a queue's segments are written before they belong to a set.
@@ -19,9 +20,9 @@ func (s *Store) unfinishedPath(id backingqueue.ID) string {
 	return s.dir("aside", unfinishedAside+strconv.FormatUint(uint64(id), 10))
 }
 
-// copyOff sets a queue aside in a store with packs, where the queue shares its files with others. It copies the queue at once if the disk
-// has room to spare, and moves it in steps otherwise. The janitor goes on meanwhile.
-func (s *Store) copyOff(ctx context.Context, m *asideMover) (to string, err error) {
+// setAsideByCopy quarantines a queue in a store with packs, where the queue shares its files with other queues. It copies the queue at once
+// if the disk has room to spare, and moves it in steps otherwise. The janitor keeps running meanwhile.
+func (s *Store) setAsideByCopy(ctx context.Context, m *asideMover) (to string, err error) {
 	if err := cmp.Or(ctx.Err(), s.j.Flush()); err != nil {
 		return "", err
 	}
@@ -39,11 +40,12 @@ func (s *Store) copyOff(ctx context.Context, m *asideMover) (to string, err erro
 	return m.moveQueue(ctx, h.readable(ctx))
 }
 
-// smallCopy is the size up to which a copy is made at once even during an alarm. Moving it would mean copying a whole pack.
+// smallCopy returns the size up to which messages are copied at once even during a disk alarm. Moving so few in steps would mean copying a
+// whole pack.
 func (s *Store) smallCopy() int64 { return s.space.floor / 16 }
 
-// tryAtOnce makes a copy of so many bytes, if all such copies together take at most half of the room that is left until the alarm.
-// copied is false if there is no room for the copy, which may also turn out while it is made.
+// tryAtOnce calls copyAll to copy size bytes in one go, if the copy is small or if all concurrent copies together take at most half of the
+// space left until the disk alarm. copied is false if there is no room for the copy, which may also turn out during copyAll.
 func (m *asideMover) tryAtOnce(size int64, copyAll func() error) (copied bool, err error) {
 	d := &m.s.space
 	if err := m.s.measure(); err != nil {
@@ -64,7 +66,7 @@ func (m *asideMover) tryAtOnce(size int64, copyAll func() error) (copied bool, e
 	return err == nil, err
 }
 
-// copyWhole makes a set of all messages of a queue. The set gets its name when it is complete.
+// copyWhole copies all messages of a queue to a new set. The directory gets its final name only when it is complete.
 func (s *Store) copyWhole(q *queue, l Label, entries iter.Seq2[backingqueue.Entry, error]) (to string, err error) {
 	dir := s.unfinishedPath(q.id)
 	if err := s.fs.RemoveAll(dir); err != nil {
@@ -80,8 +82,8 @@ func (s *Store) copyWhole(q *queue, l Label, entries iter.Seq2[backingqueue.Entr
 	return to, nil
 }
 
-// readable yields the messages of a queue that nobody has open. It leaves out damaged ones, but ends at an error of the disk: the
-// next attempt may be able to read what Get would give up.
+// readable yields the messages of a queue that is not open. It skips damaged messages. It stops at an I/O error, where Get would drop the
+// message, because the next attempt may be able to read it.
 func (h *handle) readable(ctx context.Context) iter.Seq2[backingqueue.Entry, error] {
 	return func(yield func(backingqueue.Entry, error) bool) {
 		q := h.q

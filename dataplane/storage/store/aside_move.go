@@ -14,10 +14,12 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
-// Where the disk has no room for a copy of a queue, the queue's messages are moved into their set in steps, one in each round
+// This file quarantines a queue's messages when the disk has no room for a whole copy. The messages are moved to their set, a directory in
+// aside/, in steps. A step copies a batch of messages to the set and then removes them from the queue. Each queue takes one step in a round
 // (aside_round.go).
 //
-// The set has a step's messages durably before the queue loses them. After a crash they may be in both, and the rest of the queue becomes another set.
+// A step's messages are durable in the set before they leave the queue. After a crash they may be in both, and the rest of the queue
+// becomes another set.
 
 // errSetDeleted ends the move of a deleted queue.
 var errSetDeleted = errors.New("an operator has deleted the set")
@@ -33,10 +35,10 @@ type asideMover struct {
 	s         *Store
 	q         *queue
 	label     Label
-	ofDeleted bool // see SetDeletedAside
-	refused   bool // a copy has found no room although the disk seemed to have enough
+	ofDeleted bool // the queue is deleted; see SetDeletedAside
+	refused   bool // A whole copy ran out of space although the disk seemed to have enough.
 
-	path     string // of the set; empty: there is none yet
+	path     string // the set's directory; empty if there is none yet
 	count    asideCount
 	segments uint32     // the number of the set's last segment
 	step     *asideStep // nil between two rounds
@@ -54,17 +56,17 @@ type moveProgress struct {
 	ended    chan struct{} // closed when the mover leaves its group
 }
 
-// asideStep is a step in the making. Its segments are in the queue's unfinished directory.
+// asideStep is the batch of messages that a mover is currently copying. Its segments are in the queue's unfinished directory.
 type asideStep struct {
 	segments  *segment.Set
 	positions []backingqueue.Range
 	count     asideCount
-	size      int64 // of the records that are in no set
+	size      int64 // bytes of the records that are not in the set yet
 }
 
 // moveQueue moves all messages of a queue that is not open, and returns the path of their set.
 func (m *asideMover) moveQueue(ctx context.Context, entries iter.Seq2[backingqueue.Entry, error]) (string, error) {
-	if m.ofDeleted { // the operator can delete the set even while there is no room for a step
+	if m.ofDeleted { // The set is created first, so that the operator can delete it even while there is no room for a step.
 		if err := m.ensureSet(); err != nil {
 			return m.unlessDeleted(err)
 		}
@@ -75,7 +77,8 @@ func (m *asideMover) moveQueue(ctx context.Context, entries iter.Seq2[backingque
 	return m.unlessDeleted(m.s.writeState(m.path, m.q))
 }
 
-// unlessDeleted is the result of a move, which also counts as done if the operator has deleted the set of a deleted queue.
+// unlessDeleted returns the set's path and err. It discards err if the queue is deleted and the operator has deleted its set too, because
+// the move then counts as done.
 func (m *asideMover) unlessDeleted(err error) (string, error) {
 	if err != nil && m.ofDeleted && m.setIsGone() {
 		m.s.log.Warn("a set in quarantine was deleted before it was complete; the rest of its messages is discarded", "aside", m.path)
@@ -93,7 +96,8 @@ func (m *asideMover) setIsGone() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// ensureSet makes the directory of the set. It may use reserved space, since the set is how an operator gets rid of the messages.
+// ensureSet creates the set's directory if it does not exist. It may use the reserved disk space, because an operator needs the set in
+// order to delete the messages.
 func (m *asideMover) ensureSet() error {
 	s := m.s
 	switch gone := m.setIsGone(); {
@@ -112,7 +116,7 @@ func (m *asideMover) ensureSet() error {
 		return err
 	}
 	m.path = s.newSetPath(m.q.id)
-	s.beginAside(path.Base(m.path)) // nobody else knows the name
+	s.beginAside(path.Base(m.path)) // cannot fail, because the name is new
 	if m.ofDeleted {
 		held := (&handle{q: m.q}).Stats()
 		s.growingSets.Store(path.Base(m.path), asideCount{held.Messages, held.Bytes})
@@ -130,15 +134,15 @@ func (m *asideMover) end() {
 		return
 	}
 	if m.segments == 0 {
-		_ = m.s.fs.RemoveAll(m.path) // otherwise it goes after seven days
+		_ = m.s.fs.RemoveAll(m.path) // after a failure, the set expires in seven days
 	}
 	m.s.growingSets.Delete(path.Base(m.path))
 	m.s.endAside(path.Base(m.path))
 	m.path, m.count, m.segments = "", asideCount{}, 0
 }
 
-// move writes the entries to the set in steps. After each step the queue gives up the step's messages, and their old files are deleted.
-// Only deleted queues share their rounds, because somebody waits for every other move.
+// move writes the entries to the set in steps. After each step the step's messages are removed from the queue, and their old files are
+// deleted. Only deleted queues share their rounds, because a caller is waiting for every other kind of move.
 func (m *asideMover) move(ctx context.Context, entries iter.Seq2[backingqueue.Entry, error]) error {
 	next, stop := iter.Pull2(entries)
 	defer stop()
@@ -183,7 +187,7 @@ func (m *asideMover) failIfAbandoned() {
 	}
 }
 
-// nextSource returns the file in which the next entry outlasts a restart.
+// nextSource returns the file that stores the next entry durably, or the zero value if the entry would not survive a restart.
 func (m *asideMover) nextSource() moveSource {
 	m.q.mu.Lock()
 	defer m.q.mu.Unlock()
@@ -231,7 +235,7 @@ func (m *asideMover) add(e *backingqueue.Entry) (int64, error) {
 	return int64(size), nil
 }
 
-// commitStep gives the step's messages to the set, and takes them from the queue.
+// commitStep adds the step's messages to the set, and then removes them from the queue.
 func (m *asideMover) commitStep() error {
 	if err := m.addStepToSet(); err != nil {
 		return err
@@ -266,7 +270,8 @@ func (m *asideMover) addStepToSet() error {
 	return nil
 }
 
-// giveUp drops messages that a set has got. The queue counts them as lost, so that it does not pass for whole after a crash.
+// giveUp removes messages that have been moved to a set. The queue records them as lost, so that it is not mistaken for a complete copy
+// after a crash.
 func (q *queue) giveUp(positions []backingqueue.Range) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -280,14 +285,14 @@ func (q *queue) giveUp(positions []backingqueue.Range) error {
 	return q.putState()
 }
 
-// endStep ends the current step, if there is one, and removes what the set has not got.
+// endStep ends the current step, if there is one, and deletes any of its files that were not added to the set.
 func (m *asideMover) endStep() {
 	s, step := m.s, m.step
 	if step == nil {
 		return
 	}
-	_ = step.segments.Close()                    // what counts was synced
-	_ = s.fs.RemoveAll(s.unfinishedPath(m.q.id)) // or the next step or start does
+	_ = step.segments.Close()                    // the segments in the set are already synced
+	_ = s.fs.RemoveAll(s.unfinishedPath(m.q.id)) // after a failure, the next step or start removes it
 	s.space.quota.unlisted.Add(-step.size)
 	s.space.moved.Add(-step.size)
 	m.step = nil

@@ -10,10 +10,11 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
-// SetPartAside keeps entries of a queue, which may be open, as segment files in a directory of aside/, for as long as what SetAside
-// moves there. It returns when all is durable, and may go through the entries more than once. The caller drops the entries
-// afterwards; if it cannot, they are there twice, never lost. On a disk without room for a copy, the queue loses each entry as soon as
-// the set has it.
+// SetPartAside quarantines some entries of a queue, which may be open. It writes them as segment files to a new set, a directory in aside/
+// that is kept as long as those of SetAside. It returns when the set is durable, and may iterate over entries more than once.
+//
+// The caller removes the entries from the queue afterwards. If that fails, they exist twice but are never lost. On a disk without room for
+// a copy, each entry is removed from the queue as soon as it is in the set.
 func (s *Store) SetPartAside(id backingqueue.ID, l Label, entries iter.Seq2[backingqueue.Entry, error]) (path string, err error) {
 	if path, err = s.setPartAside(id, l, entries); err != nil {
 		return "", fmt.Errorf("set part of queue %d aside: %w", id, err)
@@ -47,7 +48,8 @@ func (s *Store) setPartAside(id backingqueue.ID, l Label, entries iter.Seq2[back
 	return m.path, nil
 }
 
-// isSmall says whether entries take no more than smallCopy. It leaves errors to whoever reads the entries next.
+// isSmall reports whether the entries take no more than smallCopy bytes. It ignores read errors, which the next iteration over the entries
+// will meet.
 func (s *Store) isSmall(entries iter.Seq2[backingqueue.Entry, error]) bool {
 	var size int64
 	for e := range entries {
@@ -72,7 +74,7 @@ func (s *Store) copyPart(id backingqueue.ID, l Label, entries iter.Seq2[backingq
 	return to, s.fs.SyncDir(s.dir("aside"))
 }
 
-// asideOptions are those of the segments of a set.
+// asideOptions returns the options for the segment files of a set.
 func (s *Store) asideOptions(dir string, id backingqueue.ID) segment.Options {
 	return segment.Options{FS: s.fs.Cached(), Queue: id, Dir: dir, MaxSize: s.o.JournalFileSize, Version: s.version}
 }

@@ -9,13 +9,14 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// Messages are moved into quarantine in rounds. A round empties about one pack: each queue of the round takes a step, in which it copies
-// its messages of that pack to its set and gives them up. The round then copies the pack's other messages to a new pack, and deletes
-// the old pack. So a round needs the room that the janitor needs to copy that pack, gets the room in the same way, and gives all of it back.
+// This file moves messages into quarantine in rounds, on a disk that has no room for a whole copy. A round empties about one pack (a file
+// with messages of many queues). Each queue of the round takes a step: its mover copies the queue's messages from that pack to the queue's
+// set in quarantine, and removes them from the queue. The round then copies the pack's other messages to a new pack, and deletes the old
+// pack. So a round needs as much disk space as the janitor needs to compact that pack, gets it in the same way, and frees all of it again.
 //
 // Backlogs that have grown side by side share their packs. If each queue had rounds of its own, the messages of all other queues would be
-// copied once for each queue. So all deleted queues share their rounds. Each round takes the pack that most of them need next. Queues
-// that join late thus either catch up with the others, or wait until the others have finished and then go through the packs together.
+// copied once for each queue. So all deleted queues share their rounds. Each round takes the pack that most of them need next. Queues that
+// join late thus either catch up with the others, or wait until the others have finished and then go through the packs together.
 
 // roundSources is how many files a round takes messages from at most. A round holds up the janitor's other jobs.
 const roundSources = 4
@@ -73,7 +74,7 @@ type moveRound struct {
 	s       *Store
 	movers  []*asideMover
 	sources []moveSource
-	size    int64 // of the records that the steps have taken
+	size    int64 // bytes of the records that the steps have copied
 }
 
 // run holds Store.work from the first step until the round's old files are deleted.
@@ -110,7 +111,7 @@ func (r *moveRound) takeSteps() {
 			return
 		}
 		if err := r.addSourceOf(first); err != nil {
-			if r.size == 0 { // otherwise the round first gives back the room that it has taken
+			if r.size == 0 { // A round that has already copied messages just ends here, which frees the space that it has taken.
 				r.failMoversAt(first.nextSource(), err)
 			}
 			return
@@ -193,7 +194,7 @@ func (r *moveRound) addSourceOf(m *asideMover) error {
 	return nil
 }
 
-// commit gives the steps' messages to their sets, takes the messages from their queues, and gives their old room back.
+// commit adds the steps' messages to their sets, removes them from their queues, and frees the disk space of their old files.
 func (r *moveRound) commit(stepping []*asideMover) error {
 	if len(stepping) == 0 {
 		return nil
@@ -209,13 +210,15 @@ func (r *moveRound) commit(stepping []*asideMover) error {
 	if err := r.s.j.Flush(); err != nil {
 		return err
 	}
-	if err := r.s.failUnlessNoRoom(r.deleteSources()); !noRoom(err) { // what finds no room is left to the janitor
+	// If there is no room to compact the sources, the janitor does it later.
+	if err := r.s.failUnlessNoRoom(r.deleteSources()); !noRoom(err) {
 		return err
 	}
 	return nil
 }
 
-// deleteSources deletes the files that the round has taken its messages from. While the disk has room, only the dead ones go.
+// deleteSources deletes the files that the round has taken its messages from. Files that still have live messages are compacted and deleted
+// only if the disk is short of space.
 func (r *moveRound) deleteSources() error {
 	s := r.s
 	if _, err := s.dropDead(); err != nil {
@@ -243,11 +246,11 @@ func (r *moveRound) deleteSources() error {
 			return err
 		}
 	}
-	_, err := s.convert() // it deletes dead segments first
+	_, err := s.convert() // convert deletes dead segments first
 	return err
 }
 
-// retireThrough retires a journal file, and those before it; work is held.
+// retireThrough takes a journal file, and all older ones, out of the journal, and keeps their live messages. The caller holds Store.work.
 func (s *Store) retireThrough(file uint32) error {
 	if complete := s.j.Complete(); len(complete) == 0 || complete[len(complete)-1].ID < file {
 		if err := s.j.Turn(); err != nil {
@@ -265,7 +268,7 @@ func (s *Store) retireThrough(file uint32) error {
 	return nil
 }
 
-// failUnlessNoRoom ends the store after an error of the janitor's work, as the janitor would. It returns the error.
+// failUnlessNoRoom treats an error as the janitor would: any error but a full disk is fatal for the store. It returns err.
 func (s *Store) failUnlessNoRoom(err error) error {
 	if err != nil && !noRoom(err) && !s.stopping.Load() {
 		s.j.Fail(err)

@@ -5,22 +5,25 @@ import (
 	"time"
 )
 
-// While a backlog grows fast, sorting it or moving it to segments would take half of the disk from those who publish it, restore it or
-// synchronise it, and would free nothing. So the janitor waits until the burst is over. What is consumed by then is never moved.
+// A burst is a period in which the journal grows fast, because a backlog is being published, restored or synchronised. Sorting those
+// messages or moving them to segments would take half of the disk's bandwidth from the writers, and would free nothing. So the janitor,
+// which frees disk space, waits until the burst is over. Messages that are consumed by then are never moved.
 
 const (
-	// DefaultBurst is a node's Options.Burst. A start during a burst reads that much twice.
+	// DefaultBurst is a node's Options.Burst, the size in bytes to which the journal may grow during a burst. A start during a burst reads
+	// that much twice.
 	DefaultBurst = 8 << 30
-	// burstPause is for how long no journal file is begun when a burst is over.
+	// burstPause is how long the journal must go without beginning a file for a burst to count as over.
 	burstPause = 5 * time.Second
-	// burstRoom is how many times the journal's size must be free. A full disk could not give back what lies behind old messages.
+	// burstRoom is how many times the journal's size must be free for the janitor to wait. Journal files are freed oldest first, so a full
+	// disk could not reclaim the space behind old messages.
 	burstRoom = 4
 )
 
 // burst tracks whether the journal is growing fast.
 type burst struct {
 	turned atomic.Pointer[time.Time] // when the journal last began a file
-	over   *time.Timer               // wakes the janitor; inside Store.work
+	over   *time.Timer               // wakes the janitor; guarded by Store.work
 }
 
 // turn records that the journal has just begun a file.

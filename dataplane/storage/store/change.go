@@ -9,8 +9,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// do applies the change f under the queue's lock, unless the handle is closed, and returns the change's LSN. what names the operation in
-// errors.
+// do applies the change f under the queue's lock, unless the handle is closed, and returns the change's log sequence number (LSN). The
+// parameter what names the operation in errors.
 func (h *handle) do(what string, f func(q *queue) error) (backingqueue.LSN, error) {
 	q := h.q
 	q.mu.Lock()
@@ -33,9 +33,10 @@ func (h *handle) Admit(e backingqueue.Entry) error {
 	return h.secure(cost(&e), 0)
 }
 
-// secure makes sure that the handle has n bytes of admitted disk space, and asks the store for what is missing. Up to fromFloor bytes may
-// come from the floor. After every coverEvery bytes it also extends the cover. Both may wait for the disk, so the caller must not hold the
-// queue's lock.
+// secure makes sure that n bytes of disk space are reserved (admitted) for the handle, and asks the store for the missing bytes. Up to
+// fromFloor bytes may come from the floor, the free space below which messages are normally refused. After every coverEvery bytes, secure
+// also extends the cover, the file that holds disk space for unwritten messages. Both may wait for the disk, so the caller must not hold
+// the queue's lock.
 func (h *handle) secure(n, fromFloor int64) error {
 	missing := h.missingRoom(n)
 	if missing <= 0 {
@@ -324,7 +325,7 @@ func (h *handle) Close() error {
 	return nil
 }
 
-// Delete implements backingqueue.Queue. It does not wait: the store's janitor gives memory and disk back.
+// Delete implements backingqueue.Queue. It does not wait: the store's janitor frees the memory and the disk space later.
 func (h *handle) Delete() error {
 	s := h.q.st
 	h.q.mu.Lock()

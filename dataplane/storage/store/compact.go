@@ -10,8 +10,10 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// tendPacks runs each of the janitor's jobs once, in a store with packs, and reports whether any made progress. A job that finds no disk
-// space does not stop the others, which may free some. Its error is returned only if no job made progress.
+// tendPacks runs each job of the janitor, the goroutine that frees disk space, once in a store with packs, and reports whether any made
+// progress. A pack is a file with messages that outlived the journal, and it is dead when all of them are removed or copied elsewhere.
+//
+// A job that finds no disk space does not stop the others, which may free some. Its error is returned only if no job made progress.
 func (s *Store) tendPacks() (worked bool, short error) {
 	defer s.endMove()
 	for _, job := range []func() (bool, error){s.retireDue, s.dropDead, s.compact, s.dropDead, s.convert} {
@@ -32,7 +34,7 @@ func (s *Store) tendPacks() (worked bool, short error) {
 	return false, short
 }
 
-// dropDead deletes the packs in which nothing is alive, and brings the manifest up to date.
+// dropDead deletes the packs that have no live messages, and updates the manifest, which lists the packs that must exist.
 func (s *Store) dropDead() (worked bool, err error) {
 	packs := s.packs.Files()
 	unlisted := len(packs) > 0 && packs[len(packs)-1].ID >= s.manifest.next
@@ -72,7 +74,8 @@ func (s *Store) deletePack(p pack.Info, hurry bool) error {
 	return errors.Join(s.packs.Drop(p.ID), s.j.Discard(s.packs.Path(p.ID), p.Size, hurry))
 }
 
-// measureIfTight finds out whether deleting a file has ended the alarm, so that the janitor copies no more than is needed.
+// measureIfTight measures the free space if the disk is near its alarm. It shows whether deleting a file has ended the alarm, so that the
+// janitor copies no more than is needed.
 func (s *Store) measureIfTight() error {
 	if !s.space.tight.Load() {
 		return nil
@@ -91,16 +94,16 @@ func (s *Store) policy() pack.Policy {
 		p.Most = min(p.Most, s.space.floor/2)
 	}
 	if !s.inBurst() {
-		p.SortBelow = s.packs.Next() - uint32(s.o.JournalFiles) // the newest may well be consumed soon
+		p.SortBelow = s.packs.Next() - uint32(s.o.JournalFiles) // The newest packs are not sorted, because they may well be consumed soon.
 	}
 	return p
 }
 
-// compact copies what is alive in some packs to a new one, which leaves them dead.
+// compact copies the live messages of some packs to a new pack, so that the old packs can be deleted.
 func (s *Store) compact() (worked bool, err error) {
 	packs, policy := s.packs.Files(), s.policy()
 	sources, err := s.plan(packs, policy)
-	if noRoom(err) { // smaller packs may fit, and make room for the others
+	if noRoom(err) { // Smaller packs may still fit, and compacting them makes room for the others.
 		room := s.space.left.Load() - s.j.Ahead() + s.leeway()
 		policy.Most = min(policy.Most, room)
 		fitting := slices.DeleteFunc(slices.Clone(packs), func(p pack.Info) bool { return copySize(p) > room })
@@ -115,10 +118,10 @@ func (s *Store) compact() (worked bool, err error) {
 	return true, s.copyPacks(sources)
 }
 
-// copySize is about how much room the copy of a pack takes, with its index.
+// copySize estimates the disk space that a copy of a pack's live messages takes, with its index.
 func copySize(p pack.Info) int64 { return p.Live + p.IndexSize*p.Live/p.Size }
 
-// plan chooses the packs that are copied next, and takes room for their copy.
+// plan chooses the packs that are copied next, and reserves disk space for their copy.
 func (s *Store) plan(packs []pack.Info, policy pack.Policy) ([]pack.Info, error) {
 	sources := pack.Plan(packs, policy)
 	if len(sources) == 0 {
@@ -136,11 +139,11 @@ func (s *Store) plan(packs []pack.Info, policy pack.Policy) ([]pack.Info, error)
 	return sources, nil
 }
 
-// promisePack reserves disk space for a new pack of the given size. gains says that the copy will free space, and only such a copy may use
-// the floor and borrow the reserve.
+// promisePack reserves disk space for a new pack of the given size. gains says that the copy will free space. Only such a copy may use the
+// space that is kept back from messages: the floor and the reserve file.
 func (s *Store) promisePack(size int64, gains bool) error {
 	if err := s.j.Full(); err != nil {
-		return err // its sources could not be deleted
+		return err // The old packs could not be deleted while the journal cannot write.
 	}
 	if !gains {
 		return s.promise(size, 0)
@@ -153,7 +156,7 @@ func (s *Store) promisePack(size int64, gains bool) error {
 	return nil
 }
 
-// copyPacks moves what is alive in some packs to a new one, for which room was promised.
+// copyPacks moves the live messages of some packs to a new pack. The caller has reserved the space with promisePack.
 func (s *Store) copyPacks(packs []pack.Info) error {
 	defer s.space.moving.Store(0)
 	var sources []pack.Source

@@ -14,22 +14,22 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// A queue that the store does not hold was either lost or never written. The file COMPLETE tells the two apart: it names the incarnation
-// of the node since which no queue can have vanished. Recovery removes it before it repairs a damaged journal.
+// A queue that is missing from the store was either lost or never written. The file COMPLETE distinguishes the two cases: it names the
+// incarnation (one life of the node) since which no queue can have vanished. Recovery removes the file before it repairs a damaged journal.
 const (
 	completeFile = "COMPLETE"
 	completeLine = "version 1, since incarnation %d, until %d, journal written %t\n"
 )
 
-// completeness is what COMPLETE says.
+// completeness is the content of COMPLETE, together with the queues that are missing because they were quarantined (set aside).
 type completeness struct {
-	since atomic.Uint64 // 0: not known
+	since atomic.Uint64 // the incarnation since which no queue has vanished; 0 if unknown
 	aside sync.Map      // the IDs of queues that were set aside
 
 	mu      vfs.DiskLock
-	last    uint64        // the newest incarnation that has kept the file true
-	written bool          // the journal has a file, so an empty one means that its files are gone
-	stored  atomic.Uint64 // last, as this process has made it durable
+	last    uint64        // the newest incarnation that has maintained the file
+	written bool          // The journal has had a file, so an empty journal directory means that files were lost.
+	stored  atomic.Uint64 // the value of last that this process has made durable
 }
 
 // completeText returns the content of COMPLETE, with its checksum line.
@@ -40,13 +40,14 @@ func completeText(since, last uint64, written bool) []byte {
 
 // parseComplete reads the content of COMPLETE. whole is false if the content is damaged, and the other results then mean nothing.
 func parseComplete(b []byte) (since, last uint64, written, whole bool) {
-	_, _ = fmt.Sscanf(string(b), completeLine, &since, &last, &written) // the comparison finds whatever is wrong with the file
+	_, _ = fmt.Sscanf(string(b), completeLine, &since, &last, &written) // the comparison below detects any parse error
 	return since, last, written, string(b) == string(completeText(since, last, written))
 }
 
-// LastBegun is the newest incarnation that the store in dir was told to Begin, without opening it; 0 if its files do not say.
+// LastBegun returns the newest incarnation that Begin has recorded for the store in dir, without opening the store. It returns 0 if
+// COMPLETE is missing or damaged.
 func LastBegun(files vfs.FS, dir string) uint64 {
-	b, _ := vfs.ReadFile(files, path.Join(dir, completeFile)) // a file that cannot be read is not whole
+	b, _ := vfs.ReadFile(files, path.Join(dir, completeFile)) // an unreadable file fails to parse
 	if _, last, _, whole := parseComplete(b); whole {
 		return last
 	}
@@ -92,7 +93,8 @@ func (s *Store) listAside() error {
 	return nil
 }
 
-// WasSetAside says whether messages of the queue were set aside, in this run or in a set that is still there: if it is missing, that may be why.
+// WasSetAside reports whether messages of the queue were quarantined, in this run or in a set that still exists. If the queue is missing,
+// that may be the reason.
 func (s *Store) WasSetAside(id backingqueue.ID) bool {
 	_, was := s.complete.aside.Load(id)
 	return was
@@ -110,9 +112,9 @@ func (s *Store) removeComplete() error {
 	return nil
 }
 
-// Begin tells the store the node's incarnation, before that incarnation opens any queue. before is the node's previous incarnation that was
-// up. If the store was never told of that one, it ran an older version, which repairs a journal without removing COMPLETE, so the store
-// counts as complete only from now on. Incarnations must grow.
+// Begin records the node's incarnation, and must be called before that incarnation opens any queue. Incarnations must grow. before is the
+// node's previous incarnation that was up. If Begin was never called for it, it ran an older version, which repairs a journal without
+// removing COMPLETE. The store then counts as complete only from now on.
 func (s *Store) Begin(incarnation, before uint64) {
 	c := &s.complete
 	c.mu.Lock()

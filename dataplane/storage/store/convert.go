@@ -17,7 +17,8 @@ type oldSegment struct {
 	q *queue
 }
 
-// convert moves the messages of some segments to a pack, and deletes the segments. It needs room for one file.
+// convert does one step of the conversion from segments (files of one queue, the older layout) to packs (files that all queues share). It
+// moves the messages of some segments to a pack, and deletes the segments. It needs disk space for one file.
 func (s *Store) convert() (worked bool, err error) {
 	if s.converted {
 		return false, nil
@@ -28,7 +29,8 @@ func (s *Store) convert() (worked bool, err error) {
 		s.converted = true
 		return false, s.removeEmptyDirs()
 	}
-	// Segments also hold removals and delivered marks. Exact States take their place first.
+	// Segments also hold removals and delivered marks. Before they are deleted, each queue logs an exact State record, which supersedes
+	// those.
 	if err := s.restate(queues, 0); err != nil {
 		return false, err
 	}
@@ -96,7 +98,7 @@ func (s *Store) packSegments(batch []oldSegment) error {
 	return s.commitManifest(nil)
 }
 
-// copySegment adds the live messages of a segment to a pack, and condemns those that are damaged.
+// copySegment adds the live messages of a segment to a pack. Damaged messages are dropped from their queue and recorded as lost.
 func (s *Store) copySegment(w *pack.Writer, g oldSegment) error {
 	holes, err := g.q.segs.Scan(g.ID, func(off int64, size int, payload []byte) error {
 		rec, err := record.DecodeSlim(payload)
@@ -128,7 +130,7 @@ func (s *Store) dropSegments(batch []oldSegment) (err error) {
 		g.q.mu.Unlock()
 	}
 	err = errors.Join(err, s.j.Flush())
-	logged := err == nil // otherwise the next start deletes the files
+	logged := err == nil // If the States are not durable, the files stay, and the next start deletes them.
 	for _, release := range releases {
 		err = errors.Join(err, release(logged))
 	}
@@ -143,7 +145,7 @@ func (s *Store) removeEmptyDirs() error {
 			break
 		}
 		s.paging.Lock()
-		_ = s.fs.Remove(s.dir("queues", name)) // it fails if transient messages are there
+		_ = s.fs.Remove(s.dir("queues", name)) // Removal fails, as intended, if the directory has transient messages.
 		s.paging.Unlock()
 	}
 	return err

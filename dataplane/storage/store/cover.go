@@ -9,34 +9,38 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// The journal writes in order. If another program fills the disk under accepted messages that are larger than the reserve, the removals
-// behind them could never be written. So a file holds disk space for all that waits for the journal beyond half the reserve, from before
-// a message is accepted. The store counts that space as free, and gives it back when a write needs it.
+// The cover is a preallocated file that holds disk space for messages which the store has accepted and the journal has yet to write. The
+// journal writes in order. If another program filled the disk while more such messages were waiting than the reserve file can make room
+// for, the removals behind them could never be written.
+//
+// So the cover holds space for all unwritten bytes beyond half the reserve, and grows before a message is accepted. The store counts the
+// cover's space as free, and releases it when a write needs it.
 const (
 	coverFile = "journal/cover.dropped" // every version removes a file of that name at its start
-	// coverEvery is how many bytes a queue takes between two looks at the cover.
+	// coverEvery is how many bytes a queue may accept between two checks of the cover's size.
 	coverEvery = 256 << 10
-	// coverStep is how much is given back for one write that failed. The other program may take whatever is left over.
+	// coverStep is how many bytes of the cover are released for one failed write. It is small because the other program may take whatever
+	// the write leaves over.
 	coverStep = 2 << 20
 )
 
 // cover is the file that holds disk space for accepted messages which the journal has yet to write. It changes under space.mu.
 type cover struct {
-	file   vfs.File     // nil: there is none
-	size   atomic.Int64 // allocated
+	file   vfs.File     // nil if the file does not exist
+	size   atomic.Int64 // bytes allocated to the file
 	claims atomic.Int64 // bytes of messages that are covered and not in the journal yet
-	used   atomic.Bool  // it was needed since the disk was last measured
+	used   atomic.Bool  // whether the cover was needed since the disk was last measured
 
 	unsupported bool // the file system cannot allocate
 }
 
 // coverNeeded is how large the cover has to be now.
 func (s *Store) coverNeeded() int64 {
-	claims := s.cover.claims.Load() // first: a claim ends after its message counts as unwritten
+	claims := s.cover.claims.Load() // Read claims first, because a claim ends only after its message counts as unwritten.
 	return max(0, claims+s.unwritten()-s.space.floor/2)
 }
 
-// claim has the cover include a message of n bytes that was admitted. It may wait for the disk, so the queue's lock is not held.
+// claim extends the cover for an admitted message of n bytes. It may wait for the disk, so the caller must not hold the queue's lock.
 func (h *handle) claim(n int64) error {
 	s := h.q.st
 	s.cover.claims.Add(n - h.claimed.Swap(n))
@@ -48,11 +52,11 @@ func (h *handle) claim(n int64) error {
 	h.q.mu.Lock()
 	defer h.q.mu.Unlock()
 	h.giveBackRoom()
-	h.uncovered = coverEvery // the next attempt looks again
+	h.uncovered = coverEvery // the next attempt checks the cover again
 	return fmt.Errorf("message of %d bytes: %w: %w", n, backingqueue.ErrFull, err)
 }
 
-// unclaim ends a claim: the message is in the journal, or will not come.
+// unclaim ends the handle's claim on the cover, when its message has been handed to the journal or will not be stored.
 func (h *handle) unclaim() {
 	if h.claimed.Load() != 0 {
 		h.q.st.cover.claims.Add(-h.claimed.Swap(0))
@@ -90,7 +94,7 @@ func (s *Store) growCover() (err error) {
 	return err
 }
 
-// shrinkCover gives back what the cover has beyond size; space.mu is held.
+// shrinkCover reduces the cover to size bytes, and deletes the file if size is 0. The caller holds space.mu.
 func (s *Store) shrinkCover(size int64) {
 	c := &s.cover
 	if c.file == nil || size > c.size.Load() {
@@ -117,7 +121,7 @@ func (s *Store) trimCoverIfShort() {
 	}
 }
 
-// releaseCover gives back a part of the cover for a write that failed; false: there is none.
+// releaseCover frees a part of the cover for a write that failed. It returns false if there was nothing to free.
 func (s *Store) releaseCover() bool {
 	s.space.mu.Lock()
 	defer s.space.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// sparseBelow is how many messages of a chunk are few.
+// sparseBelow is the number of messages in memory below which a chunk of a queue's index counts as sparse.
 const sparseBelow = chunkSpan / 8
 
 // detach frees network buffers that a few leftover messages keep alive. A message in memory shares the buffer in which it arrived, so the
@@ -45,7 +45,7 @@ func (c *chunk) detach() {
 	}
 }
 
-// detached is a copy of an entry that shares memory with no other.
+// detached returns a deep copy of an entry, which shares no memory with other entries.
 func detached(e *backingqueue.Entry) *backingqueue.Entry {
 	c := *e
 	m := &c.Message

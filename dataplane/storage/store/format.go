@@ -17,7 +17,8 @@ const (
 	layoutPacks    = 2
 )
 
-// The file FORMAT has three lines: the version, the store's owner, and the CRC-32C of both. Earlier builds wrote only the first.
+// The file FORMAT has three lines: the layout's version, the store's owner (a random ID that its journal files carry too), and the CRC-32C
+// of both. Earlier builds wrote only the first line.
 const (
 	formatLine = "warren messages %d\n"
 	ownerLine  = "store %x, journal files from %d on\n"
@@ -30,7 +31,7 @@ func formatFile(version int, by journal.Ownership) []byte {
 	return fmt.Appendf(b, sumLine, record.Checksum(b, nil))
 }
 
-// parseFormat reads the file; ok is false if it is damaged. An earlier build's has no owner.
+// parseFormat parses the content of FORMAT. ok is false if it is damaged. A file from an earlier build has no owner.
 func parseFormat(b []byte) (version int, by journal.Ownership, ok bool) {
 	if _, err := fmt.Sscanf(string(b), formatLine, &version); err != nil {
 		return 0, by, false
@@ -84,7 +85,7 @@ func (s *Store) raiseLayout() error {
 	}
 	err := vfs.ReplaceFile(s.fs, s.dir("FORMAT"), formatFile(layoutPacks, s.owner))
 	if noRoom(err) {
-		return nil // the janitor makes room as before, and tries again
+		return nil // The janitor frees space in the old layout, and then tries again.
 	} else if err != nil {
 		return fmt.Errorf("record the store's new format: %w", err)
 	}

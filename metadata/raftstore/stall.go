@@ -118,7 +118,7 @@ type openFutures struct {
 	open   sync.WaitGroup
 }
 
-// begin counts a new question, and returns false if the Store is closing.
+// begin counts a new call of await, and returns false if the Store is closing.
 func (q *openFutures) begin() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

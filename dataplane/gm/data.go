@@ -250,7 +250,7 @@ func (g *Group) gather(s *sender, p *parsed) (whole []byte, why string) {
 	return f.body, ""
 }
 
-// partialBuffer is the least memory for a larger message of which the first fragment is here. A message of up to eight times as much
+// partialBuffer is the smallest buffer for reassembling a message that is larger than that. A message of up to eight times as much
 // (bigcopy.Room) gets its final buffer at once.
 const partialBuffer = 256 << 10
 

@@ -169,7 +169,7 @@ func (g *Group) stopOut() {
 	for _, s := range g.senders {
 		g.returnCredit(s)
 	}
-	g.settleGhosts()
+	g.settleForgotten()
 }
 
 // sendResume asks the predecessor to start its link, if there is one that is up and not started (R7).

@@ -31,7 +31,7 @@ func (g *Group) Persisted(m Member, upTo uint64) {
 	changed := s.refreshPersisted()
 	g.returnCredit(s)
 	if s.state == stateForgotten {
-		g.settleGhosts()
+		g.settleForgotten()
 	}
 	if changed && s == g.me {
 		g.complete()
@@ -221,8 +221,8 @@ func (g *Group) returnCredit(s *sender) {
 	}
 }
 
-// settleGhosts returns the credit of forgotten senders (Group.ghosts), and drops those for which none is owed any more.
-func (g *Group) settleGhosts() {
+// settleForgotten returns the credit of the senders in Group.forgotten, and drops those for which none is owed any more.
+func (g *Group) settleForgotten() {
 	k := 0
 	for _, s := range g.forgotten {
 		g.returnCredit(s)

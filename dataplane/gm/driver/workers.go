@@ -33,7 +33,7 @@ type workers struct {
 	stopped bool
 	line    []*Actor // an entry whose Actor.waiting is false was already run by hurry
 	serving int      // workers that take from the line
-	extra   int      // how many workers beyond crowd may serve the line
+	extra   int      // how many workers beyond baseWorkers may serve the line
 	served  int      // actors of the line that have run since watch was set
 	watch   *time.Timer
 	set     time.Time // when watch was last set
@@ -160,8 +160,9 @@ func (w *workers) next(servedOne bool) *Actor {
 	return nil
 }
 
-// adaptSize runs every growAfter, and adapts the number of workers. It doubles them while the line hardly moves, and halves the extra ones when
-// it moves again. If look itself runs late, it adds none: the processors are overloaded, and more workers would only delay heartbeats.
+// adaptSize runs every growAfter, and adapts the number of workers. It doubles them while the line hardly moves, and halves the extra ones
+// when it moves again. If adaptSize itself runs late, it adds none: the processors are overloaded, and more workers would only delay
+// heartbeats.
 func (w *workers) adaptSize() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

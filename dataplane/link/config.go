@@ -19,7 +19,7 @@ const (
 	ProtoRaft  Proto = 'R'
 	ProtoPeer  Proto = 'L' // the link between two nodes; only this package serves it
 	ProtoAdmin Proto = 'A'
-	// ProtoLife is a connection whose end tells the end of a process (dataplane/link/exitwatch).
+	// ProtoLife is an idle connection whose closing proves that a process has ended (dataplane/link/exitwatch).
 	ProtoLife Proto = 'V'
 	// ProtoMembers is for nodes that have no link yet. It carries one request about membership, and its answer.
 	ProtoMembers Proto = 'M'

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// pieceBuffer is the least memory for a frame of which the first piece is here; it grows with what arrives (bigcopy.Room).
+	// pieceBuffer is the smallest buffer for a large frame that arrives in pieces. The buffer grows with the bytes that arrive
+	// (bigcopy.Room).
 	pieceBuffer = 256 << 10
 	// growUpTo is the largest buffer that a link's reader allocates itself, because it reads no heartbeats while it clears or copies
 	// memory.

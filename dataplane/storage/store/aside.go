@@ -316,5 +316,5 @@ func (q *queue) journaled() (entries []moved, removed, delivered []backingqueue.
 			entries = append(entries, moved{seq: seq, from: it.slot})
 		}
 	}
-	return entries, q.stillSo(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}}), delivered
+	return entries, q.stillTrue(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}}), delivered
 }

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// chunkSpan is how many sequence numbers a chunk of the index covers.
+// chunkSpan is how many positions a chunk of the index covers. A position, or seq, is the sequence number of a message in its queue.
 const chunkSpan = 256
 
 // slot is the place of one message on disk, in 16 bytes: the file's ID, the record's offset and size, and the length of the body. If file
@@ -71,17 +71,17 @@ func (b *bitmap) nextClear(i int) int {
 	return chunkSpan
 }
 
-// chunk holds the messages of chunkSpan sequence numbers: the slots packed, in order of the bits of present.
+// chunk holds the messages of chunkSpan consecutive positions. Its slots have no gaps: they are in the order of the set bits of present.
 type chunk struct {
 	present, persistent, delivered bitmap
 	slots                          []slot
-	packed                         *packed // in place of slots and origins.of
+	packed                         *packed // if not nil, a compressed form that replaces slots and origins.of
 	origins                        origins
 	priorities                     priorities
-	ram                            []*backingqueue.Entry // nil, or parallel to slots; nil where only the disk has it
+	ram                            []*backingqueue.Entry // nil, or parallel to slots; an element is nil if its message is only on disk
 	inRAM                          int
-	cached                         int  // of those in memory, the disk has so many as well
-	own                            bool // the messages in memory share theirs with no others
+	cached                         int  // how many of the messages in memory are also on disk
+	own                            bool // The messages in memory have been copied, so they share no buffers with other messages.
 }
 
 type chunkRef struct {
@@ -89,13 +89,14 @@ type chunkRef struct {
 	c    *chunk
 }
 
-// index is a queue's content in order: at most 32 bytes per message of a backlog (about 17 for a dense one, and less once it is packed).
+// index maps each position of a queue to its message: to its place on disk, and to its copy in memory if there is one. It takes at most 32
+// bytes for each message of a backlog (about 17 for a dense one, and less once it is packed).
 type index struct {
-	dir    []chunkRef // ascending base
-	recent int        // where locate has searched last: walks ask for one chunk many times
+	dir    []chunkRef // the chunks, sorted by their first position
+	recent int        // caches the last result of locate, because walks ask for one chunk many times
 	count  int
 	bytes  int64      // memory of the chunks
-	sparse []chunkRef // whose messages may soon be alone in the memory that they share (detach.go)
+	sparse []chunkRef // Chunks with so few messages left that these may soon be all that keeps their network buffers alive (detach.go).
 }
 
 // mem returns how many bytes of memory the chunk takes, without the messages themselves.
@@ -133,7 +134,7 @@ func (x *index) locate(seq uint64) int {
 	return x.recent
 }
 
-// at returns the chunk and bit of seq, if it is held.
+// at returns the chunk and the bit of seq, and whether the index has a message at that position.
 func (x *index) at(seq uint64) (*chunk, int, bool) {
 	i := x.locate(seq)
 	bit := int(seq & (chunkSpan - 1))
@@ -151,10 +152,10 @@ type item struct {
 	priority              record.Priority
 }
 
-// cached tells whether the message is in memory although the disk has it, or will have it with the next commit.
+// cached reports whether the message is in memory and also on disk, or will be on disk with the next commit.
 func (it *item) cached() bool { return it.ram != nil && it.file != 0 }
 
-// item returns what the chunk knows of the message at a bit, which must be present.
+// item returns the index's data for the message at a bit, which must be present.
 func (c *chunk) item(bit int) item {
 	it := item{persistent: c.persistent.has(bit), delivered: c.delivered.has(bit), priority: c.priorities.get(bit)}
 	if c.packed != nil {
@@ -169,7 +170,7 @@ func (c *chunk) item(bit int) item {
 	return it
 }
 
-// get returns what is at seq.
+// get returns the index's data for the message at seq, and whether there is one.
 func (x *index) get(seq uint64) (item, bool) {
 	c, bit, ok := x.at(seq)
 	if !ok {
@@ -185,7 +186,8 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 	base := seq - uint64(bit)
 	if i == len(x.dir) || x.dir[i].base != base {
 		c := &chunk{}
-		if i > 0 && x.dir[i-1].c.len() == chunkSpan && x.dir[i-1].base == base-chunkSpan { // this one will be full, too
+		// after a full chunk, the next one is likely to fill up too
+		if i > 0 && x.dir[i-1].c.len() == chunkSpan && x.dir[i-1].base == base-chunkSpan {
 			c.slots = make([]slot, 0, chunkSpan)
 		}
 		x.dir = slices.Insert(x.dir, i, chunkRef{base: base, c: c})
@@ -218,21 +220,21 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 	x.bytes += c.mem()
 }
 
-// move changes where seq, which must be held, is on disk.
+// move records a new place on disk for the message at seq, which must exist, and returns the old place.
 func (x *index) move(seq uint64, to slot) (from slot) {
 	c, bit, _ := x.at(seq)
 	x.bytes -= c.mem()
 	c.unpack()
 	p := c.present.rank(bit)
 	from, c.slots[p] = c.slots[p], to
-	if bit == chunkSpan-1 { // messages move in order
+	if bit == chunkSpan-1 { // Messages are moved in order, so the chunk is finished after its last one.
 		c.pack()
 	}
 	x.bytes += c.mem()
 	return from
 }
 
-// evict forgets the body in memory of seq, which must be held.
+// evict drops the in-memory copy of the message at seq, which must exist.
 func (x *index) evict(seq uint64) {
 	c, bit, _ := x.at(seq)
 	x.bytes -= c.mem()
@@ -249,7 +251,7 @@ func (x *index) evict(seq uint64) {
 	x.bytes += c.mem()
 }
 
-// remove drops what is held from first to last and tells f of each, in order.
+// remove drops the messages from position first to last, and calls f for each, in order.
 func (x *index) remove(first, last uint64, f func(seq uint64, it item)) {
 	if last < first {
 		return
@@ -343,7 +345,7 @@ func (c *chunk) remove(base uint64, lo, hi int, f func(uint64, item)) int {
 	return q - p
 }
 
-// maskFromTo has the bits of word w that lie between lo and hi of the whole bitmap.
+// maskFromTo returns the mask of the bits in word w that lie between the bits lo and hi of the whole bitmap.
 func maskFromTo(w, lo, hi int) uint64 {
 	lo, hi = max(lo-w<<6, 0), min(hi-w<<6, 63)
 	if lo > hi {
@@ -377,7 +379,7 @@ func (x *index) markDelivered(first, last uint64, f func(item)) bool {
 	return changed
 }
 
-// next is the lowest held seq at or above from.
+// next returns the lowest position at or above from that has a message.
 func (x *index) next(from uint64) (uint64, bool) {
 	i := x.locate(from)
 	if i == len(x.dir) {
@@ -395,7 +397,7 @@ func (x *index) next(from uint64) (uint64, bool) {
 	return x.dir[i].base + uint64(x.dir[i].c.present.next(0)), true
 }
 
-// free is the lowest seq at or above from that is not held.
+// free returns the lowest position at or above from that has no message.
 func (x *index) free(from uint64) uint64 {
 	for i := x.locate(from); i < len(x.dir) && x.dir[i].base <= from; i++ {
 		base := x.dir[i].base
@@ -408,7 +410,7 @@ func (x *index) free(from uint64) uint64 {
 	return from
 }
 
-// persistentRuns are the positions of the persistent messages. It gives up, and reports false, at more than most runs.
+// persistentRuns returns the positions of the persistent messages, as ranges. It returns false if there are more than most ranges.
 func (x *index) persistentRuns(most int) (rs []backingqueue.Range, ok bool) {
 	for _, r := range x.dir {
 		for bit := r.c.persistent.next(0); bit < chunkSpan; {
@@ -426,7 +428,7 @@ func (x *index) persistentRuns(most int) (rs []backingqueue.Range, ok bool) {
 	return rs, true
 }
 
-// bounds are the lowest and highest held seq, 0 if there is none.
+// bounds returns the lowest and the highest position that have a message, or zeros if the index is empty.
 func (x *index) bounds() (first, last uint64) {
 	if x.count == 0 {
 		return 0, 0

@@ -14,12 +14,13 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// chores are what the janitor has to do besides looking at the journal's size.
+// chores is the to-do list of the janitor, the background goroutine that frees disk space. The janitor also compacts the journal and the
+// packs, which needs no list.
 type chores struct {
 	mu        sync.Mutex
-	untidy    map[*queue]struct{}     // has files that are dead or sparse
-	deleted   []*queue                // deleted: memory and files are to be given back
-	uncleared map[backingqueue.ID]int // of each queue: how many deletions are not cleared yet
+	untidy    map[*queue]struct{}     // queues with files that are dead (without live messages) or sparse
+	deleted   []*queue                // deleted queues whose memory and files are yet to be freed
+	uncleared map[backingqueue.ID]int // for each ID, how many deleted queues are not freed yet
 }
 
 // untidy asks the janitor to look for dead or sparse files among the queue's segments and spill files.
@@ -55,8 +56,8 @@ func (c *chores) cleared(id backingqueue.ID) {
 	}
 }
 
-// inherited reports whether a deleted queue with this ID has not been cleared yet, so that it may still have files.
-func (c *chores) inherited(id backingqueue.ID) bool {
+// hasUncleared reports whether a deleted queue with this ID has not been cleared yet, so that it may still have files.
+func (c *chores) hasUncleared(id backingqueue.ID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.uncleared[id] > 0
@@ -78,7 +79,7 @@ func (c *chores) takeDeleted(id backingqueue.ID) (mine []*queue) {
 // makeRoom clears the deleted queues with this ID before a queue with the same ID is opened. The new queue uses the same directory, and the
 // deletion must be durable before the old files go.
 func (s *Store) makeRoom(id backingqueue.ID) error {
-	if !s.chores.inherited(id) {
+	if !s.chores.hasUncleared(id) {
 		return nil
 	}
 	s.work.Lock()
@@ -92,7 +93,7 @@ func (s *Store) clearAll(deleted []*queue) error {
 	if len(deleted) == 0 {
 		return nil
 	}
-	// Were the files gone before the queue is, a crash would find a queue without them.
+	// The deletion must be durable before the files go, or a start after a crash would find the queue without its files.
 	if err := s.j.Flush(); err != nil {
 		s.chores.giveBack(nil, deleted)
 		return err
@@ -107,7 +108,7 @@ func (s *Store) clearAll(deleted []*queue) error {
 	return nil
 }
 
-// take empties the list of chores.
+// take returns all chores, and empties the list.
 func (c *chores) take() (untidy map[*queue]struct{}, deleted []*queue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +117,7 @@ func (c *chores) take() (untidy map[*queue]struct{}, deleted []*queue) {
 	return untidy, deleted
 }
 
-// giveBack puts on the list what could not be done.
+// giveBack puts chores that could not be done back on the list.
 func (c *chores) giveBack(untidy map[*queue]struct{}, deleted []*queue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,7 +128,8 @@ func (c *chores) giveBack(untidy map[*queue]struct{}, deleted []*queue) {
 	c.deleted = append(deleted, c.deleted...)
 }
 
-// startHelpers starts the janitor, the pager and the scrubber; stop ends them and waits.
+// startHelpers starts the background goroutines: the janitor, which frees disk space, the pager, which frees memory, and the scrubber,
+// which looks for damage.
 func (s *Store) startHelpers() {
 	if s.o.Passive {
 		return
@@ -213,7 +215,7 @@ func (s *Store) tend() error {
 		if worked, err := step(); err != nil || !worked {
 			return cmp.Or(err, short)
 		}
-		s.work.Unlock() // a conversion may take hours, and a queue that begins again waits for the lock
+		s.work.Unlock() // Let others have the lock: a conversion may take hours, and opening a queue under the ID of a deleted one needs it.
 		s.work.Lock()
 	}
 }
@@ -222,7 +224,7 @@ func (s *Store) tend() error {
 // alarm.
 func (s *Store) wasteful() bool {
 	enough := int64(math.MaxInt64)
-	if s.space.told.Load() { // publishers wait
+	if s.space.told.Load() { // publishers are blocked
 		enough = s.space.floor
 	}
 	restated := s.restatedSize()
@@ -232,7 +234,7 @@ func (s *Store) wasteful() bool {
 	return s.j.Wasteful(restated, enough)
 }
 
-// clear gives back what a deleted queue held.
+// clear frees the memory and the files of a deleted queue.
 func (s *Store) clear(q *queue) error {
 	q.mu.Lock()
 	q.release(0, ^uint64(0))
@@ -267,7 +269,7 @@ func (s *Store) tidy(q *queue) error {
 	return s.tidySegments(q)
 }
 
-// dropSpill drops a file of transient messages, if it is dead still.
+// dropSpill deletes a spill file, which holds paged-out transient messages, if it still has no live message.
 func (q *queue) dropSpill(id uint32) error {
 	q.st.paging.Lock()
 	defer q.st.paging.Unlock()
@@ -300,7 +302,7 @@ func (s *Store) forget(q *queue) error {
 	return nil
 }
 
-// lookup is the queue, if there is one.
+// lookup returns the queue with an ID, or nil.
 func (s *Store) lookup(id backingqueue.ID) *queue {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,16 +7,18 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// What has to be copied before a file can go may be larger than the floor. Nothing would come back then, so
-// the janitor borrows the reserve and the workspace. Messages get none of that.
+// To free a file, the janitor must first copy the file's live messages. On a full disk that copy may be larger than the floor, the free
+// space that is kept back from messages, and then no space could ever be freed. So the janitor borrows the space of two preallocated files,
+// the workspace and the reserve. The space on loan is never used for new messages.
 
-// loanDelay is how long the janitor waits for other room before it borrows what is meant for a disk that somebody else fills.
+// loanDelay is how long the janitor waits for other space before it borrows the reserve, which is meant for a disk that another program has
+// filled.
 const loanDelay = 5 * time.Second
 
-// unspentLoan is what the janitor has borrowed and not written yet; space.mu is held.
+// unspentLoan returns how many borrowed bytes the janitor has not written yet. The caller holds space.mu.
 func (d *space) unspentLoan() int64 { return max(0, d.lent-d.moved.Load()) }
 
-// janitorsFloor is how much of the floor a move may use that frees more than it takes.
+// janitorsFloor returns how much of the floor the janitor may use for a copy that frees more space than it takes.
 func (d *space) janitorsFloor() int64 { return d.floor / 16 * 15 }
 
 // aboveFloor reports whether at least the floor is free, which shows that no other program has filled the disk.

@@ -12,8 +12,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// lose records the positions in the ranges as lost. Positions that the queue holds are left out, because another record of those messages
-// was found.
+// lose records the positions in the ranges as lost, which means that the queue should have messages there and the disk no longer has them.
+// Positions that the queue holds are left out, because another record of those messages was found.
 func (q *queue) lose(rs []backingqueue.Range) {
 	for _, r := range rs {
 		at := r.First
@@ -27,8 +27,8 @@ func (q *queue) lose(rs []backingqueue.Range) {
 	}
 }
 
-// holdOnly applies a State's list of held positions during recovery. Messages outside the list are dropped, even if the record of their
-// removal is lost. Listed positions whose messages were not found become the queue's lost positions.
+// holdOnly applies the list of held positions from a State record during recovery. Messages outside the list are dropped, even if the
+// record of their removal is lost. Listed positions whose messages were not found become the queue's lost positions.
 func (q *queue) holdOnly(held []backingqueue.Range) {
 	q.lost = nil
 	at := uint64(0)
@@ -42,7 +42,7 @@ func (q *queue) holdOnly(held []backingqueue.Range) {
 	q.lose(held)
 }
 
-// addLost adds the positions from first on, below end.
+// addLost records the positions from first up to, but not including, end as lost.
 func (q *queue) addLost(first, end uint64) {
 	if first >= end {
 		return
@@ -60,7 +60,7 @@ func (q *queue) found(first, last uint64) bool {
 		return false
 	}
 	before := q.lost.GetCardinality()
-	q.lost.RemoveRange(first, last) // without last, which may be the highest that there is
+	q.lost.RemoveRange(first, last) // RemoveRange excludes last, and last+1 could overflow.
 	q.lost.Remove(last)
 	now := q.lost.GetCardinality()
 	if now == 0 {
@@ -88,7 +88,7 @@ func (q *queue) lostCount() uint64 {
 	return q.lost.GetCardinality()
 }
 
-// mostNamed is how many runs of positions a log line names.
+// mostNamed is how many ranges of positions a log line lists at most.
 const mostNamed = 20
 
 // losses returns the attributes for a log line about the queue's lost messages.
@@ -108,8 +108,8 @@ func (q *queue) losses() []any {
 	return []any{"messages_lost", q.lostCount(), "perhaps_more", q.more, "positions", strings.Join(named, " ")}
 }
 
-// condemn drops messages that are held and cannot be read, records that they are lost, and tells the queue's owner. All
-// damage that is met while the store runs comes here, whoever meets it. The queue's lock is held.
+// condemn drops unreadable messages from the queue, records their positions as lost, and notifies the queue's owner. All damage that is
+// found while the store runs is handled here. The caller holds the queue's lock.
 func (q *queue) condemn(seqs []uint64) error {
 	for _, seq := range seqs {
 		q.release(seq, seq)
@@ -131,8 +131,8 @@ func (h *handle) Lost() []backingqueue.Range {
 	return h.q.lostRanges()
 }
 
-// condemnIn handles the holes of a file for each of the queues. Messages whose records touch a hole are dropped as lost, except that those
-// which are still in memory are written to the journal again.
+// condemnIn handles the holes (damaged parts) of a file for each of the queues. Messages whose records overlap a hole are dropped as lost,
+// unless they are still in memory, in which case they are written to the journal again.
 func (s *Store) condemnIn(file uint32, holes []record.Hole, queues []*queue) error {
 	if len(holes) == 0 {
 		return nil
@@ -172,8 +172,8 @@ func (q *queue) condemnIn(file uint32, holes []record.Hole) error {
 	return err
 }
 
-// again writes a message from memory to the journal once more, because its record on disk is damaged, and points the index to the new
-// record. The caller holds the queue's lock.
+// rewriteFromMemory writes a message from memory to the journal once more, because its record on disk is damaged, and points the index to
+// the new record. The caller holds the queue's lock.
 func (q *queue) again(seq uint64, it item) error {
 	e := *it.ram
 	e.Delivered = it.delivered
@@ -185,11 +185,11 @@ func (q *queue) again(seq uint64, it item) error {
 	q.noteJournaled(to.file, seq)
 	q.move(seq, to)
 	q.free(it.slot, pack.AtOnce)
-	q.freeRest()
+	q.flushFreed()
 	return nil
 }
 
-// hit says whether a record touches one of the holes, which ascend.
+// hit reports whether a record overlaps one of the holes, which are sorted by offset.
 func hit(holes []record.Hole, s slot) bool {
 	i := sort.Search(len(holes), func(i int) bool { return holes[i].To > int64(s.off) })
 	return i < len(holes) && holes[i].From < int64(s.off)+int64(s.size)

@@ -11,7 +11,7 @@ import (
 // manifest is the store's own stream in the journal, whose records say which packs and journal files must exist. Store.work guards it.
 type manifest struct {
 	stream journal.Stream
-	at     journal.Pos // of the newest list of packs
+	at     journal.Pos // where the newest list of packs is in the journal
 	next   uint32      // packs from this ID on are newer than that list
 }
 

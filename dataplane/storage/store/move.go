@@ -12,8 +12,8 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
-// mover copies the live records of one journal file or segment to the segments of their queues. It first picks the records (pickJournal or
-// pickSegment), and then writes them.
+// mover copies the live records of one journal file or segment to the segments (per-queue files) of their queues, so that the old file can
+// be deleted. It first picks the records (pickJournal or pickSegment), and then writes them.
 type mover struct {
 	s      *Store
 	known  map[backingqueue.ID]*queue
@@ -23,20 +23,21 @@ type mover struct {
 
 // moving is one queue's part of a move.
 type moving struct {
-	q       *queue
-	items   [][]moved            // in steps of at most settleStep: a file may have half a million, too many to be copied while the list grows
+	q *queue
+	// The records, in slices of at most relocateBatch. A file may have half a million, too many to copy whenever a single slice grows.
+	items   [][]moved
 	removed []backingqueue.Range // gathered from consecutive removals
 }
 
-// moved is a record on its way.
+// moved is a record that has been picked for copying.
 type moved struct {
-	payload  []byte // of an entry; aliases the file's content
+	payload  []byte // the entry's encoded record; aliases the file's content
 	seq      uint64
 	from, to slot
-	control  *control // nil: an entry
+	control  *control // nil if the record is an entry
 }
 
-// control is a record without an entry.
+// control is a record that holds no message: a removal or a delivered mark.
 type control struct {
 	kind   record.Type
 	ranges []backingqueue.Range
@@ -67,12 +68,12 @@ func (m *mover) add(q *queue, it moved) {
 	g.add(it)
 }
 
-// add appends a record to the list, which grows in slices of settleStep records.
+// add appends a record to the list, which grows in slices of relocateBatch records.
 func (g *moving) add(it moved) {
 	if len(g.items) == 0 {
 		g.items = append(g.items, nil)
-	} else if len(g.items[len(g.items)-1]) == settleStep {
-		g.items = append(g.items, make([]moved, 0, settleStep))
+	} else if len(g.items[len(g.items)-1]) == relocateBatch {
+		g.items = append(g.items, make([]moved, 0, relocateBatch))
 	}
 	last := &g.items[len(g.items)-1]
 	*last = append(*last, it)
@@ -127,8 +128,8 @@ func (q *queue) wants(seq uint64, file, off uint32) (s slot, delivered, ok bool)
 	return it.slot, it.delivered, ok && it.file == file && it.off == off && !q.gone
 }
 
-// pickSegment picks from a segment file of one queue, and returns what of it is damaged. Removals and marks are wanted where they
-// concern older files, and what they say is still so.
+// pickSegment picks the live messages of one queue's segment file, and returns the file's damaged parts. It also picks the removals and
+// delivered marks that concern older files and are still true.
 func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 	holes, err := q.segs.Scan(id, func(off int64, _ int, p []byte) error {
 		rec, err := record.DecodeSlim(p)
@@ -149,7 +150,7 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 			m.add(q, moved{payload: p, seq: rec.Entry.Seq, from: from})
 		case record.TypeRemove, record.TypeDelivered:
 			q.mu.Lock()
-			rs := q.stillSo(rec.Type, clip(rec.Ranges, q.segs.Spans(id)))
+			rs := q.stillTrue(rec.Type, clip(rec.Ranges, q.segs.Spans(id)))
 			q.mu.Unlock()
 			if len(rs) > 0 {
 				m.add(q, moved{control: &control{rec.Type, rs}})
@@ -167,12 +168,12 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 // file may have lost.
 func (m *mover) restate(q *queue) {
 	q.mu.Lock()
-	rs := q.stillSo(record.TypeRemove, backingqueue.JoinRanges(nil, q.segs.Spans(0)...))
+	rs := q.stillTrue(record.TypeRemove, backingqueue.JoinRanges(nil, q.segs.Spans(0)...))
 	q.mu.Unlock()
 	m.add(q, moved{control: &control{record.TypeRemove, rs}})
 }
 
-// marked is the payload of an entry, with the delivered mark set.
+// marked returns a copy of an entry's payload with the delivered mark set.
 func marked(payload []byte) ([]byte, error) {
 	rec, err := record.Decode(payload)
 	if err != nil {
@@ -187,7 +188,7 @@ func entryHead(id backingqueue.ID, e *backingqueue.Entry) []byte {
 	return record.AppendEntry(record.Head(nil, record.TypeAppend, id, 0), e)
 }
 
-// clip is what ranges and spans have in common.
+// clip returns the intersection of rs and spans.
 func clip(rs, spans []backingqueue.Range) []backingqueue.Range {
 	var out []backingqueue.Range
 	for _, r := range rs {
@@ -200,9 +201,9 @@ func clip(rs, spans []backingqueue.Range) []backingqueue.Range {
 	return out
 }
 
-// stillSo returns the part of an old record's ranges that is still true. For a removal, that is the positions which the queue does not
+// stillTrue returns the part of an old record's ranges that is still true. For a removal, that is the positions which the queue does not
 // hold. For a delivered mark, it is the positions which are held and marked. The caller holds the queue's lock.
-func (q *queue) stillSo(t record.Type, rs []backingqueue.Range) []backingqueue.Range {
+func (q *queue) stillTrue(t record.Type, rs []backingqueue.Range) []backingqueue.Range {
 	var out []backingqueue.Range
 	for _, r := range rs {
 		at := r.First
@@ -226,7 +227,8 @@ func (q *queue) stillSo(t record.Type, rs []backingqueue.Range) []backingqueue.R
 }
 
 // write writes the picked records to each queue's segments, makes them durable, and points the queue's index to the new places. A failed
-// write is undone. gains says that the move frees more than it takes, so that it may use nearly all of the floor, and the reserve.
+// write is undone. gains says that the move frees more space than it takes, so it may use the space that is kept back from messages: nearly
+// all of the floor, and the reserve.
 func (m *mover) write(gains bool) error {
 	size, promise := m.size(), func(n int64) error { return m.s.promise(n, 0) }
 	if gains {
@@ -307,7 +309,7 @@ func (g *moving) flushRemoved() error {
 // control writes a removal or a delivered mark to the queue's segments. It leaves out positions that the segments have never held, and
 // splits a long list into several records.
 func (g *moving) control(t record.Type, rs []backingqueue.Range) error {
-	const most = 4096 // ranges of one record
+	const most = 4096 // ranges in one record
 	rs = clip(rs, backingqueue.JoinRanges(nil, g.q.segs.Spans(0)...))
 	for len(rs) > 0 {
 		n := min(len(rs), most)
@@ -319,19 +321,19 @@ func (g *moving) control(t record.Type, rs []backingqueue.Range) error {
 	return nil
 }
 
-// settleStep is for how many entries the queue's lock is held once: its owner wants it meanwhile.
-const settleStep = 1024
+// relocateBatch is how many entries are relocated at a time under the queue's lock, so that the queue's owner does not wait long for it.
+const relocateBatch = 1024
 
-// relocate tells the queue where its entries are now, but for those that are gone meanwhile.
+// relocate points the queue's index to the new places of the moved entries. It skips entries that were removed meanwhile.
 func (g *moving) relocate() {
 	for _, items := range g.items {
-		g.settleSome(items)
+		g.relocateSome(items)
 	}
 }
 
-// settleSome points the queue's index to the new places of some moved entries, under the queue's lock. An entry that was removed or
+// relocateSome points the queue's index to the new places of some moved entries, under the queue's lock. An entry that was removed or
 // replaced meanwhile is skipped.
-func (g *moving) settleSome(items []moved) {
+func (g *moving) relocateSome(items []moved) {
 	q := g.q
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -346,5 +348,5 @@ func (g *moving) settleSome(items []moved) {
 			q.free(now.slot, pack.AtOnce)
 		}
 	}
-	q.freeRest()
+	q.flushFreed()
 }

@@ -5,20 +5,23 @@ import (
 	"slices"
 )
 
-// origins records the origin and the publish number of each message of a chunk. Two common patterns need no memory for each message:
-// consecutive numbers of one origin, and one number of consecutive origins, as with dead letters and moved messages. Otherwise each message
-// has a code, which names a line and the distance of its number from the line's base.
+// origins records who published each message of a chunk of the index: the Ref of the origin (a publishing channel), and the number of the
+// publish within that origin.
+//
+// Two common patterns need no memory for each message: consecutive numbers of one origin, and one number of consecutive origins, as with
+// dead letters and moved messages. Otherwise each message has a code, which consists of the index of an originLine and the distance of the
+// message's number from that line's base.
 type origins struct {
-	ref, base uint64 // of the bit i: number base+i of ref, if of is nil
-	apart     bool   // instead: number base of ref+i
+	ref, base uint64 // If the field of is nil, the message at bit i has the origin ref and the number base+i.
+	apart     bool   // The second pattern applies: the message at bit i has the origin ref+i and the number base.
 	lines     []originLine
-	of        []uint32 // parallel to the slots: line<<lineShift, and the number above the line's
+	of        []uint32 // The codes, parallel to the chunk's slots: line<<lineShift | (number - the line's base).
 }
 
 // originLine is an origin's Ref with a publish number, from which the codes of that line count.
 type originLine struct{ ref, base uint64 }
 
-// A chunk has at most chunkSpan lines.
+// lineShift is the bit at which the line's index begins in a code. Eight bits suffice, because a chunk has at most chunkSpan lines.
 const lineShift = 24
 
 // add records the publish of the message at a bit, which becomes the chunk's p-th message. present does not have the bit yet. If the
@@ -46,7 +49,7 @@ func (o *origins) add(present *bitmap, bit, p int, ref, number uint64) {
 	o.of = slices.Insert(o.of, p, o.code(ref, number))
 }
 
-// implied is the origin and the number of a bit in a chunk without lines.
+// implied returns the origin and the number of the message at a bit, in a chunk that follows one of the two patterns.
 func (o *origins) implied(bit int) originLine {
 	if o.apart {
 		return originLine{o.ref + uint64(bit), o.base}
@@ -68,7 +71,8 @@ func (o *origins) code(ref, number uint64) uint32 {
 	return uint32(len(o.lines)-1) << lineShift
 }
 
-// compact drops the lines that only removed messages had. A chunk that takes another message has fewer than chunkSpan.
+// compact drops the lines that only removed messages used. That always frees a line, because a chunk that accepts another message has fewer
+// than chunkSpan messages.
 func (o *origins) compact() {
 	old := o.lines
 	o.lines = nil
@@ -113,7 +117,7 @@ func (o *origins) find(present *bitmap, from int, ref, number uint64) (bit int, 
 	return bit, ok
 }
 
-// at is the p-th set bit.
+// at returns the position of the p-th set bit, counting from 0.
 func (b *bitmap) at(p int) int {
 	for w, v := range b {
 		if n := bits.OnesCount64(v); p >= n {
@@ -145,7 +149,7 @@ func (x *index) find(from, ref, number uint64) (seq uint64, ok bool) {
 	return 0, false
 }
 
-// origin says who published the message of a bit.
+// origin returns the origin and the publish number of the message at a bit.
 func (c *chunk) origin(bit int) (ref, number uint64) {
 	o := &c.origins
 	var code uint32

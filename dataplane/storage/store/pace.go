@@ -6,23 +6,24 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// Publishers can leave the janitor too little of the disk's speed, and the packs then outgrow their bound. So while the janitor is
-// behind, publishers may write only half as much as it copies. Such a copy frees more than it writes, so the janitor catches up.
+// This file applies back-pressure to publishers when compaction cannot keep up. Publishers can leave the janitor, which compacts the packs,
+// too little of the disk's bandwidth, and the packs then outgrow their bound. So while the janitor is behind, publishers may write only
+// half as much as it copies. Such a copy frees more than it writes, so the janitor catches up.
 
 // behindFiles is by how many files the packs may grow beyond their bound before publishers are slowed.
 const behindFiles = 2
 
-// pace slows the publishers of this node. Store.work guards it, but for hold.
+// pace slows the publishers of this node. Store.work guards all fields except hold.
 type pace struct {
-	hold atomic.Pointer[chan struct{}] // nil: publishers go on
+	hold atomic.Pointer[chan struct{}] // publishers wait until this channel is closed; nil if they need not wait
 
-	// The lowest size and excess of the packs since they were last within their bound. Both have to grow for the janitor to be behind:
-	// removals alone raise the excess, and a backlog alone raises the size.
+	// size and excess are the lowest total size of the packs, and their lowest excess over the bound, since they were last within it. Both
+	// have to grow for the janitor to be behind: removals alone raise the excess, and a backlog alone raises the size.
 	size, excess int64
-	beyond       bool // the packs were beyond their bound at the last look
+	beyond       bool // the packs were beyond their bound at the last check
 
 	behind  bool
-	allowed uint64 // what the journal may have written since it was opened
+	allowed uint64 // Publishers wait once the journal has written more bytes than this since it was opened.
 }
 
 // notePace decides before each copy whether the janitor is behind. It is behind if both the size of the packs and their excess have grown
@@ -47,7 +48,7 @@ func (s *Store) notePace(packs []pack.Info, slack int64) {
 	p.behind = behind
 }
 
-// paceBy holds or releases the publishers after the janitor has copied so many more bytes.
+// paceBy blocks or unblocks the publishers after the janitor has copied a further number of bytes.
 func (s *Store) paceBy(copied int64) {
 	p := &s.pace
 	if !p.behind {
@@ -61,7 +62,7 @@ func (s *Store) paceBy(copied int64) {
 	}
 }
 
-// release lets the publishers go on. They are held only while a pack is being written, so a janitor that cannot work holds nobody.
+// release unblocks the publishers. They are blocked only while a pack is being written, so a janitor that cannot work blocks nobody.
 func (p *pace) release() {
 	if hold := p.hold.Swap(nil); hold != nil {
 		close(*hold)

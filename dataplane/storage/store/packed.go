@@ -6,8 +6,9 @@ import (
 	"unsafe"
 )
 
-// packed has the slots and origins of a full chunk whose messages are on disk and not in memory. Messages that follow each other in a file
-// differ little, so a stream or a long backlog takes one to five bytes of memory for each. It is never changed: the chunk is unpacked first.
+// packed is the compressed form of a full chunk of the index whose messages are all on disk and not in memory. It stores the chunk's slots
+// (places on disk) and origins as columns, with one row for each message. Messages that follow each other in a file differ little, so a
+// stream or a long backlog takes one to five bytes of memory for each. It is immutable: a chunk is unpacked before it is changed.
 type packed struct {
 	columns [columnCount]column
 	data    []byte
@@ -18,13 +19,14 @@ const (
 	fileColumn   = iota
 	offsetColumn // has one more row: where the last record ends
 	gapColumn    // between a record and the next
-	headColumn   // the size without the body
-	lineColumn   // of origins.of
-	numberColumn // the same
+	headColumn   // the record's size without the body
+	lineColumn   // the line part of each code in origins.of
+	numberColumn // the number part of each code in origins.of
 	columnCount
 )
 
-// column has the value base + row*step + rest in each row, modulo 2^32. The rests take width bytes each, from data[at] on.
+// column describes the encoding of one column. The value in a row is base + row*step + rest, modulo 2^32. Only the rests are stored: they
+// take width bytes each, from data[at] on.
 type column struct {
 	base, step uint32
 	at         uint16
@@ -69,7 +71,7 @@ func (p *packed) slot(row int) slot {
 	return slot{file: p.value(fileColumn, row), off: off, size: size, body: size - p.value(headColumn, row)}
 }
 
-// codes returns origins.of.
+// codes decodes the chunk's origin codes, as origins.of holds them in an unpacked chunk.
 func (p *packed) codes() []uint32 {
 	of := make([]uint32, chunkSpan)
 	for row := range of {

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// DefaultCache is how much memory messages take by default that are on disk as well, in bytes.
+	// DefaultCache is the default limit, in bytes, on the memory of messages that are also on disk.
 	DefaultCache = 16 << 20
-	// pageStep is how much a queue gives back while its lock is held once, in bytes.
+	// pageStep is how many bytes of a queue are paged out at a time under its lock.
 	pageStep = 4 << 20
-	// segmentBits are set in the id of a file that is not the journal's.
+	// segmentBits are the bits of a file ID of which at least one is set if the file is not a journal file.
 	segmentBits = segment.Bit | segment.VolatileBit
 )
 
-// SetBudget changes how many bytes of memory message bodies may take, from 0 up; what is over is paged out soon.
+// SetBudget changes how many bytes of memory message bodies may take, from 0 up. Any excess is paged out soon.
 func (s *Store) SetBudget(bytes int64) {
 	s.budget.Store(bytes)
 	s.subside()
@@ -27,9 +27,9 @@ func (s *Store) SetBudget(bytes int64) {
 	}
 }
 
-// page is the pager's work. It drops messages from memory until those that are also on disk fit into the cache, and all fit into the
-// budget. Transient messages are written to spill files first. It starts with the queue that has most in memory, and within a queue at the
-// tail, which is needed last.
+// page is the work of the pager, the goroutine that frees memory. It drops messages from memory until those that are also on disk fit into
+// the cache, and all fit into the budget. Transient messages are written to spill files first. It starts with the queue that has most in
+// memory, and within a queue at the tail, which is needed last.
 func (s *Store) page() error {
 	s.paging.Lock()
 	defer s.paging.Unlock()
@@ -55,7 +55,7 @@ func (s *Store) page() error {
 			}
 		}
 		if freed == 0 {
-			// All that is left is not written yet: the next commit wakes the pager again.
+			// The remaining messages are not written yet. The next commit wakes the pager again.
 			s.j.Sync()
 			return nil
 		}
@@ -67,16 +67,17 @@ func (s *Store) page() error {
 // and new memory.
 func (s *Store) willRead() bool { return s.published.Swap(false) && s.cached.Load() > s.o.Cache }
 
-// shrinkCache forgets messages that the disk has, so that a long backlog does not take the memory that others need.
+// shrinkCache drops messages from memory that are also on disk, until they fit into Options.Cache, so that a long backlog does not take the
+// memory that other queues need.
 func (s *Store) shrinkCache() {
 	over := s.cached.Load() - s.o.Cache
 	if over <= 0 {
 		return
 	}
-	over += s.o.Cache / 8 // so that this is not done for every message
+	over += s.o.Cache / 8 // free extra, so that this is not repeated for every message
 	for _, q := range s.byMemory() {
 		for over > 0 && !s.stopping.Load() {
-			n, _ := q.pageOut(min(over, pageStep), true) // writes nothing that could fail
+			n, _ := q.pageOut(min(over, pageStep), true) // cannot fail, because it writes nothing
 			if n == 0 {
 				break
 			}
@@ -85,7 +86,7 @@ func (s *Store) shrinkCache() {
 	}
 }
 
-// byMemory are the queues that have messages in memory, the one with most first.
+// byMemory returns the queues that have messages in memory, the one with most first.
 func (s *Store) byMemory() []*queue {
 	type sized struct {
 		q *queue
@@ -154,7 +155,7 @@ func (q *queue) evict(seq uint64, it item) {
 	q.st.subside()
 }
 
-// spillOut writes transient messages to disk, without a sync, and forgets their bodies.
+// spillOut writes transient messages to the queue's spill files, without a sync, and drops them from memory.
 func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 	to := make([]slot, len(out))
 	for i, e := range out {
@@ -187,21 +188,22 @@ func (q *queue) unspill(err error) error {
 	if errors.Is(err, backingqueue.ErrClosed) {
 		return nil
 	}
-	defer q.st.untidy(q) // it may have completed files
+	defer q.st.untidy(q) // the failed write may have completed files, which are now dead
 	return errors.Join(err, q.spill.Undo())
 }
 
-// Flood. When bodies come faster than they are paged out, this node's own publishers are held (Calm) from five quarters of the
-// budget on, until the budget holds; what other nodes send goes on, and from twice the budget on it is an alarm (Flooded).
+// A flood is when message bodies arrive faster than they are paged out. From five quarters of the budget on, this node's own publishers
+// wait (Calm) until the bodies fit into the budget again. Messages from other nodes are still accepted. From twice the budget on, the flood
+// raises an alarm (Flooded).
 
 // Bodies is how many bytes the messages in memory take. It does not wait for the disk.
 func (s *Store) Bodies() int64 { return s.ram.Load() }
 
-// Flooded says that message bodies take twice their budget. It costs nothing.
+// Flooded reports whether message bodies take more than twice their budget. It is cheap to call.
 func (s *Store) Flooded() bool { return s.ram.Load() > 2*s.budget.Load() }
 
-// Calm is nil, or a channel that is closed when publishers may go on: during a flood, and while they outrun the janitor (pace.go). It
-// costs nothing.
+// Calm returns nil if publishers may go on, or else a channel that is closed when they may. Publishers must wait during a flood, and while
+// they outrun the janitor (pace.go). It is cheap to call.
 func (s *Store) Calm() <-chan struct{} {
 	if c := s.calm.Load(); c != nil {
 		return *c
@@ -212,8 +214,8 @@ func (s *Store) Calm() <-chan struct{} {
 	return nil
 }
 
-// added reacts to messages in memory having grown by bytes, to ram bytes in all. Above the budget it wakes the pager, above five quarters
-// of it it holds the publishers, and on crossing twice the budget it calls OnFlood.
+// added is called when the messages in memory have grown by bytes, to a total of ram. Above the budget it wakes the pager. Above five
+// quarters of the budget it makes publishers wait, and on crossing twice the budget it calls OnFlood.
 func (s *Store) added(ram, bytes int64) {
 	budget := s.budget.Load()
 	if ram <= budget {
@@ -223,14 +225,14 @@ func (s *Store) added(ram, bytes int64) {
 	if ram > budget/4*5 && s.calm.Load() == nil {
 		c := make(chan struct{})
 		s.calm.CompareAndSwap(nil, &c)
-		s.subside() // the pager may have been done just before
+		s.subside() // the pager may have finished just before the channel was set
 	}
 	if 2*budget < ram && 2*budget >= ram-bytes && s.o.OnFlood != nil {
 		s.o.OnFlood()
 	}
 }
 
-// subside releases the publishers that a flood has held, once the messages in memory fit into the budget again.
+// subside unblocks the publishers that wait because of a flood, if the messages in memory fit into the budget again.
 func (s *Store) subside() {
 	c := s.calm.Load()
 	if c != nil && s.ram.Load() <= s.budget.Load() && s.calm.CompareAndSwap(c, nil) {
@@ -238,13 +240,13 @@ func (s *Store) subside() {
 	}
 }
 
-// Usage is what the store takes, in bytes.
+// Usage is the store's use of memory and disk, in bytes.
 type Usage struct {
 	Bodies  int64  // messages in memory
-	Budget  int64  // what Bodies is kept to
-	Pending int64  // memory of what waits for the journal
-	Free    uint64 // on the disk, less Pending
-	Total   uint64 // of the file system that holds the directory
+	Budget  int64  // the limit for Bodies
+	Pending int64  // memory of the records that the journal has yet to write
+	Free    uint64 // free disk space, less Pending
+	Total   uint64 // size of the file system that holds the directory
 	// Least is the free space below which publishers must be blocked: messages will soon be refused, a message waits for room, a quota is
 	// near, or an alarm has not ended yet (alarm.go).
 	Least uint64
@@ -253,15 +255,15 @@ type Usage struct {
 	Reclaimable uint64
 }
 
-// Usage measures the store, for the memory and disk alarms: whoever sees too little Free, or too much memory, blocks
-// publishers. Call it about once a second, not for every message.
+// Usage measures the store for the memory and disk alarms. The caller blocks publishers if Free is too low or too much memory is used. Call
+// it about once a second, not for every message.
 func (s *Store) Usage() (Usage, error) {
 	u := Usage{Bodies: s.ram.Load(), Budget: s.budget.Load(), Pending: s.j.Pending()}
 	err := s.measure()
 	if s.space.tight.Load() || s.undone.Load() {
 		s.kick(s.tendC)
 	}
-	if u.Bodies > u.Budget { // the pager may have found no room, and publishers that are held cause no commit that would wake it
+	if u.Bodies > u.Budget { // The pager may have found no disk space, and waiting publishers cause no commit that would wake it again.
 		s.kick(s.pageC)
 	}
 	sp, err2 := s.fs.Space(s.o.Dir)
@@ -272,9 +274,10 @@ func (s *Store) Usage() (Usage, error) {
 		u.Reclaimable = uint64(s.reclaimable())
 	}
 	if free >= forMessages {
-		s.space.wanted.Store(0) // it may come again
+		s.space.wanted.Store(0) // the refused message fits now, and may be sent again
 	}
-	if hidden := uint64(s.space.quota.hidden.Load()); hidden > 0 { // Free is what the file system reports, so the limit moves instead
+	// Under a quota, Free stays what the file system reports, and Least is raised by the unusable part instead.
+	if hidden := uint64(s.space.quota.hidden.Load()); hidden > 0 {
 		u.Free, u.Least = u.Free+hidden, max(u.Least, uint64(s.space.alarm()))+hidden
 	}
 	return u, errors.Join(err, err2)

@@ -10,7 +10,7 @@ import (
 
 // priorities holds the priorities of a chunk's messages, by their bits in the chunk. Most queues need neither of its parts.
 type priorities struct {
-	of      *[chunkSpan]uint8 // nil as long as all priorities are 0
+	of      *[chunkSpan]uint8 // indexed by bit; nil as long as all priorities are 0
 	unknown *bitmap           // the messages from a pack whose index has no priorities; nil as long as there are none
 }
 

@@ -2,8 +2,8 @@ package store
 
 import "warren/dataplane/storage/backingqueue"
 
-// PublishedBy returns the positions within a range that hold messages of the origin with a Ref, as ascending runs. It
-// reads only the index.
+// PublishedBy returns the positions within a range whose messages were published by the origin (a publishing channel) with the given Ref,
+// as ascending runs. It reads only the index.
 func (h *handle) PublishedBy(ref uint64, within backingqueue.Range) (runs []backingqueue.Range) {
 	h.q.mu.Lock()
 	defer h.q.mu.Unlock()
@@ -28,7 +28,7 @@ func (h *handle) PublishedBy(ref uint64, within backingqueue.Range) (runs []back
 	return clipped
 }
 
-// publishedBy has the bits of the chunk's messages that an origin has published.
+// publishedBy returns a bitmap of the chunk's messages that the origin ref has published.
 func (c *chunk) publishedBy(ref uint64) (own bitmap) {
 	o := c.origins
 	if c.packed != nil && o.lines != nil {

@@ -18,6 +18,9 @@ import (
 )
 
 // queue is one queue of the store, open or not. Its lock is never held while the disk is read or written.
+//
+// The queue logs each change as a record in the journal. A State is the record that describes the whole queue except for its messages. An
+// LSN (log sequence number) counts the changes since the queue was opened, so that the owner can ask which are durable.
 type queue struct {
 	st *Store
 	id backingqueue.ID
@@ -25,24 +28,24 @@ type queue struct {
 	mu       sync.Mutex
 	durable  bool
 	stream   *journal.Stream
-	h        *handle           // nil: not open; guarded by st.mu as well
-	damaged  string            // what Recovery will say, until the owner's next SetMeta
+	h        *handle           // nil if the queue is not open; guarded by st.mu as well
+	damaged  string            // The damage that Recovery reports, until the owner's next SetMeta.
 	more     bool              // the damage may have cost messages that lost does not list
 	lost     *roaring64.Bitmap // the positions whose messages the disk has lost; nil if there are none
 	onDamage func()
 	busy     bool // being set aside; guarded by st.mu
-	gone     bool // deleted or set aside: nothing of it is worth moving
+	gone     bool // deleted or set aside, so the janitor need not keep its records
 	segs     *segment.Set
 	spill    *segment.Set // transient messages that memory had no room for
 
 	stateFile  uint32 // journal file of the newest State
-	stateSize  uint32 // its bytes
-	stateExact bool   // it is record.State.Exact
+	stateSize  uint32 // size of that State in bytes
+	stateExact bool   // that State has record.State.Exact set
 	firstPack  uint32 // see record.State
 	spans      []span // the positions that the queue has put into each journal file
 
-	lsn     uint64 // of the newest change
-	number  uint64 // of the newest record
+	lsn     uint64 // LSN of the newest change
+	number  uint64 // number of the newest record
 	idx     index
 	nextSeq uint64
 	origins map[uint64]backingqueue.Origin
@@ -56,7 +59,8 @@ type queue struct {
 	scratch []byte // the buffer for the head of the next record
 }
 
-// freed sums up the records that the queue has just freed in one file, so that the file's owner is told once for each run of records.
+// freed sums up the records that the queue has just freed in one file, so that the file's count of live records is updated once for each
+// run of records.
 type freed struct {
 	file  uint32
 	n     int
@@ -64,13 +68,14 @@ type freed struct {
 	how   pack.Removal
 }
 
-// handle is an open queue. It dies with Close and Delete; the queue may be opened again.
+// handle is an open queue. Close and Delete invalidate the handle. The queue may then be opened again with a new one.
 type handle struct {
 	q        *queue
 	closed   bool // guarded by q.mu
 	stream   *journal.Stream
-	admitted int64 // room on the disk that Admit took and nobody has used yet
-	// uncovered is how many bytes were admitted since the last look at the cover, and claimed how many of admitted it includes.
+	admitted int64 // disk space that Admit has reserved and no message has used yet
+	// uncovered is how many bytes were admitted since the cover (cover.go) was last checked. claimed is how many of the admitted bytes the
+	// cover includes.
 	uncovered int64
 	claimed   atomic.Int64
 	reading
@@ -85,7 +90,7 @@ func newQueue(s *Store, id backingqueue.ID) *queue {
 	return q
 }
 
-// cost is what a message in memory takes, its entry and allocations included.
+// cost returns how many bytes a message takes in memory, including its entry and allocations.
 func cost(e *backingqueue.Entry) int64 { return 256 + e.Size() }
 
 // open makes a new handle for the queue, whose LSNs start again at 0. fresh says that the queue has nothing on disk yet, so a durable queue
@@ -109,7 +114,8 @@ func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 	return q.h, nil
 }
 
-// mostStated is how many runs of positions a State names that is not exact. Messages that are consumed in order are one.
+// mostStated is how many runs of positions a State lists at most, unless it is exact. Messages that are consumed in order form a single
+// run.
 const mostStated = 256
 
 // putState logs the queue's State, which is all of the queue but its entries. The caller holds the queue's lock.
@@ -195,7 +201,7 @@ func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
 	}
 }
 
-// holdAt is hold for a slot that is complete, so that e needs no body. ram is what stays in memory, or nil.
+// holdAt is like hold, but takes the sizes from s, so e needs no body. ram is the entry that stays in memory, or nil.
 func (q *queue) holdAt(e *backingqueue.Entry, s slot, priority record.Priority, ram *backingqueue.Entry) {
 	n := int64(s.body)
 	q.stored += int64(s.size)
@@ -217,7 +223,7 @@ func (q *queue) holdAt(e *backingqueue.Entry, s slot, priority record.Priority, 
 	q.idx.add(e.Seq, it, e.Ref, e.Number)
 }
 
-// move changes where a message that is held is on disk.
+// move records a new place on disk for a message of the queue.
 func (q *queue) move(seq uint64, to slot) {
 	q.stored += int64(to.size) - int64(q.idx.move(seq, to).size)
 }
@@ -253,34 +259,34 @@ func (q *queue) releaseAs(how pack.Removal, first, last uint64) (onDisk bool) {
 	q.st.ram.Add(-ram)
 	q.st.cached.Add(-cached)
 	q.st.subside()
-	q.freeRest()
+	q.flushFreed()
 	return onDisk
 }
 
-// free notes that the record in a slot is dead. The caller must call freeRest after the last record.
+// free notes that the record in a slot is dead. The caller must call flushFreed after the last record.
 func (q *queue) free(s slot, how pack.Removal) {
 	if s.file == 0 {
 		return
 	}
 	if s.file != q.freed.file {
-		q.freeRest()
+		q.flushFreed()
 		q.freed.file, q.freed.how = s.file, how
 	}
 	q.freed.n++
 	q.freed.bytes += int64(s.size)
 }
 
-// freeRest reports the records that free has gathered to the owner of their file.
-func (q *queue) freeRest() {
+// flushFreed reports the dead records that free has gathered to their file.
+func (q *queue) flushFreed() {
 	if q.freed.n > 0 {
-		q.letGo(q.freed)
+		q.reportFreed(q.freed)
 	}
 	q.freed = freed{}
 }
 
-// letGo tells a pack, segment, spill file or journal file that some of its records are dead. It wakes the janitor if a pack or a file of
-// the queue has become worth tidying.
-func (q *queue) letGo(f freed) {
+// reportFreed tells a pack, segment, spill file or journal file that some of its records are dead. It wakes the janitor if a pack or a file
+// of the queue has become worth tidying.
+func (q *queue) reportFreed(f freed) {
 	file, n, bytes := f.file, f.n, f.bytes
 	switch {
 	case pack.Is(file):
@@ -336,7 +342,7 @@ func (q *queue) reset() {
 	clear(q.origins)
 }
 
-// dropTransient forgets what a recovery would not find.
+// dropTransient removes the transient messages, which would not survive a restart either.
 func (q *queue) dropTransient() {
 	for seq, ok := q.idx.next(0); ok; seq, ok = q.idx.next(seq + 1) {
 		if it, _ := q.idx.get(seq); !it.persistent {

@@ -10,29 +10,32 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// A file system may refuse writes although it reports free space: under a quota of a user, a group or a btrfs subvolume, or without
-// inodes. The store then takes the size of its own files as its quota, and counts as free only what it has deleted since. While
-// that keeps up the alarm, the janitor measures the real room with a probe file, because the quota may have been raised, or other files deleted.
+// This file detects disk quotas. A file system may refuse writes although it reports free space: under a quota of a user, a group or a
+// btrfs subvolume, or without inodes. The store then takes the current size of its own files as its quota, and counts as free only the
+// space that it has freed since. While the disk alarm lasts for that reason, the janitor measures the real room with a probe file, because
+// the quota may have been raised, or other files deleted.
 
 const (
 	probeFile = "journal/probe.dropped" // every version removes a file of that name at its start
 	// probeEvery is the least time between two probes. A slow probe is followed by a pause of probeRest times its duration.
 	probeEvery = time.Second
 	probeRest  = 10
-	// ampleFloors is how many times the floor must be usable for the store to believe the file system again.
+	// ampleFloors is how much space must be usable for the store to trust the file system's figure again, in multiples of the floor, the
+	// free space below which messages are refused.
 	ampleFloors = 16
 )
 
 // quota is what the store has found out about a limit that the file system does not report.
 type quota struct {
-	refused  atomic.Bool  // a write has found no room since the last measurement
-	hidden   atomic.Int64 // what the file system reported as free beyond the quota, at the last measurement
+	refused  atomic.Bool  // a write has failed for lack of space since the last measurement
+	hidden   atomic.Int64 // Bytes that the file system reported as free beyond the quota, at the last measurement.
 	unlisted atomic.Int64 // bytes that were written to files which ownSize does not list
 
-	// Guarded by space.mu.
+	// The following fields are guarded by space.mu. known says that a quota is assumed, and logged that the warning about it has been
+	// logged.
 	known     bool
 	logged    bool
-	bytes     int64 // how large ownSize can be
+	bytes     int64 // the assumed quota: the limit for ownSize
 	nextProbe time.Time
 }
 
@@ -43,7 +46,7 @@ func (s *Store) NoteNoRoom(bytes int64) {
 	if sp, err := s.fs.Space(s.o.Dir); err == nil && int64(sp.Free) >= d.floor+bytes {
 		d.quota.refused.Store(true)
 	}
-	d.left.Store(-d.floor) // until the disk is measured again
+	d.left.Store(-d.floor) // refuse messages until the disk is measured again
 	if s.o.OnLow != nil {
 		s.o.OnLow()
 	}
@@ -57,7 +60,7 @@ func (s *Store) noteIfNoRoom(err error) {
 	}
 }
 
-// withinQuota is how much of the space that the file system reports as free can be used; space.mu is held.
+// withinQuota returns how much of the space that the file system reports as free can really be used. The caller holds space.mu.
 func (s *Store) withinQuota(reported int64) int64 {
 	q := &s.space.quota
 	if q.refused.Swap(false) {
@@ -83,7 +86,7 @@ func (s *Store) ampleRoom() int64 {
 	return ampleFloors*d.floor + d.wanted.Load()
 }
 
-// ownSize is how many bytes the files take that the store writes and deletes as messages come and go; space.mu is held.
+// ownSize returns the total size of the files that the store writes and deletes as messages come and go. The caller holds space.mu.
 func (s *Store) ownSize() int64 {
 	d := &s.space
 	size := d.quota.unlisted.Load() + d.workspace + s.cover.size.Load() + sizeOf(s.fs, s.dir(reserveFile)) + sizeOf(s.fs, s.dir(startFile))
@@ -102,7 +105,8 @@ func (s *Store) ownSize() int64 {
 	return size
 }
 
-// probeQuota measures the room below a quota that keeps up the alarm, if that is due; work is held.
+// probeQuota measures the real free space with a probe file, if an assumed quota is causing a disk alarm and the next probe is due. The
+// caller holds Store.work.
 func (s *Store) probeQuota() {
 	d, q := &s.space, &s.space.quota
 	if d.missing.Load() == 0 {
@@ -122,7 +126,7 @@ func (s *Store) probeQuota() {
 	most := min(s.ampleRoom(), int64(sp.Free)-d.floor) // the probe must not fill the disk itself, which others may share
 	room := s.probe(most)
 	d.mu.Lock()
-	q.refused.Store(false) // the probe may have caused it
+	q.refused.Store(false) // the probe itself may have set it
 	q.known, q.bytes = room < most, s.ownSize()+room
 	if q.known && !q.logged {
 		q.logged = true
@@ -133,9 +137,9 @@ func (s *Store) probeQuota() {
 	_ = s.measure() // Usage reports an error
 }
 
-// probe finds out how many bytes the disk takes, up to most, and gives them back.
+// probe finds out how many bytes can be allocated on the disk, up to most, and frees them again.
 func (s *Store) probe(most int64) (room int64) {
-	defer func() { _ = vfs.Forget(s.fs, s.dir(probeFile)) }() // or the next probe does
+	defer func() { _ = vfs.Forget(s.fs, s.dir(probeFile)) }() // after a failure, the next probe removes it
 	f, err := s.fs.Create(s.dir(probeFile))
 	if err != nil {
 		return 0

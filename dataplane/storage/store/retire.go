@@ -188,14 +188,14 @@ func (q *queue) addAlive(alive *record.Locations, file uint32) {
 			})
 		}
 		visited++
-		if visited%settleStep == 0 { // the queue's owner may be waiting
+		if visited%relocateBatch == 0 { // the queue's owner may be waiting
 			q.mu.Unlock()
 			q.mu.Lock()
 		}
 	}
 }
 
-// eachLocked calls visit for each location whose queue still exists, under that queue's lock. The lock is released after every settleStep
+// eachLocked calls visit for each location whose queue still exists, under that queue's lock. The lock is released after every relocateBatch
 // locations, and the records that visit has freed are reported then.
 func (s *Store) eachLocked(locations *record.Locations, visit func(q *queue, l record.Location)) {
 	c := locations.Cursor()
@@ -209,11 +209,11 @@ func (s *Store) eachLocked(locations *record.Locations, visit func(q *queue, l r
 			continue
 		}
 		q.mu.Lock()
-		for visited := 0; more && c.Queue == id && visited < settleStep; visited++ {
+		for visited := 0; more && c.Queue == id && visited < relocateBatch; visited++ {
 			visit(q, c.Location)
 			more = c.Next()
 		}
-		q.freeRest()
+		q.flushFreed()
 		q.mu.Unlock()
 	}
 }

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	// windowMin and windowMax bound what is read ahead while a backlog is read in order, in bytes.
+	// windowMin and windowMax bound how many bytes are read ahead while a backlog is read in order.
 	windowMin = 16 << 10
 	windowMax = 256 << 10
 )
 
-// window is a piece of a file read ahead. Messages alias its bytes.
+// window is a piece of a file that one reader has read ahead. The messages returned from it alias its bytes.
 type window struct {
 	file, off uint32
 	frames    record.Frames
 	buffer    *buffer
-	ahead     int    // how many bytes the next read takes; it grows while the reader goes on in order
+	ahead     int    // how many bytes the next read takes; grows while the reader goes on in order
 	end       uint32 // where the last record read ended
-	// large stands in for buffer if the window is one record above windowMax, and is left to the garbage collector. The
-	// head of a queue may well be read again soon, for its expiry.
+	// large replaces buffer if the window is a single record larger than windowMax. It is a weak reference, so the garbage collector may
+	// free it. It is kept at all because the head of a queue may well be read again soon, to check its expiry.
 	large weak.Pointer[[]byte]
 }
 
@@ -61,7 +61,7 @@ func (w *window) reset(in *readAhead) {
 	*w = window{}
 }
 
-// reading is what one reader of a queue remembers.
+// reading is the state of one reader of a queue: its read-ahead window, and a cache of decoded names.
 type reading struct {
 	read  window
 	names record.Names
@@ -133,7 +133,7 @@ func (h *handle) fetch(
 			e.Delivered = it.delivered
 			return e, 0, true, nil
 		}
-		if it.slot == before && errors.Is(err, vfs.ErrReopen) { // the disk has failed, and the message may well be whole
+		if it.slot == before && errors.Is(err, vfs.ErrReopen) { // The disk has failed, and the message itself may well be intact.
 			h.q.st.j.Fail(err)
 			return backingqueue.Entry{}, 0, false, h.q.st.j.Err()
 		}
@@ -171,7 +171,7 @@ func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, erro
 		switch {
 		case w.file != s.file || s.off < w.end || s.off-w.end > pack.Near:
 			w.ahead = 0
-		case b == nil: // too many read ahead
+		case b == nil: // The buffer was evicted, because too many readers are reading ahead.
 			w.ahead /= 4
 		default:
 			w.ahead = min(max(2*w.ahead, windowMin), windowMax)
@@ -201,8 +201,8 @@ func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, erro
 	return r.Entry, nil
 }
 
-// readWindow reads up to n bytes from a slot on. After a failover every queue reads its head at the same moment, so large
-// records wait for each other before they take memory.
+// readWindow reads up to n bytes, beginning at a slot. Large reads first wait for their memory in a shared pool, because after a failover
+// every queue reads its head at the same moment.
 func (q *queue) readWindow(s slot, n int) ([]byte, record.Frames, error) {
 	if n > windowMax {
 		pool := q.st.o.Pools.DiskReads
@@ -285,7 +285,7 @@ func (h *handle) Files() int {
 			if file := r.c.item(bit).file; file != last && pack.Is(file) {
 				packs[file], last = true, file
 			}
-			if r.c.packed != nil && r.c.packed.columns[fileColumn].width == 0 { // all are in one file
+			if r.c.packed != nil && r.c.packed.columns[fileColumn].width == 0 { // all messages of the chunk are in one file
 				break
 			}
 		}

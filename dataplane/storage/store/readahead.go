@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/base/memory"
 )
 
-// readAhead keeps what the readers of all queues have read ahead within a pool. The oldest buffer makes room for a new
-// one, and its reader reads again: one that has stopped must not keep memory from the others.
+// readAhead keeps the read-ahead buffers of all queues' readers within one memory pool. When the pool is full, the oldest buffer is
+// dropped, and its reader reads from disk again. So a reader that has stopped cannot keep memory from the other readers.
 type readAhead struct {
 	pool *memory.Pool
 
@@ -17,10 +17,10 @@ type readAhead struct {
 	buffers list.List // of *buffer, the oldest first
 }
 
-// buffer is what one reader has read. Its bytes are never written again.
+// buffer holds the bytes that one reader has read ahead. They are never modified.
 type buffer struct {
 	bytes atomic.Pointer[[]byte] // nil once it was dropped
-	place *list.Element          // under readAhead.mu
+	place *list.Element          // its element in readAhead.buffers; guarded by readAhead.mu
 }
 
 // get returns the buffer's bytes, or nil if k is nil or was dropped.

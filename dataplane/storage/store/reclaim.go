@@ -7,9 +7,10 @@ import (
 	"warren/dataplane/storage/pack"
 )
 
-// During a disk alarm, the janitor also copies packs that are mostly alive, because the purge of one queue may leave only a small part of
-// each pack dead. Such a copy writes much more than it frees. So the janitor makes it only if the copies together can end the alarm,
-// and pack.Info.Gain decides which dead bytes count for that.
+// During a disk alarm, the janitor, which frees disk space, also compacts packs (files shared by all queues) whose messages are mostly
+// still alive. The reason is that the purge of one queue may leave only a small part of each pack dead. Such a copy writes much more than
+// it frees. So the janitor makes it only if the copies together can end the alarm, and pack.Info.Gain decides which dead bytes count for
+// that.
 
 // leastFromJournal is how many bytes must be dead in the journal for its current file to be retired early.
 const leastFromJournal = 64 << 10
@@ -24,8 +25,8 @@ func (s *Store) reclaimable() int64 {
 	return dead
 }
 
-// deadInJournal returns how many bytes retiring all journal files would free, less the States that would be logged again. It returns 0 if
-// that is too little to be worth it.
+// deadInJournal returns how many bytes retiring all journal files would free, less the queues' State records, which would be logged again.
+// It returns 0 if that is too little to be worth it.
 func (s *Store) deadInJournal() (dead int64) {
 	for _, f := range s.j.Files() {
 		dead += f.Size - f.Wanted
@@ -50,8 +51,8 @@ func (s *Store) reclaims(now time.Time) bool {
 	return gain >= missing
 }
 
-// removalKind tells a purge from the work of consumers, for a queue that holds messages from the position first to the position last. The
-// store is not told why messages are removed, so a removal counts as a purge if it covers more than half of those positions.
+// removalKind distinguishes a purge from the work of consumers, for a queue that holds messages from the position first to the position
+// last. The store does not know why messages are removed, so a removal counts as a purge if it covers more than half of those positions.
 func removalKind(removed []backingqueue.Range, first, last uint64) pack.Removal {
 	var covered uint64
 	for _, r := range removed {

@@ -15,19 +15,21 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// recovery is what start knows while it rebuilds the queues. It is the journal.Visitor of the second reading.
+// recovery is the state of a start while it rebuilds the queues from disk. The journal is read twice. The first reading (survey) finds each
+// queue's newest State, the record that describes a queue without its messages. The second reading replays all records, and recovery is its
+// journal.Visitor.
 type recovery struct {
 	s       *Store
 	queues  map[backingqueue.ID]*recovering
-	deleted map[backingqueue.ID]int // how many lives of a queue end in the journal
-	newest  uint32                  // journal file at start
+	deleted map[backingqueue.ID]int // for each ID, how many deletion records the journal has
+	newest  uint32                  // ID of the newest journal file at the start
 	damages []journal.Damage
-	unknown bool   // the journal lacks something, and does not know what
+	unknown bool   // the journal has lost records, and it is not known which
 	gap     string // the path of the last journal file so far that has lost unknown records
 
-	manifest   record.Manifest // the newest in the journal
-	oldest     uint32          // the journal file that must be the first at the latest; 0: not known
-	packDamage string          // of the last pack that is damaged
+	manifest   record.Manifest // the newest list of packs in the journal
+	oldest     uint32          // the oldest journal file that must exist; 0 if unknown
+	packDamage string          // description of the last damaged pack
 
 	mu      sync.Mutex
 	damaged bool // a segment or a pack is damaged, or files are missing that damages does not list
@@ -37,13 +39,13 @@ type recovery struct {
 type recovering struct {
 	r      *recovery
 	q      *queue
-	state  record.State // the newest in the journal
+	state  record.State // the queue's newest State in the journal
 	stated bool         // the journal has a State of the queue
-	dir    bool         // has a directory
+	dir    bool         // the queue has a directory in queues/
 	what   string       // what is damaged, for the log; empty: nothing
-	more   bool         // it is not known what all was lost
+	more   bool         // more may be lost than the positions that are known as lost
 	begun  bool         // a record was replayed
-	gap    string       // as recovery.gap, until a record proves that the queue lost nothing there
+	gap    string       // Like recovery.gap, until a record proves that the queue lost nothing in that file.
 }
 
 // start rebuilds the queues from the disk and starts the store's goroutines.
@@ -80,10 +82,10 @@ func (s *Store) start() error {
 	return nil
 }
 
-// bootFile says during which boot of the machine the store was last opened.
+// bootFile names the file that records the machine's boot ID at the time the store was last opened.
 const bootFile = "BOOT"
 
-// kept reports whether the machine has not restarted since the store was last opened. If so, no power failure can have torn a write.
+// sameBoot reports whether the machine has not restarted since the store was last opened. If so, no power failure can have torn a write.
 func (s *Store) kept() bool {
 	boot := vfs.BootOf(s.fs)
 	was, err := vfs.ReadFile(s.fs, s.dir(bootFile))
@@ -170,7 +172,7 @@ func (r *recovery) finish() error {
 	if len(r.damages) == 0 && !r.damaged {
 		return nil
 	}
-	err := r.moveOn()
+	err := r.retireDamaged()
 	if noRoom(err) {
 		s.log.Warn("disk full: damaged files are set aside at the next start", "error", err)
 		return nil
@@ -178,9 +180,9 @@ func (r *recovery) finish() error {
 	return err
 }
 
-// moveOn leaves damaged files behind. It logs every queue's State, with its losses, and the manifest. It then retires all journal files
-// that the start has found, and removes the digests of the lost ones.
-func (r *recovery) moveOn() error {
+// retireDamaged gets rid of the damaged journal files. It logs every queue's State, with its losses, and the manifest. It then retires all
+// journal files that the start has found, and removes the digests of the lost ones.
+func (r *recovery) retireDamaged() error {
 	s := r.s
 	for _, rq := range r.queues {
 		rq.q.mu.Lock()
@@ -225,7 +227,8 @@ func (r *recovery) get(id backingqueue.ID) *recovering {
 	return rq
 }
 
-// survey takes from the journal's first reading the newest State of each queue, which were deleted, and the manifest.
+// survey is the journal.Visitor of the first reading. It collects the newest State of each queue, the deletions of queues, and the
+// manifest.
 type survey struct{ r *recovery }
 
 // Record implements journal.Visitor.
@@ -248,7 +251,7 @@ func (v survey) Record(pos journal.Pos, payload []byte) error {
 		delete(r.queues, rec.Queue)
 	default:
 		rq := r.get(rec.Queue)
-		rec.State.Meta = nil // aliases a buffer, and is of no use here
+		rec.State.Meta = nil // it aliases a buffer, and is not needed here
 		rq.state, rq.stated = rec.State, true
 	}
 	return nil
@@ -281,7 +284,7 @@ func (r *recovery) loadSegments() error {
 		case err != nil:
 			r.s.log.Warn("unknown name among the queues' directories", "file", r.s.dir("queues", name))
 		case r.dead(backingqueue.ID(id)):
-			// For good, as the journal will forget that the queue was deleted.
+			// The removal must be durable, because the journal will forget that the queue was deleted.
 			if err := errors.Join(r.s.fs.RemoveAll(r.s.dir("queues", name)), r.s.fs.SyncDir(r.s.dir("queues"))); err != nil {
 				return fmt.Errorf("remove the segments of deleted queue %d: %w", id, err)
 			}
@@ -307,7 +310,7 @@ func (r *recovery) loadSegments() error {
 	}
 	for id, rq := range r.queues {
 		if !rq.stated && len(rq.q.segs.Files()) == 0 {
-			delete(r.queues, id) // only transient messages were there
+			delete(r.queues, id) // its directory had only transient messages
 		}
 	}
 	return nil

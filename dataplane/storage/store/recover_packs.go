@@ -31,7 +31,7 @@ func (r *recovery) loadPacks() error {
 		s.packs.SkipTo(rq.q.firstPack)
 	}
 	s.manifest.next = r.manifest.Next
-	if r.oldest != 0 || r.manifest.Next != 0 || len(s.packs.Files()) > 0 { // whatever has happened to FORMAT
+	if r.oldest != 0 || r.manifest.Next != 0 || len(s.packs.Files()) > 0 { // the store uses packs, even if FORMAT says otherwise
 		s.packing.Store(true)
 	}
 	return nil
@@ -40,12 +40,13 @@ func (r *recovery) loadPacks() error {
 type packLoader struct{ r *recovery }
 
 // Message implements pack.Loader. It adds a message to its queue, in place of one at the same position from an older file. Messages of a
-// deleted queue, and of an earlier queue with the same ID, are skipped. If the queue's State is lost, the message counts as delivered.
+// deleted queue, and of an earlier queue with the same ID, are skipped. If the queue's State record is lost, the message counts as
+// delivered.
 func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
 	r := p.r
 	rq := r.queues[l.Queue]
 	if rq == nil {
-		// A whole journal knows every queue, so this one was deleted. A damaged one may have lost it.
+		// An intact journal has a record of every queue, so this queue was deleted. A damaged journal may have lost the record.
 		journalIsWhole := r.oldest != 0 && !r.unknown
 		if r.dead(l.Queue) || journalIsWhole {
 			return

@@ -30,7 +30,8 @@ func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) err
 	return nil
 }
 
-// Damaged implements segment.Loader. What the file held, the journal's next State says.
+// Damaged implements segment.Loader. It logs and notes the damage. The queue's next State record in the journal shows which messages were
+// lost with it.
 func (rq *recovering) Damaged(id uint32, what string) {
 	path := rq.q.segs.Path(id)
 	rq.r.s.log.Error("a segment file "+what, "file", path)
@@ -54,8 +55,9 @@ func (rq *recovering) note(what string, more bool) {
 	rq.more = rq.more || more
 }
 
-// life returns the queue to which the current record with that ID belongs, or nil if a deletion of the queue is still to come in the
-// journal. A queue that has had no record yet inherits the last gap, which may have held its records.
+// life returns the queue to which the current journal record with that ID belongs. It returns nil if the record belongs to an earlier queue
+// with that ID, whose deletion is still to come in the journal. A queue that has had no record yet inherits the journal's last gap, which
+// may have held its records.
 func (r *recovery) life(id backingqueue.ID) *recovering {
 	if r.deleted[id] > 0 {
 		return nil
@@ -67,7 +69,8 @@ func (r *recovery) life(id backingqueue.ID) *recovering {
 	return rq
 }
 
-// Record implements journal.Visitor for the second reading. It checks the record's number, and applies the record to its queue.
+// Record implements journal.Visitor for the second reading of the journal, which replays it. It checks the record's number, and applies the
+// record to its queue.
 func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	if ofStore(record.Type(payload[0])) {
 		return nil
@@ -87,12 +90,13 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	rq.q.replay(rec, pos)
 	if rec.Type == record.TypeState {
 		rq.q.stateFile, rq.q.stateSize, rq.q.stateExact = pos.File, pos.Size, rec.State.Exact
-		rq.more = rq.more && !rec.State.Stated // whatever was lost before, it is known now
+		rq.more = rq.more && !rec.State.Stated // A State that lists the held positions shows exactly what was lost before it.
 	}
 	return nil
 }
 
-// Lost implements journal.Visitor. It records a run of messages as lost, which the digest names and the journal file lacks.
+// Lost implements journal.Visitor. It records a run of messages as lost, which the journal file lacks although its digest (a summary of the
+// file, kept separately) lists them.
 func (r *recovery) Lost(file uint32, op record.Op) error {
 	rq := r.life(op.Queue)
 	if rq == nil {
@@ -114,8 +118,8 @@ func (r *recovery) Lost(file uint32, op record.Op) error {
 	return nil
 }
 
-// Unknown implements journal.Visitor. It puts every queue in doubt, until the number of the queue's next record shows whether it has lost
-// any.
+// Unknown implements journal.Visitor. The file has lost unknown records, so every queue may be affected, until the number of its next
+// record shows whether any are missing.
 func (r *recovery) Unknown(file uint32) {
 	r.gap = r.s.j.Path(file)
 	for _, rq := range r.queues {
@@ -157,7 +161,8 @@ func (rq *recovering) end() {
 	}
 }
 
-// replay applies a record. The queue may already be ahead of it in parts: what the end of the log says wins.
+// replay applies a record to the queue. The queue may already reflect later records, which it has loaded from its segments. The result is
+// still right, because the end of the log wins.
 func (q *queue) replay(rec record.Record, pos journal.Pos) {
 	switch rec.Type {
 	case record.TypeAppend, record.TypeInsert:

@@ -9,11 +9,12 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
-// The store keeps a file of reserved space for a disk that another program fills, and a second one for a start on such a disk. That
-// program may take whatever becomes free. So a write that has failed gets only what it lacks, or a small step, and is repeated at once.
+// The reserve is a preallocated file whose space the store releases when another program has filled the disk, so that messages can still be
+// removed. A second such file serves a start on a full disk. The other program may take whatever becomes free. So a failed write gets only
+// the bytes that it lacks, or a small step, and is repeated at once.
 
 const (
-	// reserveShare is the share of the disk that the reserve gets, within the next two limits in bytes.
+	// The reserve is 1/reserveShare of the disk, but between reserveLeast and reserveMost bytes.
 	reserveShare = 64
 	reserveLeast = 2 << 20
 	reserveMost  = 16 << 20
@@ -22,13 +23,14 @@ const (
 	startFile    = "RESERVED.start"
 )
 
-// reserveOf returns the size of the reserve, which is also the floor, for a disk of total bytes.
+// reserveOf returns the size of the reserve for a disk of total bytes. The same size is the floor, the free space below which messages are
+// refused.
 func reserveOf(total uint64) int64 {
 	return min(max(int64(total/reserveShare), reserveLeast), reserveMost)
 }
 
-// Release gives back half of the space that the store in dir has reserved, if the disk is full. That is for those writes of a start
-// that cannot ask for room. The store reserves it again once there is room. It is no error if there is no store.
+// Release frees half of the space that the store in dir has reserved, if the disk is full. It serves those writes of a start that cannot
+// ask for space themselves. The store reserves the space again once there is room. It is not an error if there is no store.
 func Release(files vfs.FS, dir string) error {
 	for _, name := range []string{coverFile, workspaceFile, reserveFile, startFile} {
 		sp, err := files.Space(path.Dir(dir))
@@ -46,8 +48,8 @@ func Release(files vfs.FS, dir string) error {
 	return nil
 }
 
-// UsingReserve returns a file system for the small files without which a node cannot start. On a full disk they get space that the
-// store in dir has reserved, whether it is open or not.
+// UsingReserve returns a file system for the small files without which a node cannot start. On a full disk, its writes get space that the
+// store in dir has reserved, whether the store is open or not.
 func UsingReserve(files vfs.FS, dir string) vfs.FS {
 	const step = reserveLeast / reserveSteps
 	return vfs.MakingRoom(files, func() bool {
@@ -66,16 +68,16 @@ func sizeOf(files vfs.FS, name string) int64 {
 	return size
 }
 
-// empty gives back the space of a file that is about to be removed, as far as it can. XFS frees the blocks of a removed file in the
-// background, but those of a truncated one at once, so that the next measurement finds them.
+// empty truncates a file that is about to be removed, and ignores errors. XFS frees the blocks of a removed file in the background, but
+// those of a truncated one at once, so that the next measurement finds them.
 func empty(files vfs.FS, name string) {
 	if f, err := files.Open(name); err == nil {
 		_ = errors.Join(f.Truncate(0), f.Close()) // the removal frees the space in any case
 	}
 }
 
-// shrink gives back up to so many bytes of a file, and reports whether it could. A disk that copies on write may be too full to
-// truncate a file; then all of it goes.
+// shrink truncates a file by the given number of bytes, and reports whether it could free any space. A copy-on-write file system may be too
+// full to truncate a file, in which case the whole file is removed.
 func shrink(files vfs.FS, name string, bytes int64) bool {
 	f, err := files.Open(name)
 	if err != nil {
@@ -83,12 +85,12 @@ func shrink(files vfs.FS, name string, bytes int64) bool {
 	}
 	size, err := f.Size()
 	truncated := err == nil && size > bytes && f.Truncate(size-bytes) == nil
-	_ = f.Close() // it has no content
+	_ = f.Close() // the file has no content to lose
 	return truncated || files.Remove(name) == nil
 }
 
-// reserve brings a file of reserved space to its size, and returns how many bytes that took. Where the file system cannot allocate
-// there is none, and that counts as done; space.mu is held.
+// reserve grows a file of reserved space to size, and returns how many bytes that took. If the file system cannot allocate, the file stays
+// empty, and that counts as done. The caller holds space.mu.
 func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 	f, err := s.fs.Create(s.dir(name))
 	if errors.Is(err, fs.ErrExist) {
@@ -102,7 +104,7 @@ func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 	if err != nil {
 		return 0, false
 	}
-	err = f.Allocate(size) // also for a file that has its size: an older release did not check that it takes blocks
+	err = f.Allocate(size) // Allocate even if the file has its size, because an older release did not check that it occupies blocks.
 	if vfs.NoRoom(err) {
 		err = writeFiller(f, before, size) // only a write proves that the disk has no room
 	}
@@ -115,7 +117,7 @@ func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 	}
 	s.log.Debug("could not reserve disk space", "error", errors.Join(err, f.Truncate(before)))
 	if vfs.NoRoom(err) {
-		s.NoteNoRoom(size - before) // or messages would take the room that is meant for their removal
+		s.NoteNoRoom(size - before) // Otherwise new messages would take the space that is meant for removing them.
 	}
 	return 0, false
 }
@@ -133,12 +135,12 @@ func (s *Store) noteUnreserved(why error) {
 // caller holds space.mu.
 func (s *Store) keepReserves(free int64) int64 {
 	d := &s.space
-	if free < d.floor { // UsingReserve may take from them
+	if free < d.floor { // UsingReserve may have shrunk both files.
 		d.reserved, d.forStart = false, false
 	}
 	var first, second int64
 	if d.lent == 0 && !d.reserved && free >= 2*d.floor {
-		// No alarm ends below twice the floor, so messages never get the room of a reserve that has been used.
+		// A disk alarm does not end below twice the floor, so a used reserve is refilled before messages can take its space.
 		first, d.reserved = s.reserve(reserveFile, d.floor)
 		d.releasing = false
 	}
@@ -149,10 +151,10 @@ func (s *Store) keepReserves(free int64) int64 {
 	return first + second
 }
 
-// releaseReserve gives back one step of the reserved space; false: there is none.
+// releaseReserve frees one step of the reserved space. It returns false if none is left.
 func (s *Store) releaseReserve() bool { return s.releaseReserveFor(0) }
 
-// releaseReserveFor gives back that many bytes of the reserved space, and at least one step; false: there is none.
+// releaseReserveFor frees lacking bytes of the reserved space, and at least one step. It returns false if none is left.
 func (s *Store) releaseReserveFor(lacking int64) bool {
 	d := &s.space
 	d.mu.Lock()
@@ -167,8 +169,8 @@ func (s *Store) releaseReserveFor(lacking int64) bool {
 	return released
 }
 
-// MakeRoom gives back reserved space because a write has failed on the full disk; false: there is none left. The caller repeats
-// the write at once, and calls again if need be.
+// MakeRoom frees reserved space because a write has failed on the full disk. It returns false if none is left. The caller repeats the write
+// at once, and calls again if need be.
 func (s *Store) MakeRoom() bool { return s.makeRoomFor(0) }
 
 // makeRoomFor is MakeRoom for a write that is known to lack that many bytes.

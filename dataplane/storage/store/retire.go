@@ -12,16 +12,19 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// The journal must be so many times as large as the States and the manifest before a file is retired, since retiring logs them again.
+// To retire a journal file is to take it out of the journal and keep its live messages. Retiring logs the queues' States (records that
+// describe a queue without its messages) and the manifest of packs again. So it happens only if the journal is restateShare times as large
+// as those records, or restateShareTight times on a nearly full disk.
 const (
 	restateShare      = 8
 	restateShareTight = 2
 )
 
-// wholeFile is the hole that a missing file leaves.
+// wholeFile describes the damage of a missing file: one hole that covers all of it.
 var wholeFile = []record.Hole{{To: math.MaxInt64}}
 
-// keptFiles is how many complete files stay in the journal, which a start reads. The rest of Options.JournalFiles is the packs' slack.
+// keptFiles returns how many complete files stay in the journal, which a start has to read. The rest of Options.JournalFiles is the dead
+// space that the packs may have (pack.Policy.Slack).
 func (s *Store) keptFiles() int { return (s.o.JournalFiles-1)/4 + 1 }
 
 // retireDue retires the journal files that are too old. While the disk has little room, that can include the current one.
@@ -51,7 +54,8 @@ func (s *Store) retireDue() (worked bool, err error) {
 	return true, s.measureIfTight()
 }
 
-// hurries says whether files are deleted at once instead of gently: their space is wanted, or the janitor has fallen behind.
+// hurries reports whether files should be deleted at once instead of gradually, because their space is needed or the janitor has fallen
+// behind.
 func (s *Store) hurries() bool { return s.space.tight.Load() || len(s.j.Complete()) > s.keptFiles()+1 }
 
 func (s *Store) journalSize() (size int64) {
@@ -73,8 +77,8 @@ func (s *Store) restatedSize() int64 {
 	return size
 }
 
-// retire takes the oldest file out of the journal. It becomes a pack if it has messages that are alive, and is deleted otherwise.
-// Nothing of it is read or copied.
+// retire takes the oldest file out of the journal. The file becomes a pack if it has live messages, and is deleted otherwise. Its content
+// is neither read nor copied.
 func (s *Store) retire(f journal.FileInfo) error {
 	if !s.packing.Load() {
 		return s.retireToSegments(f)
@@ -109,7 +113,8 @@ func (s *Store) retire(f journal.FileInfo) error {
 		}
 		return nil
 	})
-	if errors.Is(err, fs.ErrNotExist) && s.j.Missing(f.ID) { // the next attempt finds nothing alive
+	// Record its messages as lost. The next attempt then finds nothing alive in the file.
+	if errors.Is(err, fs.ErrNotExist) && s.j.Missing(f.ID) {
 		return s.condemnIn(f.ID, wholeFile, queues)
 	} else if err != nil {
 		return err
@@ -188,7 +193,7 @@ func (q *queue) addAlive(alive *record.Locations, file uint32) {
 			})
 		}
 		visited++
-		if visited%relocateBatch == 0 { // the queue's owner may be waiting
+		if visited%relocateBatch == 0 { // let the queue's owner have the lock
 			q.mu.Unlock()
 			q.mu.Lock()
 		}
@@ -218,8 +223,8 @@ func (s *Store) eachLocked(locations *record.Locations, visit func(q *queue, l r
 	}
 }
 
-// relocate tells the queues that their messages are in a new pack, but for those that have left their old files meanwhile. The old
-// files take no more records, so a message that a queue still has in one of them is the message that was listed.
+// relocate points the queues' indexes to a new pack, except for messages that have left their old files meanwhile. The old files take no
+// more records, so a message that a queue still has in one of them is the message that locations lists.
 func (s *Store) relocate(newPack uint32, locations *record.Locations, isOld func(q *queue, file uint32) bool) {
 	s.eachLocked(locations, func(q *queue, l record.Location) {
 		if it, ok := q.idx.get(l.Seq); ok && isOld(q, it.file) {

@@ -17,31 +17,32 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
-// Label describes a set with what only the store's caller knows: the queue's name, and why its messages were set aside.
+// Label describes a set, which is a directory in aside/ with quarantined messages of one queue. It holds what only the store's caller
+// knows: the queue's name, and why its messages were set aside.
 type Label struct {
-	VHost, Name string // of the queue; empty: not known
+	VHost, Name string // of the queue; empty if unknown
 	Why         string
-	// Owed is not nil if the messages are to go back to their queue without an operator.
+	// Owed is not nil if the messages are to return to their queue automatically, without an operator.
 	Owed *Owed
 }
 
-// Owed describes messages that their queue may lack.
+// Owed describes quarantined messages that their queue may lack, because it continued from another copy.
 type Owed struct {
-	// Since is the epoch with which the queue continued without the messages.
+	// Since is the epoch (the term of a master) with which the queue continued without the messages.
 	Since uint64 `json:"since"`
 	// Messages is how many there were when they were set aside. The set gets smaller if it is published on a full disk.
 	Messages int `json:"messages"`
-	// Epochs says which epoch gave out which positions, in ascending order.
+	// Epochs says which epoch assigned which positions, in ascending order.
 	Epochs []EpochStart `json:"epochs"`
 }
 
-// EpochStart says that an epoch gave out the positions from First on.
+// EpochStart says that the master of an epoch assigned the positions from First on.
 type EpochStart struct {
 	Epoch uint64 `json:"epoch"`
 	First uint64 `json:"first"`
 }
 
-// EpochOf returns the epoch that gave out a position, or 0 if that is not known.
+// EpochOf returns the epoch that assigned a position, or 0 if that is not known.
 func (o *Owed) EpochOf(position uint64) (epoch uint64) {
 	for _, e := range o.Epochs {
 		if e.First <= position {
@@ -58,8 +59,8 @@ const (
 	asideVersion = 1
 )
 
-// asideNote is the content of a NOTE. It is written when the messages that it counts are durable: a set without one was left by a version
-// that wrote none, or was not finished, and then the queue still has what is in it.
+// asideNote is the content of a set's NOTE file, which is written once the messages that it counts are durable. A set without a NOTE was
+// either left by a version that wrote none, or is unfinished. In the second case the queue still has the messages.
 type asideNote struct {
 	Version  int    `json:"version"`
 	Queue    uint64 `json:"queue"`
@@ -71,7 +72,7 @@ type asideNote struct {
 	Owed     *Owed  `json:"owed,omitempty"`
 }
 
-// asideProgress is the content of a PROGRESS: all up to position Last has been published again.
+// asideProgress is the content of a set's PROGRESS file. It says that all messages up to the position Last have been published again.
 type asideProgress struct {
 	Version  int    `json:"version"`
 	Last     uint64 `json:"last"`
@@ -79,19 +80,19 @@ type asideProgress struct {
 	Target   string `json:"target,omitempty"`
 }
 
-// AsideSet is what was set aside of one queue at one time.
+// AsideSet describes a set: the messages of one queue that were quarantined at one time.
 type AsideSet struct {
 	Name  string // unique on this node
 	Path  string
 	When  time.Time
 	Queue backingqueue.ID
 	Label
-	Noted     bool // false: Label is not known, and perhaps the queue still has the messages
+	Noted     bool // If false, the set has no NOTE: Label is unknown, and the queue may still have the messages.
 	Messages  int
 	Bytes     int64  // of bodies
 	Published int    // how many of Messages have been published again
-	Target    string // where the last of them went, as Aside.Mark found it; "": unknown
-	last      uint64 // position of the last of them
+	Target    string // Where the last of them was published, as Aside.Mark has recorded it; empty if unknown.
+	last      uint64 // position of the last published message
 	ignored   error  // why the set's NOTE or PROGRESS is treated as missing; nil if neither is damaged
 }
 
@@ -104,7 +105,8 @@ func writeNote(files vfs.FS, dir string, id backingqueue.ID, l Label, messages i
 	return vfs.ReplaceFile(files, dir+"/"+noteFile, b)
 }
 
-// Asides are the sets of messages that were set aside on this node, oldest first. It reads sets without a note as a whole.
+// Asides returns the sets of quarantined messages on this node, oldest first. A set without a NOTE is read completely, to count its
+// messages.
 func (s *Store) Asides() ([]AsideSet, error) {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
@@ -114,7 +116,7 @@ func (s *Store) Asides() ([]AsideSet, error) {
 	for _, name := range names {
 		set, ok, err := s.asideSet(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // it has just been removed
+			continue // the set has just been removed
 		} else if err != nil {
 			return nil, fmt.Errorf("list set-aside messages: %s: %w", name, err)
 		}
@@ -126,7 +128,7 @@ func (s *Store) Asides() ([]AsideSet, error) {
 	return all, nil
 }
 
-// parseAsideName reads the name of a set; ok is false for what is something else.
+// parseAsideName parses the directory name of a set. ok is false if the name is not that of a set.
 func parseAsideName(name string) (when time.Time, queue backingqueue.ID, ok bool) {
 	stamp, rest, _ := strings.Cut(name, "-")
 	ns, err := strconv.ParseInt(stamp, 10, 64)
@@ -190,7 +192,7 @@ func (s *Store) readJSON(set *AsideSet, name string, v any, version *int) (usabl
 	return err == nil, nil
 }
 
-// asidePlace is where a message of a set is.
+// asidePlace is the location of a message in a set's segment files.
 type asidePlace struct {
 	seq       uint64
 	body, off int64
@@ -198,7 +200,7 @@ type asidePlace struct {
 	size      int
 }
 
-// scanAside finds the messages of a set, in order. damage says what of it cannot be read.
+// scanAside returns the locations of a set's messages, in order. damage describes the parts of the set that cannot be read.
 func (s *Store) scanAside(dir string) (places []asidePlace, damage []string, err error) {
 	names, err := s.fs.ReadDir(dir)
 	if err != nil {

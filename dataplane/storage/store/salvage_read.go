@@ -17,11 +17,12 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
-// Aside is a set that is being read; nobody else reads it, and it is not swept meanwhile. It is for one goroutine. It keeps
-// 40 bytes in memory for each message of the set.
+// Aside is an open set: a directory of quarantined messages that is being read, so that they can be published again. While it is open,
+// nobody else can read it and it does not expire. It is not safe for concurrent use. It takes 40 bytes of memory for each message of the
+// set.
 type Aside struct {
 	Set AsideSet
-	// Damage says what of the set cannot be read, one line each; the rest can.
+	// Damage describes the parts of the set that cannot be read, one line for each. The rest is readable.
 	Damage []string
 
 	s      *Store
@@ -32,7 +33,8 @@ type Aside struct {
 	opened uint32
 }
 
-// OpenAside opens a set by its name. Errors: backingqueue.ErrNotFound; backingqueue.ErrOpen if somebody reads it, or it is not complete yet.
+// OpenAside opens a set by its name. It returns backingqueue.ErrNotFound if there is no such set, and backingqueue.ErrOpen if the set is
+// already open or not complete yet.
 func (s *Store) OpenAside(name string) (*Aside, error) {
 	if _, growing := s.growingSets.Load(name); growing {
 		return nil, fmt.Errorf("open set-aside messages %s: they are still being moved into quarantine, so try again later: %w", name, backingqueue.ErrOpen)
@@ -98,7 +100,7 @@ func (a *Aside) unpublished() []asidePlace {
 	return a.places[sort.Search(len(a.places), func(i int) bool { return a.places[i].seq > a.Set.last }):]
 }
 
-// Restart forgets what was published again: Messages begins with the first. It is durable with the next Mark.
+// Restart forgets which messages were published again, so that Messages begins with the first. The next Mark makes that durable.
 func (a *Aside) Restart() { a.Set.last, a.Set.Published = 0, 0 }
 
 // Messages yields the messages that Mark has not recorded as published, in order. It ends after the first error.
@@ -153,7 +155,7 @@ func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
 	return rec.Entry, nil
 }
 
-// Mark says that n more messages, up to position last, have been published again; it returns when that is durable.
+// Mark records that n more messages, up to position last, have been published again. It returns when that is durable.
 func (a *Aside) Mark(last uint64, n int) error {
 	a.Set.last, a.Set.Published = last, a.Set.Published+n
 	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published - a.freed, a.Set.Target})
@@ -223,7 +225,7 @@ func (a *Aside) removeSegmentsBefore(file uint32) error {
 	return err
 }
 
-// Remove deletes the set; Close follows all the same.
+// Remove deletes the set. The caller must still call Close.
 func (a *Aside) Remove() error {
 	err := a.closeFile()
 	if err == nil {
@@ -247,7 +249,7 @@ func (a *Aside) closeFile() error {
 	return f.Close()
 }
 
-// Close ends use of the set.
+// Close releases the set, so that others can open it.
 func (a *Aside) Close() error {
 	a.s.endAside(a.Set.Name)
 	return a.closeFile()

@@ -14,27 +14,29 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// A disk loses what nobody reads without a word. The scrubber reads every file now and then, so that a damaged message is fetched from
-// another copy while there is one.
+// A disk can silently lose data that nobody reads. So a background goroutine, the scrubber, reads every file regularly. A damaged message
+// can then be fetched from another copy of its queue while there still is one.
 
-// scrubStep is what the scrubber reads at once, in bytes, and scrubPause how long it then lets others read: 8 MiB/s at most.
+// scrubStep is how many bytes the scrubber reads at once, and scrubPause is how long it pauses after each read. Together they limit it to 8
+// MiB/s.
 const (
 	scrubStep  = 1 << 20
 	scrubPause = time.Second / 8
 )
 
-// The file SCRUB says where and when the scrubber goes on. A start reads no pack, so a node that restarts often must not begin anew.
+// The file SCRUB records at which pack and at what time the scrubber continues. A start reads no pack, so on a node that restarts often,
+// beginning anew each time would leave packs unchecked.
 const (
 	scrubProgressFile = "SCRUB"
 	scrubLine         = "version 1, from pack %d, at %d\n"
-	// scrubDelay leaves the disk to a node that has just started.
+	// scrubDelay is how long the scrubber waits after a start, to leave the disk to the starting node.
 	scrubDelay = time.Minute
 )
 
 // scrubProgress reads SCRUB, and returns the pack at which the scrubber goes on and how long it waits first. Without a valid file, all
 // packs are checked after scrubDelay.
 func (s *Store) scrubProgress() (from uint32, wait time.Duration) {
-	if len(s.packs.Files()) == 0 { // the start has read everything
+	if len(s.packs.Files()) == 0 { // without packs, the start has just read every file
 		return 0, s.o.ScrubEvery
 	}
 	var due int64
@@ -52,7 +54,7 @@ func (s *Store) noteScrub(from uint32, wait time.Duration) {
 	}
 }
 
-// scrub is the scrubber. It also deletes what was set aside long enough ago.
+// scrub is the scrubber's main loop. It also deletes expired quarantined files.
 func (s *Store) scrub() {
 	from, wait := s.scrubProgress()
 	for ; s.sleep(wait); from, wait = 0, s.o.ScrubEvery {
@@ -75,7 +77,7 @@ func (s *Store) sleep(d time.Duration) bool {
 	}
 }
 
-// scrubFrom checks every file once, but for the packs before this one.
+// scrubFrom checks every file once, except for the packs with IDs below pack.
 func (s *Store) scrubFrom(pack uint32) (err error) {
 	for _, f := range s.j.Files() {
 		err = errors.Join(err, s.scrubFile(s.j.Path(f.ID), f.ID, s.all(), func() ([]record.Hole, error) {
@@ -111,7 +113,8 @@ func (s *Store) scrubPacks(from uint32) (err error) {
 	return err
 }
 
-// checkPack condemns the damaged messages of a pack, and has the janitor move the others; work is held.
+// checkPack drops the damaged messages of a pack as lost, and has the janitor copy the intact messages out of a damaged pack. The caller
+// holds Store.work.
 func (s *Store) checkPack(p record.Pack) error {
 	if !s.packs.Has(p.ID) {
 		return nil
@@ -139,18 +142,18 @@ func (s *Store) checkPack(p record.Pack) error {
 }
 
 // scrubFile checks one file. It first reads the file slowly into the page cache, without a lock. Then it calls scan under Store.work, and
-// drops the messages of the queues that lie in the holes. A file that was deleted meanwhile is no error.
+// drops the queues' messages that lie in the damaged parts (holes). A file that was deleted meanwhile is not an error.
 func (s *Store) scrubFile(path string, id uint32, queues []*queue, scan func() ([]record.Hole, error)) error {
 	err := s.fetch(path)
 	if (err == nil || errors.Is(err, fs.ErrNotExist)) && !s.stopping.Load() {
-		s.work.Lock() // so that nobody drops the file
+		s.work.Lock() // so that the janitor does not delete the file
 		defer s.work.Unlock()
 		var holes []record.Hole
 		if holes, err = scan(); err == nil {
 			err = s.condemnIn(id, holes, queues)
 		}
 	}
-	if errors.Is(err, fs.ErrNotExist) { // it was not needed any more
+	if errors.Is(err, fs.ErrNotExist) { // the file was deleted meanwhile
 		return nil
 	}
 	if err != nil {
@@ -176,7 +179,7 @@ func (s *Store) fetch(path string) error {
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err != nil && !errors.Is(err, unix.EIO) { // what cannot be read is found by the check
+		if err != nil && !errors.Is(err, unix.EIO) { // the check finds the unreadable parts
 			return err
 		}
 		if !s.sleep(scrubPause) {

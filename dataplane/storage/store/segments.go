@@ -9,8 +9,9 @@ import (
 	"warren/dataplane/storage/segment"
 )
 
-// Until UsePacks, the store writes what older builds can read: messages that outlive the journal are copied to segments of their
-// queues. This file and move.go are the janitor's work in that layout.
+// Until UsePacks is called, the store writes the layout that older builds can read. In that layout, the janitor retires an old journal file
+// by copying its live messages to segments, which are files of a single queue. A file is dead if it has no live messages, and sparse if it
+// has few. This file and move.go contain that work of the janitor.
 
 // tendSegments retires one journal file, if one is due.
 func (s *Store) tendSegments() (worked bool, err error) {
@@ -21,8 +22,8 @@ func (s *Store) tendSegments() (worked bool, err error) {
 	return true, s.retireToSegments(f)
 }
 
-// oldest is the journal file that is to go next, if there is one. While the disk has little room, files go as long as the journal is
-// wasteful, the current one included.
+// oldest returns the journal file that should be retired next, if one is due. While the disk has little room, files are retired as long as
+// that frees enough space, the current file included.
 func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
 	complete, tight := len(s.j.Complete()), s.space.tight.Load()
 	due := complete > s.o.JournalFiles || (tight && s.wasteful())
@@ -53,7 +54,7 @@ func (s *Store) stillStuck(f journal.FileInfo) bool {
 
 // tidySegments drops the queue's dead segment files and writes sparse ones again.
 func (s *Store) tidySegments(q *queue) error {
-	var short error // after a sparse file has found no room, dead ones still go
+	var short error // After a sparse file has found no room, dead files are still deleted.
 	for {
 		f, ok := q.wasteful(short == nil)
 		if !ok || s.stopping.Load() {
@@ -87,7 +88,7 @@ func (q *queue) wasteful(sparse bool) (segment.Info, bool) {
 	return segment.Info{}, false
 }
 
-// rewrite moves what a segment file still has to the newest one, and drops it.
+// rewrite copies the live records of a segment to the queue's newest segment, and deletes the old one.
 func (s *Store) rewrite(q *queue, f segment.Info) error {
 	if err := s.j.Full(); err != nil {
 		return err // the file could be detached, but not deleted
@@ -105,7 +106,7 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 			}
 			m.restate(q)
 		}
-		// What is about to be written says what the queue is like now: that must not get ahead of the journal.
+		// The records about to be written reflect the queue's current state, so they must not become durable before the journal has.
 		if err := s.j.Flush(); err != nil {
 			return err
 		}
@@ -127,11 +128,11 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 	return errors.Join(err, release(err == nil))
 }
 
-// retireToSegments moves what is alive in the oldest journal file, logs again what else only that file says, and
-// drops the file.
+// retireToSegments copies the live messages of the oldest journal file to segments, logs the States (the records that describe the queues)
+// that depend on that file again, and deletes the file.
 func (s *Store) retireToSegments(f journal.FileInfo) error {
 	m := newMover(s)
-	stale := s.concerned(f.ID)
+	stale := s.affectedBy(f.ID)
 	if f.Live > 0 || len(stale.segmented) > 0 {
 		holes, err := m.pickJournal(f.ID)
 		if err != nil {
@@ -173,16 +174,16 @@ func (s *Store) retireToSegments(f journal.FileInfo) error {
 	return s.j.Drop(f.ID, s.space.tight.Load())
 }
 
-// concern lists the queues that retiring a journal file affects.
-type concern struct {
+// affectedQueues lists the queues that retiring a journal file affects.
+type affectedQueues struct {
 	all       []*queue
-	stated    map[*queue]bool // their State is in the file
-	segmented []*queue        // they have segments, so removals may matter
+	stated    map[*queue]bool // the queues whose newest State is in the file
+	segmented []*queue        // the queues with segments, to which the file's removals may apply
 }
 
-// concerned returns the queues that retiring the given journal file affects.
-func (s *Store) concerned(file uint32) concern {
-	c := concern{stated: map[*queue]bool{}}
+// affectedBy returns the queues that retiring the given journal file affects.
+func (s *Store) affectedBy(file uint32) affectedQueues {
+	c := affectedQueues{stated: map[*queue]bool{}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, q := range s.queues {

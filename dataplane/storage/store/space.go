@@ -10,41 +10,45 @@ import (
 	"warren/dataplane/storage/journal"
 )
 
-// A disk must not run full: then nothing could be removed either, nor a node started. So the store refuses messages while less than a
-// floor is free, which is left for removals, for the janitor and for the metadata.
+// This file accounts for disk space. The disk must never run full, because then no message could be removed either, and no node could
+// start. So the store refuses messages while the free space is below the floor, which is left for removals, for the metadata, and for the
+// janitor, which frees space by copying live messages out of old files. To admit is to reserve space for a message, and to promise is to
+// reserve space for a copy by the janitor (a move).
 //
-// A mirror cannot refuse what its queue has taken: the removals that would make room come behind it. Such messages may use three quarters of the floor.
+// A mirror cannot refuse a message that its master has accepted, because the removals that would make room arrive behind that message. Such
+// messages may use three quarters of the floor.
 
-// space is what the store knows of the disk.
+// space is the store's account of the disk, in bytes.
 type space struct {
-	total  atomic.Int64 // a disk may be enlarged while it is used
+	total  atomic.Int64 // size of the disk, which may be enlarged while it is used
 	floor  int64        // messages are refused while less is free
-	left   atomic.Int64 // what they may take until the disk is measured again
-	free   atomic.Int64 // at the last measurement, less what waits to be written, and as if the janitor's move had not begun
-	moving atomic.Int64 // what the janitor was promised and may not have written yet
-	moved  atomic.Int64 // what the janitor has written of messages whose old files it has yet to delete
+	left   atomic.Int64 // how much messages may take until the disk is measured again
+	free   atomic.Int64 // Free space at the last measurement, less the pending writes, and as if the janitor's current move had not begun.
+	moving atomic.Int64 // promised to the janitor, and possibly not written yet
+	moved  atomic.Int64 // Written by the janitor for messages whose old files it has yet to delete.
 	low    atomic.Int64 // Options.OnLow is called when less is free
 	told   atomic.Bool  // the disk is known to be below the alarm's limit, so admit need not call OnLow again
-	wanted atomic.Int64 // size of the largest message that was refused since the last look
+	wanted atomic.Int64 // Size of the largest refused message; Usage resets it once that message fits.
 
-	missing     atomic.Int64 // how much more must be free to end the disk alarm; 0: there is none
+	missing     atomic.Int64 // how much more must be free to end the disk alarm; 0 if there is no alarm
 	restated    atomic.Int64 // Store.restatedSize, when the janitor last needed it
-	asideCopies atomic.Int64 // the sizes of the queues that are being copied into quarantine at once
+	asideCopies atomic.Int64 // Total size of the queues that are being copied into quarantine in one go.
 	quota       quota
 
 	mu          vfs.DiskLock // one measurement at a time
-	alarmState  diskAlarm    // as Usage has last reported it
-	reserved    bool         // the file of reserved space is known to be whole
-	forStart    bool         // so is the one for the next start
-	unreserved  bool         // the file system cannot reserve space, and the log says so
-	releasing   bool         // the log says that the reserve is being used
-	startedFull bool         // the disk has had no room since the start, whose reserve may therefore be used
-	workspace   int64        // size of that file
+	alarmState  diskAlarm    // the disk alarm, as Usage has last reported it
+	reserved    bool         // the reserve file is known to have its full size
+	forStart    bool         // so is the reserve file for the next start
+	unreserved  bool         // the file system cannot reserve space, which has been logged
+	releasing   bool         // the use of the reserve has been logged
+	startedFull bool         // The disk has had no room since the start, so the reserve for a start may be used too.
+	workspace   int64        // size of the workspace file (workspace.go)
 	lent        int64        // bytes that the janitor has borrowed; see promiseGain
 	tight       atomic.Bool  // the disk is near its alarm, so the janitor frees space eagerly
 }
 
-// fileSize is the default size of a journal file: the files that are kept must leave most of a small disk to the messages.
+// fileSize returns the default size of a journal file on a disk of total bytes. The files that are kept must leave most of a small disk to
+// the messages.
 func fileSize(total uint64) int64 { return min(max(int64(total/64), 1<<20), journal.DefaultFileSize) }
 
 // openSpace measures the disk for the first time.
@@ -75,11 +79,11 @@ func (s *Store) measure() error {
 	if err != nil {
 		return fmt.Errorf("measure free disk space: %w", err)
 	}
-	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
+	d.total.Store(max(d.total.Load(), int64(sp.Total))) // A shared pool seems to shrink when others fill it, so keep the largest size seen.
 	usable := s.withinQuota(int64(sp.Free))
 	hidden := int64(sp.Free) - usable
 	free := usable + s.cover.size.Load()
-	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
+	pending = max(pending, s.unwritten()) // Meanwhile the journal may have allocated space that still counts as free.
 	if d.lent == 0 {
 		spare := free - max(0, pending) - moving - d.floor
 		if !d.reserved { // the reserve comes first
@@ -90,7 +94,7 @@ func (s *Store) measure() error {
 	unspent := max(0, d.lent-moved) // a move spends the loan first
 	free -= s.keepReserves(free - unspent)
 	d.left.Store(free - d.floor - pending - max(moving, unspent))
-	free += moved - d.lent // a move gives back what it takes, so it neither raises nor ends an alarm
+	free += moved - d.lent // A move frees what it takes, so it must neither raise nor end an alarm.
 	d.free.Store(max(0, free-max(0, pending)))
 	d.quota.hidden.Store(hidden)
 	d.told.Store(d.free.Load() < d.alarm())
@@ -145,10 +149,10 @@ func (s *Store) admit(n, fromFloor int64) error {
 	return fmt.Errorf("message of %d bytes: %w", n, backingqueue.ErrFull)
 }
 
-// promise takes room for n bytes that the janitor is about to write, so that no message is admitted to it meanwhile. Up to fromFloor bytes
-// of the floor may be used, and so may a loan. The janitor lowers space.moving as it writes.
+// promise reserves n bytes that the janitor is about to write, so that no message is admitted to that space meanwhile. Up to fromFloor
+// bytes of the floor may be used, and so may space that the janitor has borrowed (loan.go). The janitor lowers space.moving as it writes.
 func (s *Store) promise(n, fromFloor int64) error {
-	s.space.moving.Store(0) // the promise before has ended
+	s.space.moving.Store(0) // the previous promise has ended
 	if err := s.measure(); err != nil {
 		return err
 	}
@@ -156,7 +160,7 @@ func (s *Store) promise(n, fromFloor int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	loan := d.unspentLoan()
-	// What the journal has allocated ahead is room for messages, but not for other files.
+	// Space that the journal has preallocated is available for messages, but not for other files.
 	if over := -d.left.Add(-n) + s.j.Ahead() - fromFloor - loan; over > 0 {
 		d.left.Add(n)
 		return fmt.Errorf("move %d bytes of messages, there is room for %d: %w", n, max(n-over, 0), backingqueue.ErrFull)
@@ -166,7 +170,7 @@ func (s *Store) promise(n, fromFloor int64) error {
 	return nil
 }
 
-// wrote notes that the janitor has written so many of the bytes that it was promised, to a file that the store does not list.
+// wrote records that the janitor has written bytes of its promised space, to a file that the store does not list yet.
 func (s *Store) wrote(bytes int64) {
 	d := &s.space
 	d.moving.Store(max(0, d.moving.Load()-bytes))
@@ -180,8 +184,8 @@ func (s *Store) endMove() {
 	s.space.moved.Store(0)
 }
 
-// SetLow says at how much free space, in bytes, the node blocks publishers. The store calls Options.OnLow there, and gives back what it
-// can some time before.
+// SetLow sets the free space, in bytes, below which the node blocks publishers. The store calls Options.OnLow at that limit, and begins to
+// free space eagerly some time before.
 func (s *Store) SetLow(bytes uint64) { s.space.low.Store(int64(min(bytes, 1<<60))) }
 
 // noRoom says whether something failed because the disk is full. It may be tried again later.
@@ -189,11 +193,11 @@ func noRoom(err error) bool {
 	return errors.Is(err, backingqueue.ErrFull) || vfs.NoRoom(err)
 }
 
-// Full is why what the store has accepted waits for room on the disk, or nil.
+// Full returns the reason why accepted changes are waiting for disk space, or nil if none are.
 func (s *Store) Full() error { return s.j.Full() }
 
-// Size divides the bytes of the journal and the packs into those that are wanted and those that are not. It does not
-// wait for the disk. known is false for a store without packs.
+// Size returns how many bytes of the journal and the packs are live, and how many are dead. It does not wait for the disk. known is false
+// for a store without packs.
 func (s *Store) Size() (live, dead int64, known bool) {
 	for _, f := range s.j.Files() {
 		live, dead = live+f.Wanted, dead+f.Size-f.Wanted

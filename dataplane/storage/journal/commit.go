@@ -10,8 +10,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// commits is the loop of the committer goroutine. Each round takes the batch that has gathered, makes it durable, tells its streams, and
-// then writes one step of the oldest lane. The loop ends after Close or a failure.
+// commits is the loop of the committer goroutine. Each round takes the batch of records that has gathered, makes it durable, notifies the
+// queues (streams) that wrote them, and then writes one step of the oldest lane, which is the separate file of a large message. The loop
+// ends after Close or a failure.
 func (j *Journal) commits() {
 	defer close(j.done)
 	for {
@@ -19,7 +20,7 @@ func (j *Journal) commits() {
 		for !j.kicked && !j.closing && j.err == nil && len(j.lanes) == 0 {
 			j.wake.Wait()
 		}
-		if before := j.pending; j.coalescing.ShouldYield() { // the queues that are ready to run may share this commit
+		if before := j.pending; j.coalescing.ShouldYield() { // Yield, so that queues that are ready to run can join this commit.
 			j.mu.Unlock()
 			runtime.Gosched()
 			j.mu.Lock()
@@ -29,7 +30,7 @@ func (j *Journal) commits() {
 			j.mu.Unlock()
 			return
 		}
-		j.kicked, j.soon = false, false // the timer runs on: SyncSoon moves it without waking a thread, as setting it anew would
+		j.kicked, j.soon = false, false // The timer is left running, because SyncSoon can move a running timer without waking a thread.
 		last := j.closing && len(j.chunks) == 0 && len(j.streams) == 0 && len(j.lanes) == 0
 		chunks, streams := j.chunks, j.streams
 		j.chunks, j.streams, j.pending, j.leaving = nil, nil, 0, j.pending
@@ -39,7 +40,7 @@ func (j *Journal) commits() {
 		if n := len(chunks); n > 0 {
 			j.tail = append(j.tail[:0], chunks[n-1].rest()...)
 		}
-		news, step := j.news(chunks), j.takeStep()
+		digestUpdate, step := j.digestUpdate(chunks), j.takeStep()
 		gen := j.gen
 		j.gen++
 		j.mu.Unlock()
@@ -49,7 +50,7 @@ func (j *Journal) commits() {
 		}
 		err := j.persist(func() error { return j.write(chunks) })
 		if err == nil {
-			j.announce(gen, chunks, streams, news)
+			j.announce(gen, chunks, streams, digestUpdate)
 			err = j.commitStep(step)
 		}
 		if err != nil {
@@ -59,16 +60,16 @@ func (j *Journal) commits() {
 	}
 }
 
-// announce publishes the batch with the number gen, which has just become durable. It writes the batch's digest, raises the watermarks of
-// the streams, returns the buffers, and wakes the callers of Flush.
-func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, news []news) {
-	j.tell(news) // first, or the loss of a confirmed batch could look like a write that a crash has cut off
+// announce publishes the batch with the number gen, which has just become durable. It writes the batch to the digest (digest.go), raises
+// the watermarks of the streams, returns the buffers, and wakes the callers of Flush.
+func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, digestUpdate []digestUpdate) {
+	j.appendToDigests(digestUpdate) // The digest comes first. Otherwise the loss of a confirmed batch could look like a write that a crash has cut off.
 	for _, s := range streams {
 		s.reach(s.commit)
 	}
 	j.mu.Lock()
-	if len(news) > 0 {
-		j.spareNews = news[0].items
+	if len(digestUpdate) > 0 {
+		j.spareItems = digestUpdate[0].items
 	}
 	j.doneGen, j.leaving = gen, 0
 	for _, c := range chunks {
@@ -147,12 +148,12 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	j.metrics.bytes.Add(uint64(bytes))
 	j.metrics.syncs.Add(1)
 	if !file.refused {
-		j.ahead.Store(max(0, file.allocated-last.end())) // a write that is repeated may be to a file that has been trimmed
+		j.ahead.Store(max(0, file.allocated-last.end())) // a repeated write may go to a file that has been trimmed
 	}
 	return nil
 }
 
-// Commits says how many writes the journal has made durable since it was opened, their bytes, and how long they took.
+// Commits returns how many writes the journal has made durable since it was opened, their total size, and the total time that they took.
 func (j *Journal) Commits() (writes, bytes uint64, took time.Duration) {
 	return j.metrics.syncs.Load(), j.metrics.bytes.Load(), time.Duration(j.metrics.nanos.Load())
 }
@@ -184,7 +185,7 @@ func (j *Journal) trim(file *File) error {
 // create trims the file that was written last, and then creates the given file on disk.
 func (j *Journal) create(file *File) error {
 	if file.f != nil {
-		return nil // an earlier attempt made it, and found no room
+		return nil // An earlier attempt has created it, and then found the disk full.
 	}
 	if err := j.trim(j.writing); err != nil {
 		return err
@@ -200,8 +201,8 @@ func (j *Journal) create(file *File) error {
 	return nil
 }
 
-// finish is the committer's last action at Close. It ends the last file with a mark, so that damage in the last batch can be told from a
-// torn write, and wakes the callers of Flush.
+// finish is the committer's last action at Close. It ends the last file with a mark, an empty record which proves that everything before it
+// was durable, so that damage in the last batch can be told from a torn write. It then wakes the callers of Flush.
 func (j *Journal) finish() {
 	if j.cur != nil && j.cur.f != nil {
 		if err := j.end(j.cur); err != nil {
@@ -223,7 +224,7 @@ func (j *Journal) end(file *File) error {
 		return err
 	}
 	file.size.Add(int64(len(buf) - lead))
-	j.tell([]news{{file: file, end: file.size.Load()}})
+	j.appendToDigests([]digestUpdate{{file: file, end: file.size.Load()}})
 	return j.trim(file)
 }
 

@@ -9,16 +9,16 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Each journal file has a digest in another directory: what its records say, without the messages (package record). It is written
-// without a sync, when the records are on disk and before they are confirmed. Only a power failure can take its last seconds,
-// and the next start restores them from the file.
-// What it says is true all the same: it names what is missing where a journal file is damaged, cut short or gone. There are two copies
-// of it, so that a file and its digest may be damaged both.
+// Each journal file has a digest, a file in another directory that lists the file's records without the messages (package record). If a
+// journal file is damaged, cut short or gone, its digest shows exactly what is missing. The digest is written without a sync, after the
+// records are on disk and before they are confirmed. So only a power failure can cost its last seconds, and the next start restores them
+// from the journal file. Even an incomplete digest is correct as far as it goes. There are two copies of it, in case a file and its digest
+// are both damaged.
 
-// digestSuffixes are those of the copies.
+// digestSuffixes are the file name suffixes of the two copies of a digest.
 var digestSuffixes = [...]string{".digest", ".digest2"}
 
-// digestBit tells the header of a digest from that of its journal file, whose number and key it has.
+// digestBit distinguishes the header of a digest from that of its journal file, which has the same number and key.
 const digestBit = 1 << 62
 
 // digest is the digest that is being written, with both of its copies.
@@ -32,23 +32,23 @@ type digest struct {
 	buf    []byte
 }
 
-// news holds the digest items for the records that one batch adds to one journal file. The records end at the offset end.
-type news struct {
+// digestUpdate holds the digest items for the records that one batch adds to one journal file. The records end at the offset end.
+type digestUpdate struct {
 	file  *File
 	end   int64
 	items []byte
 }
 
-// news returns the digest items of a batch, for each file that the batch writes to. The caller holds j.mu.
-func (j *Journal) news(chunks []chunk) []news {
+// digestUpdate returns the digest items of a batch, for each file that the batch writes to. The caller holds j.mu.
+func (j *Journal) digestUpdate(chunks []chunk) []digestUpdate {
 	if j.o.Digests == "" {
 		return nil
 	}
 	all := j.latest[:0]
 	for i, c := range chunks {
 		if i+1 == len(chunks) || chunks[i+1].file != c.file {
-			all = append(all, news{c.file, c.end(), c.file.digester.Take(j.spareNews)})
-			j.spareNews = nil
+			all = append(all, digestUpdate{c.file, c.end(), c.file.digester.Take(j.spareItems)})
+			j.spareItems = nil
 		}
 	}
 	j.latest = all
@@ -62,9 +62,9 @@ func (j *Journal) digestPaths(id uint32) (paths []string) {
 	return paths
 }
 
-// tell appends the items of a durable batch to the digests, and begins a new digest for each new file. Errors are only logged, and a digest
+// appendToDigests appends the items of a durable batch to the digests, and begins a new digest for each new file. Errors are only logged, and a digest
 // that cannot be written stays incomplete.
-func (j *Journal) tell(all []news) {
+func (j *Journal) appendToDigests(all []digestUpdate) {
 	if len(all) == 0 {
 		return
 	}
@@ -74,19 +74,19 @@ func (j *Journal) tell(all []news) {
 	for _, n := range all {
 		if d.of != n.file.ID {
 			if j.file(n.file.ID) == nil {
-				continue // dropped already: a digest without its file would mean that the file was lost
+				continue // The file was dropped already. A digest without its file would mean that the file was lost.
 			}
 			j.noteDigest(errors.Join(d.writeOut(), d.close()))
 			j.noteDigest(d.begin(j.o.FS, j.digestPaths(n.file.ID), n.file))
 		}
-		if n.end > d.told { // the same end twice closes a digest
+		if n.end > d.told { // The same end must not be written twice, because that marks a digest as closed.
 			j.noteDigest(d.write(n.end, n.items))
 		}
 	}
 }
 
-// tellWhole writes the whole digest of a finished lane's file at once.
-func (j *Journal) tellWhole(file *File, end int64, items []byte) {
+// writeLaneDigest writes the whole digest of a finished lane (the separate file of a large message) at once.
+func (j *Journal) writeLaneDigest(file *File, end int64, items []byte) {
 	if j.o.Digests == "" {
 		return
 	}
@@ -97,9 +97,9 @@ func (j *Journal) tellWhole(file *File, end int64, items []byte) {
 	}
 }
 
-// retell writes both copies of a file's digest anew from the file's records, after Load has found the file whole and a copy incomplete.
+// rewriteDigest writes both copies of a file's digest anew from the file's records, after Load has found the file intact and a copy incomplete.
 // Without a digest, later damage to the file could not be traced to particular messages.
-func (j *Journal) retell(file *File, content []byte, whole []place) {
+func (j *Journal) rewriteDigest(file *File, content []byte, whole []place) {
 	if j.o.Digests == "" || len(whole) == 0 {
 		return
 	}
@@ -110,7 +110,7 @@ func (j *Journal) retell(file *File, content []byte, whole []place) {
 	frames, head := digestFrames(file), record.DigestHead(file.size.Load())
 	b := frames.AppendHeader(nil)
 	b = frames.Append(b, int64(len(b)), head, digester.Take(nil))
-	b = frames.Append(b, int64(len(b)), head, nil) // closes it: no file is continued after a start
+	b = frames.Append(b, int64(len(b)), head, nil) // This marks the digest as closed, because no file is continued after a start.
 	for _, path := range j.digestPaths(file.ID) {
 		if err := vfs.ReplaceFile(j.o.FS, path, b); err != nil {
 			j.o.Log.Warn("could not write the journal's digest", "file", j.path(file.ID), "error", err)
@@ -154,7 +154,7 @@ func (d *digest) write(end int64, items []byte) (err error) {
 	if len(d.copies) == 0 || end == 0 {
 		return nil
 	}
-	at := d.off + int64(len(d.buf)) // the header may be in it
+	at := d.off + int64(len(d.buf)) // the buffer may already hold the header
 	d.buf = d.frames.Append(d.buf, at, record.DigestHead(end), items)
 	d.copies = slices.DeleteFunc(d.copies, func(f vfs.File) bool {
 		_, failed := f.WriteAt(d.buf, d.off)
@@ -204,7 +204,7 @@ func (j *Journal) removeDigest(id uint32) (err error) {
 		return nil
 	}
 	d := &j.digest
-	d.mu.Lock() // waits for one that is being begun
+	d.mu.Lock() // waits if the committer is just creating a digest
 	if d.of == id {
 		err = d.close()
 	}
@@ -215,7 +215,8 @@ func (j *Journal) removeDigest(id uint32) (err error) {
 	return errors.Join(err, j.o.FS.SyncDir(j.o.Digests))
 }
 
-// largeDigest is from which size on a digest is worth a sync. Dead letters make it grow fastest: each has two records of its origin.
+// largeDigest is the size from which a digest is synced when it is complete. Dead letters make a digest grow fastest, because each has two
+// records of its origin.
 const largeDigest = 256 << 10
 
 // writeOut syncs a complete digest if it is large. Otherwise the kernel would write back the digests of half a minute at once, and delay

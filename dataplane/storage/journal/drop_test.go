@@ -103,7 +103,7 @@ func TestDroppedFilesGetNoDigest(t *testing.T) {
 	if err := j.Drop(1, true); err != nil {
 		t.Fatal(err)
 	}
-	j.tell([]news{{file: file, end: 100, items: []byte("x")}})
+	j.appendToDigests([]digestUpdate{{file: file, end: 100, items: []byte("x")}})
 	if names, err := fsys.ReadDir("d"); err != nil || len(names) != 0 {
 		t.Errorf("left: %v, %v", names, err)
 	}

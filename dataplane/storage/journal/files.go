@@ -29,22 +29,22 @@ func (j *Journal) file(id uint32) *File {
 	return j.files.m[id]
 }
 
-// FileInfo describes a file.
+// FileInfo describes a journal file.
 type FileInfo struct {
 	ID     uint32
 	Size   int64
-	Live   int64 // entries in it that were not freed
+	Live   int64 // how many of its entries (records with a message) have not been freed
 	Wanted int64 // bytes of those entries
 
-	unfinished bool // the file is the empty placeholder of a lane that is still being written
+	unfinished bool // The file is the empty stand-in for a lane (lane.go) that is still being written.
 }
 
-// worthwhile is the size from which on a file is worth giving back early, in bytes.
+// worthwhile is the size, in bytes, from which it is worth dropping files early.
 const worthwhile = 1 << 20
 
 // Wasteful reports whether dropping some of the oldest files would free enough space to be worth the work. Files leave oldest first, so
-// every prefix of the files is considered. A prefix qualifies if half of it is dead, or if at least enough bytes are dead. The dead bytes
-// must also be at least twice again, which is how many bytes the caller would have to log once more.
+// every prefix of the files is considered. A prefix qualifies if half of it is dead, or if its dead bytes reach the parameter enough. The
+// dead bytes must also be at least twice the parameter again, which is how many bytes the caller would have to log once more.
 func (j *Journal) Wasteful(again, enough int64) bool {
 	var size, wanted int64
 	for _, f := range j.Files() {
@@ -59,7 +59,7 @@ func (j *Journal) Wasteful(again, enough int64) bool {
 	return false
 }
 
-// Files are the files there are, oldest first. The newest may not be on disk yet.
+// Files returns the journal's files, oldest first. The newest may not be on disk yet.
 func (j *Journal) Files() []FileInfo {
 	j.files.RLock()
 	defer j.files.RUnlock()
@@ -70,7 +70,7 @@ func (j *Journal) Files() []FileInfo {
 	return is
 }
 
-// Hold counts n more live entries, with so many bytes in all, in a file. An unknown file is ignored.
+// Hold adds n live entries, with the given total size, to the counts of a file. An unknown file is ignored.
 func (j *Journal) Hold(id uint32, n int, bytes int64) {
 	if f := j.file(id); f != nil {
 		f.live.Add(int64(n))
@@ -89,7 +89,7 @@ func (j *Journal) Written(id, off uint32) bool {
 	return uint64(id)<<32|uint64(off) < j.committed.Load() && !j.unfinished(id)
 }
 
-// unfinished reports whether a file is the placeholder of a lane that is still being written.
+// unfinished reports whether a file is the empty stand-in for a lane that is still being written.
 func (j *Journal) unfinished(id uint32) bool {
 	f := j.file(id)
 	return f != nil && f.unfinished.Load()
@@ -137,7 +137,8 @@ func (j *Journal) Missing(id uint32) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// After is the first file after the one with this id. If there is none yet, the next record begins it.
+// After returns the ID of the first file after the given one. If there is none yet, it returns the ID of the file that will be created
+// next.
 func (j *Journal) After(id uint32) uint32 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -150,8 +151,8 @@ func (j *Journal) After(id uint32) uint32 {
 }
 
 // oldest prepares the removal of the file id and returns the file, or ErrOrder if it is not the oldest. The digests of older files that
-// were lost are removed first. A start would otherwise replay their States without the files in between, and remove messages that those
-// files had added.
+// were lost are removed first. A start would otherwise replay their State records without the files in between, and remove messages that
+// those files had added.
 func (j *Journal) oldest(id uint32) (*File, error) {
 	file := j.file(id)
 	if file == nil || j.After(0) != id {
@@ -172,7 +173,7 @@ func (j *Journal) Drop(id uint32, hurry bool) error {
 	if err != nil {
 		return err
 	}
-	// Its digest goes first: one that is left without its file means that the file was lost.
+	// The digest is removed first, because a digest without its file means that the file was lost.
 	if err := errors.Join(j.forget(file), j.removeDigest(id), j.Discard(j.path(id), file.size.Load(), hurry)); err != nil {
 		// The cause is not wrapped, so that no caller goes on to the next file while this one may be on disk.
 		return fmt.Errorf("drop journal file %d: %v", id, err)
@@ -202,8 +203,8 @@ func ownNames(fsys vfs.FS, dir string) ([]string, error) {
 	return slices.DeleteFunc(names, pack.Owns), err
 }
 
-// A file system that gives 64 MiB back at once holds up every sync meanwhile, up to a tenth of a second on ext4 that discards. So a
-// file is given back in steps, under a name by which Load knows that it counts no more.
+// A file system that frees 64 MiB at once delays every sync meanwhile, by up to a tenth of a second on ext4 with discard. So a file is
+// truncated in steps. It is first renamed with droppedSuffix, by which Load knows that it is obsolete.
 const (
 	droppedSuffix = ".dropped"
 	shrinkStep    = 4 << 20
@@ -213,7 +214,8 @@ const (
 // Discard deletes a file of the given size from the journal's directory. A large file is first renamed durably and then truncated in steps,
 // unless hurry is set.
 func (j *Journal) Discard(path string, size int64, hurry bool) error {
-	if size <= shrinkStep || hurry || j.o.FS.Rename(path, path+droppedSuffix) != nil { // it may be gone, or the disk too full for a new name
+	// The rename fails if the file is gone, or the disk is too full for a new name.
+	if size <= shrinkStep || hurry || j.o.FS.Rename(path, path+droppedSuffix) != nil {
 		return errors.Join(vfs.Forget(j.o.FS, path), j.o.FS.SyncDir(j.o.Dir))
 	}
 	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {

@@ -15,47 +15,49 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Limits in bytes.
+// Default sizes and limits of the journal.
 const (
-	// DefaultFileSize bounds a file, one record that is larger excepted.
+	// DefaultFileSize is the default limit on a file's size, in bytes. Only a single larger record can exceed it.
 	DefaultFileSize = 64 << 20
-	// DefaultLarge is the size from which on an entry is written beside the batches.
+	// DefaultLarge is the default size, in bytes, from which an entry is written to a file of its own, apart from the batches.
 	DefaultLarge = 16 << 20
 	// soonWithin bounds the wait of SyncSoon.
 	soonWithin = 20 * time.Millisecond
-	// pushAt is how much unsynced content starts a commit that nobody asked for.
+	// pushAt is how many unsynced bytes trigger a commit even if nobody has asked for one.
 	pushAt = 4 << 20
 )
 
-// Options of a Journal.
+// Options configures a Journal.
 type Options struct {
 	FS       vfs.FS
 	Dir      string    // must exist
-	Digests  string    // directory of the digests, must exist; empty: there are none
-	By       Ownership // whose the files are
-	FileSize int64     // 0: DefaultFileSize
-	Large    int       // 0: DefaultLarge
-	Version  int       // of the format of new files (package record); 0: the newest
+	Digests  string    // directory of the digests (digest.go), which must exist; empty for no digests
+	By       Ownership // the store that the files belong to
+	FileSize int64     // 0 means DefaultFileSize
+	Large    int       // 0 means DefaultLarge
+	Version  int       // format version of new files (package record); 0 means the newest
 	Log      *slog.Logger
-	// Kept: everything that the last process wrote is there, as the machine has not failed since.
+	// Kept says that the machine has not failed since the last process ran, so everything that the process wrote is still there.
 	Kept bool
 	// OnFatal is called once, from the committer, after a write or sync failed for another reason than a full disk. It must not
 	// block on the journal.
 	OnFatal func(error)
-	// OnCommit is called from the committer after each commit, if set; rotated: a new file was begun. It must not block.
+	// OnCommit, if set, is called from the committer after each commit. rotated says that a new file was begun. It must not block.
 	OnCommit func(rotated bool)
 	// OnSynced is told how long each write of a batch took with its sync, if set. It must not block.
 	OnSynced func(took time.Duration, bytes int)
-	// Keep is asked by the committer, if set, whether what is written will soon be read again (vfs.WriteSync).
+	// Keep, if set, tells the committer whether the data being written will soon be read again, and should stay in the page cache
+	// (vfs.WriteSync).
 	Keep func() bool
-	// Spare is asked by the committer, if set, how many bytes of the disk nobody needs: no more is allocated ahead.
+	// Spare, if set, tells the committer how many bytes of the disk are not needed otherwise. The journal preallocates no more than that.
 	Spare func() int64
-	// MakeRoom is called from the committer, if set, when the disk has no room for a write. It gets the number of bytes that the write
-	// lacks, or 0 if that is unknown. True: some room was made, try again now.
+	// MakeRoom, if set, is called from the committer when the disk has no room for a write. It gets the number of bytes that the write
+	// lacks, or 0 if that is unknown. It returns true if it has freed some space, so that the write should be retried at once.
 	MakeRoom func(lacking int64) bool
 }
 
-// Stream is one queue's place in the journal. Its methods may be called from any goroutine.
+// Stream is one queue's sequence of changes in the journal, and tracks how far they are durable. The queue numbers its changes with log
+// sequence numbers (LSNs). Its methods may be called from any goroutine.
 type Stream struct {
 	onDurable func(uint64)
 	durable   atomic.Uint64
@@ -69,7 +71,7 @@ type Stream struct {
 // NewStream returns a stream; onDurable may be nil. It is called from the committer and must not block.
 func NewStream(onDurable func(uint64)) *Stream { return &Stream{onDurable: onDurable} }
 
-// Durable is the newest change that is on disk with everything before it.
+// Durable returns the LSN of the newest change that is on disk together with all earlier ones.
 func (s *Stream) Durable() uint64 { return s.durable.Load() }
 
 // reach raises the stream's durable watermark to lsn, and calls onDurable if the watermark has moved.
@@ -90,10 +92,10 @@ type File struct {
 	ID     uint32
 	frames record.Frames
 	size   atomic.Int64 // includes the records that are not written yet
-	live   atomic.Int64 // entries that some queue still has here
+	live   atomic.Int64 // how many of its entries (records with a message) a queue still needs
 	// wanted is how many bytes the live entries take.
 	wanted atomic.Int64
-	// unfinished: it is empty on disk, and a lane will replace it.
+	// unfinished says that the file is empty on disk, and that a lane (lane.go) will replace it.
 	unfinished atomic.Bool
 	f          vfs.File // nil until the committer made it; guarded by Journal.files
 
@@ -101,10 +103,11 @@ type File struct {
 
 	digester record.Digester // guarded by Journal.mu
 
-	// Of the committer: what was allocated, 0 if nothing was; whether the file system refused.
+	// These fields belong to the committer. allocated is the preallocated size, or 0. refused says that the file system has refused to
+	// preallocate.
 	allocated int64
 	refused   bool
-	prepared  int64 // up to here its blocks have been written, with records or with zeroes
+	prepared  int64 // Up to this offset the blocks have been written, with records or with zeroes.
 }
 
 // chunk is one buffer of a batch, which holds a contiguous piece of one file. Writes are aligned to blocks (vfs.Block), so the buffer
@@ -112,7 +115,7 @@ type File struct {
 type chunk struct {
 	file *File
 	off  int64
-	lead int // bytes that belong to the chunk before
+	lead int // how many leading bytes repeat the previous chunk
 	buf  []byte
 	// uncopied is a part of a long body that fills all of buf. The committer copies it, so that Put need not hold the lock that long.
 	uncopied []byte
@@ -127,14 +130,16 @@ func (c *chunk) begins() bool { return c.off == 0 && c.lead == 0 }
 // rest returns the chunk's bytes in its last, incomplete block. The next chunk of the file begins with a copy of them.
 func (c *chunk) rest() []byte { return c.buf[len(c.buf)&^(vfs.Block-1):] }
 
-// Metrics counts since Load.
+// Metrics holds the journal's counters since Load.
 type Metrics struct {
-	Batches uint64 // commits that wrote
+	Batches uint64 // commits that wrote something
 	Syncs   uint64 // fdatasync calls
-	Bytes   uint64 // written
+	Bytes   uint64 // bytes written
 }
 
-// Journal is the log of one node.
+// Journal is the write-ahead log that all queues of a node share. Put gathers records into a batch, and one goroutine, the committer,
+// writes and syncs each batch while the next one gathers (group commit). A large message is written apart from the batches, to a file of
+// its own called a lane.
 type Journal struct {
 	o Options
 
@@ -142,36 +147,36 @@ type Journal struct {
 	wake     sync.Cond // the committer waits here
 	flushed  sync.Cond // Flush waits here
 	chunks   []chunk   // the batch being gathered
-	streams  []*Stream // in it
-	pending  int64     // bytes in it
+	streams  []*Stream // the streams with changes in that batch
+	pending  int64     // bytes in that batch
 	leaving  int64     // bytes in the batch that is being written
-	lanes    []*lane   // unfinished, oldest first
+	lanes    []*lane   // the unfinished lanes, oldest first
 	buffers  vfs.Buffers
-	tail     []byte // rest of the newest chunk that is not in chunks
+	tail     []byte // the last, incomplete block of the previous batch
 	cur      *File  // records go here; nil before the first
 	nextFile uint32
 	gen      uint64 // number of the batch being gathered
-	doneGen  uint64 // of the last batch that is durable
+	doneGen  uint64 // number of the last durable batch
 	kicked   bool   // a commit has been requested
 	rotate   bool   // the next record begins a file
 	soon     bool   // SyncSoon has started the timer for the batch that is being gathered
 	timer    *time.Timer
 	closing  bool
 	err      error // the failure that has ended the journal
-	full     error // why the batch that is being written waits for room; nil: it does not
+	full     error // why the current batch is waiting for disk space; nil if it is not
 
-	spareNews []byte // a used buffer of digest items, for reuse
+	spareItems []byte // a used buffer of digest items, for reuse
 
-	// Of Load and Replay.
+	// The following fields belong to Load and Replay.
 	damages   []Damage
-	lost      []uint32 // files of which only digests are left, ascending; afterwards of the caller of Drop
+	lost      []uint32 // Files of which only digests are left, ascending. After the start, only the caller of Drop uses it.
 	unvouched []uint32 // see Unvouched
 	content   []byte   // the buffer for the file that is being read
-	whole     []place  // the whole records of that file
+	whole     []place  // the intact records of that file
 
-	// Of the committer.
-	latest     []news // the digest items of the batch that is being written
-	writing    *File  // the file that was created last
+	// The following fields belong to the committer.
+	latest     []digestUpdate // the digest items of the batch that is being written
+	writing    *File          // the file that was created last
 	digest     digest
 	coalescing coalesce.Predictor
 	history    writeHistory
@@ -183,7 +188,7 @@ type Journal struct {
 		m     map[uint32]*File
 		order []*File // ascending ID
 	}
-	committed atomic.Uint64 // Pos up to which all is durable, File<<32|Off
+	committed atomic.Uint64 // the position up to which everything is durable, as File<<32|Off
 	ahead     atomic.Int64  // bytes that are allocated and not written
 	metrics   struct{ batches, syncs, bytes, nanos atomic.Uint64 }
 	done      chan struct{}
@@ -259,7 +264,8 @@ func (j *Journal) batch(head, body []byte, sum uint32) (Pos, *File) {
 	return Pos{File: file.ID, Off: uint32(off), Size: uint32(size)}, file
 }
 
-// Touch says that the stream's change lsn needs no record: it is durable with what was put before it.
+// Touch records a change of the stream that needs no record. The change lsn becomes durable together with the records that were put before
+// it.
 func (j *Journal) Touch(s *Stream, lsn uint64) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -304,8 +310,8 @@ func (j *Journal) kick() {
 }
 
 // room returns the chunk to which the frame of the next record is appended. It begins a new file if a record of that size does not fit into
-// the current one, and a new chunk if the last one has no room for a frame. A new file starts with its header, and every batch and file
-// with a mark. The caller holds j.mu.
+// the current one, and a new chunk if the last one has no room for a frame. A new file starts with its header. Every batch and file starts
+// with a mark, an empty record which proves that everything before it was durable. The caller holds j.mu.
 func (j *Journal) room(size int) *chunk {
 	hasRecords := j.cur != nil && j.cur.size.Load() > j.cur.frames.HeaderSize()+record.MaxOverhead
 	overflows := hasRecords && j.cur.size.Load()+int64(size) > j.o.FileSize
@@ -401,7 +407,7 @@ func (j *Journal) soonOver() {
 	}
 }
 
-// Rotate has the next record begin a file, in the given version of the format (0: as before).
+// Rotate makes the next record begin a new file, in the given version of the format. Version 0 keeps the current format.
 func (j *Journal) Rotate(version int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -425,14 +431,14 @@ func (j *Journal) Turn() error {
 	return j.Flush()
 }
 
-// beginFile adds a file without records to the batch; j.mu is held.
+// beginFile adds a file without records to the batch. The caller holds j.mu.
 func (j *Journal) beginFile() *File {
 	j.rotate = true
 	return j.room(0).file
 }
 
-// Flush commits everything put so far and waits for it. backingqueue.ErrFull: the disk has no room for it now; it will be written
-// once there is some.
+// Flush commits everything put so far and waits until it is durable. It returns backingqueue.ErrFull if the disk has no room now. The
+// records are then written once there is room.
 func (j *Journal) Flush() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -467,7 +473,7 @@ func (j *Journal) Pending() int64 {
 // Ahead is how many bytes of the disk the journal has allocated and not written yet.
 func (j *Journal) Ahead() int64 { return j.ahead.Load() }
 
-// Err is why the journal ended, if a write or sync failed.
+// Err returns the error that has ended the journal, or nil.
 func (j *Journal) Err() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -488,7 +494,7 @@ func (j *Journal) Close() error {
 		j.closing = true
 		j.wake.Signal()
 		if j.timer != nil {
-			j.timer.Stop() // if it has fired it finds nothing to do
+			j.timer.Stop() // if the timer has already fired, it finds nothing to do
 		}
 	}
 	j.mu.Unlock()

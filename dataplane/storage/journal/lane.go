@@ -8,17 +8,17 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// lane is a file with one large entry, and with what its stream puts while that is written. The committer writes one buffer of it after
-// each batch, so other streams never wait for the whole.
+// lane is a separate journal file for one large message, and for the records that the same queue (stream) puts while the message is being
+// written. The committer writes one buffer of the lane, a step, after each batch, so other streams never wait for the whole message.
 //
-// An empty file keeps its place in the row of files. The lane is written under a name that Load removes, and replaces the empty file when
-// it is complete. After a crash a stream therefore has all of its lane, or neither the lane nor anything later.
+// An empty file holds the lane's place in the sequence of files. The lane is written under a temporary name that Load removes, and replaces
+// the empty file when it is complete. After a crash a stream therefore has all of its lane, or neither the lane nor anything later.
 type lane struct {
 	file *File
 
 	// Guarded by Journal.mu until the last step is taken.
 	stream   *Stream
-	logged   uint64   // the stream's newest change in it
+	logged   uint64   // the LSN of the stream's newest change in the lane
 	parts    [][]byte // the bytes that no step has taken yet
 	size     int64    // the file's size with all that was put
 	limit    int64    // size at which the stream needs another lane
@@ -31,17 +31,17 @@ type lane struct {
 
 // step is the part of a lane that one commit writes.
 type step struct {
-	lane *lane // nil: there is none
+	lane *lane // nil if there is no lane to write
 	off  int64
 	buf  []byte
 	last bool
 }
 
-// beginLane gives a stream a new lane for a record of the given length. It adds two files to the batch: the lane's empty placeholder, and
-// the file in which all other streams go on. The caller holds j.mu.
+// beginLane gives a stream a new lane for a record of the given length. It adds two files to the batch: the empty file that the lane will
+// replace, and the file in which all other streams continue. The caller holds j.mu.
 func (j *Journal) beginLane(s *Stream, length int) {
 	file := j.beginFile()
-	j.beginFile() // the others go on behind it
+	j.beginFile() // the other streams continue in this file
 	file.unfinished.Store(true)
 	start := file.frames.AppendMark(file.frames.AppendHeader(nil), file.frames.HeaderSize())
 	s.lane = &lane{file: file, stream: s, limit: int64(length) + j.o.FileSize}
@@ -56,7 +56,7 @@ func (l *lane) add(p []byte) {
 	l.size += int64(len(p))
 }
 
-// put adds a record. It copies the head and keeps the body.
+// put adds a record to the lane. It copies the head, and keeps a reference to the body.
 func (l *lane) put(head, body []byte, sum uint32) Pos {
 	off := l.size
 	l.add(append(l.file.frames.AppendFrame(nil, off, len(head)+len(body), sum), head...))
@@ -65,8 +65,8 @@ func (l *lane) put(head, body []byte, sum uint32) Pos {
 	return Pos{File: l.file.ID, Off: uint32(off), Size: uint32(l.size - off)}
 }
 
-// takeStep takes the next buffer of the oldest lane, together with a batch; j.mu is held. After the last step the stream's records go into
-// the next batch, which is written after the lane is durable.
+// takeStep takes the next buffer of the oldest lane, at the same time as the committer takes a batch. After the last step the stream's
+// records go into the next batch, which is written after the lane is durable. The caller holds j.mu.
 func (j *Journal) takeStep() step {
 	if len(j.lanes) == 0 {
 		return step{}
@@ -131,13 +131,12 @@ func (j *Journal) writeStep(st step) (err error) {
 	return nil
 }
 
-// endLane renames a completely written lane over its empty placeholder, writes its digest, and tells its stream that its changes are
-// durable.
+// endLane renames a completely written lane over its empty file, writes its digest, and tells its stream that its changes are durable.
 func (j *Journal) endLane(l *lane) error {
 	file, path := l.file, j.path(l.file.ID)
 	for _, do := range []func() error{
 		func() error { return errors.Join(l.f.Truncate(l.size), l.f.Sync()) },
-		func() error { return j.removeDigest(file.ID) }, // it says that the file is empty
+		func() error { return j.removeDigest(file.ID) }, // the old digest says that the file is empty
 		func() error { return j.o.FS.Rename(path+droppedSuffix, path) },
 		func() error { return j.o.FS.SyncDir(j.o.Dir) },
 	} {
@@ -145,7 +144,7 @@ func (j *Journal) endLane(l *lane) error {
 			return err
 		}
 	}
-	j.tellWhole(file, l.size, l.digester.Take(nil))
+	j.writeLaneDigest(file, l.size, l.digester.Take(nil))
 	j.files.Lock()
 	empty := file.f
 	file.f, l.f = l.f, nil
@@ -159,7 +158,7 @@ func (j *Journal) endLane(l *lane) error {
 	return empty.Close()
 }
 
-// closeLanes closes what a failure has left unfinished; j.mu is held, and the committer has ended.
+// closeLanes closes the files of the lanes that a failure has left unfinished. The caller holds j.mu, and the committer has ended.
 func (j *Journal) closeLanes() (err error) {
 	for _, l := range j.lanes {
 		if l.f != nil {

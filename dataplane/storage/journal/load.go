@@ -14,33 +14,36 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// endless stands for the end of a hole whose real end is unknown.
+// endless stands for the end of a hole whose real end is unknown. A hole is a part of a file that had been durable and is now damaged or
+// missing.
 const endless = 1 << 62
 
-// Damage says what is wrong with one file of the journal.
+// Damage says what is wrong with one file of the journal. Each file has a digest, a separate file that lists its records without the
+// messages, from which Load finds out what was lost.
 type Damage struct {
 	File uint32
 	What string // a sentence for the log, without the file's name
-	// Foreign: the file there is not the one that was written here. It is no part of the journal and may be moved away.
+	// Foreign says that the file is not the one that this store wrote. It is not part of the journal and may be moved away.
 	Foreign bool
 
 	told    *told   // the digest that says what the file held; nil if none can be used
 	unknown []int64 // the offsets of the holes that the digest does not cover, ascending
 }
 
-// Visitor is shown what the journal holds, in the order in which it was written.
+// Visitor receives the journal's records and losses, in the order in which they were written.
 type Visitor interface {
-	// Record is called for each record. The payload is valid during the call. A pos of size 0 stands for one that is not in its file any
-	// more, and was found in the digest; it has no entry.
+	// Record is called for each record. The payload is valid only during the call. If pos has size 0, the record is missing from its file
+	// and was recovered from the digest. Such a record never holds a message.
 	Record(pos Pos, payload []byte) error
-	// Lost is called for entries that were there and are lost.
+	// Lost is called for messages that the digest lists and the file has lost.
 	Lost(file uint32, op record.Op) error
-	// Unknown is called where something is lost, and it is not known what.
+	// Unknown is called where records are lost and the digest does not say which.
 	Unknown(file uint32)
 }
 
-// Load opens the journal in o.Dir, shows the visitor what it holds, cuts the torn end of the newest file, and finds out what is damaged.
-// Nothing can be written before Start. ErrFormat of package record if a file is newer than this build.
+// Load opens the journal in o.Dir, passes its content to the visitor, and finds out what is damaged. It truncates a torn end of the newest
+// file, which is what a crash left of an unfinished write. Nothing can be written before Start. Load returns record.ErrFormat if a file is
+// newer than this build.
 func Load(o Options, to Visitor) (*Journal, []Damage, error) {
 	j := newJournal(o)
 	if err := j.openFiles(); err != nil {
@@ -60,7 +63,7 @@ func Load(o Options, to Visitor) (*Journal, []Damage, error) {
 	return j, j.damages, nil
 }
 
-// Version is that of the format of new files: as Options say, or newer if there is a newer file. For use before Start.
+// Version returns the format version of new files: that of Options, or that of an existing file if it is newer. Call it only before Start.
 func (j *Journal) Version() int { return j.o.Version }
 
 // Unvouched returns the files for which Load could not rule out that they have lost records at their end.
@@ -150,11 +153,11 @@ func (j *Journal) inspect(digests map[uint32]*digests, to Visitor) error {
 func (j *Journal) inspectMissing(id uint32, all *digests, to Visitor) error {
 	d := Damage{File: id, What: "is missing"}
 	_, t := all.pick(j.o.By, id, nil)
-	d.ask(t, []record.Hole{{To: endless}})
+	d.applyDigest(t, []record.Hole{{To: endless}})
 	return j.damaged(d, telling{}, to)
 }
 
-// damaged records the damage d, marks its file as damaged or lost, and shows the visitor what the file held. w has the file's whole
+// damaged records the damage d, marks its file as damaged or lost, and shows the visitor what the file held. w has the file's intact
 // records, if there are any.
 func (j *Journal) damaged(d Damage, w telling, to Visitor) error {
 	j.damages = append(j.damages, d)
@@ -163,11 +166,11 @@ func (j *Journal) damaged(d Damage, w telling, to Visitor) error {
 	} else {
 		j.lost = append(j.lost, d.File)
 	}
-	return j.tellOf(&d, w, to)
+	return j.visitFile(&d, w, to)
 }
 
-// tellOf shows the visitor the whole records in w, merged with what the digest in d says of the lost records.
-func (j *Journal) tellOf(d *Damage, w telling, to Visitor) error {
+// visitFile shows the visitor the intact records in w, merged with what the digest in d says of the lost records.
+func (j *Journal) visitFile(d *Damage, w telling, to Visitor) error {
 	w.to, w.file, w.unknown = to, d.File, d.unknown
 	if err := w.all(d.told); err != nil {
 		return fmt.Errorf("%s: %w", j.path(d.File), err)
@@ -201,10 +204,10 @@ func (j *Journal) missing(there []*File, digests map[uint32]*digests) (ids []uin
 	return slices.Sorted(maps.Keys(gone)), nil
 }
 
-// ask decides how far the digest t, which may be nil, explains the ascending holes of a file. It keeps t if t can be used, and records the
+// applyDigest decides how far the digest t, which may be nil, explains the ascending holes of a file. It keeps t if t can be used, and records the
 // offsets of the holes that reach beyond t. A hole without a known end counts as explained if the digest is complete.
-func (d *Damage) ask(t *told, holes []record.Hole) {
-	end := int64(0) // told up to here
+func (d *Damage) applyDigest(t *told, holes []record.Hole) {
+	end := int64(0) // the digest describes the file up to this offset
 	if t != nil && !t.holed {
 		d.told, end = t, t.end
 	}
@@ -246,13 +249,13 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 	}
 	if d.What != "" {
 		d.Foreign = true
-		d.ask(t, []record.Hole{{To: endless}})
+		d.applyDigest(t, []record.Hole{{To: endless}})
 		return errors.Join(j.forget(file), j.damaged(d, telling{}, to))
 	}
 	damages := len(j.damages)
 	err = j.inspectContent(file, content, own != nil, t, last, to)
 	if err == nil && len(j.damages) == damages && !all.complete(file) {
-		j.retell(file, content, j.whole)
+		j.rewriteDigest(file, content, j.whole)
 	}
 	return err
 }
@@ -263,7 +266,7 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 func (j *Journal) inspectContent(file *File, content []byte, header bool, t *told, last bool, to Visitor) error {
 	size, synced := int64(len(content)), int64(0)
 	if !last {
-		synced = size - int64(zeroes(content)) // a full disk can keep a file from being cut to what was written
+		synced = size - int64(zeroes(content)) // A full disk can prevent a file from being truncated to its written size.
 	}
 	if t != nil {
 		synced = max(synced, t.end)
@@ -276,8 +279,8 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 		return err
 	}
 	file.size.Store(end)
-	// A torn write is followed by the zeroes that were allocated ahead; a file that was cut short has none.
-	// What was written after an open digest may have been confirmed, and nothing says where that ended.
+	// Decide whether the file may have lost its end unnoticed. A torn write is followed by preallocated zeroes, whereas a file that was cut
+	// short has none. Records beyond the end of an unclosed digest may have been confirmed, and nothing says where they ended.
 	ahead := last && t != nil && t.open && max(end, size-int64(zeroes(content))) > t.end
 	noDigest := t == nil || t.holed || t.end == 0
 	cutShort := end < size && zeroes(content) == 0
@@ -290,7 +293,7 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 		holes[n-1].To = endless // zeroes or garbage cross the known end, and may have replaced more
 	}
 	d, w := Damage{File: file.ID}, telling{frames: file.frames, content: content, whole: j.whole}
-	d.ask(t, holes)
+	d.applyDigest(t, holes)
 	if !header {
 		holes = append([]record.Hole{{To: min(size, file.frames.HeaderSize())}}, holes...)
 	}
@@ -298,7 +301,7 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 		d.What = fmt.Sprintf("is damaged from %d to %d", holes[0].From, min(holes[n-1].To, max(size, synced)))
 		err = j.damaged(d, w, to)
 	} else {
-		err = j.tellOf(&Damage{File: file.ID}, w, to)
+		err = j.visitFile(&Damage{File: file.ID}, w, to)
 	}
 	if err == nil && end < size {
 		err = j.cut(file, end, zeroes(content[end:]) == len(content[end:]))
@@ -306,7 +309,7 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	return err
 }
 
-// places scans a file's content, and stores the places of its whole records in j.whole. For synced and the results see record.Frames.Scan.
+// places scans a file's content, and stores the places of its intact records in j.whole. For synced and the results see record.Frames.Scan.
 func (j *Journal) places(file *File, content []byte, synced int64) (holes []record.Hole, end int64, err error) {
 	j.whole = j.whole[:0]
 	return file.frames.Scan(content, synced, func(off int64, size int, _ []byte) error {
@@ -331,7 +334,7 @@ func (j *Journal) remove(file *File) error {
 		return fmt.Errorf("remove journal file %d: %w", file.ID, err)
 	}
 	if j.nextFile == file.ID+1 {
-		j.nextFile = file.ID // a gap in the row would mean that a file was lost
+		j.nextFile = file.ID // Reuse the ID, because a gap in the IDs would mean that a file was lost.
 	}
 	return nil
 }
@@ -350,12 +353,12 @@ func (j *Journal) cut(file *File, end int64, zeroes bool) error {
 // zeroes is how many bytes at the end of b are 0.
 func zeroes(b []byte) int { return len(b) - len(bytes.TrimRight(b, "\x00")) }
 
-// Replay shows again what Load has shown. For use before Start.
+// Replay passes the same records and losses to a visitor as Load did. Call it only before Start.
 func (j *Journal) Replay(to Visitor) error {
 	damages := j.damages
 	for _, file := range j.Files() {
 		for len(damages) > 0 && damages[0].File < file.ID {
-			if err := j.tellOf(&damages[0], telling{}, to); err != nil {
+			if err := j.visitFile(&damages[0], telling{}, to); err != nil {
 				return err
 			}
 			damages = damages[1:]
@@ -369,7 +372,7 @@ func (j *Journal) Replay(to Visitor) error {
 		}
 	}
 	for i := range damages {
-		if err := j.tellOf(&damages[i], telling{}, to); err != nil {
+		if err := j.visitFile(&damages[i], telling{}, to); err != nil {
 			return err
 		}
 	}
@@ -387,11 +390,11 @@ func (j *Journal) replayFile(d *Damage, to Visitor) (err error) {
 	if _, _, err := j.places(file, content, int64(len(content))); err != nil {
 		return err
 	}
-	return j.tellOf(d, telling{frames: file.frames, content: content, whole: j.whole}, to)
+	return j.visitFile(d, telling{frames: file.frames, content: content, whole: j.whole}, to)
 }
 
-// Scan calls visit for every whole record of a file that is on disk, and returns what of it is damaged or missing. The payloads stay valid.
-// fs.ErrNotExist if the file was dropped, or nothing of it is written yet.
+// Scan calls visit for every intact record of a file that is on disk, and returns the parts that are damaged or missing. The payloads stay
+// valid. It returns fs.ErrNotExist if the file was dropped, or nothing of it is written yet.
 func (j *Journal) Scan(id uint32, visit func(pos Pos, payload []byte) error) ([]record.Hole, error) {
 	file := j.file(id)
 	written := j.committed.Load()
@@ -400,10 +403,10 @@ func (j *Journal) Scan(id uint32, visit func(pos Pos, payload []byte) error) ([]
 	}
 	end := file.size.Load()
 	if id == uint32(written>>32) {
-		end = int64(uint32(written)) // it is being written
+		end = int64(uint32(written)) // the file is still being written
 	}
 	content, err := j.contentInto(id, nil)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // somebody else removed it
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // A file that another program has removed counts as empty.
 		return nil, err
 	}
 	return file.frames.ScanAll(content, end, func(off int64, size int, p []byte) error {

@@ -24,8 +24,8 @@ const (
 	mostPrepared    = 4 << 20
 	// smallBatch is the size up to which a batch prepares blocks on every disk.
 	smallBatch = 16 << 10
-	// assumedBandwidth is the bytes per second at which zeroes are reckoned. It is well below a cheap volume's bandwidth, because the
-	// nodes prepare at different moments, and a confirm waits for whichever of them is preparing.
+	// assumedBandwidth is the rate, in bytes per second, that is assumed for the cost of writing zeroes. It is well below a cheap volume's
+	// bandwidth, because the nodes prepare at different moments, and a confirm waits for whichever of them is preparing.
 	assumedBandwidth = 24 << 20
 )
 
@@ -34,8 +34,8 @@ const recentBatches = 8
 
 // writeHistory is what the journal has learnt from its writes.
 type writeHistory struct {
-	// prepared and unprepared are the shortest durations of a write to such blocks; 0 until the first one. The shortest writes show what the
-	// disk needs, whatever else the machine is doing.
+	// prepared and unprepared are the shortest durations of a write to prepared and to unwritten blocks, or 0 before the first such write.
+	// The shortest writes show what the disk needs, whatever else the machine is doing.
 	prepared, unprepared time.Duration
 	// averageBatch is a moving average of the sizes of the batches, in bytes.
 	averageBatch int64

@@ -22,53 +22,59 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Options of Open.
+// Options configures Open.
 type Options struct {
-	// Dir is the node's directory for messages; it is made if need be, and locked while the store is open.
+	// Dir is the node's directory for messages. It is created if necessary, and locked while the store is open.
 	Dir string
-	// FS is the file system; nil: the real one.
+	// FS is the file system; nil means the real one.
 	FS vfs.FS
-	// Budget is how many bytes of memory message bodies may take; 0: DefaultBudget().
+	// Budget is how many bytes of memory message bodies may take; 0 means DefaultBudget().
 	Budget int64
-	// Pools has those for reading, DiskReads and ReadAhead, and the one for the janitor, Maintenance.
+	// Pools limits the store's other memory. Reads use the pools DiskReads and ReadAhead, and compaction uses Maintenance.
 	Pools memory.Pools
-	// Cache is how many bytes of memory messages may take that are on disk as well; 0: DefaultCache.
+	// Cache is how many bytes of memory may be taken by messages that are also on disk; 0 means DefaultCache.
 	Cache int64
-	// JournalFileSize bounds a journal file and a pack, in bytes; 0: journal.DefaultFileSize, less on a small disk.
+	// JournalFileSize bounds a journal file and a pack, in bytes; 0 means journal.DefaultFileSize, or less on a small disk.
 	JournalFileSize int64
-	// LargeMessage is the size from which on other queues do not wait while a message is written, in bytes; 0: journal.DefaultLarge.
+	// LargeMessage is the size, in bytes, from which a message is written separately, so that other queues do not wait for it; 0 means
+	// journal.DefaultLarge.
 	LargeMessage int
-	// Format is the version of the format that new files are written in (package record), unless there are files in a newer one;
-	// 0: the newest, with packs. See Upgrade and UsePacks.
+	// Format is the version of the format that new files are written in (package record), unless there are files in a newer one; 0 means
+	// the newest, with packs. See Upgrade and UsePacks.
 	Format int
-	// Passive: nothing is moved, converted or scrubbed in the background. That suits a store that is read once.
+	// Passive disables all background work: nothing is moved, converted or scrubbed. That suits a store that is read once.
 	Passive bool
-	// JournalFiles is the journal's share of the disk, in files besides the one that is written; 0: 4.
+	// JournalFiles is the journal's share of the disk, in files besides the one that is being written; 0 means 4.
 	JournalFiles int
-	// Burst is to how many bytes the journal may grow beyond that during a burst, in a store without packs; 0: not at all.
+	// Burst is the size in bytes up to which the journal may exceed JournalFiles while a backlog grows fast, in a store without packs; 0
+	// allows no excess.
 	Burst int64
-	// ScrubEvery is how often every file is read to find out whether it is still whole; 0: a day.
+	// ScrubEvery is how often every file is read to check it for damage; 0 means a day.
 	ScrubEvery time.Duration
 	Log        *slog.Logger
 	// OnFatal is called once, from a goroutine of the store, after a write or sync failed: the node must stop. It must
 	// not block and must not call Close. Every change of every queue fails with backingqueue.ErrFatal from then on.
 	OnFatal func(error)
-	// OnLow is called when less is free on the disk than SetLow says, or a message was refused for lack of room, perhaps repeatedly; nil:
-	// nobody wants to know. It must not block.
+	// OnLow, if set, is called when the free disk space is below the limit of SetLow, or a message was refused for lack of room. It may be
+	// called repeatedly, and must not block.
 	OnLow func()
-	// OnFlood is called when Flooded has begun to hold, perhaps repeatedly; nil: nobody wants to know. It must not block.
+	// OnFlood, if set, is called when Flooded becomes true. It may be called repeatedly, and must not block.
 	OnFlood func()
-	// OnSynced is that of journal.Options.
+	// OnSynced is passed on to journal.Options.OnSynced.
 	OnSynced func(took time.Duration, bytes int)
 }
 
 // cachedFiles is how many files with messages are open at most, besides those of the journal.
 const cachedFiles = 64
 
-// ErrFormat: the directory was written by a newer build, whose format this one does not know. Nothing was changed.
+// ErrFormat means that the directory was written by a newer build, whose format this one does not know. Nothing was changed.
 var ErrFormat = errors.New("data directory has a newer format")
 
 // Store keeps a node's queues in a directory. Make one with Open. Its methods may be called from any goroutine.
+//
+// Messages are written to a journal that all queues share. Those that outlive their journal file are kept in packs, which are also shared,
+// or in the older layout in segments of their queue. Three background goroutines serve the store: the janitor frees disk space, the pager
+// frees memory, and the scrubber checks files for damage.
 type Store struct {
 	o      Options
 	fs     *vfs.Descriptors
@@ -82,46 +88,49 @@ type Store struct {
 	queues map[backingqueue.ID]*queue
 	closed bool
 
-	ram    atomic.Int64 // bytes of messages in memory, with what holding them costs
-	cached atomic.Int64 // of these, the disk has so many as well, or will have them with the next commit
-	// published says that a master has taken a publish since the last commit.
+	ram    atomic.Int64 // bytes of messages in memory, including their overhead
+	cached atomic.Int64 // The part of ram that is also on disk, or will be with the next commit.
+	// published says that a master has accepted a publish since the last commit.
 	published atomic.Bool
 	ahead     readAhead
 
-	owner     journal.Ownership // tells this store's files from those of others
+	owner     journal.Ownership // distinguishes this store's files from those of other stores
 	format    atomic.Int32      // version of the format of new files
-	layout    int               // what FORMAT says; inside work
+	layout    int               // the layout version in the file FORMAT; guarded by work
 	mayPack   atomic.Bool       // UsePacks was called
-	packing   atomic.Bool       // the store uses packs; it changes inside work
-	converted bool              // no queue has segments any more; inside work
+	packing   atomic.Bool       // the store uses packs; changed only under work
+	converted bool              // no queue has segments any more; guarded by work
 	manifest  manifest
 	space     space
 	cover     cover
 	complete  completeness
-	budget    atomic.Int64 // what message bodies in memory are kept to
-	work      vfs.DiskLock // one mover of records at a time: the janitor, SetAside, recovery
-	paging    vfs.DiskLock // one writer of transient messages at a time; inside work
+	budget    atomic.Int64 // the limit for message bodies in memory
+	work      vfs.DiskLock // Held by whoever moves records between files: the janitor, SetAside or recovery.
+	paging    vfs.DiskLock // Held while spill files of transient messages are written or deleted; taken after work.
 	chores    chores
 	burst     burst
 	pace      pace
-	stuck     journal.FileInfo              // the journal file that found no room when it was to go, with the size that it needed; inside work
-	stuckAt   time.Time                     // since when no file has found room; inside work
-	undone    atomic.Bool                   // the janitor found no room
-	tendC     chan struct{}                 // wakes the janitor
-	pageC     chan struct{}                 // wakes the pager
-	calm      atomic.Pointer[chan struct{}] // nil: no flood
-	stopping  atomic.Bool
-	end       chan struct{}  // closed when stopping is set
-	helpers   sync.WaitGroup // janitor, pager and scrubber
+	// The journal file that could not be retired for lack of disk space, with the size that it needed; guarded by work.
+	stuck    journal.FileInfo
+	stuckAt  time.Time                     // since when the janitor has lacked disk space; guarded by work
+	undone   atomic.Bool                   // the janitor has left work undone for lack of disk space
+	tendC    chan struct{}                 // wakes the janitor
+	pageC    chan struct{}                 // wakes the pager
+	calm     atomic.Pointer[chan struct{}] // Publishers wait on this channel while too many bodies are in memory; nil otherwise.
+	stopping atomic.Bool
+	end      chan struct{}  // closed when stopping is set
+	helpers  sync.WaitGroup // janitor, pager and scrubber
 
 	deletedMoves *moveGroup // the deleted queues that are being moved into quarantine
-	growingSets  sync.Map   // by name, the asideCount that a set will have when all messages of its deleted queue are in it
-	asideMu      sync.Mutex
-	asideUsed    map[string]bool // sets that are being read (salvage.go) or filled (aside_move.go)
+	// For each set in quarantine that a deleted queue is still being moved into, by name, the asideCount that it will have when it is
+	// complete.
+	growingSets sync.Map
+	asideMu     sync.Mutex
+	asideUsed   map[string]bool // sets that are being read (salvage.go) or filled (aside_move.go)
 }
 
-// Open opens the store in o.Dir and recovers every queue in it. vfs.ErrLocked if another process has it open, ErrFormat if
-// a newer build wrote it. It takes time in proportion to what is alive, not to what ever was.
+// Open opens the store in o.Dir and recovers every queue in it. It returns vfs.ErrLocked if another process has the store open, and
+// ErrFormat if a newer build wrote it. The time that it takes depends on the live messages, not on all that were ever stored.
 func Open(o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = vfs.OS{}
@@ -194,14 +203,14 @@ func (s *Store) prepare() error {
 	return nil
 }
 
-// Upgrade has new files written in the newest format. Builds that know only the one before cannot open the store any more.
+// Upgrade makes the store write new files in the newest format. Builds that know only the previous format cannot open the store afterwards.
 func (s *Store) Upgrade() {
 	if s.format.Swap(record.Version2) != record.Version2 {
 		s.j.Rotate(record.Version2)
 	}
 }
 
-// UsePacks has the store keep old messages in packs, and convert its segments in the background. It does not wait for the disk. Builds
+// UsePacks makes the store keep old messages in packs, and convert its segments in the background. It does not wait for the disk. Builds
 // that know no packs cannot open the store afterwards.
 func (s *Store) UsePacks() {
 	s.Upgrade()
@@ -216,7 +225,7 @@ func (s *Store) queueDir(id backingqueue.ID) string {
 	return s.dir("queues", strconv.FormatUint(uint64(id), 10))
 }
 
-// kick wakes a helper without waiting for it.
+// kick wakes a background goroutine without waiting for it.
 func (s *Store) kick(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

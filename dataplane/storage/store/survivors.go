@@ -10,8 +10,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// survivors lists the messages that are alive in a pack. If the pack is damaged and has lost its index, it condemns the messages
-// that it cannot list.
+// survivors lists the live messages of a pack, which are those that a queue's index still points to. If the pack is damaged and has lost
+// its index, the messages that cannot be listed are dropped as lost.
 func (s *Store) survivors(p record.Pack) (pack.Source, error) {
 	source := pack.Source{Pack: p, Wanted: &record.Locations{}}
 	locations, complete, err := s.packs.Locations(p)
@@ -31,7 +31,7 @@ func (s *Store) survivors(p record.Pack) (pack.Source, error) {
 	return source, s.condemnIn(p.ID, gapsBetween(source.Wanted, p.Size), s.all())
 }
 
-// gapsBetween returns the parts of a file that lie outside of some records.
+// gapsBetween returns the parts of a file that the given records do not cover.
 func gapsBetween(records *record.Locations, fileSize int64) (gaps []record.Hole) {
 	var end int64
 	for _, l := range slices.SortedFunc(records.All, func(a, b record.Location) int { return cmp.Compare(a.Off, b.Off) }) {
@@ -46,6 +46,7 @@ func gapsBetween(records *record.Locations, fileSize int64) (gaps []record.Hole)
 // damage collects the records that could not be read, by the ID of their pack.
 type damage map[uint32]*packDamage
 
+// packDamage lists the damaged parts (holes) of one pack, and the queues whose messages were in them.
 type packDamage struct {
 	holes  []record.Hole
 	owners map[backingqueue.ID]bool
@@ -60,7 +61,8 @@ func (d damage) add(pack uint32, l record.Location) {
 	d[pack].owners[l.Queue] = true
 }
 
-// condemnAll drops the damaged messages from their queues, and has the janitor move the other messages of their packs.
+// condemnAll drops the damaged messages from their queues as lost. It marks their packs as damaged, so that the janitor copies the intact
+// messages elsewhere.
 func (s *Store) condemnAll(found damage) error {
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		s.packs.MarkDamaged(id)

@@ -7,11 +7,13 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
-// The janitor frees nothing before it has copied what is alive in a file, and the reserve is smaller than a large disk's
-// files. So a file holds the space for the largest of them, which only the janitor gets.
+// The workspace is a preallocated file that holds disk space for compaction. The janitor, which frees disk space, can delete a file only
+// after it has copied the file's live messages, and on a large disk the files are larger than the reserve (reserve.go). So the workspace
+// has the size of the largest file, and only the janitor may use its space.
 const workspaceFile = "journal/workspace.dropped" // every version removes a file of that name at its start
 
-// workspaceNeeded is rounded up, so that the file seldom changes.
+// workspaceNeeded returns the size that the workspace should have, or 0 if none is needed. The size is rounded up, so that the file seldom
+// changes.
 func (s *Store) workspaceNeeded() (size int64) {
 	if s.j == nil || s.space.unreserved {
 		return 0
@@ -28,8 +30,8 @@ func (s *Store) workspaceNeeded() (size int64) {
 	return 0
 }
 
-// keepWorkspace gives the file the size that it needs, and takes at most spare bytes for that. It returns how many
-// it has taken; space.mu is held.
+// keepWorkspace resizes the workspace to the size that is needed, growing it by at most spare bytes. It returns by how many bytes the file
+// has grown. The caller holds space.mu.
 func (s *Store) keepWorkspace(spare int64) (taken int64) {
 	d := &s.space
 	size := min(s.workspaceNeeded(), d.workspace+max(0, spare)/d.floor*d.floor)
@@ -53,7 +55,7 @@ func (s *Store) keepWorkspace(spare int64) (taken int64) {
 	return taken
 }
 
-// releaseWorkspace returns how many bytes it has freed; space.mu is held.
+// releaseWorkspace deletes the workspace, and returns how many bytes that has freed. The caller holds space.mu.
 func (s *Store) releaseWorkspace() (freed int64) {
 	if s.space.workspace == 0 {
 		return 0

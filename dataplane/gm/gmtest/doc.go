@@ -47,5 +47,6 @@
 //	StableOvertakes    R10 Stable passes data without credit    script  TestScriptBlockedJoiner
 //	KeepPartial        R11 half a message outlives its link         11  frame
 //
-// The scripts (a) and (b) of design/gm.md, TestScriptRegainedPredecessor and TestScriptOldToken, also detect KeepStarted and OldToken.
+// TestScriptRegainedPredecessor and TestScriptOldToken also detect KeepStarted and OldToken. They are the scripts (a) and (b) of
+// design/gm.md.
 package gmtest

@@ -80,7 +80,7 @@ func TestInventory(t *testing.T) {
 
 func readManual(t *testing.T, page string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs" + page)
+	text, err := os.ReadFile("../../../docs/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func readManual(t *testing.T, page string) string {
 func readSources(t *testing.T, packages ...string) (all string) {
 	t.Helper()
 	for _, dir := range packages {
-		files, _ := filepath.Glob("../../.." + dir + "/*.go") // the pattern is valid
+		files, _ := filepath.Glob("../../../" + dir + "/*.go") // the pattern is valid
 		for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
 			text, err := os.ReadFile(file)
 			if err != nil {

@@ -154,12 +154,12 @@ func (j *Journal) inspectMissing(id uint32, all *digests, to Visitor) error {
 	d := Damage{File: id, What: "is missing"}
 	_, t := all.pick(j.o.By, id, nil)
 	d.applyDigest(t, []record.Hole{{To: endless}})
-	return j.damaged(d, telling{}, to)
+	return j.damaged(d, digestMerger{}, to)
 }
 
 // damaged records the damage d, marks its file as damaged or lost, and shows the visitor what the file held. w has the file's intact
 // records, if there are any.
-func (j *Journal) damaged(d Damage, w telling, to Visitor) error {
+func (j *Journal) damaged(d Damage, w digestMerger, to Visitor) error {
 	j.damages = append(j.damages, d)
 	if file := j.file(d.File); file != nil {
 		file.damaged = true
@@ -170,7 +170,7 @@ func (j *Journal) damaged(d Damage, w telling, to Visitor) error {
 }
 
 // visitFile shows the visitor the intact records in w, merged with what the digest in d says of the lost records.
-func (j *Journal) visitFile(d *Damage, w telling, to Visitor) error {
+func (j *Journal) visitFile(d *Damage, w digestMerger, to Visitor) error {
 	w.to, w.file, w.unknown = to, d.File, d.unknown
 	if err := w.all(d.told); err != nil {
 		return fmt.Errorf("%s: %w", j.path(d.File), err)
@@ -250,7 +250,7 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 	if d.What != "" {
 		d.Foreign = true
 		d.applyDigest(t, []record.Hole{{To: endless}})
-		return errors.Join(j.forget(file), j.damaged(d, telling{}, to))
+		return errors.Join(j.forget(file), j.damaged(d, digestMerger{}, to))
 	}
 	damages := len(j.damages)
 	err = j.inspectContent(file, content, own != nil, t, last, to)
@@ -292,7 +292,7 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	} else if n := len(holes); n > 0 && holes[n-1].To == end && size-int64(zeroes(content)) != end {
 		holes[n-1].To = endless // zeroes or garbage cross the known end, and may have replaced more
 	}
-	d, w := Damage{File: file.ID}, telling{frames: file.frames, content: content, whole: j.whole}
+	d, w := Damage{File: file.ID}, digestMerger{frames: file.frames, content: content, whole: j.whole}
 	d.applyDigest(t, holes)
 	if !header {
 		holes = append([]record.Hole{{To: min(size, file.frames.HeaderSize())}}, holes...)
@@ -358,7 +358,7 @@ func (j *Journal) Replay(to Visitor) error {
 	damages := j.damages
 	for _, file := range j.Files() {
 		for len(damages) > 0 && damages[0].File < file.ID {
-			if err := j.visitFile(&damages[0], telling{}, to); err != nil {
+			if err := j.visitFile(&damages[0], digestMerger{}, to); err != nil {
 				return err
 			}
 			damages = damages[1:]
@@ -372,7 +372,7 @@ func (j *Journal) Replay(to Visitor) error {
 		}
 	}
 	for i := range damages {
-		if err := j.visitFile(&damages[i], telling{}, to); err != nil {
+		if err := j.visitFile(&damages[i], digestMerger{}, to); err != nil {
 			return err
 		}
 	}
@@ -390,7 +390,7 @@ func (j *Journal) replayFile(d *Damage, to Visitor) (err error) {
 	if _, _, err := j.places(file, content, int64(len(content))); err != nil {
 		return err
 	}
-	return j.visitFile(d, telling{frames: file.frames, content: content, whole: j.whole}, to)
+	return j.visitFile(d, digestMerger{frames: file.frames, content: content, whole: j.whole}, to)
 }
 
 // Scan calls visit for every intact record of a file that is on disk, and returns the parts that are damaged or missing. The payloads stay

@@ -9,10 +9,10 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// retryFull is how long a write that found no room waits before it is tried again, unless Retry is called.
+// retryFull is how long a write that failed on a full disk waits before it is tried again, unless Retry is called.
 const retryFull = 100 * time.Millisecond
 
-// noRoomError is the error of a write that found no room, with the number of bytes by which its file has yet to grow.
+// noRoomError is the error of a write that failed on a full disk, with the number of bytes by which its file has yet to grow.
 type noRoomError struct {
 	error
 	lacking int64
@@ -77,14 +77,14 @@ func (j *Journal) setFull(err error) (mayWait bool) {
 	return !j.closing
 }
 
-// Full is why the journal waits for room on the disk, or nil.
+// Full returns the reason why the journal is waiting for disk space, or nil if it is not.
 func (j *Journal) Full() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.full
 }
 
-// Retry says that there may be room on the disk again.
+// Retry makes a write that is waiting for disk space try again now.
 func (j *Journal) Retry() {
 	select {
 	case j.retry <- struct{}{}:

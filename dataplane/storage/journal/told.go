@@ -12,14 +12,15 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// told is one copy of a digest, as Load has read it.
+// told is one copy of a digest, as Load has read it. A digest is a separate file that lists the records of one journal file without the
+// messages, so that Load can say exactly what a damaged or missing journal file held.
 type told struct {
 	frames  record.Frames
 	content []byte
-	end     int64 // the journal file had been on disk up to here
+	end     int64 // the journal file had been durable up to this offset
 	holed   bool  // the digest is damaged before its last record, so only end can be used
-	cut     bool  // the digest has a hole, perhaps only at its end
-	open    bool  // the journal file may have been longer: the digest is cut, or was never closed
+	cut     bool  // the digest has a damaged part, perhaps only at its end
+	open    bool  // The journal file may have been longer than end, because the digest is damaged or was never closed.
 }
 
 // digests are the copies of one journal file's digest. A copy that cannot be read counts in found only, and still proves that the journal
@@ -41,7 +42,7 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	}
 	for _, name := range names {
 		path := j.o.Digests + "/" + name
-		if strings.HasSuffix(name, vfs.NextSuffix) { // retell has failed
+		if strings.HasSuffix(name, vfs.NextSuffix) { // left by a failed rewriteDigest
 			if err := j.o.FS.Remove(path); err != nil {
 				return nil, fmt.Errorf("remove an unfinished digest: %w", err)
 			}
@@ -69,7 +70,7 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	}
 	for id, d := range all {
 		for _, t := range d.told {
-			unclosed := t.open && all[id+1] == nil // the next file's digest is begun after this one is complete
+			unclosed := t.open && all[id+1] == nil // A digest is complete, even if unclosed, once the next file's digest exists.
 			t.open = t.cut || unclosed
 		}
 	}
@@ -100,8 +101,7 @@ func (j *Journal) readDigest(path string, id uint64) (*told, error) {
 	return t, err
 }
 
-// each calls f for each item of the digest, in order. The records that an item describes stand before the offset before in the journal
-// file.
+// each calls f for each item of the digest, in order. The records that an item describes lie below the offset that f gets as before.
 func (t *told) each(f func(before int64, op record.Op) error) error {
 	_, _, err := t.frames.Scan(t.content, int64(len(t.content)), func(_ int64, _ int, payload []byte) error {
 		before, err := record.Digested(payload, nil)
@@ -126,7 +126,7 @@ func (d *digests) pick(by Ownership, id uint32, own *record.Key) (key *record.Ke
 	votes := map[record.Key]int{}
 	vote := func(k record.Key) {
 		if k != (record.Key{}) && by.From != 0 && id >= by.From && k.Owner() != by.Owner {
-			return // another store's
+			return // the key belongs to another store
 		}
 		votes[k]++
 		if key == nil || votes[k] > votes[*key] {
@@ -169,7 +169,7 @@ func (d *digests) complete(file *File) bool {
 	})
 }
 
-// place is where a whole record stands in a file.
+// place is the offset and size of an intact record in a file.
 type place struct {
 	off  int64
 	size int
@@ -179,22 +179,22 @@ func (p place) payload(frames record.Frames, content []byte) []byte {
 	return content[p.off+int64(frames.FrameSize()) : p.off+int64(p.size)]
 }
 
-// telling merges the whole records of a file with what the file's digest says of the lost ones, and shows both to a Visitor in the order in
-// which they were written.
-type telling struct {
+// digestMerger merges the intact records of a journal file with what the file's digest says of the lost ones, and passes both to a Visitor in
+// the order in which they were written.
+type digestMerger struct {
 	to      Visitor
 	file    uint32
 	frames  record.Frames
 	content []byte
-	whole   []place // what was not visited yet
-	unknown []int64 // where something is missing of which no digest tells, ascending
+	whole   []place // the intact records that were not visited yet
+	unknown []int64 // offsets of the damaged parts that no digest describes, ascending
 }
 
-// payload returns the payload of the next whole record.
-func (w *telling) payload() []byte { return w.whole[0].payload(w.frames, w.content) }
+// payload returns the payload of the next intact record.
+func (w *digestMerger) payload() []byte { return w.whole[0].payload(w.frames, w.content) }
 
-// visit visits the next whole record.
-func (w *telling) visit() error {
+// visit passes the next intact record to the visitor.
+func (w *digestMerger) visit() error {
 	p := w.whole[0]
 	w.gaps(p.off)
 	payload := w.payload()
@@ -202,17 +202,17 @@ func (w *telling) visit() error {
 	return w.to.Record(Pos{File: w.file, Off: uint32(p.off), Size: uint32(p.size)}, payload)
 }
 
-// gaps calls Visitor.Unknown for each unexplained hole that begins at or before off.
-func (w *telling) gaps(off int64) {
+// gaps calls Visitor.Unknown for each damaged part that no digest describes and that begins at or before off.
+func (w *digestMerger) gaps(off int64) {
 	for len(w.unknown) > 0 && w.unknown[0] <= off {
 		w.to.Unknown(w.file)
 		w.unknown = w.unknown[1:]
 	}
 }
 
-// all shows the visitor everything that the file held. t is the digest to compare with, or nil if the file is whole or has no usable
+// all passes everything that the file held to the visitor. t is the digest to compare with, or nil if the file is intact or has no usable
 // digest.
-func (w *telling) all(t *told) error {
+func (w *digestMerger) all(t *told) error {
 	if t != nil {
 		if err := t.each(w.op); err != nil {
 			return err
@@ -227,9 +227,9 @@ func (w *telling) all(t *told) error {
 	return nil
 }
 
-// op handles one item of the digest, whose records stand before the given offset. Records that are whole in the file are visited there. A
-// lost record without a message is shown from the digest's copy, and each run of lost messages is reported to Visitor.Lost.
-func (w *telling) op(before int64, op record.Op) error {
+// op handles one item of the digest, whose records lie below the offset before. Records that are intact in the file are visited from there.
+// A lost record without a message is visited from the digest's copy, and each run of lost messages is reported to Visitor.Lost.
+func (w *digestMerger) op(before int64, op record.Op) error {
 	if op.Payload != nil {
 		if len(w.whole) > 0 && w.whole[0].off < before && bytes.Equal(w.payload(), op.Payload) {
 			return w.visit()
@@ -293,7 +293,7 @@ func FindOwner(fsys vfs.FS, dir, digests string, said Ownership) (Ownership, err
 			}
 			next = max(next, uint32(id)+1)
 			if uint32(id) < said.From {
-				continue // it may be older than the owner
+				continue // the file may predate the owner's ID
 			}
 			if d == digests {
 				id |= digestBit

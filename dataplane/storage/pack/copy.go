@@ -11,18 +11,19 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Messages are checked and copied in batches, so that the memory for that work depends neither on the size of a pack nor on the size
-// of its messages. A batch has the next messages in the order of the new pack, and reads them in the order of the old ones.
+// This file checks the messages of packs, and copies them to a new pack. It works in batches, so that its memory depends neither on the
+// size of a pack nor on the size of its messages. A batch holds the next messages in the order of the new pack, and reads them in the order
+// of the old packs.
 
 const (
-	// A batch takes as much memory as Options.Pool has, within these limits in bytes.
+	// A batch takes as much memory as Options.Pool allows, within these limits in bytes.
 	batchLeast = 2 * readStep
 	batchMost  = 16 << 20
 	// entryCost is what a batch takes for a message besides its payload, in bytes.
 	entryCost = 72
 )
 
-// Source is a pack with the messages that are wanted of it, in the order of its index.
+// Source is a pack together with those of its messages that should be checked or copied, in the order of its index.
 type Source struct {
 	record.Pack
 	Wanted *record.Locations
@@ -31,7 +32,7 @@ type Source struct {
 // entry is one message of a batch.
 type entry struct {
 	record.Location
-	source int32  // its place in batch.sources
+	source int32  // index of its pack in batch.sources
 	at     uint32 // where its payload begins in batch.payloads
 	whole  bool   // its record was read, and is not damaged
 }
@@ -51,7 +52,7 @@ type batch struct {
 	readBuf  []byte
 }
 
-// newBatch divides its memory between entries and payloads, in the proportion that the sources have.
+// newBatch returns a batch that divides its memory between entries and payloads in the same proportion as the sources do.
 func (s *Set) newBatch(sources []Source, keepsPayloads bool) *batch {
 	var count, payloads, largestSmall, largestSource int64
 	for _, source := range sources {
@@ -86,7 +87,7 @@ func (b *batch) memory() int64 {
 	return bytes
 }
 
-// count charges bytes to the memory pool until release is called. The pool has one user at a time, so nobody has to wait for it.
+// count charges bytes to the memory pool until release is called. The pool has only one user at a time, so count need not wait.
 func (s *Set) count(bytes int64) (release func()) {
 	s.o.Pool.Add(bytes)
 	return func() { s.o.Pool.Give(bytes) }
@@ -148,14 +149,14 @@ func (b *batch) read() error {
 
 func (b *batch) readerOf(e *entry) reader { return b.set.reader(b.sources[e.source].Pack, b.readBuf) }
 
-// keep copies the payload of a whole record to the entry's place in the batch, unless the batch only checks.
+// keep copies the payload of an intact record to the entry's place in the batch, unless the batch only checks.
 func (b *batch) keep(e *entry, payload []byte) {
 	if b.payloads != nil {
 		copy(b.payloads[e.at:], payload)
 	}
 }
 
-// Check reads the wanted messages of a pack, and tells of each whether it is whole.
+// Check reads the wanted messages of a pack, and calls visit for each with whether it is intact.
 func (s *Set) Check(source Source, visit func(l record.Location, whole bool)) error {
 	return s.newBatch([]Source{source}, false).run(func(e *entry) error {
 		visit(e.Location, e.whole)
@@ -163,7 +164,8 @@ func (s *Set) Check(source Source, visit func(l record.Location, whole bool)) er
 	})
 }
 
-// Copy adds the wanted messages of some packs to a new one, sorted by queue and position. It leaves out those that it reports as damaged.
+// Copy adds the wanted messages of some packs to a new pack, sorted by queue and position. Damaged messages are left out and reported to
+// damaged.
 func (s *Set) Copy(to *Writer, sources []Source, damaged func(pack uint32, l record.Location)) error {
 	defer s.count(writeStep)()
 	b := s.newBatch(sources, true)

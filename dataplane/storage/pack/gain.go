@@ -6,25 +6,26 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Removal says how messages have left a pack. The kind of removal tells whether more messages of the pack are likely to follow.
+// Removal says how messages were removed from a pack. The kind of removal indicates whether more of the pack's messages are likely to be
+// removed soon, in which case compacting the pack (copying its live messages to a new one) should wait.
 type Removal int
 
 const (
-	// AtOnce is a removal that nothing is expected to follow, such as a purge or the deletion of a queue.
+	// AtOnce is a removal after which no further ones are expected, such as a purge or the deletion of a queue.
 	AtOnce Removal = iota
 	// Gradual is one of many small removals, such as the acknowledgements of a consumer that works off a backlog.
 	Gradual
 )
 
 const (
-	// leastDeadShare is the inverse of the share of a pack that must be dead for a copy to pay, if no message has left the pack. Every
-	// journal file has some dead bytes from the beginning, such as the records of removals and the queues' states.
+	// A copy pays off if at least 1/leastDeadShare of a pack is dead, even if no message was removed from it. Less does not count, because
+	// every journal file has some dead bytes from the beginning, such as the records of removals and the queues' states.
 	leastDeadShare = 8
 	// longestConsumerPause is the longest time without a removal for which a pack still counts as being consumed.
 	longestConsumerPause = 30 * time.Second
 )
 
-// Garbage is how many bytes writing the pack again would give back.
+// Garbage returns how many bytes copying the pack's live messages to a new pack would free.
 func (p Info) Garbage() int64 { return p.Size - record.MaxHeader - p.Live }
 
 // Reclaimable returns how many of the pack's dead bytes justify a copy during a disk alarm, once no consumer works on the pack.

@@ -10,7 +10,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// indexBit tells the header of an index from that of its pack, whose key it has. One record follows the header.
+// indexBit distinguishes the header of an index file from that of its pack, which has the same key. An index lists where the pack's
+// messages are, in a single record after the header. There are two copies of it.
 const indexBit = 1 << 61
 
 // indexFrames returns the framing of a pack's index files.
@@ -18,7 +19,7 @@ func indexFrames(of record.Pack) record.Frames {
 	return record.KeyedFrames(uint64(of.ID)|indexBit, of.Key)
 }
 
-// IndexPriorities has new indexes include the messages' priorities. Releases before 0.8 would have to rebuild such an index.
+// IndexPriorities makes new indexes include the messages' priorities. Releases before 0.8 would have to rebuild such an index.
 func (s *Set) IndexPriorities() { s.indexesPriorities.Store(true) }
 
 // encodeIndex returns the payload of a pack's index.
@@ -29,7 +30,8 @@ func (s *Set) encodeIndex(of record.Pack, locations *record.Locations) []byte {
 	return record.AppendIndexWithoutPriorities(nil, of, locations)
 }
 
-// writeIndex writes some copies of an index. A failure ends nothing, since the index can be rebuilt.
+// writeIndex writes the copies of an index that have the given suffixes. A failure is only logged, since the index can be rebuilt from the
+// pack.
 func (s *Set) writeIndex(of record.Pack, payload []byte, suffixes ...string) {
 	frames := indexFrames(of)
 	b := frames.Append(frames.AppendHeader(nil), frames.HeaderSize(), payload, nil)
@@ -45,7 +47,7 @@ func (s *Set) writeIndex(of record.Pack, payload []byte, suffixes ...string) {
 	}
 }
 
-// readIndex returns the payload of one copy, or nil if that cannot be used.
+// readIndex returns the payload of one copy of a pack's index, or nil if that copy is missing or damaged.
 func (s *Set) readIndex(of record.Pack, suffix string) []byte {
 	frames := indexFrames(of)
 	b, err := vfs.ReadFile(s.o.FS, s.indexPath(of.ID, suffix))
@@ -84,8 +86,8 @@ func indexSize(payload []byte) int64 {
 	return int64(len(indexSuffixes) * (record.MaxHeader + record.MaxOverhead + len(payload)))
 }
 
-// Locations lists a pack's messages, some of which may be dead, and repairs its index. complete is false if the pack and both copies
-// of the index are damaged: then only the whole records are listed.
+// Locations lists a pack's messages, including those that have been removed since, and repairs its index. complete is false if the pack and
+// both copies of the index are damaged. Only the intact records are listed then.
 func (s *Set) Locations(p record.Pack) (locations *record.Locations, complete bool, err error) {
 	return s.locations(p, nil)
 }

@@ -13,21 +13,21 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// loadAtOnce is how many packs are opened side by side, to hide the latency of a network volume.
+// loadAtOnce is how many packs are opened concurrently, to hide the latency of a network volume.
 const loadAtOnce = 16
 
-// Loader takes what Load finds, oldest pack first.
+// Loader receives the results of Load, oldest pack first.
 type Loader interface {
-	// Message is told of each message that an index lists. lost: the pack is known not to have it any more.
+	// Message is called for each message that a pack's index lists. lost says that the message is known to be damaged or missing.
 	Message(pack uint32, l record.Location, lost bool)
-	// Damaged is told of a pack before its messages; what ends a sentence for the log.
+	// Damaged is called for a damaged pack, before its messages. The parameter what completes a sentence for the log, such as "is missing".
 	Damaged(pack uint32, what string)
-	// Foreign is told of a file that was not written for this place. It must move it away.
+	// Foreign is called for a file that has a pack's name but is not that pack. It must move the file away.
 	Foreign(path string) error
 }
 
-// Load fills a new Set. The manifest is zero if the journal has none. Packs that it has dropped are deleted, and those that are newer
-// than it are taken as they are.
+// Load fills a new Set from the disk. m is the journal's manifest, the list of the packs that must exist, or zero if the journal has none.
+// Older packs that the manifest no longer lists are deleted, and packs that are newer than the manifest are accepted as they are.
 func (s *Set) Load(m record.Manifest, to Loader) error {
 	s.SkipTo(m.Next)
 	for _, p := range m.Packs {

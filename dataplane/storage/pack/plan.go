@@ -30,15 +30,16 @@ func scattered(locations *record.Locations, size int64) bool {
 	return seeks > size/seekCost
 }
 
-// Policy is what Plan has to know of the store.
+// Policy holds the store's settings and state on which Plan depends. Plan decides which packs are compacted, that is, have their live
+// messages copied to a new pack.
 type Policy struct {
 	// Most is how many bytes one step may copy, unless a single pack has more.
 	Most int64
-	// Slack is how many bytes the packs may take beyond twice what is alive.
+	// Slack is how many bytes the packs may take beyond twice the size of their live messages.
 	Slack int64
-	// Tight says that the disk has little room, so that every pack is copied that is half dead.
+	// Tight says that the disk has little room, so every pack that is half dead is copied.
 	Tight bool
-	// Blocked says that publishers wait for a disk alarm which copying can end, so that every pack is copied that has a Gain.
+	// Blocked says that publishers are blocked by a disk alarm which copying can end, so every pack with a positive Gain is copied.
 	Blocked bool
 	// Now is the time at which the packs' Gain is judged.
 	Now time.Time
@@ -46,7 +47,8 @@ type Policy struct {
 	SortBelow uint32
 }
 
-// Excess is how many bytes the packs with live messages take beyond twice what is alive and the slack. It is negative within that bound.
+// Excess returns by how many bytes the packs with live messages exceed their bound, which is twice the size of those messages plus slack.
+// It is negative within that bound.
 func Excess(packs []Info, slack int64) int64 {
 	excess := -slack
 	for _, p := range packs {
@@ -57,14 +59,14 @@ func Excess(packs []Info, slack int64) int64 {
 	return excess
 }
 
-// Plan chooses the packs whose messages are written to one new pack next.
+// Plan chooses the packs whose live messages are copied to one new pack in the next step of compaction.
 //
-// The emptiest packs go first, and only while all together take too much. So a backlog that is consumed in order is never copied.
-// Unless publishers are blocked, such a step copies less than it frees, and a byte is freed only once: all steps together copy less
-// than was published. Sorting copies a message once more at most, because no pack that is written is scattered.
+// The emptiest packs go first, and only while all packs together exceed their bound (Excess). So a backlog that is consumed in order is
+// never copied. Unless publishers are blocked, such a step copies less than it frees. A byte is freed only once, so all steps together copy
+// less than was published. Sorting copies a message once more at most, because a new pack is never scattered.
 func Plan(packs []Info, policy Policy) []Info {
 	excess := Excess(packs, policy.Slack)
-	rest := slices.DeleteFunc(slices.Clone(packs), func(p Info) bool { return p.Live <= 0 }) // they are dropped anyway
+	rest := slices.DeleteFunc(slices.Clone(packs), func(p Info) bool { return p.Live <= 0 }) // dead packs are deleted without a copy
 	var s step
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live*b.Size, b.Live*a.Size) })
 	rest = s.take(rest, func(p Info) bool {
@@ -78,7 +80,7 @@ func Plan(packs []Info, policy Policy) []Info {
 		needsSorting := p.Scattered && p.ID < policy.SortBelow && !policy.Tight
 		return s.copied == 0 && (p.Damaged || needsSorting)
 	})
-	// Small packs come along, or each step would leave one more. Each grows by half at least, so it is copied only a few times.
+	// Small packs are merged in, or each step would leave one more of them. Each grows by at least half, so it is copied only a few times.
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live, b.Live) })
 	s.take(rest, func(p Info) bool {
 		return p.Size < policy.Most/4 && p.Live <= 2*s.copied && s.copied+p.Live <= min(s.freed, policy.Most)
@@ -86,13 +88,13 @@ func Plan(packs []Info, policy Policy) []Info {
 	return s.packs
 }
 
-// step is a plan in the making.
+// step is the selection that Plan is building, with the bytes that it will copy and free.
 type step struct {
 	packs         []Info
 	copied, freed int64
 }
 
-// take adds the packs that are wanted, and returns the others.
+// take adds the packs for which wanted is true to the step, and returns the other packs.
 func (s *step) take(packs []Info, wanted func(Info) bool) (rest []Info) {
 	for _, p := range packs {
 		if !wanted(p) {

@@ -27,7 +27,8 @@ func (s *Set) reader(p record.Pack, buf []byte) reader {
 	return reader{frames: p.Frames(), readAt: vfs.ReaderAround(s.file(p.ID).content), buf: buf}
 }
 
-// read returns the bytes from one offset to another, which are valid until the next call. What the disk does not have comes as zeroes.
+// read returns the bytes from one offset to another, which are valid until the next call. Missing or unreadable parts are returned as
+// zeroes.
 func (r reader) read(from, to int64) ([]byte, error) {
 	b := r.buf[:to-from]
 	clear(b)
@@ -37,8 +38,8 @@ func (r reader) read(from, to int64) ([]byte, error) {
 	return b, nil
 }
 
-// readAll checks the records of some entries, which are sorted by their offsets. keep gets the payload of each whole record that is
-// not large.
+// readAll checks the records of some entries, which are sorted by their offsets. keep gets the payload of each intact record that is not
+// read in pieces.
 func (r reader) readAll(entries []*entry, keep func(e *entry, payload []byte)) (err error) {
 	for len(entries) > 0 {
 		if first := entries[0]; first.large() {
@@ -111,7 +112,8 @@ func (s *Set) identify(id uint32) (p record.Pack, err error) {
 	return p, err
 }
 
-// Inspect compares a pack's size and header with what they should be. fault ends a sentence for the log, and is empty if they agree.
+// Inspect compares a pack's size and header with what they should be. fault is empty if they agree, and otherwise completes a sentence for
+// the log, such as "is missing".
 func (s *Set) Inspect(p record.Pack) (fault string, err error) {
 	v, err := s.inspect(p)
 	return v.fault, err
@@ -119,7 +121,7 @@ func (s *Set) Inspect(p record.Pack) (fault string, err error) {
 
 // verdict is the result of inspecting a pack. The zero value stands for a pack whose size and header are right.
 type verdict struct {
-	fault   string // ends a sentence for the log
+	fault   string // completes a sentence for the log, such as "is missing"
 	foreign bool   // another file has the pack's name
 }
 

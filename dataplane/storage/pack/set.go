@@ -17,13 +17,13 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Bits are set in the ID of every pack, which tells it from journal files and segments.
+// Bits are set in the ID of every pack, which distinguishes it from the IDs of journal files and segments.
 const Bits uint32 = 3 << 30
 
 const suffix = ".pack"
 
-// indexSuffixes are those of the two copies of an index. Without an index, nothing says that a lost pack had superseded a message in
-// an older one.
+// indexSuffixes are the file name suffixes of the two copies of an index. There are two because, without an index, nothing would show that
+// a lost pack had superseded a message in an older one.
 var indexSuffixes = [...]string{".index", ".index2"}
 
 // Owns says whether a file's name is that of a pack or an index.
@@ -34,10 +34,11 @@ func Owns(name string) bool {
 // Is says whether a file's ID is that of a pack.
 func Is(id uint32) bool { return id&Bits == Bits }
 
-// Options of a Set.
+// Options configures a Set.
 type Options struct {
 	FS *vfs.Descriptors
-	// Dir is the journal's directory: only a rename within one directory is atomic on every file system.
+	// Dir is the journal's directory. Packs are kept there because a journal file becomes a pack by a rename, and only a rename within one
+	// directory is atomic on every file system.
 	Dir     string
 	Indexes string // directory of the indexes
 	Owner   record.Owner
@@ -48,8 +49,8 @@ type Options struct {
 // Info describes a pack.
 type Info struct {
 	record.Pack
-	Live      int64 // bytes of the records that are wanted
-	IndexSize int64 // of both copies
+	Live      int64 // bytes of the messages that a queue still needs
+	IndexSize int64 // bytes of both copies of the index
 	Scattered bool  // reading one queue's messages takes many seeks
 	Damaged   bool
 
@@ -63,7 +64,8 @@ type file struct {
 	content vfs.File
 }
 
-// Set is the packs of a store. One goroutine at a time may add, check or drop them; all else may be called from any.
+// Set is the packs of a store. A pack is an immutable file with messages of any queues that have outlived the journal. Only one goroutine
+// at a time may add, check or drop packs. All other methods may be called from any goroutine.
 type Set struct {
 	o                 Options
 	indexesPriorities atomic.Bool // see IndexPriorities
@@ -76,7 +78,7 @@ type Set struct {
 // New returns an empty Set.
 func New(o Options) *Set { return &Set{o: o, files: map[uint32]*file{}, next: Bits + 1} }
 
-// Path of a pack.
+// Path returns the path of a pack's file.
 func (s *Set) Path(id uint32) string { return fmt.Sprintf("%s/%010d%s", s.o.Dir, id&^Bits, suffix) }
 
 func (s *Set) indexPath(id uint32, suffix string) string {
@@ -132,7 +134,7 @@ func (s *Set) update(id uint32, change func(*Info)) {
 	}
 }
 
-// Files are the packs, oldest first.
+// Files returns the packs, oldest first.
 func (s *Set) Files() []Info {
 	s.mu.RLock()
 	all := make([]Info, 0, len(s.files))
@@ -144,10 +146,11 @@ func (s *Set) Files() []Info {
 	return all
 }
 
-// Hold says that so many more bytes of a pack are wanted.
+// Hold adds bytes to the size of a pack's live messages.
 func (s *Set) Hold(id uint32, bytes int64) { s.update(id, func(p *Info) { p.Live += bytes }) }
 
-// Free is the opposite of Hold. It reports whether Plan is worth asking again: the pack is dead, or has lost another eighth.
+// Free is the opposite of Hold. It reports whether it is worth calling Plan again, because the pack has no live message left or has lost
+// another eighth.
 func (s *Set) Free(id uint32, bytes int64, how Removal) (replan bool) {
 	s.update(id, func(p *Info) {
 		before := p.Live
@@ -167,10 +170,10 @@ func (s *Set) CountGarbageAsRemoved(id uint32) {
 	s.update(id, func(p *Info) { p.Removed = max(p.Removed, p.Garbage()) })
 }
 
-// MarkDamaged has Plan choose the pack, so that its damage is not met again.
+// MarkDamaged makes Plan choose the pack for copying, so that its damage is not met again.
 func (s *Set) MarkDamaged(id uint32) { s.update(id, func(p *Info) { p.Damaged = true }) }
 
-// Manifest lists the packs, but for those that are about to be dropped.
+// Manifest lists the packs, except for those in without, which are about to be dropped.
 func (s *Set) Manifest(without []Info) record.Manifest {
 	dropped := map[uint32]bool{}
 	for _, p := range without {
@@ -185,7 +188,7 @@ func (s *Set) Manifest(without []Info) record.Manifest {
 	return m
 }
 
-// Drop takes a pack out of the Set, and deletes its index. The caller deletes the pack; if it cannot, the next Load does.
+// Drop takes a pack out of the Set, and deletes its index. The caller deletes the pack's file. If that fails, the next Load deletes it.
 func (s *Set) Drop(id uint32) error {
 	s.mu.Lock()
 	f := s.files[id]
@@ -198,7 +201,8 @@ func (s *Set) Drop(id uint32) error {
 	return err
 }
 
-// ReadAt fills b from a pack, and returns its frames. After fs.ErrNotExist or fs.ErrClosed the message may be in another pack.
+// ReadAt fills b from a pack, and returns the framing that checks its records. After fs.ErrNotExist or fs.ErrClosed the message may have
+// been copied to another pack.
 func (s *Set) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, error) {
 	f := s.file(id)
 	if f == nil {

@@ -12,7 +12,7 @@ import (
 const (
 	// unfinishedSuffix ends the name of a pack that is being written. The journal removes such files at its start.
 	unfinishedSuffix = ".dropped"
-	// writeStep is how much is written for each sync. More would hold up the journal's syncs.
+	// writeStep is how many bytes are written for each sync. More would delay the journal's syncs.
 	writeStep = 1 << 20
 )
 
@@ -20,8 +20,8 @@ func byPosition(a, b record.Location) int {
 	return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Seq, b.Seq))
 }
 
-// Adopt makes a pack of a complete, synced file in the Set's directory. Each queue's locations stand together, in order. It returns
-// fs.ErrNotExist if the file is gone. After that error, and after a lack of room, the file is where it was.
+// Adopt makes a pack of a complete, synced file in the Set's directory. The locations must be grouped by queue, and in order within each
+// queue. It returns fs.ErrNotExist if the file is gone. After that error, and after a lack of disk space, the file has not been renamed.
 func (s *Set) Adopt(path string, frames record.Frames, size int64, locations *record.Locations) (id uint32, err error) {
 	p := Info{Pack: record.Pack{ID: s.Next(), Header: frames.File(), Size: size, Key: frames.Key()}, Scattered: scattered(locations, size)}
 	index := s.encodeIndex(p.Pack, locations)
@@ -32,14 +32,15 @@ func (s *Set) Adopt(path string, frames record.Frames, size int64, locations *re
 		return 0, fmt.Errorf("make a pack of %s: %w", path, err)
 	}
 	if err := s.o.FS.SyncDir(s.o.Dir); err != nil {
-		// Nobody knows which name the file has on disk. The cause is not wrapped, so that no caller tries again.
+		// It is now unknown which name the file has on disk. The cause is not wrapped, so that no caller tries again.
 		return 0, fmt.Errorf("sync the name of %s: %v", s.Path(p.ID), err)
 	}
 	s.add(p)
 	return p.ID, nil
 }
 
-// Writer writes a new pack, and syncs it in steps. Its first error sticks. Only one may exist at a time, and it ends with Finish or Abandon.
+// Writer writes a new pack, and syncs it in steps. After an error it writes nothing more, and Finish returns that error. Only one Writer
+// may exist at a time, and it must end with Finish or Abandon.
 type Writer struct {
 	set       *Set
 	path      string
@@ -48,11 +49,11 @@ type Writer struct {
 	wrote     func(bytes int64)
 	locations record.Locations
 	buf       []byte
-	off       int64 // of buf
+	off       int64 // offset of buf in the file
 	err       error
 }
 
-// Create begins a pack. wrote is told of each step's bytes.
+// Create begins a new pack. wrote is called with the size of each step that has been written.
 func (s *Set) Create(wrote func(bytes int64)) *Writer {
 	frames := record.NewFrames(record.Version2, uint64(s.Next())).Owned(s.o.Owner)
 	return &Writer{set: s, path: s.Path(s.Next()) + unfinishedSuffix, frames: frames, wrote: wrote, buf: frames.AppendHeader(nil)}

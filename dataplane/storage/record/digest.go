@@ -7,9 +7,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// A digest says of the records of a journal file everything but the messages: of entries where they stand in their queue, of all
-// others the whole payload. A TypeDigest payload is the type, the offset in the journal file at which the records that it tells
-// of end, and items:
+// A digest summarises the records of a journal file without the messages, so that recovery knows what a damaged file held. For an entry,
+// which is a record with a message, it keeps the position in the queue (seq). For any other record it keeps the whole payload. A TypeDigest
+// payload is the type, the offset in the journal file at which the described records end, and items of two kinds:
 //
 //	0  queue, number, seq, count: entries at seq, seq+1, … that are the queue's records number, number+1, …
 //	1  length, payload of a record without an entry
@@ -21,17 +21,17 @@ const (
 // Op is one item of a digest.
 type Op struct {
 	Queue  backingqueue.ID
-	Number uint64 // of the first record
-	Count  uint64 // of records: 1 if Payload is set
-	Seq    uint64 // of the first entry
-	// Payload is that of a record without an entry.
+	Number uint64 // the first record's number within its queue
+	Count  uint64 // the number of records; 1 if Payload is set
+	Seq    uint64 // the first entry's position in its queue
+	// Payload is the whole payload of a record that holds no message, and nil for a run of entries.
 	Payload []byte
 }
 
-// Digester makes a digest of records. It is for one goroutine.
+// Digester builds the items of a digest from records. It is not safe for concurrent use.
 type Digester struct {
 	items []byte
-	run   Op // entries that are not in items yet; Count 0: none
+	run   Op // the run of entries that is not in items yet; none if Count is 0
 }
 
 // Add adds the next record of the journal file to the digest. Of a record with a message, the payload is needed only up to the sequence

@@ -23,34 +23,35 @@ const (
 	frameSize2  = 12
 	// MaxHeader is the size of the largest header, in bytes. Every file that holds a record is longer.
 	MaxHeader = headerSize2
-	// MaxOverhead is the most that a record takes besides its payload, a mark before it included, in bytes.
+	// MaxOverhead is the most bytes that a record takes besides its payload, including a mark (AppendMark) before it.
 	MaxOverhead = markSize1 + frameSize2
 )
 
-// ErrFormat: the file was written by a newer build, in a format that this one does not know.
+// ErrFormat means that the file was written by a newer build, in a format that this one does not know.
 var ErrFormat = errors.New("unknown format version")
 
-// castagnoli is the polynomial that processors have an instruction for.
+// castagnoli is the table for CRC-32C, for which processors have an instruction.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Key is drawn at random for each file of version 2. It never leaves the node's disk, so nobody who writes a message can write a
-// record. The zero Key stands for a file of version 1.
+// Key is drawn at random for each file of version 2, and enters the checksums of its records. It never leaves the node's disk, so a
+// publisher cannot forge a record inside a message body. The zero Key stands for a file of version 1.
 type Key [16]byte
 
-// Owner is the second half of the keys of one store's journal files: by it a file of another node is recognised.
+// Owner identifies a store. It is the second half of the keys of all its journal files, so that a file from another node can be recognised.
 type Owner [8]byte
 
-// Owner is whose file the key belongs to; a random value if an earlier build drew the key.
+// Owner returns the store that the key's file belongs to. It is a random value if an earlier build drew the key.
 func (k Key) Owner() Owner { return Owner(k[8:]) }
 
-// Frames writes and checks the header and the record frames of one file. It is a value, and its methods may be called from any goroutine.
+// Frames writes and checks the header and the record frames of one file. A frame is the length and the checksums that precede a record's
+// payload. Frames is a value, and its methods may be called from any goroutine.
 type Frames struct {
 	version uint32
 	file    uint64
 	key     Key
 }
 
-// NewFrames begins a file in the given version of the format.
+// NewFrames returns the framing for a new file with the given format version and file number.
 func NewFrames(version int, file uint64) Frames {
 	f := Frames{version: uint32(version), file: file}
 	if version >= Version2 {
@@ -67,12 +68,12 @@ func (f Frames) Owned(by Owner) Frames {
 	return f
 }
 
-// KeyedFrames are the frames of a version 2 file whose key is known from elsewhere.
+// KeyedFrames returns the framing of a version 2 file whose key is known from elsewhere.
 func KeyedFrames(file uint64, key Key) Frames {
 	return Frames{version: Version2, file: file, key: key}
 }
 
-// FramesOf are the frames of a file of either version whose header was not read.
+// FramesOf returns the framing of a file of either version from its key, without reading its header.
 func FramesOf(file uint64, key Key) Frames {
 	if key == (Key{}) {
 		return NewFrames(Version1, file)
@@ -85,8 +86,8 @@ func ReadAnyHeader(header []byte) (Frames, error) {
 	return ReadHeader(header, binary.LittleEndian.Uint64(header[12:]))
 }
 
-// ReadHeader reads the header of the file's content. Errors: backingqueue.ErrDamaged if it is not whole or another file's,
-// ErrFormat if a newer build wrote it.
+// ReadHeader parses the header at the start of a file's content. It returns backingqueue.ErrDamaged if the header is damaged or has another
+// file number, and ErrFormat if a newer build wrote it.
 func ReadHeader(content []byte, file uint64) (Frames, error) {
 	f := Frames{file: file}
 	if len(content) < headerSize1 || string(content[:8]) != fileMagic {
@@ -133,7 +134,7 @@ func (f Frames) Key() Key { return f.key }
 // Version is the file's version.
 func (f Frames) Version() int { return int(f.version) }
 
-// HeaderSize is where the first record stands.
+// HeaderSize is the offset of the first record.
 func (f Frames) HeaderSize() int64 {
 	if f.version < Version2 {
 		return headerSize1
@@ -141,7 +142,7 @@ func (f Frames) HeaderSize() int64 {
 	return headerSize2
 }
 
-// FrameSize is how many bytes stand before a payload.
+// FrameSize is how many bytes precede a payload.
 func (f Frames) FrameSize() int {
 	if f.version < Version2 {
 		return frameSize1
@@ -164,7 +165,8 @@ func (f Frames) Append(b []byte, off int64, head, body []byte) []byte {
 	return bigcopy.Append(bigcopy.Append(b, head), body)
 }
 
-// AppendMark appends a mark that stands at off: everything before it is on disk.
+// AppendMark appends a mark for the offset off. A mark is an empty record which proves that everything before it was on disk when it was
+// written.
 func (f Frames) AppendMark(b []byte, off int64) []byte {
 	if f.version < Version2 {
 		return AppendMark(b, f.file, off)

@@ -7,18 +7,18 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Pack identifies a file of package pack.
+// Pack identifies a pack, an immutable file with messages that have outlived the journal (package pack).
 type Pack struct {
 	ID     uint32
-	Header uint64 // the number in its header: that of the journal file that it was, or ID
+	Header uint64 // The file number in its header: that of the journal file that it was made from, or else ID.
 	Size   int64
-	Key    Key // zero: version 1
+	Key    Key // zero for a file of version 1
 }
 
-// Frames are those of the pack's records.
+// Frames returns the framing of the pack's records.
 func (p Pack) Frames() Frames { return FramesOf(p.Header, p.Key) }
 
-// Manifest lists the packs of a store. Others with an ID below Next were dropped.
+// Manifest lists the packs of a store. A pack with an ID below Next that is not listed has been dropped.
 type Manifest struct {
 	Next  uint32
 	Packs []Pack
@@ -57,7 +57,8 @@ func (r *reader) pack() Pack {
 	return p
 }
 
-// Location says where in a file a message is, and all else that a queue keeps of it in memory.
+// Location says where in a file a message is, together with everything else that a queue's index keeps about the message: its position
+// (Seq), its origin (Ref), its publish number, and its sizes.
 type Location struct {
 	Queue            backingqueue.ID
 	Seq, Ref, Number uint64
@@ -82,8 +83,10 @@ func (p Priority) Get() (priority uint8, known bool) {
 // End is the offset behind the record.
 func (l Location) End() int64 { return int64(l.Off) + int64(l.Size) }
 
-// A TypeIndex payload is the type, the pack, the number of locations, and the locations. Each is predicted from the one before. It is
-// stored as a byte with a bit for each field that differs from the prediction, and those differences as varints. Only a
+// locationFields are the values that a pack's index stores for one location.
+//
+// A TypeIndex payload is the type, the pack, the number of locations, and the locations. Each location is predicted from the one before. It
+// is stored as a byte with a bit for each field that differs from the prediction, followed by those differences as varints. Only a
 // TypePriorityIndex uses the last bit, so all priorities of a TypeIndex are unknown.
 type locationFields [8]uint64
 
@@ -214,7 +217,7 @@ func DecodeIndex(payload []byte) (*Locations, error) {
 	return locations, nil
 }
 
-// Locate is the location of an entry whose record stands at off.
+// Locate returns the location of a message from its decoded record, and the record's offset and size.
 func Locate(rec *Record, off int64, size int) Location {
 	e := &rec.Entry
 	return Location{

@@ -9,30 +9,31 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Type of a record. The numbers are on disk: never reuse one.
+// Type is the type of a record. The numbers are stored on disk, so they must never be reused.
 type Type uint8
 
 const (
 	TypeMark Type = iota + 1
-	// TypeAppend and TypeInsert hold an entry.
+	// TypeAppend and TypeInsert hold an entry, which is a message with its position in a queue.
 	TypeAppend
 	TypeInsert
-	// TypeRemove and TypeDelivered hold ranges.
+	// TypeRemove and TypeDelivered hold ranges of positions that were removed, or marked as delivered.
 	TypeRemove
 	TypeDelivered
 	// TypeTruncate and TypeSkip hold a sequence number.
 	TypeTruncate
 	TypeSkip
-	// TypePassed stands for the append of a transient message: the sequence number, and the origin's ref and number.
+	// TypePassed stands for the append of a transient message, which is not stored. It holds the sequence number, the Ref of the origin
+	// (the publishing channel), and the publish number.
 	TypePassed
 	TypeOrigin
 	TypeCloseOrigin
 	TypeMeta
-	// TypeState is all of a queue but its entries; the first record of a queue is one.
+	// TypeState holds a State. The first record of a queue has this type.
 	TypeState
-	// TypeDelete ends the queue.
+	// TypeDelete records the deletion of the queue.
 	TypeDelete
-	// TypeDigest is what the files of digests consist of (digest.go).
+	// TypeDigest is the type of the records in a digest file (digest.go).
 	TypeDigest
 	// TypeManifest lists the packs, and TypeOldest holds the number of the oldest journal file that is needed. They belong to no queue.
 	TypeManifest
@@ -43,37 +44,40 @@ const (
 	TypePriorityIndex
 )
 
-// Segment is a segment file as a State knows it: at least Size bytes of it are durable.
+// Segment describes one of a queue's segment files in a State. At least Size bytes of the file are durable.
 type Segment struct {
 	File uint32
 	Size int64
-	Key  Key // zero: version 1, or a State of an earlier build
+	Key  Key // zero for version 1, and in a State of an earlier build
 }
 
-// State is all of a queue but its entries, and which those are.
+// State describes a queue completely, except for the messages themselves. It is logged repeatedly, so that older journal files can be
+// dropped.
 type State struct {
 	NextSeq     uint64
 	NextSegment uint32
-	Segments    []Segment // ascending File
+	Segments    []Segment // sorted by File
 	Origins     []backingqueue.Origin
 	Meta        []byte
-	Damaged     string               // what was lost, until the queue's owner has taken note
+	Damaged     string               // describes the damage, until the queue's owner has taken note
 	Lost        []backingqueue.Range // positions of messages that the disk lost
-	More        bool                 // there may be others, until the queue's owner has taken note
-	// Held are the positions of the entries that the queue held, ascending. Stated: it says so; they may be in too many pieces.
+	More        bool                 // More messages may be lost than Lost lists; set until the queue's owner has taken note.
+	// Held lists the positions of the queue's entries, ascending. It is valid only if Stated is set, because it is left out if it would
+	// need too many ranges.
 	Held   []backingqueue.Range
 	Stated bool
-	// Exact: Held is stated in however many pieces, and so are the next two. The State then supersedes all earlier removals and marks.
+	// Exact says that Held is valid however many ranges it needs, and that Delivered and FirstPack are valid too. The State then supersedes
+	// all earlier removals and delivered marks.
 	Exact     bool
 	Delivered []backingqueue.Range
-	FirstPack uint32 // older packs hold only messages of the queue's earlier lives
+	FirstPack uint32 // Older packs hold only messages of earlier queues with the same ID.
 }
 
 // Record is a decoded payload. Which fields are set follows from Type.
 type Record struct {
 	Type     Type
 	Queue    backingqueue.ID
-	Number   uint64 // of the record within its queue's journal records, growing by one; 0 in segments
+	Number   uint64 // Counts the queue's journal records, without gaps; 0 in segments.
 	Entry    backingqueue.Entry
 	Ranges   []backingqueue.Range
 	At       uint64
@@ -96,7 +100,7 @@ const (
 	hopsShift      = 2 // the other bits are Message.Hops
 )
 
-// AppendEntry appends an entry but for its body, which must follow as the payload's end.
+// AppendEntry appends an entry without its body, which must follow as the end of the payload.
 func AppendEntry(b []byte, e *backingqueue.Entry) []byte {
 	b = binary.AppendUvarint(b, e.Seq)
 	b = binary.AppendUvarint(b, e.Ref)
@@ -129,7 +133,7 @@ func AppendRanges(b []byte, rs []backingqueue.Range) []byte {
 	return b
 }
 
-// AppendOrigin appends one line of the table of origins.
+// AppendOrigin appends one row of a queue's table of origins (publishing channels).
 func AppendOrigin(b []byte, o backingqueue.Origin) []byte {
 	b = binary.AppendUvarint(b, o.Ref)
 	b = appendString(b, o.ID.Node)
@@ -162,9 +166,9 @@ func AppendState(b []byte, s State) []byte {
 	}
 	for _, g := range s.Segments {
 		b = append(b, g.Key[:]...)
-		b = append(b, 1, 0) // an earlier build described the file's entries here: there are some, and it is not known which
+		b = append(b, 1, 0) // An earlier build described the file's entries here. These bytes tell it that there are some, without saying which.
 	}
-	// An earlier build reads up to here, too.
+	// Another earlier build reads up to here.
 	if !s.Stated {
 		return append(b, 0)
 	}
@@ -237,7 +241,7 @@ func (r *reader) count(size uint64) int {
 	return int(n)
 }
 
-// Decode takes a payload apart. Byte slices of the result alias p.
+// Decode parses a payload. Byte slices of the result alias p.
 func Decode(p []byte) (Record, error) {
 	r := reader{b: p}
 	rec := Record{Type: Type(r.byte())}
@@ -270,7 +274,7 @@ func Decode(p []byte) (Record, error) {
 	return rec, nil
 }
 
-// Names remembers the strings of the last entry decoded, as the next one mostly has the same.
+// Names caches the exchange and the routing key of the last decoded entry, because the next entry mostly has the same.
 type Names struct{ exchange, key string }
 
 // isEntry reports whether a payload has one of the types that hold a message.

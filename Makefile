@@ -74,7 +74,7 @@ lint-scripts: ## ESLint and tsc, Flake8 and mypy, ShellCheck; installs them
 	.ci/lint/run
 
 docs: ## write the lists of docs/ that are generated from the code
-	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/monitor/metrics ./ctl/management ./ctl/server ./integration/repository
+	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/monitor/metrics ./ctl/management ./ctl/server
 
 api-check: ## check that the Go packages with examples are compatible with the last release (needs the history)
 	.ci/apidiff

@@ -44,4 +44,19 @@
 //   - A device is a client with a lasting identity, as in MQTT. A link is a sender or receiver of AMQP 1.0.
 //
 // Errors have the codes of AMQP 0-9-1, and arguments are its field tables, since RabbitMQ uses both for every protocol.
+//
+// # Adding a protocol
+//
+// No protocol is implemented as a client of another protocol inside the node. A protocol gets a [Channel], never the broker's own channel behind it,
+// and can publish only a message that the door has accepted. Four duties remain with each protocol:
+//
+//   - Only the protocol knows when a publish begins, so it must wait there while an alarm blocks publishers. It calls AwaitAlarm before it reads the
+//     body, or AwaitAdmission if it has read the whole message already.
+//   - It collects a large body in Client.Bodies.
+//   - It counts in Client.Held the messages that it holds for its client (memory.md, Deliveries).
+//   - It writes through a [SendBuffer], which batches small frames, and writes large bodies without copying them.
+//
+// TestEveryProtocolMeetsTheRules tries each rule with each protocol on a whole node, and fails if a protocol has no test client. WebSocket is a
+// listener that hands out each connection before its handshake, as a TLS listener does. So any protocol can run over WebSocket, under the same
+// limits.
 package door

@@ -13,6 +13,9 @@ import (
 // due, it is forwarded by the mechanism of dead letters, so that its targets get it exactly once even if a node fails. The due time is
 // stored in the message's Expiry, so every mirror has it.
 //
+// The messages do not wait in their target queues, because RabbitMQ's plugin routes a message when it is due. A queue that is bound
+// during the delay would otherwise miss the message. Since the targets are not known yet, the waiting queue has a mirror on every node.
+//
 // Each waiting message costs 16 bytes in the heap here; the message itself is in the store. A new master rebuilds the heap from the store.
 
 // Delays says how many milliseconds a message is held back.

@@ -1,6 +1,3 @@
-// Package forecast answers one question for every tool: what happens if these nodes stop, fail, lose their disks or are removed? It counts
-// Raft's votes itself, and runs the state machine's own code to decide about each queue, so that the answer is what the cluster would do.
-// It is pure. See metadata.md, Forecast.
 package forecast
 
 import (

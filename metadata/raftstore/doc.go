@@ -39,4 +39,41 @@
 // follower what hashicorp/raft itself would send after CommitTimeout, an empty AppendEntries that names the committed
 // entry, its term and the commit index. It is sent under the term of that entry, in which this node was leader, so a follower in a
 // newer term refuses it; one that lacks the entry refuses it too, and is nudged again.
+//
+// # Forming a cluster
+//
+// Each cluster has a random id. When all nodes of a new cluster have said that they are empty, the first of them by name draws the id. The handshake
+// between nodes proves the id, and each Raft message names it. So two clusters never exchange a vote or a log entry, even if their nodes have the
+// same names. An empty node that finds a peer with a cluster asks to be admitted to that cluster instead of forming a new one.
+//
+// A request that adds or removes a member is sent only once, because a retry could undo a later change.
+//
+// # Damage and stalls
+//
+// Log entries, the term, the vote and the snapshots carry checksums (sums.go). A node whose files are damaged, or whose log ends before the
+// watermark, moves its metadata aside and gets them anew from the other nodes. The leader also compares the nodes' marks, but only among nodes of its
+// own version, because another version may encode the same state differently. docs/reference/rules/failures.md says what operators see.
+//
+// bbolt reads its file through a memory mapping. If a page was evicted and the disk stalls, the reading goroutine waits in a page fault. Go cannot
+// interrupt a goroutine there, so the next garbage collection would stop the whole node. Before each call to bbolt, the node therefore reads the
+// pages that the call will touch with system calls (prefetch.go).
+//
+// # Faults of the Raft library
+//
+// Warren uses hashicorp/raft 1.7.3 unchanged, and guards against these open reports of that project:
+//
+//   - Issue 695: the library handles heartbeats concurrently with its main loop, so a deposed leader can write entries under its successor's term.
+//     The transport answers the heartbeats of the current term itself, and passes them on to the main loop in order (heartbeat.go).
+//   - Issue 696: a second transfer of the leadership to a follower that takes no entries blocks inside the library, and the node then refuses all
+//     changes whenever it leads. The Store asks for a transfer only once for each follower and term. Afterwards it tells the follower directly to
+//     start an election.
+//   - Issue 697: a follower that receives a snapshot keeps its older uncommitted entries, refuses the next entry, and is sent the snapshot again
+//     without end. The Store deletes a log that does not lead up to the snapshot (staletail.go).
+//   - Issue 661: the library stores a vote in two writes. After a crash between them, the previous candidate gets the new term's vote without a check
+//     of its log. The Store writes the candidate before the term (votes.go).
+//   - Pull request 683: a leader whose disk stalls goes on sending heartbeats, so it is not replaced. Such a leader gives up the leadership if a
+//     majority of the voters can write.
+//
+// A vote takes several writes with fsync, so the Store lengthens Raft's timeouts by the measured time of those writes, and by the round trips.
+// Otherwise slow disks or distant nodes would make one election after the other time out.
 package raftstore

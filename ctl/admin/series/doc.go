@@ -6,4 +6,9 @@
 //
 // The time is an argument, in Unix milliseconds. An object whose figures do not change costs 250 bytes or so, and one
 // that changes all the time 6 kB. Older samples are farther apart (Tiers), and all together have a limit.
+//
+// What a part has added to a counter stays in the sum after the part has ended, so a counter does not fall when a node dies. A gauge counts only for
+// the time in which its part was written. A release that adds a figure puts it at the end of the sample, so that nodes of the previous release can
+// store and pass on the sample. A queue whose figures have always been zero has no samples, because most queues of a large cluster never get a
+// message.
 package series

@@ -1,16 +1,3 @@
-// Package archive reads, writes, verifies and prunes a directory of backups. The format is specified in
-// docs/design/backup.md.
-//
-// A [Dir] is an open directory. A [Backup] is a manifest: definitions, and for each queue the blocks that hold its
-// messages. A [Block] is about a megabyte of one queue's messages, which are known by their positions in the queue. A
-// [Writer] puts blocks into data files, which later backups share. The messages of a block that a backup still needs are
-// called living.
-//
-// A file gets its name when it is complete and on disk, and never changes afterwards. A backup exists once its manifest
-// does, so the manifest is written last and removed first. A [Stamp] says when a data file was last known to be whole.
-//
-// A standby's directory is kept by a follower (warren standby follow), which adds a backup, called a cut, every few
-// seconds. A backup "from data" was made from the data directories of stopped nodes.
 package archive
 
 import (

@@ -1,5 +1,3 @@
-// Package historystore stores a node's copy of the samples for the console's charts, and of the cluster's events. It fetches what the other nodes
-// have recorded, and stores it all in the data directory. docs/design/history.md has the reasons.
 package historystore
 
 import (

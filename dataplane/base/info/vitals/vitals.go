@@ -1,5 +1,3 @@
-// Package vitals measures what a confirm waits for on one node: its disk, its links and its processor. Package why
-// judges the readings of all nodes together (docs/design/vitals.md).
 package vitals
 
 import (

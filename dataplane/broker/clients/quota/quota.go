@@ -1,4 +1,3 @@
-// Package quota finds the virtual hosts whose queues hold more than their max-bytes (docs/design/backlogs.md, Quotas).
 package quota
 
 import (

@@ -1,5 +1,3 @@
-// Package messageadmin searches, moves, deletes and imports messages for operators (docs/design/messages.md). It runs on the node
-// that was asked, and has each step done by whichever node is the queue's master then.
 package messageadmin
 
 import (

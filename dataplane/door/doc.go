@@ -1,5 +1,5 @@
 // Package door accepts the connections of clients, and enforces the rules on connections, channels and publishes that all
-// protocols share. A protocol then only parses, translates and writes (docs/design/protocols.md).
+// protocols share. A protocol then only parses, translates and writes.
 //
 // A [Door] owns the listeners. A [Client] is the door's side of one connection, and a [Conn] the protocol's side. Likewise, a
 // [Channel] is the door's side of one channel, and a [Front] the protocol's. The [Backend] is the broker behind the door, which no

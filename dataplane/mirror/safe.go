@@ -6,7 +6,7 @@ import (
 	"warren/dataplane/queue"
 )
 
-// safety says how far consumers may read a copy of a stream (streams.md, What is safe). It is not stored, because each master establishes
+// safety says how far consumers may read a copy of a stream (see package stream). It is not stored, because each master establishes
 // it anew.
 type safety struct {
 	end     uint64 // messages below this position survive every failover

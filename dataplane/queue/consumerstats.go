@@ -6,7 +6,7 @@ import (
 )
 
 // ConsumerStats are the statistics about a queue's consumers that each master passes on to the next. A new master needs them, because it
-// cannot observe consumers that are gone or hang (backlogs.md, What a master notes).
+// cannot observe consumers that are gone or hang.
 type ConsumerStats struct {
 	// Served is set if the queue has had regular consumers, and not only brief visitors; see visits.
 	Served bool

@@ -20,7 +20,7 @@ const (
 	usualOf = 16
 )
 
-// progress holds this term's statistics on how well the consumers work off the queue (backlogs.md, What a master notes). Work reports them
+// progress holds this term's statistics on how well the consumers work off the queue. Work reports them
 // as an info.Work.
 type progress struct {
 	// finished counts the messages that were acknowledged or rejected, and repeats the returns of messages that had

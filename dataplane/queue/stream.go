@@ -7,7 +7,7 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The master of a stream delivers nothing, because consumers read the copies directly (streams.md). The master stamps each message with the
+// The master of a stream delivers nothing, because consumers read the copies directly (see package stream). The master stamps each message with the
 // time, announces up to which position the messages are safe to read, and removes the oldest ones.
 
 // Log is what a stream needs to know of its messages' format.

@@ -7,7 +7,7 @@ import (
 )
 
 // hashicorp/raft handles heartbeats outside its main loop, so that they do not wait for the disk. A heartbeat can then change the term
-// while a leader is about to write, and two entries get the same index and term (docs/design/metadata.md, The Raft library). So the
+// while a leader is about to write, and two entries get the same index and term (see the package comment). So the
 // transport answers heartbeats itself, and passes them to Raft's main loop afterwards.
 
 // SetHeartbeatHandler implements raft.Transport. Raft's own handler is never called.

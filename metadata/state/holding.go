@@ -8,7 +8,7 @@ import (
 )
 
 // A holding queue is an internal queue in which an exchange stores messages. An x-delayed-message exchange has one in which messages wait
-// until they are due (docs/design/delayed.md), and an x-recent-history exchange has one for its most recent messages. The queue is created
+// until they are due, and an x-recent-history exchange has one for its most recent messages. The queue is created
 // with its exchange, by one Import, and deleted with it.
 
 // DelayedExchange is the type of exchanges that hold messages back.

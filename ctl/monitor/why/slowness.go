@@ -14,7 +14,7 @@ import (
 // slowConfirm is from when on the time of a confirm is explained.
 const slowConfirm = 20 * time.Millisecond
 
-// Slowness says why the confirms of a queue are slow (docs/design/vitals.md).
+// Slowness says why the confirms of a queue are slow. The package comment explains the estimate.
 type Slowness struct {
 	admin.Trouble
 	vitals.Reading

@@ -14,8 +14,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A run can keep the messages that its destination cannot route, and go on with those behind them (shovels.md, Unroutable
-// messages). A kept message stays unacknowledged at the source, and the run publishes a copy of it again from time to time.
+// A run can keep the messages that its destination cannot route, and go on with those behind them.
+// A kept message stays unacknowledged at the source, and the run publishes a copy of it again from time to time.
 
 // Unroutable says what a run in the mode on-confirm does with a message that reaches no queue at the destination.
 type Unroutable uint8

@@ -1,4 +1,4 @@
-// Package amqp10 speaks AMQP 1.0 with clients as RabbitMQ 4.2.5 does (protocols.md, AMQP 1.0). The rules that hold for
+// Package amqp10 speaks AMQP 1.0 with clients as RabbitMQ 4.2.5 does. The rules that hold for
 // all protocols are in package door, the encoding in package wire, and the stored form of a message in package convert.
 //
 // A connection has a reader, which cuts frames and joins the parts of messages, and a writer. Each session is one

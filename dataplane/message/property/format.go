@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// A message that was published with AMQP 1.0 has these headers (protocols.md, AMQP 1.0).
+// A message that was published with AMQP 1.0 has these headers (see package door/amqp10/convert).
 const (
 	// FormatTag is a string. Its first byte is the format's version, one of the constants below. The rest, if there is
 	// any, are the heads of the body's data sections.

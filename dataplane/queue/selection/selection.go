@@ -1,4 +1,4 @@
-// Package selection lets an operator select messages of a queue, and say what is to be done with them (docs/design/messages.md). It has the
+// Package selection lets an operator select messages of a queue, and say what is to be done with them (see package messageadmin). It has the
 // conditions, the search through one copy of the queue, and the requests that carry both.
 package selection
 

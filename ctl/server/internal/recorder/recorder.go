@@ -1,4 +1,4 @@
-// Package recorder fills a running node's charts and history. docs/design/history.md has the reasons.
+// Package recorder fills a running node's charts and history. Package historystore explains how they are shared and stored.
 package recorder
 
 import (

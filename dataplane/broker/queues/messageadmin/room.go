@@ -29,7 +29,7 @@ const (
 	unlimited = math.MaxInt64
 )
 
-// stage is a queue on the way of a tool's messages (docs/design/messages.md, Room).
+// stage is a queue on the way of a tool's messages.
 type stage struct {
 	// own is the room below its length limits.
 	own selection.Room

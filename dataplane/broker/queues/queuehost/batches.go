@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// The messages that an operator moves travel as dead letters, so their targets recognise a repeat (messages.md, A move).
+// The messages that an operator moves travel as dead letters, so their targets recognise a repeat (see package messageadmin).
 
 // TargetTimeout is how long a batch waits for its targets, which may be failing over.
 const TargetTimeout = 20 * time.Second

@@ -1,4 +1,4 @@
-// Package convert turns a message of AMQP 1.0 into a stored one, and back (protocols.md, AMQP 1.0).
+// Package convert turns a message of AMQP 1.0 into a stored one, and back.
 //
 // The stored message is what a consumer of AMQP 0-9-1 gets, by RabbitMQ's rules of conversion. Its headers also keep
 // the original sections and a format tag; see [property.FormatTag]. So queues, backups and shovels carry it like any

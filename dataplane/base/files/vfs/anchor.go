@@ -13,27 +13,27 @@ import (
 	"syscall"
 )
 
-// Marker is an FS that can tell a file or directory from another one that has taken its name.
+// Marker is an FS that can detect that a file or directory was replaced by another one with the same name.
 type Marker interface {
-	// Mark remembers what the name leads to now. It is root or lies below it.
+	// Mark records the identity of the file or directory at name, which must be root or lie below it.
 	Mark(root, name string) (Mark, error)
 }
 
-// Mark is a remembered file or directory.
+// Mark is the recorded identity of a file or directory.
 type Mark interface {
-	// Same says whether the name still leads to it. The error matches fs.ErrNotExist if the name leads nowhere.
+	// Same reports whether the name still refers to the marked entry. The error matches fs.ErrNotExist if the name does not exist.
 	Same() (bool, error)
 	io.Closer
 }
 
-// DisplacedError says that a part of the data directory is not the one that was opened. It does not match fs.ErrNotExist,
-// which callers take for a file that they may create or do without.
+// DisplacedError reports that an entry of the data directory has vanished or was replaced since the node opened it. It does not match
+// fs.ErrNotExist, because callers react to that error by creating the file or doing without it.
 type DisplacedError struct {
 	Path    string
-	Missing bool // otherwise something else has its name
+	Missing bool // false if another entry has taken the name
 }
 
-// DisplacedCure ends the text of every DisplacedError.
+// DisplacedCure is the advice to the operator that ends the text of every DisplacedError.
 const DisplacedCure = "mount or move the original back, or stop the node if that is lost for good"
 
 // Error implements error.
@@ -45,8 +45,8 @@ func (e *DisplacedError) Error() string {
 	return fmt.Sprintf("%s %s; %s", e.Path, what, DisplacedCure)
 }
 
-// Anchored is a file system that refuses to work in a directory that has vanished or was replaced, as happens when a volume is
-// unmounted. Make one with Anchor. On an FS that is no Marker it refuses nothing.
+// Anchored is a file system that refuses to work in a directory that has vanished or was replaced, as happens when a volume is unmounted.
+// Create one with Anchor. If the wrapped FS is not a Marker, nothing is checked.
 type Anchored struct {
 	FS
 	root  string
@@ -59,10 +59,11 @@ type namedMark struct {
 	Mark
 }
 
-// Anchor makes an Anchored for the tree at root. It holds nothing until Hold is called.
+// Anchor returns an Anchored for the tree at root. It checks nothing until Hold is called.
 func Anchor(fsys FS, root string) *Anchored { return &Anchored{FS: fsys, root: path.Clean(root)} }
 
-// Hold remembers those of the entries that exist. They are relative to the root, and parents come first.
+// Hold records the identities of the entries, so that later calls can check them. Missing entries are skipped. The paths are relative to
+// the root, and parents must come first.
 func (a *Anchored) Hold(entries ...string) error {
 	marker, ok := a.FS.(Marker)
 	if !ok {
@@ -89,7 +90,7 @@ func (a *Anchored) held() []namedMark {
 	return a.marks
 }
 
-// Release forgets all that is held.
+// Release forgets the identities that Hold has recorded.
 func (a *Anchored) Release() {
 	a.mu.Lock()
 	marks := a.marks
@@ -100,7 +101,7 @@ func (a *Anchored) Release() {
 	}
 }
 
-// Check is nil if all that is held is in its place. Errors: a *DisplacedError, or the disk's own.
+// Check verifies that all entries recorded by Hold are still in place. It returns a *DisplacedError, or an error of the disk.
 func (a *Anchored) Check() error {
 	for _, m := range a.held() {
 		if err := m.check(); err != nil {
@@ -121,7 +122,7 @@ func (m namedMark) check() error {
 	return err
 }
 
-// checkAbove checks the innermost held entry that contains the name.
+// checkAbove checks the innermost recorded entry that is the name or one of its parent directories.
 func (a *Anchored) checkAbove(name string) error {
 	name = path.Clean(name)
 	for _, m := range slices.Backward(a.held()) {
@@ -181,8 +182,8 @@ func (a *Anchored) Rename(from, to string) error {
 	return a.change(to, func(to string) error { return a.FS.Rename(from, to) })
 }
 
-// Mark implements Marker. The entry stays open, so that no other can get its inode number. One on another volume than root does
-// not: it must be possible to unmount and repair that volume while the node waits for it.
+// Mark implements Marker. It keeps a directory open, so that no other entry can get its inode number. A directory on another volume than
+// root is not kept open, because it must be possible to unmount and repair that volume while the node waits for it.
 func (OS) Mark(root, name string) (Mark, error) {
 	top, err := os.Stat(root)
 	if err != nil {
@@ -202,7 +203,7 @@ func (OS) Mark(root, name string) (Mark, error) {
 type osMark struct {
 	name string
 	info fs.FileInfo
-	open *os.File // nil for a file, which its user keeps open, and on another volume
+	open *os.File // nil for a regular file, which its user keeps open, and for a directory on another volume
 }
 
 func (m *osMark) Same() (bool, error) {

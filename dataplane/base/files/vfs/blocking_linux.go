@@ -9,8 +9,8 @@ import (
 )
 
 // Go's scheduler does not know whether a system call blocks, so its monitor thread polls every 20 µs until it takes the caller's processor
-// away. With a commit always under way that was a tenth of a node's processor time. These two say it at once; the runtime keeps them for
-// such use (go.dev/issue/67401).
+// away. With a journal commit always in progress, that polling costs a tenth of a node's processor time. These two functions tell the
+// scheduler at once that a call blocks; the runtime keeps them available for such use (go.dev/issue/67401).
 
 //go:linkname entersyscallblock runtime.entersyscallblock
 func entersyscallblock()
@@ -18,7 +18,7 @@ func entersyscallblock()
 //go:linkname exitsyscall runtime.exitsyscall
 func exitsyscall()
 
-// maxParts is how many buffers the kernel takes at a time.
+// maxParts is the largest number of buffers that the kernel accepts in one call.
 const maxParts = 1024
 
 // blockingPwritev is unix.Pwritev for a call that waits for the disk.

@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// BufferSize is the capacity of each of Buffers, in bytes.
+	// BufferSize is the capacity in bytes of each buffer that Buffers lends.
 	BufferSize = 1 << 20
-	// mappedBuffers is how many of them are kept for further use.
+	// mappedBuffers is the number of buffers that are reused. Further ones come from the heap.
 	mappedBuffers = 16
 	hugePage      = 2 << 20
 )
 
-// Buffers lends buffers for WriteSync. The first 16 lie in huge pages, if the system has them: a disk takes few large pieces of memory
-// faster than many small ones. Memory is used only for as many as were ever lent at once.
+// Buffers is a pool of buffers for WriteSync. The first 16 lie in huge pages, if the system has them, because a disk transfers a few large
+// pieces of memory faster than many small ones. The pool uses memory only for as many buffers as were ever lent at once.
 //
-// The zero value is ready. One call at a time.
+// The zero value is ready. It is not safe for concurrent use.
 type Buffers struct {
 	mapped []byte
 	all    [][]byte
@@ -42,7 +42,7 @@ func (b *Buffers) Take() []byte {
 func (b *Buffers) allocate() {
 	m, err := unix.Mmap(-1, 0, mappedBuffers*BufferSize+hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
-		return // the heap serves as well
+		return // Take falls back to the heap
 	}
 	adviseHugePages(m)
 	b.mapped, m = m, m[-uintptr(unsafe.Pointer(&m[0]))%hugePage:]
@@ -61,7 +61,7 @@ func (b *Buffers) Return(buf []byte) {
 	}
 }
 
-// Close frees the memory, also that of buffers that are still lent: to touch one afterwards ends the process.
+// Close unmaps the pool's memory, including buffers that are still lent. Accessing such a buffer afterwards crashes the process.
 func (b *Buffers) Close() error {
 	m := b.mapped
 	*b = (Buffers{})

@@ -11,14 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// descriptorPause is how long a call that got no descriptor waits before it is tried again.
+// descriptorPause is the delay before a call is retried that failed for lack of file descriptors.
 const descriptorPause = 50 * time.Millisecond
 
 // ErrReopen says that a cached file could not be opened again. That says nothing about its content.
 var ErrReopen = errors.New("cannot open the file again")
 
-// Descriptors is a file system whose calls wait while the process may open no more files. It also has a cache of open
-// files, which closes the least recently used one. Make one with NewDescriptors.
+// Descriptors is a file system whose calls wait, instead of failing, while the process is out of file descriptors. It also limits how many
+// files are open: a cached file (see Cached) loses its descriptor when it is the least recently used, and is reopened on demand. Create one
+// with NewDescriptors.
 type Descriptors struct {
 	FS
 	limit  int
@@ -38,7 +39,7 @@ func NewDescriptors(fsys FS, limit int, onWait func(error)) *Descriptors {
 	return d
 }
 
-// StopWaiting has calls fail from now on if they get no descriptor. Call it once.
+// StopWaiting makes current and future calls fail if no descriptor is available. Call it only once.
 func (d *Descriptors) StopWaiting() { close(d.ended) }
 
 func (d *Descriptors) retry(call func() error) error {
@@ -71,7 +72,7 @@ func (d *Descriptors) closeIdle() bool {
 	}
 	file := d.idle.Front().Value.(*cachedFile).detach()
 	d.mu.Unlock()
-	_ = d.closeCached(file) // whatever had to be durable was synced
+	_ = d.closeCached(file) // only files without unsynced durable data are idle
 	return true
 }
 
@@ -116,8 +117,8 @@ func retried[T any](retry func(func() error) error, call func(string) (T, error)
 	return result, err
 }
 
-// Cached is the same file system, with all files in the cache. They must keep their names while they are used. A file
-// stays open from a write until its Sync, since another descriptor might not learn of a failure.
+// Cached returns a view of the file system whose files are all cached. They must not be renamed while in use. A file stays open from a
+// write until its Sync, because a new descriptor might not report a failed write.
 func (d *Descriptors) Cached() FS { return cachedFS{Descriptors: d} }
 
 // Volatile is Cached for files that are never synced.
@@ -143,13 +144,14 @@ func (c cachedFS) first(path string, open func(string) (File, error)) (File, err
 	return f, nil
 }
 
+// cachedFile is a File whose descriptor the cache may close between calls. The next call reopens the file by its path.
 type cachedFile struct {
 	cache    *Descriptors
 	path     string
 	volatile bool
 
 	// Guarded by cache.mu.
-	file    File          // nil: it has no descriptor
+	file    File          // nil while the file has no descriptor
 	place   *list.Element // in cache.idle, or nil
 	users   int
 	opening bool
@@ -235,7 +237,7 @@ func (f *cachedFile) release(after access) {
 	}
 	d.mu.Unlock()
 	if closed {
-		_ = f.Close() // its owner has gone
+		_ = f.Close() // Close was called during this call, and left the descriptor open
 	}
 }
 
@@ -291,7 +293,7 @@ func (f *cachedFile) Truncate(size int64) error {
 	return f.use(accessWrite, func(file File) error { return file.Truncate(size) })
 }
 
-// Close does not wait for calls that are under way: the last of them gives the descriptor back.
+// Close does not wait for calls in progress. The last of them closes the descriptor.
 func (f *cachedFile) Close() error {
 	d := f.cache
 	d.mu.Lock()

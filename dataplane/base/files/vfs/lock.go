@@ -2,8 +2,8 @@ package vfs
 
 import "sync"
 
-// DiskLock is a mutex for those who wait for the disk while they hold it. Others wait on a channel: simulated time (testing/synctest) stands
-// still while somebody waits for a sync.Mutex, so the disk would never answer. The zero value is unlocked.
+// DiskLock is a mutex that may be held while waiting for the disk. Contenders wait on a channel, because simulated time (testing/synctest)
+// stands still while a goroutine waits for a sync.Mutex, so a simulated disk would never answer. The zero value is unlocked.
 type DiskLock struct {
 	once sync.Once
 	held chan struct{}

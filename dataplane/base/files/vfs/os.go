@@ -14,14 +14,14 @@ type OS struct{}
 
 // Boot implements Booted.
 func (OS) Boot() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // where there is none, nobody knows
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // an empty ID means unknown
 	return string(id)
 }
 
 type osFile struct {
 	*os.File
-	direct     *os.File // the same file, opened past the page cache
-	cachedOnly bool     // the file system cannot do that
+	direct     *os.File // the same file, opened for direct I/O
+	cachedOnly bool     // the file system does not support direct I/O
 }
 
 // Close implements File.
@@ -33,7 +33,8 @@ func (f *osFile) Close() error {
 	return err
 }
 
-// readStep is the most that is asked of the system at a time. It reads ahead as much as it is asked for, and a sync waits behind that.
+// readStep is the largest read in one system call. The kernel reads ahead by as much as was requested, and a sync has to wait behind that
+// read-ahead.
 const readStep = 256 << 10
 
 // ReadAt implements File.

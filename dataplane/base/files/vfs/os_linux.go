@@ -47,7 +47,7 @@ func (f *osFile) checkAllocated(end int64) error {
 	return nil
 }
 
-// Discard gives the disk space of a range back, which then reads as zeroes. It may run beside Close.
+// Discard frees the disk space of a range, which then reads as zeroes. It may run concurrently with Close.
 func (f *osFile) Discard(at, size int64) error {
 	raw, err := f.SyscallConn()
 	if err != nil {
@@ -66,8 +66,9 @@ func (f *osFile) Uncache() error {
 	return nil
 }
 
-// writeSync goes past the page cache where the file system can do that. The write is a plain system call: a killed process that has a
-// context for asynchronous ones keeps its sockets for 30 ms more, and its queues wait that long for a new master.
+// writeSync writes the parts durably, and bypasses the page cache if the file system allows it and keep is false. It avoids asynchronous
+// I/O, because a killed process that has a context for it keeps its sockets open for 30 ms longer, and its queues would wait that long for
+// a new master.
 func (f *osFile) writeSync(off int64, keep bool, parts ...[]byte) error {
 	if keep || !f.openDirect() {
 		return writeThenSync(f, off, parts...)
@@ -84,10 +85,11 @@ func (f *osFile) writeSync(off int64, keep bool, parts ...[]byte) error {
 	case err != nil && !errors.Is(err, unix.EINTR):
 		return fmt.Errorf("write %s at %d: %w", f.Name(), off, err)
 	}
-	return writeThenSync(f, off, parts...) // it names the cause of a short write
+	return writeThenSync(f, off, parts...) // the buffered write reports the cause of a short write
 }
 
-// openDirect opens the file a second time: by its descriptor, since its name may have changed. False: the system cannot.
+// openDirect opens the file a second time, for direct I/O, and reports whether that is possible. It opens the file by its descriptor,
+// because the name may have changed.
 func (f *osFile) openDirect() bool {
 	if f.direct == nil && !f.cachedOnly {
 		var err error
@@ -101,6 +103,6 @@ func adviseHugePages(b []byte) {
 	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // small pages work as well
 }
 
-// blockSize is the unit in which statfs counts blocks: f_frsize (statvfs(3)). f_bsize is the best size of a transfer, which is 256
-// times as much on virtiofs.
+// blockSize returns the unit in which statfs counts blocks: f_frsize (statvfs(3)). f_bsize is only the preferred size of a transfer, and is
+// 256 times as large on virtiofs.
 func blockSize(st *unix.Statfs_t) uint64 { return uint64(cmp.Or(st.Frsize, st.Bsize)) }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sync is the file's own: it syncs more than is needed.
+// Sync uses os.File.Sync, which also flushes metadata that fdatasync would skip.
 func (f *osFile) Sync() error { return f.File.Sync() }
 
 func (f *osFile) Allocate(int64) error { return errors.ErrUnsupported }

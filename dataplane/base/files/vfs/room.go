@@ -9,8 +9,8 @@ import (
 // NoRoom says whether a call failed because the disk is full.
 func NoRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-// MakingRoom returns a file system that repeats what fails on a full disk, as long as makeRoom reports that it has freed some
-// space. It never repeats a sync.
+// MakingRoom returns a file system that retries calls that fail on a full disk, as long as makeRoom reports that it has freed some space.
+// It never retries a sync.
 func MakingRoom(fsys FS, makeRoom func() bool) FS { return &roomFS{fsys, makeRoom} }
 
 type roomFS struct {

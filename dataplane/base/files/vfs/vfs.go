@@ -16,13 +16,13 @@ type File interface {
 	// Sync makes the file's content and size durable (fdatasync), not its name: see FS.SyncDir. After an error nothing is
 	// known about what is durable, and another Sync proves nothing.
 	Sync() error
-	// Allocate makes the file at least end bytes large, with room on the disk for all of it; what is new reads as zeroes. It saves
-	// a Sync of what is then written there the file's metadata. errors.ErrUnsupported where the file system cannot, or only pretends to; after any
-	// error the size is unknown.
+	// Allocate extends the file to at least end bytes, and reserves disk space for all of it. The new part reads as zeroes. Syncing later
+	// writes to that part need not update the file's metadata. The error is errors.ErrUnsupported if the file system cannot reserve space,
+	// or only pretends to. After any error the size is unknown.
 	Allocate(end int64) error
 	// Truncate sets the size in bytes.
 	Truncate(size int64) error
-	// Uncache has what was synced read from the device again, not from the system's memory, as far as the system can.
+	// Uncache drops synced data from the page cache, as far as the system allows, so that the next read comes from the device.
 	Uncache() error
 	// Size in bytes.
 	Size() (int64, error)
@@ -32,7 +32,7 @@ type File interface {
 // Space is what a file system has, in bytes. Free is what an unprivileged process may still use.
 type Space struct{ Free, Total uint64 }
 
-// ErrLocked: another process (or another user in this one) holds the lock.
+// ErrLocked reports that another process, or another caller in this one, holds the lock.
 var ErrLocked = errors.New("locked by another process")
 
 // FS is a file system. Paths are slash-separated. Errors match fs.ErrNotExist and fs.ErrExist where they apply. Changes of
@@ -43,27 +43,28 @@ type FS interface {
 	// Open opens a file for reading and writing.
 	Open(path string) (File, error)
 	Remove(path string) error
-	// RemoveAll removes a tree; that there is none is no error.
+	// RemoveAll removes a directory tree. A missing path is not an error.
 	RemoveAll(path string) error
 	Rename(from, to string) error
 	MkdirAll(path string) error
-	// ReadDir is the names in a directory, ascending.
+	// ReadDir returns the names in a directory, in ascending order.
 	ReadDir(path string) ([]string, error)
 	SyncDir(path string) error
-	// Lock takes an exclusive lock on the file at path, made if need be, until the Closer is closed or the process ends.
-	// ErrLocked at once if it is held.
+	// Lock takes an exclusive lock on the file at path, which it creates if necessary. The lock lasts until the Closer is closed or the
+	// process ends. If the lock is taken, Lock returns ErrLocked at once.
 	Lock(path string) (io.Closer, error)
-	// Space of the file system that holds path.
+	// Space returns the free and total space of the file system that contains path.
 	Space(path string) (Space, error)
 }
 
-// Booted is an FS that can tell whether its machine has failed meanwhile: then Boot is another, and writes that were not synced may be gone.
+// Booted is an FS that can identify the current boot of its machine. If the ID has changed, the machine has restarted, and unsynced writes
+// may be lost.
 type Booted interface {
-	// Boot is empty if nobody knows.
+	// Boot returns the ID of the current boot, or "" if it is unknown.
 	Boot() string
 }
 
-// BootOf is the Boot of a file system, and empty if it is no Booted. A wrapper has to pass it on.
+// BootOf returns the boot ID of a file system, or "" if it does not implement Booted. A wrapper of an FS has to forward Boot.
 func BootOf(fsys FS) string {
 	if booted, ok := fsys.(Booted); ok {
 		return booted.Boot()
@@ -98,13 +99,14 @@ func ReadFileInto(fsys FS, path string, b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Sectors are what a disk reads or fails to read; a file with more than mostUnreadable of those bytes gone is given up.
+// A sector is the unit in which a disk fails to read. ReadAround gives up on a file after mostUnreadable unreadable bytes.
 const (
 	sector         = 4 << 10
 	mostUnreadable = 1 << 20
 )
 
-// ReadAround is ReadFileInto for files with checksums of their own: sectors that the disk cannot read come as zeroes.
+// ReadAround is like ReadFileInto, but returns zeroes for sectors that the disk cannot read. It is meant for files that have their own
+// checksums.
 func ReadAround(fsys FS, path string, b []byte) ([]byte, error) {
 	whole, err := ReadFileInto(fsys, path, b)
 	if !errors.Is(err, unix.EIO) {
@@ -123,7 +125,7 @@ func ReadAround(fsys FS, path string, b []byte) ([]byte, error) {
 	return b, readAround(f, b, 0, &left)
 }
 
-// ReaderAround returns a function that reads parts of a file as ReadAround does. It leaves alone what lies beyond the file's end.
+// ReaderAround returns a function that reads parts of a file as ReadAround does. Bytes of b beyond the end of the file stay unchanged.
 func ReaderAround(f File) func(b []byte, off int64) error {
 	left := mostUnreadable
 	return func(b []byte, off int64) error { return readAround(f, b, off, &left) }
@@ -148,7 +150,7 @@ func readAround(f File, b []byte, off int64, left *int) error {
 	return readAround(f, b[half:], off+int64(half), left)
 }
 
-// WriteFile makes a new file with the content, durable but for its name.
+// WriteFile creates a file with the content b and syncs it. The name is durable only after SyncDir.
 func WriteFile(fsys FS, path string, b []byte) error {
 	f, err := fsys.Create(path)
 	if err != nil {
@@ -163,14 +165,14 @@ func WriteFile(fsys FS, path string, b []byte) error {
 	return f.Close()
 }
 
-// NextSuffix ends the name under which ReplaceFile writes. If it fails, that file may stay.
+// NextSuffix is the suffix of the temporary file that ReplaceFile writes. A failure may leave that file behind.
 const NextSuffix = ".new"
 
 // ReplaceFile replaces a file's content, or makes the file, durably: after a crash it holds the old or the new content. One caller
 // per path at a time.
 func ReplaceFile(fsys FS, name string, b []byte) error {
 	next := name + NextSuffix
-	if err := fsys.Remove(next); err != nil && !errors.Is(err, fs.ErrNotExist) { // an earlier attempt has left it
+	if err := fsys.Remove(next); err != nil && !errors.Is(err, fs.ErrNotExist) { // left over from an earlier attempt
 		return err
 	}
 	if err := WriteFile(fsys, next, b); err != nil {

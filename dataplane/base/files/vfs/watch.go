@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// slowest is how many bytes per second a disk has to manage: one that has much to do may take longer.
-const slowest = 10 << 20
+// minThroughput is the lowest speed, in bytes per second, that is expected of a disk. A call gets time in proportion to its size before it
+// counts as stalled.
+const minThroughput = 10 << 20
 
-// Watched is a file system that knows how long it has not answered. Make one with Watch.
+// Watched is a file system that measures how long its calls are overdue, so that a hanging disk is noticed. Create one with Watch.
 type Watched struct {
 	FS
 	mu    sync.Mutex
 	last  uint64
-	calls map[uint64]time.Time // under way, and when each should have ended
+	calls map[uint64]time.Time // the expected end of each call in progress
 }
 
 // Watch watches every call to fsys that may wait for its disk.
@@ -23,7 +24,7 @@ func Watch(fsys FS) *Watched { return &Watched{FS: fsys, calls: map[uint64]time.
 // Boot implements Booted.
 func (w *Watched) Boot() string { return BootOf(w.FS) }
 
-// Stalled is how long the file system has not answered the oldest call, apart from the time that its bytes need; 0: nobody waits for it.
+// Stalled returns by how much the most overdue call has exceeded the time allowed for its bytes. It returns 0 if no call is overdue.
 func (w *Watched) Stalled() (d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -33,9 +34,9 @@ func (w *Watched) Stalled() (d time.Duration) {
 	return d
 }
 
-// begin notes a call that moves so many bytes; the caller calls end when it has returned.
+// begin registers a call that transfers the given number of bytes. The caller invokes end when the call has returned.
 func (w *Watched) begin(bytes int64) (end func()) {
-	due := time.Now().Add(time.Duration(float64(bytes) / slowest * float64(time.Second)))
+	due := time.Now().Add(time.Duration(float64(bytes) / minThroughput * float64(time.Second)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.last++

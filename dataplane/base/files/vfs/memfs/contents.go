@@ -6,7 +6,7 @@ import (
 
 // contents are the bytes of a file in memory, or of a write. The zeros at the end are not stored, so that allocated space costs nothing.
 type contents struct {
-	head []byte // zeros follow
+	head []byte // the stored beginning; zeros follow up to size
 	size int64
 }
 

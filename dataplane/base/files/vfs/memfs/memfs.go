@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
-// OpKind names what a fault function is asked about.
+// OpKind is the kind of operation that is passed to the function installed with FS.Fault.
 type OpKind uint8
 
 const (
@@ -40,14 +40,14 @@ type Op struct {
 	Size int
 }
 
-// FS is a file system in memory. It keeps apart what is visible and what is durable: Crash leaves what was synced, and
-// of the rest whatever the random source picks, torn writes among it.
+// FS is a file system in memory that distinguishes visible from durable data. Crash keeps the synced data and a random part of the rest,
+// including torn writes.
 type FS struct {
 	mu    sync.Mutex
 	root  *node
-	gen   int // of the last Crash: older handles are dead
+	gen   int // counts crashes; handles from before the last one are invalid
 	fault func(Op) error
-	limit int64 // bytes all files may have together, 0: no limit
+	limit int64 // total size allowed for all files; 0 means no limit
 	used  int64
 	ops   map[OpKind]int
 }
@@ -64,7 +64,7 @@ type node struct {
 type memWrite struct {
 	off      int64
 	data     contents
-	truncate bool // to off, instead of data
+	truncate bool // truncate the file to off, instead of writing data
 }
 
 // New returns an empty file system without a size limit.
@@ -74,9 +74,9 @@ func New() *FS {
 
 func newDir() *node { return &node{dir: map[string]*node{}, durable: map[string]*node{}} }
 
-// Fault installs a function that is asked before each operation: an error fails it. A write that fails has written the
-// first half; a sync that fails has lost, durably, what it should have synced. nil removes it. It is called under the
-// file system's lock and must not call it.
+// Fault installs a function that is called before each operation; if it returns an error, the operation fails. A failed write has written
+// its first half. After a failed sync, the pending writes never become durable. Passing nil removes the function. It runs under the file
+// system's lock and must not call the file system.
 func (m *FS) Fault(f func(Op) error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -116,7 +116,7 @@ func (m *FS) FlipBit(p string, off int64, bit uint) error {
 	return nil
 }
 
-// Crash is a power failure: open files and locks are dead, and what was not synced is there in part, as r picks.
+// Crash simulates a power failure. Open files and locks become invalid, and r chooses which unsynced changes survive.
 func (m *FS) Crash(r *rand.Rand) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -141,8 +141,8 @@ func (m *FS) crash(n *node, r *rand.Rand) {
 	}
 }
 
-// crashFile applies some of the writes since the last sync: a prefix of them, the last one cut, and now and then not
-// even in order.
+// crashFile makes a random prefix of the unsynced writes durable. It cuts the last write short and occasionally skips one, as if the disk
+// had reordered them.
 func (n *node) crashFile(r *rand.Rand) {
 	ws := n.writes
 	if len(ws) > 0 {

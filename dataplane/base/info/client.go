@@ -30,11 +30,11 @@ type Connection struct {
 	Properties  Arguments `json:"client_properties" msgpack:"properties"`
 	// Protocol is empty for AMQP 0-9-1.
 	Protocol string `json:"-" msgpack:"protocol,omitempty"`
-	// Details are what only the protocol's own listing shows.
+	// Details are properties that appear only in the protocol's own list of connections.
 	Details Arguments `json:"-" msgpack:"details,omitempty"`
 }
 
-// ProtocolAMQP10 is the Protocol of such a connection.
+// ProtocolAMQP10 is the Protocol of an AMQP 1.0 connection.
 const ProtocolAMQP10 = "AMQP 1-0"
 
 // A STOMP connection's Protocol is one of these, a space, and the version.
@@ -49,8 +49,8 @@ const (
 	ProtocolWebMQTT = "Web MQTT"
 )
 
-// ProtocolLabel is the name of a connection's protocol in metrics. As in RabbitMQ, that of MQTT tells the version, and
-// not whether it comes over a WebSocket.
+// ProtocolLabel returns the name of a connection's protocol in metrics. As in RabbitMQ, the label for MQTT includes the version, but not
+// whether a WebSocket is used.
 func ProtocolLabel(protocol string) string {
 	switch {
 	case protocol == "":
@@ -73,13 +73,13 @@ func ProtocolLabel(protocol string) string {
 	return strings.ToLower(protocol)
 }
 
-// ProtocolLabels are those of the protocols in which clients publish and consume.
+// ProtocolLabels returns the labels of all protocols in which clients publish and consume.
 func ProtocolLabels() []string {
 	return []string{"amqp091", "stomp", "web_stomp", "mqtt310", "mqtt311", "mqtt50", "amqp10"}
 }
 
-// GlobalLabel is the protocol under which RabbitMQ's global counters have one of ProtocolLabels. As in 3.13, STOMP
-// and AMQP 1.0 count as amqp091.
+// GlobalLabel maps one of ProtocolLabels to the protocol label of RabbitMQ's global counters. As in 3.13, STOMP and AMQP 1.0 count as
+// amqp091.
 func GlobalLabel(label string) string {
 	if strings.HasPrefix(label, "mqtt") {
 		return label
@@ -90,13 +90,13 @@ func GlobalLabel(label string) string {
 // GlobalLabels are all values of GlobalLabel, that of AMQP 0-9-1 first.
 func GlobalLabels() []string { return []string{"amqp091", "mqtt310", "mqtt311", "mqtt50"} }
 
-// ProtocolFanOut marks the session through which a node gets the messages of its MQTT subscribers without a queue.
+// ProtocolFanOut marks the internal session through which a node receives messages for those MQTT subscribers that have no queue.
 const ProtocolFanOut = "fan-out"
 
-// TypeQoS0 stands for the type of queue where an MQTT subscriber has none. RabbitMQ has such a type.
+// TypeQoS0 is the queue type that is reported for an MQTT subscriber without a queue. RabbitMQ has such a type.
 const TypeQoS0 = "mqtt_qos0"
 
-// ProtocolTraffic is what the clients of one protocol have done on a node.
+// ProtocolTraffic counts the messages of one protocol's clients on a node.
 type ProtocolTraffic struct {
 	Protocol string   `json:"protocol"` // see ProtocolLabel
 	Messages Messages `json:"messages"`
@@ -110,11 +110,11 @@ func (c Connection) Name() string {
 	return fmt.Sprintf("%s:%d -> %s:%d", c.PeerHost, c.PeerPort, c.Host, c.Port)
 }
 
-// TLS describes a connection's TLS in RabbitMQ's words. The last three fields are empty if the client showed no certificate.
+// TLS describes a connection's TLS with RabbitMQ's names. The last three fields are empty if the client presented no certificate.
 type TLS struct {
-	Protocol     string `json:"ssl_protocol" msgpack:"protocol"`         // tlsv1.3
+	Protocol     string `json:"ssl_protocol" msgpack:"protocol"`         // for example tlsv1.3
 	KeyExchange  string `json:"ssl_key_exchange" msgpack:"key_exchange"` // ecdhe_rsa, or any
-	Cipher       string `json:"ssl_cipher" msgpack:"cipher"`             // aes_128_gcm
+	Cipher       string `json:"ssl_cipher" msgpack:"cipher"`             // for example aes_128_gcm
 	Hash         string `json:"ssl_hash" msgpack:"hash"`                 // aead, sha, sha256
 	PeerSubject  string `json:"peer_cert_subject" msgpack:"peer_subject"`
 	PeerIssuer   string `json:"peer_cert_issuer" msgpack:"peer_issuer"`
@@ -124,7 +124,7 @@ type TLS struct {
 // Channel is one channel of a connection.
 type Channel struct {
 	PID            PID        `json:"-" msgpack:"pid"`
-	Connection     Connection `json:"-" msgpack:"connection"` // its PID, user, vhost and addresses
+	Connection     Connection `json:"-" msgpack:"connection"` // only its PID, user, vhost and addresses are set
 	Number         uint16     `json:"number"`
 	Transactional  bool       `json:"transactional"`
 	Confirm        bool       `json:"confirm"`
@@ -133,7 +133,7 @@ type Channel struct {
 	Unconfirmed    uint64     `json:"messages_unconfirmed" msgpack:"unconfirmed"`
 	Uncommitted    uint64     `json:"messages_uncommitted" msgpack:"uncommitted"` // publishes of an open transaction
 	AcksOpen       uint64     `json:"acks_uncommitted"`                           // acknowledgements of an open transaction
-	Prefetch       uint16     `json:"prefetch_count" msgpack:"prefetch"`          // of each new consumer
+	Prefetch       uint16     `json:"prefetch_count" msgpack:"prefetch"`          // the limit for each new consumer
 	GlobalPrefetch uint16     `json:"global_prefetch_count" msgpack:"global_prefetch"`
 	MessageStats   Messages   `json:"message_stats"`
 }
@@ -141,11 +141,11 @@ type Channel struct {
 // Name returns the connection's name with the channel's number: "peer:port -> host:port (1)".
 func (c Channel) Name() string { return fmt.Sprintf("%s (%d)", c.Connection.Name(), c.Number) }
 
-// What a consumer does, by RabbitMQ's words.
+// The values of Consumer.Activity, as RabbitMQ names them.
 const (
-	ActivityUp           = "up"            // it is given messages, as every consumer of the queue
-	ActivitySingleActive = "single_active" // it alone is given messages
-	ActivityWaiting      = "waiting"       // another consumer is given the messages
+	ActivityUp           = "up"            // receives messages, like every consumer of the queue
+	ActivitySingleActive = "single_active" // is the only consumer that receives messages
+	ActivityWaiting      = "waiting"       // stands by while another consumer receives the messages
 )
 
 // Consumer is one consumer.
@@ -160,9 +160,10 @@ type Consumer struct {
 	Number    uint64    `json:"-" msgpack:"number"` // unique among its node's consumers of the queue; 0: not known
 	Activity  string    `json:"activity_status" msgpack:"activity"`
 	Arguments Arguments `json:"arguments"`
-	// User and Client are of its connection. Client is the name that it has given itself; lists have Connection.Name for none.
+	// User and Client describe the consumer's connection. Client is the name that the client has chosen; without one, lists show
+	// Connection.Name.
 	User   string `json:"user"`
 	Client string `json:"connection_name"`
-	// Held is nil if it is unknown.
+	// Held describes the consumer's unacknowledged deliveries. It is nil if they are unknown.
 	Held *Holding `json:"-" msgpack:"held,omitempty"`
 }

@@ -1,9 +1,9 @@
 package info
 
-// Cause is why a queue gave a message up.
+// Cause is the reason why a queue dropped or dead-lettered a message.
 type Cause int
 
-// All causes.
+// The causes. Causes is their number.
 const (
 	Expired Cause = iota
 	OverLength
@@ -17,11 +17,11 @@ func (c Cause) String() string {
 	return [Causes]string{"expired", "maxlen", "rejected", "delivery_limit"}[c]
 }
 
-// Deaths count the messages that the queues of one type gave up for one cause.
+// Deaths counts the messages that the queues of one type dropped or dead-lettered for one cause.
 type Deaths struct {
 	Cause        string `json:"cause"`
-	Dropped      uint64 `json:"dropped"` // for want of a dead letter exchange
+	Dropped      uint64 `json:"dropped"` // because the queue has no dead letter exchange
 	DeadLettered uint64 `json:"dead_lettered"`
 	Quorum       bool   `json:"quorum,omitempty"`
-	AtLeastOnce  uint64 `json:"at_least_once,omitempty"` // dead letters of that strategy, which are not in DeadLettered
+	AtLeastOnce  uint64 `json:"at_least_once,omitempty"` // dead-lettered with the at-least-once strategy; not included in DeadLettered
 }

@@ -21,7 +21,7 @@ func TestPredictorFollowsTheLoad(t *testing.T) {
 	if n := yields(&p, 1000, 3); n != 1000-tryEvery {
 		t.Errorf("with company at every third yield it yields %d times in 1,000 writes, want all but the first %d", n, tryEvery)
 	}
-	if n := yields(&p, most+tryEvery, 0); n > most {
+	if n := yields(&p, maxCredit+tryEvery, 0); n > maxCredit {
 		t.Errorf("alone again, it still yields %d times", n)
 	}
 }

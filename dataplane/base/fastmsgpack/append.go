@@ -78,7 +78,7 @@ func AppendBytes(b, p []byte) []byte {
 	return bigcopy.Append(AppendBytesHeader(b, len(p)), p)
 }
 
-// AppendBytesHeader adds the header of a byte string of n bytes, for a caller that sends the bytes themselves apart.
+// AppendBytesHeader adds the header of a byte string of n bytes, for a caller that sends the bytes separately.
 func AppendBytesHeader(b []byte, n int) []byte {
 	switch {
 	case n <= math.MaxUint8:

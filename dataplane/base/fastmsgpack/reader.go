@@ -7,10 +7,10 @@ import (
 	"unsafe"
 )
 
-// ErrMalformed: the input is cut short, or holds another type than was asked for.
+// ErrMalformed reports that the input is truncated, or contains another type than the caller asked for.
 var ErrMalformed = errors.New("malformed msgpack")
 
-// maxDepth bounds what Skip follows.
+// maxDepth limits how deeply the values that SkipN skips may be nested.
 const maxDepth = 16
 
 // Reader reads values one after the other. The zero value reads nothing; after an error every read gives a zero value.
@@ -37,14 +37,14 @@ func (r *Reader) AtArray() bool {
 	return r.Len() > 0 && (r.b[r.off]&0xf0 == 0x90 || r.b[r.off] == 0xdc || r.b[r.off] == 0xdd)
 }
 
-// Fail notes what is wrong with the input here, unless there is an error already.
+// Fail records an error at the current offset, unless there is an error already.
 func (r *Reader) Fail(what string) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: %s at byte %d of %d", ErrMalformed, what, r.off, len(r.b))
 	}
 }
 
-// take gives the next n bytes, or nil after noting an error.
+// take consumes the next n bytes. If fewer are left, it records an error and returns nil.
 func (r *Reader) take(n uint64, what string) []byte {
 	if r.err != nil {
 		return nil
@@ -58,7 +58,7 @@ func (r *Reader) take(n uint64, what string) []byte {
 	return p
 }
 
-func (r *Reader) lead(what string) (byte, bool) {
+func (r *Reader) typeByte(what string) (byte, bool) {
 	if r.err != nil || r.off >= len(r.b) {
 		r.Fail("too short for " + what)
 		return 0, false
@@ -85,11 +85,11 @@ func (r *Reader) number(n uint64, what string) uint64 {
 
 // Uint reads an integer that is not negative.
 func (r *Reader) Uint() uint64 {
-	if r.err == nil && r.off < len(r.b) && r.b[r.off] <= 0x7f { // most are this small
+	if r.err == nil && r.off < len(r.b) && r.b[r.off] <= 0x7f { // fast path: most integers fit into one byte
 		r.off++
 		return uint64(r.b[r.off-1])
 	}
-	c, ok := r.lead("an integer")
+	c, ok := r.typeByte("an integer")
 	switch {
 	case !ok:
 		return 0
@@ -134,7 +134,7 @@ func (r *Reader) Int() int64 {
 
 // Bool reads a truth value.
 func (r *Reader) Bool() bool {
-	c, ok := r.lead("a boolean")
+	c, ok := r.typeByte("a boolean")
 	if ok && c != 0xc2 && c != 0xc3 {
 		r.off--
 		r.Fail("not a boolean")
@@ -144,7 +144,7 @@ func (r *Reader) Bool() bool {
 
 // Array reads an array's header. Each element takes at least one byte, so a count that exceeds what is left is an error.
 func (r *Reader) Array() int {
-	c, ok := r.lead("an array")
+	c, ok := r.typeByte("an array")
 	var n uint64
 	switch {
 	case !ok:
@@ -167,7 +167,7 @@ func (r *Reader) Array() int {
 
 // Bytes reads a byte string; it aliases the input.
 func (r *Reader) Bytes() []byte {
-	c, ok := r.lead("a byte string")
+	c, ok := r.typeByte("a byte string")
 	if !ok {
 		return nil
 	}
@@ -181,7 +181,7 @@ func (r *Reader) Bytes() []byte {
 
 // String reads a string; it aliases the input.
 func (r *Reader) String() string {
-	c, ok := r.lead("a string")
+	c, ok := r.typeByte("a string")
 	if !ok {
 		return ""
 	}
@@ -200,7 +200,7 @@ func (r *Reader) String() string {
 	return unsafe.String(unsafe.SliceData(p), len(p))
 }
 
-// SkipN skips the next n values, those of an array that this version does not know.
+// SkipN skips the next n values. Callers use it for trailing array elements that this version does not know.
 func (r *Reader) SkipN(n int) {
 	for i := 0; i < n && r.err == nil; i++ {
 		r.skip(0)
@@ -213,7 +213,7 @@ func (r *Reader) skip(depth int) {
 		r.Fail("nested too deeply")
 		return
 	}
-	c, ok := r.lead("a value")
+	c, ok := r.typeByte("a value")
 	if !ok {
 		return
 	}

@@ -34,8 +34,8 @@ type File interface {
 	io.Closer
 }
 
-// Spool keeps bytes on disk. All connections share its files, so that a crowd needs few descriptors.
-// Nothing in it has to outlast the process.
+// Spool keeps bytes in temporary files. All connections share these files, so that many connections need few descriptors. The data need not
+// outlast the process.
 type Spool struct {
 	disk  Disk
 	bytes atomic.Int64
@@ -44,10 +44,10 @@ type Spool struct {
 	current *spoolFile
 }
 
-// New makes a spool. Without a disk it takes nothing.
+// New returns an empty spool. If disk is nil, Put always fails.
 func New(disk Disk) *Spool { return &Spool{disk: disk} }
 
-// Bytes is how much the spool has.
+// Bytes returns the total size of the extents that are not yet freed.
 func (s *Spool) Bytes() int64 { return s.bytes.Load() }
 
 // spoolFile is one file of a spool. The spool's lock guards its counters.
@@ -129,7 +129,7 @@ func (s *Spool) Put(b []byte) (Extent, error) {
 		}
 		e, _ = s.reserve(int64(len(b)), f)
 		if e.file.File != f {
-			_ = f.Close() // another one was quicker, and this one is empty
+			_ = f.Close() // another goroutine created a file first, and this one is empty
 		}
 	}
 	if _, err := e.file.WriteAt(b, e.at); err != nil {
@@ -173,7 +173,7 @@ func (s *Spool) Free(e Extent) {
 	if unused {
 		_ = e.file.Close() // nothing in it is needed
 	} else if d, can := e.file.File.(Discarder); can && first < end {
-		_ = d.Discard(first*PieceSize, (end-first)*PieceSize) // otherwise the space comes back with the file
+		_ = d.Discard(first*PieceSize, (end-first)*PieceSize) // if this fails, closing the file frees the space
 	}
 }
 

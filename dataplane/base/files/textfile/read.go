@@ -23,7 +23,7 @@ func ReadWithin(name string, limit int64) ([]byte, error) {
 	return ReadAll(f, name, limit)
 }
 
-// ReadAll reads to the end. Beyond the limit it stops, and fails with an error that has the name and the limit.
+// ReadAll reads r to its end. If r exceeds the limit, it stops and returns an error that mentions the name and the limit.
 func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(r, limit+1))
 	if int64(len(text)) > limit {

@@ -19,8 +19,8 @@ func Decode(text []byte) []byte {
 	return decoded
 }
 
-// Lines yields the lines of a text without their ends. A line ends at a carriage return, a line feed, or both. What follows the
-// last end counts as a line, even if it is empty.
+// Lines yields the lines of a text without their terminators: a carriage return, a line feed, or both. The text after the last terminator
+// counts as a line, even if it is empty.
 func Lines(text string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		rest := text

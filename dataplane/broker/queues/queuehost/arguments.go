@@ -12,6 +12,7 @@ import (
 // and so share one table.
 type arguments struct{ last atomic.Pointer[readArguments] }
 
+// readArguments is a queue's arguments in their encoded and their decoded form.
 type readArguments struct {
 	encoded []byte
 	table   door.Table

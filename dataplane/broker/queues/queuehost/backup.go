@@ -15,7 +15,8 @@ var (
 	errBehind     = errors.New("this node's copy of the queue has not reached these positions")
 )
 
-// Backups serves backups and restores from the copies of a host (docs/design/backup.md).
+// Backups serves backups and restores from this node's copies of queues (docs/design/backup.md). A backup has a session, which watches the
+// copies through their snapshot.Tap. Each copy is accessed through its actor, the event loop that owns the copy's state.
 type Backups struct {
 	Host     *Host
 	Sessions *snapshot.Sessions
@@ -107,7 +108,7 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 	block.Encode()
 	if block.Size > r.Piece() {
 		err = b.Sessions.Offer(transfer, block.Data)
-		block.Data = slices.Clone(block.Data[:r.Piece()]) // whoever sends it recycles it
+		block.Data = slices.Clone(block.Data[:r.Piece()]) // cloned, because the sender recycles the buffer
 	}
 	return block, err
 }
@@ -119,7 +120,7 @@ func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.
 		if r.Positions.Last() >= tap.Stats().NextSeq {
 			return snapshot.Block{}, errBehind
 		}
-		cursor := tap.Cursor() // consumers keep what they have read ahead
+		cursor := tap.Cursor() // A separate cursor leaves the consumers' read-ahead buffer alone.
 		defer cursor.Release()
 		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, cursor), snapshot.EpochsOf(c.replica), r.Positions)
 		found.NoteLosses(r.Positions, snapshot.LossesOf(c.replica))
@@ -148,7 +149,7 @@ func (b Backups) ReadMany(ctx context.Context, many snapshot.ReadRequests) (bloc
 	return blocks, nil
 }
 
-// Digests returns a digest of the messages that each request names. Those that the copy lacks are not in it.
+// Digests returns a digest of the messages that each request names. Messages that the copy lacks are left out of it.
 func (b Backups) Digests(ctx context.Context, many snapshot.ReadRequests) (sums [][]byte, _ error) {
 	if len(many.Reads) > snapshot.MaxTargets {
 		return nil, fmt.Errorf("request for %d digests exceeds the limit of %d", len(many.Reads), snapshot.MaxTargets)

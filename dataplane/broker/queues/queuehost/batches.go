@@ -21,8 +21,8 @@ import (
 // TargetTimeout is how long a batch waits for its targets, which may be failing over.
 const TargetTimeout = 20 * time.Second
 
-// A request is cut into small batches, of which several are under way. So reading, sending and the disks overlap, and
-// no actor is busy for long. It is answered after longestRequest, with what is done by then.
+// A request is split into small batches, of which several are in flight. So reading, sending and disk writes overlap, and no queue's actor
+// is busy for long. After longestRequest, the request is answered with what is done by then.
 const (
 	batchMessages   = 256
 	batchBytes      = 1 << 20
@@ -38,31 +38,32 @@ func (r Remote) Settle(ctx context.Context, node string, b *selection.Batch) (s 
 	return s, err
 }
 
-// stage is how far a batch has come.
+// stage says how far a batch has progressed.
 type stage uint8
 
 const (
-	// storing: the messages may not be on all copies yet. A failover could give them other positions, and so other origins.
+	// storing means that the messages may not be on all copies yet. They cannot be sent, because a failover could give them other
+	// positions, and so other origins.
 	storing stage = iota
 	sending
 	removing
-	// confirmed: no copy can send the letters again, and their targets were told so.
+	// confirmed means that no copy can send the letters again, and that their targets were told so.
 	confirmed
 )
 
-// batch is a part of an operator's request to move or delete messages. Its messages are borrowed from the queue process, so that
-// no consumer gets them. fates has the outcome for each message, and 0 while that is open. After letters.take, only the actor
+// batch is a part of an operator's request to move or delete messages. Its messages are borrowed from the queue process, so that no
+// consumer gets them. fates has the outcome for each message, or 0 while that is undecided. After letters.take, only the queue's actor
 // changes the batch.
 type batch struct {
 	selection.Batch
 	messages []origin.Moved
 	bytes    int
 	fates    []selection.Fate
-	open     map[uint64]int // by position, the indexes of the lent messages that have no fate yet
+	open     map[uint64]int // maps the position of each borrowed message without a fate to its index
 	stage    stage
 	barrier  queue.Barrier
 	timeout  *time.Timer
-	done     chan error // has room for the one answer
+	done     chan error // buffered; gets the batch's result
 }
 
 // id returns the origin under which the i-th message travels. It is made of the message's queue and position, so a target
@@ -74,9 +75,8 @@ func (b *batch) id(i int) backingqueue.OriginID {
 
 func (b *batch) target(i int) backingqueue.ID { return backingqueue.ID(b.Targets[i]) }
 
-// settle moves or deletes the messages of a request at their master, and returns their fates in order. It keeps several batches
-// under way. It begins no further batch after a refusal or after longestRequest, so the answer may cover only a part of the
-// request.
+// settle moves or deletes the messages of a request at their master, and returns their fates in order. It keeps several batches in flight.
+// It begins no further batch after a refusal or after longestRequest, so the answer may cover only a part of the request.
 func (s Server) settle(ctx context.Context, request selection.Batch) (none selection.Settled, _ error) {
 	n := len(request.Seqs)
 	lacksTargets := request.Destination != nil && len(request.Targets) != n
@@ -96,7 +96,7 @@ func (s Server) settle(ctx context.Context, request selection.Batch) (none selec
 			b, err := r.begin(ctx, &request)
 			if err == nil {
 				underWay, bytes = append(underWay, b), bytes+b.bytes
-			} else if ctx.Err() != nil { // the actor may yet take it
+			} else if ctx.Err() != nil { // the actor may still start the batch
 				return none, err
 			} else if len(underWay)+len(done.Fates) == 0 {
 				done.Later = err.Error()
@@ -204,15 +204,15 @@ func (l *letters) take(b *batch, r *reading) error {
 	return nil
 }
 
-// advance moves each batch to its next stage where it can. A batch is sent once all copies have stored its messages, removed once
-// all targets have answered, and finished once the removal is stored. Before that, the reserve is dismissed, since its copies
-// still have the messages.
+// advance moves each batch to its next stage where it can. A batch is sent once all copies have stored its messages, removed once all
+// targets have answered, and finished once the removal is stored. Before it finishes, the queue's reserve (former members that could still
+// continue the queue) is dismissed, since those copies still have the messages.
 func (l *letters) advance() {
 	for _, b := range slices.Clone(l.batches) {
 		stored, err := l.c.process.Stored(b.barrier)
 		switch {
-		case err != nil: // forget follows
-		case b.stage == storing && stored && l.c.leases.held(): // or the next master may have moved them already
+		case err != nil: // letters.forget will end the batch
+		case b.stage == storing && stored && l.c.leases.held(): // Without the leases, a new master may have moved the messages already.
 			l.dispatch(b)
 		case b.stage == sending && len(b.open) == 0:
 			l.remove(b)
@@ -245,7 +245,7 @@ func (l *letters) dispatch(b *batch) {
 	b.messages = nil
 }
 
-// answeredMove takes a target's answer, and reports whether it is about a message of a batch.
+// answeredMove handles a target queue's answer, and reports whether it is about a message of a batch.
 func (l *letters) answeredMove(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) bool {
 	for _, b := range l.batches {
 		i, open := b.open[id.Channel]
@@ -269,8 +269,8 @@ func (l *letters) answeredMove(target backingqueue.ID, id backingqueue.OriginID,
 	return false
 }
 
-// giveUp ends the wait of a batch that has timed out. Its unanswered messages stay in this queue. A target that did get such a
-// message remembers it for as long as it stays here, so a second attempt does not double it.
+// giveUp ends the wait of a batch that has timed out. Its unanswered messages stay in this queue. A target that did get such a message
+// remembers it for as long as it stays here, so a second attempt does not duplicate it.
 func (l *letters) giveUp(b *batch) {
 	if !slices.Contains(l.batches, b) || b.stage > sending || !l.c.process.Acts() {
 		return
@@ -290,7 +290,7 @@ func (l *letters) giveUp(b *batch) {
 	}
 }
 
-// remove deletes the messages that their targets have taken from the queue, and makes those that were refused or unanswered ready
+// remove deletes the messages that their targets have accepted from this queue, and makes those that were refused or unanswered ready
 // again.
 func (l *letters) remove(b *batch) {
 	p := l.c.process
@@ -301,7 +301,7 @@ func (l *letters) remove(b *batch) {
 		case selection.Removed:
 			leaving = append(leaving, b.Seqs[i])
 		case selection.Refused, selection.TargetDeleted, selection.Unanswered:
-			p.PutBack(b.Seqs[i]) // a priority queue reads it, and may have met damage
+			p.PutBack(b.Seqs[i]) // A priority queue reads the message here, and may stop because of damage.
 			if !p.Acts() {
 				return
 			}
@@ -310,9 +310,9 @@ func (l *letters) remove(b *batch) {
 	b.barrier = p.Discard(leaving, b.Destination != nil)
 }
 
-// finish answers the operator once the removal is stored. If all copies have stored it, the targets are told to forget the
-// letters. Otherwise a copy that is away could send the letters again, so the targets must remember them until the sweeper says
-// otherwise.
+// finish answers the operator once the removal is stored. If all copies have stored it, the targets are told to forget the letters.
+// Otherwise a copy that is away could send the letters again, so the targets must keep them for deduplication until a later sweep finds
+// them obsolete.
 func (l *letters) finish(b *batch) {
 	if passed, _ := l.c.process.Passed(b.barrier); passed && b.Destination != nil {
 		for i, fate := range b.fates {

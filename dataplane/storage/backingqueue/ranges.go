@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// JoinRanges appends ranges, and joins each to the last one if it begins within that one or right behind it.
+// JoinRanges appends the ranges in more to rs. A range that begins within the last range, or directly after it, is merged into that range.
 func JoinRanges(rs []Range, more ...Range) []Range {
 	for _, r := range more {
 		if n := len(rs); n > 0 && r.First >= rs[n-1].First && max(r.First, 1)-1 <= rs[n-1].Last {
@@ -17,7 +17,7 @@ func JoinRanges(rs []Range, more ...Range) []Range {
 	return rs
 }
 
-// Union returns the numbers of ranges in any order as ascending ranges that neither touch nor overlap.
+// Union merges lists of ranges, which may be in any order, into ascending ranges that neither touch nor overlap.
 func Union(runs ...[]Range) []Range {
 	all := slices.Concat(runs...)
 	slices.SortFunc(all, func(a, b Range) int { return cmp.Compare(a.First, b.First) })

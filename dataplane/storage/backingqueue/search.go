@@ -6,21 +6,21 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Log is what Since reads.
+// Log is the part of a Queue or a Cursor that Since needs.
 type Log interface {
 	Get(seq uint64) (e Entry, ok bool, err error)
 	Next(from uint64) (seq uint64, ok bool)
 }
 
-// Since returns the first position whose Message.Expiry is at least from, or end if there is none before that. The times must not fall
-// from one message to the next, as in a stream.
+// Since finds, by binary search, the first position whose Message.Expiry is at least from. It returns end if there is none below end. The
+// times must not decrease from one message to the next, which is true of a stream.
 func Since(c Log, end uint64, from clock.Even) (position uint64, err error) {
 	first, ok := c.Next(0)
 	if !ok || first >= end {
 		return end, nil
 	}
 	older := sort.Search(int(end-first), func(i int) bool {
-		// A message that was removed or lost meanwhile says nothing of the age of those before it.
+		// Skip messages that were removed or lost meanwhile, because they say nothing about the age of earlier ones.
 		for seq, held := c.Next(first + uint64(i)); held && err == nil; seq, held = c.Next(seq + 1) {
 			var e Entry
 			e, held, err = c.Get(seq)

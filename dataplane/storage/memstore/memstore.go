@@ -9,35 +9,36 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Store is the model of a backingqueue.Store. Nothing in it happens by itself: a change becomes durable when the test calls Flush,
-// FlushQueue or FlushOne, which call Options.OnDurable on the test's own goroutine, so that a simulation with one seed
-// always runs the same way. Auto makes it act on Sync by itself, for tests that need no such control.
+// Store is an in-memory model of a backingqueue.Store, for tests. A change becomes durable only when the test calls Flush, FlushQueue or
+// FlushOne. They call Options.OnDurable on the test's own goroutine, so that a simulation with one seed always runs the same way. Tests
+// that need no such control can call Auto.
 type Store struct {
 	mu     sync.Mutex
 	queues map[backingqueue.ID]*memQueue
 	closed bool
 	full   bool
-	auto   chan struct{} // nil: the test flushes
+	auto   chan struct{} // wakes the goroutine of Auto; nil if the test flushes
 	done   chan struct{}
 }
 
-// memQueue is one queue of Store. cur is what its owner sees; dur is what a crash leaves; pending lies between.
+// memQueue is one queue of a Store. cur is the state that its owner sees, and dur the state that a crash would leave. pending holds the
+// changes that lead from dur to cur.
 type memQueue struct {
 	store   *Store
 	id      backingqueue.ID
 	opts    backingqueue.Options
-	open    *memHandle // nil: on disk only
+	open    *memHandle // nil if the queue is not open
 	cur     *memState
 	dur     *memState
 	pending []change // in order; pending[i] has LSN durable+1+i
 	durable backingqueue.LSN
-	synced  backingqueue.LSN // what Sync asked for
+	synced  backingqueue.LSN // the LSN up to which Sync was requested
 	exists  bool
 	damaged string
 	rotten  map[uint64]bool // positions that Get will find damaged
 }
 
-// memHandle is what Open gave out; it dies with Close, Delete and Crash while memQueue may live on.
+// memHandle is an open queue, as Open returns it. Close, Delete and Crash invalidate it, while its memQueue may live on.
 type memHandle struct {
 	q      *memQueue
 	closed bool
@@ -77,7 +78,7 @@ func (m *Store) FlushQueue(id backingqueue.ID) bool {
 	})
 }
 
-// FlushOne makes the oldest change of one queue that is not durable so. It reports whether there was one.
+// FlushOne makes the oldest pending change of one queue durable. It reports whether there was one.
 func (m *Store) FlushOne(id backingqueue.ID) bool {
 	return m.flush(func(q *memQueue) backingqueue.LSN {
 		if q.id != id {
@@ -87,12 +88,12 @@ func (m *Store) FlushOne(id backingqueue.ID) bool {
 	})
 }
 
-// FlushSynced makes durable what Sync was called for, and nothing else. It reports whether a watermark moved.
+// FlushSynced makes only those changes durable for which Sync was called. It reports whether a watermark moved.
 func (m *Store) FlushSynced() bool {
 	return m.flush(func(q *memQueue) backingqueue.LSN { return q.synced })
 }
 
-// SyncPending are the queues, ascending, that have been asked to Sync changes that are not durable.
+// SyncPending returns the queues, ascending, that have called Sync for changes that are not durable yet.
 func (m *Store) SyncPending() []backingqueue.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -145,15 +146,15 @@ func (m *Store) sorted() []*memQueue {
 	return qs
 }
 
-// Full says whether the disk has no room for persistent messages.
+// Full sets whether the simulated disk is full, so that it refuses persistent messages.
 func (m *Store) Full(full bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.full = full
 }
 
-// Crash is a power failure: every queue falls back to what was durable, without transient messages; transient queues
-// vanish. All open handles are dead (ErrClosed); the store itself goes on and Open recovers.
+// Crash simulates a power failure. Every queue falls back to its durable state, without transient messages, and transient queues vanish.
+// All open handles return ErrClosed from now on. The store itself stays usable, and Open recovers a queue.
 func (m *Store) Crash() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -188,7 +189,7 @@ func (m *Store) CrashedAt(id backingqueue.ID, lsn backingqueue.LSN) *Store {
 	return c
 }
 
-// Damage takes the messages in the ranges from the disk of a queue, which must not be open; the next Open says so.
+// Damage simulates the loss of the messages in the ranges from the disk. The queue must not be open, and the next Open reports the damage.
 func (m *Store) Damage(id backingqueue.ID, rs ...backingqueue.Range) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -204,7 +205,7 @@ func (m *Store) Damage(id backingqueue.ID, rs ...backingqueue.Range) error {
 	return nil
 }
 
-// OnDisk are the entries of a queue that are durable, ascending.
+// OnDisk yields the durable entries of a queue, ascending.
 func (m *Store) OnDisk(id backingqueue.ID) iter.Seq[backingqueue.Entry] {
 	return func(yield func(backingqueue.Entry) bool) {
 		m.mu.Lock()
@@ -223,7 +224,7 @@ func (m *Store) OnDisk(id backingqueue.ID) iter.Seq[backingqueue.Entry] {
 	}
 }
 
-// Rot damages the message at seq of an open queue; the next Get of it finds out.
+// Rot damages the message at seq of an open queue. The next Get of that message detects the damage.
 func (m *Store) Rot(id backingqueue.ID, seq uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -25,7 +25,7 @@ func (h *memHandle) change(what string, c change) (backingqueue.LSN, error) {
 	return h.q.last(), nil
 }
 
-// Admit implements backingqueue.Queue: there is room unless Full says otherwise.
+// Admit implements backingqueue.Queue. It succeeds unless the test has called Store.Full(true).
 func (h *memHandle) Admit(backingqueue.Entry) error {
 	h.q.store.mu.Lock()
 	defer h.q.store.mu.Unlock()
@@ -183,7 +183,7 @@ func (h *memHandle) Stats() backingqueue.Stats {
 	return h.q.cur.stats()
 }
 
-// SyncSoon implements backingqueue.Queue: memory is never busy.
+// SyncSoon implements backingqueue.Queue. It is the same as Sync, because the model has no syncs worth sharing.
 func (h *memHandle) SyncSoon() { h.Sync() }
 
 func (h *memHandle) Sync() {

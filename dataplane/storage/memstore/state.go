@@ -21,7 +21,7 @@ const (
 	changeMeta
 )
 
-// change is one call of a changing method of Queue.
+// change records one call of a Queue method that modifies the queue, so that it can be applied to the durable state later.
 type change struct {
 	kind   changeKind
 	entry  backingqueue.Entry
@@ -38,7 +38,7 @@ func (c change) seq() uint64 {
 	return c.at
 }
 
-// memState is a queue's content as plainly as it can be written down.
+// memState is the content of a queue in the model, in the simplest possible data structures.
 type memState struct {
 	entries map[uint64]backingqueue.Entry
 	seqs    []uint64 // ascending keys of entries

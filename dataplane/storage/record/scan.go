@@ -5,15 +5,16 @@ import (
 	"encoding/binary"
 )
 
-// Hole is a stretch of a file that had been on disk and holds no whole record any more.
+// Hole is a part of a file that had been durable and no longer holds an intact record.
 type Hole struct{ From, To int64 }
 
-// Scan calls visit for each whole record of a file's content, marks excepted, with its offset and size; the payload aliases
-// content. After a damaged record it goes on with the next whole one, and returns the holes.
+// Scan calls visit for each intact record of a file's content, with its offset and size. The payload aliases content. Marks, the empty
+// records that begin each batch of writes, are not visited. After a damaged record Scan continues with the next intact one, and returns the
+// holes.
 //
-// synced says up to where the file is known to have been on disk; what is in front of a mark was, too. A bad record behind both is
-// what a crash left of the last batch: there the file ends, whatever follows. end is that offset, or the content's length.
-// An error of visit ends the scan and is returned.
+// The file is known to have been durable up to the offset synced, and up to its last mark. A bad record beyond both is not damage but a
+// torn write, which a crash left of the last batch. The file then ends there, whatever follows. end is that offset, or the content's
+// length. An error from visit ends the scan and is returned.
 func (f Frames) Scan(
 	content []byte, synced int64, visit func(off int64, size int, payload []byte) error,
 ) (holes []Hole, end int64, err error) {
@@ -45,7 +46,7 @@ func (f Frames) Scan(
 	return holes, end, nil
 }
 
-// ScanAll is Scan for a file that is known to be end bytes long. What of that is missing is a hole.
+// ScanAll is Scan for a file that is known to be end bytes long. If content is shorter, the missing part is a hole.
 func (f Frames) ScanAll(content []byte, end int64, visit func(off int64, size int, payload []byte) error) ([]Hole, error) {
 	content = content[:min(int64(len(content)), end)]
 	holes, _, err := f.Scan(content, int64(len(content)), visit)
@@ -55,7 +56,7 @@ func (f Frames) ScanAll(content []byte, end int64, visit func(off int64, size in
 	return holes, err
 }
 
-// sector is the least that a write leaves out if it fails, or if its process is killed.
+// sector is the smallest number of bytes that a write leaves unwritten if it fails, or if its process is killed.
 const sector = 512
 
 // Unfinished reports whether the bad record at off can be the result of a write that failed or whose process was killed. That is so if the
@@ -74,7 +75,7 @@ func (f Frames) Unfinished(content []byte, off int64) bool {
 	return false
 }
 
-// whole says whether a whole record stands at off.
+// whole reports whether an intact record begins at off, and returns its size.
 func (f Frames) whole(content []byte, off int64) (size int, ok bool) {
 	size, ok = f.framed(content[off:], off)
 	if !ok {
@@ -90,8 +91,8 @@ func (f Frames) whole(content []byte, off int64) (size int, ok bool) {
 	return size, true
 }
 
-// next is where the next whole record behind the bad one at off stands, or the content's length. A body cannot hold a record of
-// version 2. It can hold one of version 1, so there only the place counts that the bad record's length names.
+// next returns the offset of the next intact record after the bad one at off, or the content's length. In version 2 it searches, because a
+// message body cannot imitate a record. In version 1 a body can, so only the offset to which the bad record's length points is tried.
 func (f Frames) next(content []byte, off int64) int64 {
 	end := int64(len(content))
 	if f.version < Version2 {
@@ -103,7 +104,7 @@ func (f Frames) next(content []byte, off int64) int64 {
 		return end
 	}
 	if size, ok := f.framed(content[off:], off); ok {
-		off += int64(size) - 1 // the frame is sound: nothing of the payload is looked at
+		off += int64(size) - 1 // The frame is valid, so the payload can be skipped.
 	}
 	for off++; off < end; off++ {
 		for off+8 <= end && binary.LittleEndian.Uint64(content[off:]) == 0 {
@@ -116,7 +117,7 @@ func (f Frames) next(content []byte, off int64) int64 {
 	return end
 }
 
-// lastMark is the offset of the last mark behind the bad record at off, or -1.
+// lastMark returns the offset of the last mark after the bad record at off, or -1.
 func (f Frames) lastMark(content []byte, off int64) int64 {
 	if f.version < Version2 {
 		return lastMark1(content, f.file, off)

@@ -5,8 +5,9 @@ import (
 	"encoding/binary"
 )
 
-// What version 1 wrote: a frame of length and CRC-32C, and marks that a reader knew by their magic number. Message bodies can
-// imitate both, so a reader of this build follows the lengths and never searches a file of version 1 for its next record.
+// Version 1 of the file format frames a record with its length and CRC-32C. Its marks, the records which prove that everything before them
+// was durable, are recognised by a magic number. Message bodies can imitate both, so this build follows the lengths and never searches a
+// file of version 1 for its next record.
 
 const (
 	headerSize1 = 24
@@ -21,7 +22,7 @@ func AppendFrame(b []byte, length, sum uint32) []byte {
 	return binary.LittleEndian.AppendUint32(b, sum)
 }
 
-// AppendMark appends the version 1 mark that stands at off in the file.
+// AppendMark appends the version 1 mark for the offset off of a file.
 func AppendMark(b []byte, file uint64, off int64) []byte {
 	p := make([]byte, 0, markSize1-frameSize1)
 	p = append(append(p, byte(TypeMark)), markMagic...)
@@ -40,8 +41,8 @@ func isMark1(payload []byte, file uint64, off int64) bool {
 // cannot be read.
 func Marked(content []byte, file uint64) bool { return lastMark1(content, file, 0) >= 0 }
 
-// lastMark1 is the offset of the last whole mark at or after off, or -1. A body can hold one; all it can bring about is that a torn
-// end counts as damage.
+// lastMark1 returns the offset of the last intact mark at or after off, or -1. A message body can imitate a mark, but the only effect is
+// that a torn write counts as damage.
 func lastMark1(content []byte, file uint64, off int64) int64 {
 	for end := int64(len(content)); end > off; {
 		i := bytes.LastIndex(content[off:end], []byte(markMagic))

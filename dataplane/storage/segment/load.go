@@ -15,17 +15,20 @@ import (
 
 func parent(dir string) string { return path.Dir(dir) }
 
-// Loader takes what Load finds, file after file. The payload is valid during the call.
+// Loader receives the records and the damage that Load finds in a queue's segment files, file after file. A payload is valid only during
+// the call.
 type Loader interface {
 	Record(id uint32, off int64, size int, payload []byte) error
-	// Damaged is told of a file that has lost some of what had been on disk; what is a sentence for the log, without the file's name.
+	// Damaged is called for a file that has lost data which had been durable. The parameter what completes a sentence for the log, such as
+	// "is missing".
 	Damaged(id uint32, what string)
-	// Foreign is told of a file that was not written for this place. It must move it away.
+	// Foreign is called for a file that has a segment's name but is not that segment. It must move the file away.
 	Foreign(path string) error
 }
 
-// Load opens the files of a queue in a new Set. state is what the journal last said of them; stated is false if it said
-// nothing, and then all are taken as they are. Files that state no longer knows are deleted, and torn ends are cut.
+// Load opens a queue's segment files in a new Set. state is the queue's newest State record in the journal, which lists the files. stated
+// is false if the journal has no State, and all files are then accepted as they are. Older files that state no longer lists are deleted,
+// and writes that a crash has torn are truncated.
 func (s *Set) Load(state record.State, stated bool, to Loader) error {
 	names, err := s.o.FS.ReadDir(s.o.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -66,8 +69,8 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 	return nil
 }
 
-// classify returns the ID of the segment with a file name. ok is false if the file is to be deleted: it is no segment, or the queue's
-// State, if there is one (stated), does not list it although its number is below next.
+// classify returns the ID of the segment with a file name. ok is false if the file should be deleted, either because it is not a segment,
+// or because the queue has a State (stated) that does not list the file although its number is below next.
 func classify(name string, known map[uint32]record.Segment, next uint32, stated bool) (id uint32, ok bool) {
 	n, err := strconv.ParseUint(strings.TrimSuffix(name, suffix), 10, 30)
 	if err != nil || !strings.HasSuffix(name, suffix) {
@@ -78,7 +81,7 @@ func classify(name string, known map[uint32]record.Segment, next uint32, stated 
 	return id, isKnown || !stated || uint32(n) >= next
 }
 
-// loading is a Load under way.
+// loading is the state of one call of Load.
 type loading struct {
 	s   *Set
 	to  Loader
@@ -107,22 +110,22 @@ func (l *loading) file(known record.Segment, last bool) error {
 	case errors.Is(err, record.ErrFormat):
 		return fmt.Errorf("%s: %w", path, err)
 	case err != nil && keyed:
-		f.frames = record.KeyedFrames(uint64(f.ID), known.Key) // the rest may be whole
+		f.frames = record.KeyedFrames(uint64(f.ID), known.Key) // only the header may be damaged
 	case err != nil, keyed && known.Key != f.frames.Key():
 		return l.reject(f, known)
 	}
 	return l.read(f, known, err != nil, last)
 }
 
-// reject takes a file out of the Set whose header is unreadable or has the wrong key. A file that a crash left just after its creation is
-// deleted. Any other is reported as damaged and moved away.
+// reject removes a file from the Set because its header is unreadable or has the wrong key. A file that a crash left just after its
+// creation is deleted. Any other is reported as damaged and moved away.
 func (l *loading) reject(f *file, known record.Segment) error {
 	s, path := l.s, l.s.path(f.ID)
 	s.files = s.files[:len(s.files)-1]
 	if err := f.f.Close(); err != nil {
 		return fmt.Errorf("close segment: %w", err)
 	}
-	if known.Size == 0 && !record.Marked(l.buf, uint64(f.ID)) { // a crash left it as it was being begun
+	if known.Size == 0 && !record.Marked(l.buf, uint64(f.ID)) { // a crash interrupted its creation
 		if err := s.o.FS.Remove(path); err != nil {
 			return fmt.Errorf("remove a segment without a header: %w", err)
 		}
@@ -132,8 +135,8 @@ func (l *loading) reject(f *file, known record.Segment) error {
 	return l.to.Foreign(path)
 }
 
-// read passes the records of a file to the Loader, cuts a torn end, and reports damage. headless says that the file's header is damaged. If
-// the file is the last one and whole, it becomes the active file.
+// read passes the records of a file to the Loader, truncates a torn end, and reports damage. headless says that the file's header is
+// damaged. If the file is the last one and intact, it becomes the active file, which takes the next record.
 func (l *loading) read(f *file, known record.Segment, headless, last bool) error {
 	s, size, strange := l.s, int64(len(l.buf)), false
 	synced := size
@@ -147,7 +150,7 @@ func (l *loading) read(f *file, known record.Segment, headless, last bool) error
 		}
 		strange = strange || rec.Queue != s.o.Queue
 		if rec.Queue != s.o.Queue {
-			return nil // a file of version 1 has no key that tells whose it is
+			return nil // A file of version 1 has no key, so only its records show that it belongs to another queue.
 		}
 		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
 			f.note(rec.Entry.Seq)

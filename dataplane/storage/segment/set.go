@@ -11,7 +11,8 @@ import (
 	"warren/dataplane/storage/record"
 )
 
-// Bits that tell the ids of segment files from those of journal files, and volatile ones from both.
+// Bit is set in the ID of a segment file, and VolatileBit in that of a volatile one. They distinguish these files from each other and from
+// journal files.
 const (
 	Bit         uint32 = 1 << 31
 	VolatileBit uint32 = 1 << 30
@@ -20,27 +21,28 @@ const (
 const (
 	suffix         = ".segment"
 	volatileSuffix = ".transient"
-	// Buffered is how much is gathered before it is written, in bytes.
+	// Buffered is how many bytes are gathered before they are written.
 	Buffered = 1 << 20
 )
 
-// Options of a Set.
+// Options configures a Set.
 type Options struct {
-	FS       vfs.FS
-	Queue    backingqueue.ID
-	Dir      string     // the queue's directory; made when the first file is
-	MaxSize  int64      // of a file in bytes, one record that is larger excepted
-	Version  func() int // of the format of new files (package record); nil: the newest
+	FS      vfs.FS
+	Queue   backingqueue.ID
+	Dir     string     // the queue's directory; created with the first file
+	MaxSize int64      // limit on a file's size in bytes, which only a single larger record exceeds
+	Version func() int // format version of new files (package record); nil means the newest
+	// Volatile says that the files hold transient messages. They are never synced, and do not survive a restart.
 	Volatile bool
 }
 
 // Info describes a file of a Set.
 type Info struct {
 	ID       uint32
-	Size     int64 // written
-	Entries  int   // ever put into it
-	Live     int   // of them, wanted
-	Controls bool  // it holds removals or marks
+	Size     int64 // bytes written
+	Entries  int   // how many messages were ever written to it
+	Live     int   // how many of those the queue still needs
+	Controls bool  // it holds removals or delivered marks
 	Active   bool  // the next record goes here
 }
 
@@ -49,7 +51,7 @@ type file struct {
 	Info
 	f        vfs.File
 	frames   record.Frames
-	min, max uint64 // of the entries' seqs, alive or not
+	min, max uint64 // lowest and highest position of its entries, live or not
 }
 
 // note counts an entry that was written to the file, and widens the file's range of positions.
@@ -61,8 +63,8 @@ func (f *file) note(seq uint64) {
 	f.Entries++
 }
 
-// Set is one queue's segment files. Append, Control and Commit are for one goroutine at a time; the others may be called
-// from any.
+// Set is one queue's segments, a sequence of append-only files with its messages. Only one goroutine at a time may call Append, Control and
+// Commit. The other methods may be called from any goroutine.
 type Set struct {
 	o Options
 
@@ -71,18 +73,18 @@ type Set struct {
 	next   uint32  // number of the next file, without Bit
 	closed bool
 
-	// Of the writer alone.
+	// The following fields belong to the writing goroutine.
 	buf     []byte
 	bufOff  int64 // the offset in the active file at which buf belongs
-	synced  bool  // nothing was written since the last sync: the next record is preceded by a mark
+	synced  bool  // Nothing was written since the last sync, so the next record is preceded by a mark (record.Frames.AppendMark).
 	newName bool  // the active file's name has not been synced yet
-	before  *file // the active file as it was at the last Commit; nil: it has been begun since, or nothing was added
+	before  *file // The active file as it was at the last Commit, for Undo. It is nil if the file was begun since then, or nothing was added.
 }
 
-// New returns an empty Set; nothing is done on disk before the first record.
+// New returns an empty Set. Nothing is created on disk before the first record.
 func New(o Options) *Set { return &Set{o: o, next: 1, synced: true} }
 
-// NewAfter is New for files that continue those of another Set, whose last one had that number.
+// NewAfter is like New, but continues the files of another Set, whose last file had the given number.
 func NewAfter(o Options, number uint32) *Set { return &Set{o: o, next: number + 1, synced: true} }
 
 // bit returns the bit that is set in the IDs of this Set's files.
@@ -101,10 +103,11 @@ func (s *Set) path(id uint32) string {
 	return fmt.Sprintf("%s/%010d%s", s.o.Dir, id&^(Bit|VolatileBit), sfx)
 }
 
-// Path of a file, for a log line.
+// Path returns the path of a file.
 func (s *Set) Path(id uint32) string { return s.path(id) }
 
-// Append adds a record that holds the entry seq, made of head and body, and says where it will be. It can be read after Commit.
+// Append adds a record, made of head and body, with the message at position seq, and returns the record's place. It can be read after
+// Commit.
 func (s *Set) Append(head, body []byte, seq uint64) (id, off, size uint32, err error) {
 	f, at, err := s.put(head, body)
 	if err != nil {
@@ -116,7 +119,7 @@ func (s *Set) Append(head, body []byte, seq uint64) (id, off, size uint32, err e
 	return f.ID, uint32(at), uint32(f.frames.FrameSize() + len(head) + len(body)), nil
 }
 
-// Control adds a record without an entry, given as its payload.
+// Control adds a record without a message, such as a removal, given as its payload.
 func (s *Set) Control(payload []byte) error {
 	f, _, err := s.put(payload, nil)
 	if err != nil {
@@ -187,8 +190,8 @@ func (s *Set) room(size int) (*file, error) {
 	return f, nil
 }
 
-// Undo takes back what was added since the last Commit, after one of Append, Control and Commit has failed: nothing of it was
-// durable, and what it took of the disk is given back.
+// Undo rolls back everything that was added since the last Commit, after Append, Control or Commit has failed. None of it was durable, and
+// its disk space is freed.
 func (s *Set) Undo() error {
 	f, whole := s.forgetUncommitted()
 	if f == nil {
@@ -200,15 +203,15 @@ func (s *Set) Undo() error {
 		}
 		return nil
 	}
-	// Durably: only the newest file may end in half a record, and the next record may begin another.
+	// The truncation is synced, because only the newest file may end in half a record, and the next record may begin another file.
 	if err := errors.Join(f.f.Truncate(s.bufOff), f.f.Sync()); err != nil {
 		return fmt.Errorf("roll back the end of %s: %w", s.path(f.ID), err)
 	}
 	return nil
 }
 
-// forgetUncommitted is the part of Undo that needs the lock, which readers must get while the disk works. It returns
-// the file that was written to, or nil; whole says that all of it goes.
+// forgetUncommitted is the part of Undo that needs the lock. It is separate so that readers do not wait for the disk. It returns the file
+// that was written to, or nil. whole says that the entire file must be removed.
 func (s *Set) forgetUncommitted() (f *file, whole bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -309,7 +312,7 @@ func (s *Set) Commit() error {
 	return nil
 }
 
-// Seal ends the active file after a Commit: the next record begins another one.
+// Seal ends the active file after a Commit, so that the next record begins a new one.
 func (s *Set) Seal() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -337,7 +340,7 @@ func (s *Set) Free(id uint32, n int) (tidy bool) {
 	return becameDead || becameSparse
 }
 
-// Sparse says whether so little of a file is wanted that the rest is worth giving back by writing that little again.
+// Sparse reports whether so few of a file's entries are live that it pays to copy them and delete the file.
 func Sparse(live, entries int) bool { return live*4 < entries }
 
 func (s *Set) find(id uint32) *file {
@@ -362,7 +365,7 @@ func (s *Set) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, error)
 	return n, f.frames, err
 }
 
-// Scan calls visit for every whole record of a file, and returns what of it is damaged. The payloads stay valid.
+// Scan calls visit for every intact record of a file, and returns the damaged parts. The payloads stay valid.
 func (s *Set) Scan(id uint32, visit func(off int64, size int, payload []byte) error) ([]record.Hole, error) {
 	s.mu.RLock()
 	f, size := s.find(id), int64(0)
@@ -374,13 +377,13 @@ func (s *Set) Scan(id uint32, visit func(off int64, size int, payload []byte) er
 		return nil, fmt.Errorf("read segment %d: %w", id, fs.ErrNotExist)
 	}
 	content, err := vfs.ReadAround(s.o.FS, s.path(id), nil)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // somebody else removed it
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // A file that another program has removed counts as empty.
 		return nil, fmt.Errorf("read segment: %w", err)
 	}
 	return f.frames.ScanAll(content, size, visit)
 }
 
-// Files are the files there are, oldest first.
+// Files returns the Set's files, oldest first.
 func (s *Set) Files() []Info {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -391,7 +394,7 @@ func (s *Set) Files() []Info {
 	return is
 }
 
-// State is what a record.State says of the Set.
+// State returns the number of the next file and the list of files, as a record.State stores them.
 func (s *Set) State() (next uint32, segments []record.Segment) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

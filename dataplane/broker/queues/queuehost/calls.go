@@ -12,14 +12,14 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// FrameSync is the kind of the frames of a synchronisation: queue id (uvarint), 1 if the message goes on in the next frame, part of a
-// message of package mirror.
+// FrameSync is the kind of the frames that synchronise a mirror. A frame holds the queue's ID (uvarint), a byte that is 1 if the message
+// continues in the next frame, and a part of a message of package mirror.
 const FrameSync link.FrameKind = 38
 
-// LaneSync is the lane of a queue's synchronisations on a link.
+// LaneSync is the lane that a queue's synchronisations use on the link between two nodes.
 const LaneSync = 3
 
-// What nodes ask each other about copies of queues. The names are never used for anything else.
+// The names of the remote calls between nodes that concern copies of queues. A name must never be reused for anything else.
 const (
 	callGrants     = "detector.grants-clear"
 	callQueues     = "queue.info"
@@ -31,7 +31,7 @@ const (
 	callPeek       = "queue.peek"
 )
 
-// FiguresAtOnce is how many queues one question about figures may be about.
+// FiguresAtOnce is the most queues whose figures (statistics) one call may request.
 const FiguresAtOnce = 1000
 
 type moveRequest struct {
@@ -49,21 +49,21 @@ type lettersRequest struct {
 	Positions []protocol.Position `msgpack:"p"`
 }
 
-// SyncVerb is what is asked of a synchronisation.
+// SyncVerb is the action that Remote.Sync requests for the synchronisation of a queue's mirrors.
 type SyncVerb uint8
 
 const (
-	// SyncLook changes nothing.
+	// SyncLook only reports the state, and changes nothing.
 	SyncLook SyncVerb = iota
-	// SyncBegin synchronises all mirrors that are not.
+	// SyncBegin starts to synchronise all unsynchronised mirrors.
 	SyncBegin
 	// SyncCancel ends the synchronisation that is under way.
 	SyncCancel
 )
 
-// SyncAnswer is how a queue's synchronisation stands.
+// SyncAnswer is the state of a queue's synchronisation, as Remote.Sync returns it.
 type SyncAnswer struct {
-	// Waiting is how many mirrors are to be synchronised because somebody asked for it.
+	// Waiting is how many mirrors have a requested synchronisation pending.
 	Waiting int `msgpack:"w"`
 	// Was says whether a synchronisation was cancelled.
 	Was bool `msgpack:"s"`
@@ -74,39 +74,40 @@ type Caller interface {
 	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
 }
 
-// Remote asks the hosts of all nodes about their copies of queues. An error is a *link.CallError if the other node refused.
+// Remote is the client side of the calls about copies of queues (masters and mirrors), and can ask any node. An error is a *link.CallError
+// if the other node refused.
 type Remote struct {
 	Caller
-	// Self and Host, if set, are the node's name and its present host, which is asked for figures without a call: 10,000 queues would be
-	// encoded and decoded for nothing.
+	// Self and Host, if set, are this node's name and a function that returns its current Host. Figures then asks the local Host directly,
+	// which spares encoding and decoding perhaps 10,000 queues.
 	Self string
 	Host func() *Host
 }
 
-// Move starts a planned move of a queue's master, which is on a node, to another node.
+// Move asks node, which has a queue's master, to start a planned move of that master to the node to.
 func (r Remote) Move(ctx context.Context, node string, queue uint64, to string) error {
 	return r.ask(ctx, node, callMove, &moveRequest{queue, to}, nil)
 }
 
-// Sync asks the node of a queue's master to begin or to end a synchronisation, or how it stands.
+// Sync asks the node of a queue's master to begin or cancel a synchronisation, or to report its state.
 func (r Remote) Sync(ctx context.Context, node string, queue uint64, verb SyncVerb) (a SyncAnswer, err error) {
 	err = r.ask(ctx, node, callSync, &syncRequest{queue, verb}, &a)
 	return a, err
 }
 
-// Messages is how many messages a node's copy of a queue holds.
+// Messages returns how many messages a node's copy of a queue holds.
 func (r Remote) Messages(ctx context.Context, node string, queue uint64) (n int, err error) {
 	err = r.exchange(ctx, node, callHolds, binary.AppendUvarint(nil, queue), &n)
 	return n, err
 }
 
-// Watermark is how far a node's copy of a queue is.
+// Watermark returns the replication progress of a node's copy of a queue.
 func (r Remote) Watermark(ctx context.Context, node string, queue uint64) (w Watermark, err error) {
 	err = r.exchange(ctx, node, callWatermarks, binary.AppendUvarint(nil, queue), &w)
 	return w, err
 }
 
-// Figures are those of queues whose masters are on a node, at most FiguresAtOnce, in their order.
+// Figures returns the statistics of up to FiguresAtOnce queues whose masters are on a node, in the order of queues.
 func (r Remote) Figures(ctx context.Context, node string, queues []uint64) (f []info.Figures, err error) {
 	if r.Host != nil && node == r.Self {
 		return figures(ctx, r.Host(), queues), nil
@@ -147,18 +148,18 @@ func (r Remote) exchange(ctx context.Context, node, method string, body []byte, 
 	return nil
 }
 
-// Watermark says how much of its master's stream of operations a member of a queue has received, and has persisted. Window is how
-// many bytes of the ring the member holds: for the master those that not all have received, and for a mirror those that it has not
-// both passed on and persisted. Limit is the most that it may hold, or 0 if its version does not say.
+// Watermark says how much of its master's stream of operations a copy of a queue has received, and has persisted. Window is how many bytes
+// of that stream the copy is buffering. The master buffers the bytes that not all mirrors have received, and a mirror those that it has not
+// both passed on and persisted. Limit is the most that the copy may buffer, or 0 if its version does not say.
 type Watermark struct {
 	Received  uint64 `msgpack:"r"`
 	Persisted uint64 `msgpack:"p"`
-	// Missing is how many messages that are older than its joining a mirror lacks, More that it may lack others.
+	// Missing is how many messages from before its joining a mirror lacks. More says that it may lack others too.
 	Missing int   `msgpack:"m"`
 	More    bool  `msgpack:"o"`
 	Window  int64 `msgpack:"w"`
 	Limit   int64 `msgpack:"l"`
-	// Sending: the link to the next member has not carried everything yet.
+	// Sending says that the link to the next member of the ring still has data to transmit.
 	Sending bool `msgpack:"s"`
 
 	Stream *StreamCopy `msgpack:"t,omitempty"`

@@ -9,8 +9,11 @@ import (
 	"warren/metadata/state"
 )
 
-// clearances asks the members of a view whether their grants to dead nodes have expired, so that a promoted master may begin. One
-// entry of the log can promote the masters of thousands of queues, with few different views. Masters with the same question share
+// clearances finds out when a promoted master may begin to act. A grant is a lease that a node has given to another node, and the old
+// master may act for as long as it holds such leases. So every member of the queue's view (its copies that are up) must first confirm that
+// its grants to dead nodes have expired.
+//
+// One entry of the Raft log can promote the masters of thousands of queues, with few different views. Masters with the same question share
 // one goroutine.
 type clearances struct {
 	host *Host
@@ -19,7 +22,7 @@ type clearances struct {
 	asked map[string]*clearance
 }
 
-// clearance is one question, and the masters that wait for its answer.
+// clearance is the question for one view and its members, with the masters that wait for the answer.
 type clearance struct {
 	key     string
 	view    uint64
@@ -27,8 +30,8 @@ type clearance struct {
 	waiting map[*queueCopy]struct{} // guarded by clearances.mu
 }
 
-// await makes c wait until all members of its view have answered, after which leases.cleared is called in c's actor. c stops
-// waiting for its earlier question before, which may be nil. A question for which nobody waits is cancelled.
+// await makes c wait until all members of its view have answered, after which leases.cleared is called in c's actor. The parameter before
+// is c's earlier question or nil, and c stops waiting for that one. A question for which nobody waits is cancelled.
 func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 	var members []protocol.NodeID
 	for _, m := range c.q.Members {
@@ -70,7 +73,7 @@ func (cs *clearances) ask(ctx context.Context, a *clearance, members []protocol.
 		cs.mu.Unlock()
 		return
 	}
-	delete(cs.asked, a.key) // so nobody touches a.waiting any more
+	delete(cs.asked, a.key) // from now on nobody else touches a.waiting
 	cs.mu.Unlock()
 	for c := range a.waiting {
 		c.do(func() error { return c.leases.cleared(a) })

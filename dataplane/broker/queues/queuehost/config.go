@@ -24,24 +24,25 @@ import (
 	"warren/metadata/state"
 )
 
-// Metadata is what a Host needs of the metadata.
+// Metadata is the part of the cluster's Raft-replicated metadata that a Host uses.
 type Metadata interface {
 	View(func(*state.State))
-	// Propose has a command executed. A refusal is in the result.
+	// Propose submits a command and waits until it is applied. A refusal is reported in the result.
 	Propose(context.Context, state.Command) (state.Result, error)
 	IsLeader() bool
 }
 
-// Leases is the node's knowledge of leases (docs/design/metadata.md, Never two masters).
+// Leases is the node's view of leases. A lease is one node's promise to another not to take over that node's queues for a few seconds
+// (docs/design/metadata.md, Never two masters).
 type Leases interface {
 	// Now reads the clock of the leases.
 	Now() time.Duration
-	// HeldUntil is when the lease ends that this node holds from another; 0: it holds none.
+	// HeldUntil returns when the lease ends that this node holds from another node, or 0 if it holds none.
 	HeldUntil(node string, incarnation uint64) time.Duration
-	// WaitApplied returns when the leases know what the log says of nodes up to index.
+	// WaitApplied returns once the leases reflect all changes of nodes in the Raft log up to index.
 	WaitApplied(ctx context.Context, index uint64) error
-	// OutstandingUnfenced is how long the longest lease still runs that this node granted to one that was declared down without
-	// being fenced.
+	// OutstandingUnfenced returns the remaining time of the longest lease that this node has granted to a node which was declared down but
+	// is not known to be dead (fenced).
 	OutstandingUnfenced() time.Duration
 }
 
@@ -58,21 +59,23 @@ type Peers interface {
 	Peer(node string) (link.PeerInfo, bool)
 }
 
-// Clients is the clients' side of queues on this node and, through it, on the others.
+// Clients is the part of the node that connects publishers and consumers to queues, on this node and, through it, on the other nodes.
 type Clients interface {
 	deadletter.Targets
 	// PublishMoved is Publish for the messages that an operator moves.
 	PublishMoved(target backingqueue.ID, all []origin.Moved)
-	// Send hands a message of the queue process to the clients' side on a node; it does not wait. Messages keep their order. room is how
-	// many bytes more the way there takes now. If it is not positive, Host.LinkRoom follows, or the link's end.
+	// Send hands a message of the queue process to the clients' side on a node, without waiting. Messages keep their order. room is how
+	// many more bytes the link to that node accepts now. If room is not positive, Host.LinkRoom is called later, unless the link ends
+	// first.
 	Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Message) (room int64)
 	// NoteConsumer records that an auto-delete queue had a consumer.
 	NoteConsumer(context.Context, *state.Queue) error
-	// DeleteUnused deletes a queue unless it has been used by now. Error: ErrKept.
+	// DeleteUnused deletes an expired queue. It returns ErrKept if the queue stays, for example because it has been used meanwhile.
 	DeleteUnused(context.Context, *state.Queue) error
 }
 
-// Config says what a Host works with. Nothing may be left out but the limits.
+// Config holds the dependencies and settings of a Host, which runs this node's copies of queues. All fields are required, except for the
+// limits and those that may be nil. An incarnation is one life of a node as a member of the cluster.
 type Config struct {
 	Self     protocol.NodeID
 	Log      *slog.Logger
@@ -83,62 +86,66 @@ type Config struct {
 	Clock    clock.Source
 	Peers    Peers
 	Clients  Clients
-	// PauseEnded is when the node's last pause ended, by Clock; 0: it has had none. It may be nil.
+	// PauseEnded returns when the node's last pause ended, by Clock, or 0 if it has had none. It may be nil.
 	PauseEnded func() clock.Even
-	// Leaving says whether an incarnation of a node has said that it stops.
+	// Leaving reports whether an incarnation of a node has announced that it is stopping.
 	Leaving func(node string, incarnation uint64) bool
-	// Block says why the publishers of a virtual host wait, and since when; "" if they do not. It may be nil.
+	// Block returns why the publishers of a virtual host are blocked, and since when. The reason is empty if they are not. It may be nil.
 	Block func(vhost string) (reason string, since time.Time)
-	// Crashed: this node's last process crashed, and what it noted of deliveries may be missing.
+	// Crashed says that this node's last process crashed, so its record of which messages were delivered may be incomplete.
 	Crashed bool
-	// PowerLost is the last incarnation of this node that a failure of its machine has ended; 0: none.
+	// PowerLost is the last incarnation of this node that ended with a failure of its machine, or 0.
 	PowerLost uint64
 	// OutdatedBefore is datadir.Identity.OutdatedBefore. It may be nil.
 	OutdatedBefore func() uint64
-	// GiveBack is called when messages were set aside that are owed to their queue. It must not wait, and may be nil.
+	// GiveBack is called when messages were quarantined that should return to their queue automatically. It must not wait, and may be nil.
 	GiveBack func()
-	// Event tells operators of something that only this node knows; fields are names and values in turn.
+	// Event publishes an event for operators about something that only this node knows. fields alternates names and values.
 	Event func(name string, fields ...any)
-	// ReplaceLeader has another node elected if that node, which is silent, leads the metadata. nil: no silent or slow mirror is left out.
+	// ReplaceLeader forces a new election if the given node, which has stopped responding, leads the metadata. If it is nil, silent or slow
+	// mirrors are never dropped from their rings.
 	ReplaceLeader func(node string)
-	// Fail is called when a copy has failed. What it vouched for is in doubt, so the incarnation must end.
+	// Fail is called when the node's store has failed under a copy. The data that the copy was trusted to have is then in doubt, so the
+	// incarnation must end.
 	Fail func(error)
 
 	Pools memory.Pools
-	// Limping, KeepsMirrors and Stalls are those of detector.Detector. They may be nil.
+	// Limping, KeepsMirrors and Stalls come from the failure detector; see detector.Detector. They may be nil.
 	Limping      func(node string) bool
 	KeepsMirrors func() bool
 	Stalls       *retry.Stalls
-	// SoundWithout tries whether this node's links are sound enough for the masters of a node with lossy links. It may be nil.
+	// SoundWithout tests whether this node's links are good enough to take over the masters of the node lossy, whose links lose packets. It
+	// may be nil.
 	SoundWithout func(ctx context.Context, lossy string) bool
-	// Held reports whether another node has a shortage. Host.Resume follows then. It may be nil.
+	// Held reports whether another node is short of a resource, so that the queue must hold back. Host.Resume is called when the shortage
+	// ends. It may be nil.
 	Held func(node string, queue backingqueue.ID, s memory.Shortage) bool
 
-	Deaths *traffic.Deaths // counts the messages that queues give up
+	Deaths *traffic.Deaths // counts the messages that queues discard
 	// Defects counts the violations of the protocols' invariants that copies have seen. It may be nil.
 	Defects *atomic.Uint64
 
 	Lease             time.Duration // how long a lease lasts
-	RecoveryWait      time.Duration // before another than the last master goes on with a queue that is down
-	ReplaceAfter      time.Duration // before a member that is away is replaced (ha-mode exactly)
-	SyncBatch         int           // messages in a batch of a synchronisation where no policy says it
-	SyncMaxThroughput uint64        // of each queue's synchronisation in bytes per second; 0: no limit
-	// SyncThroughput is how many bytes per second all synchronisations of this node may send together, 0: no limit; it may change at
-	// any time. nil: never a limit.
+	RecoveryWait      time.Duration // how long a queue that is down waits for its last master before another copy continues it
+	ReplaceAfter      time.Duration // how long a member may be away before it is replaced (ha-mode exactly)
+	SyncBatch         int           // messages in a batch of a synchronisation, unless a policy sets the number
+	SyncMaxThroughput uint64        // limit for each queue's synchronisation in bytes per second; 0 for no limit
+	// SyncThroughput returns how many bytes per second all synchronisations of this node may send together, or 0 for no limit. The result
+	// may change at any time. If the function is nil, there is never a limit.
 	SyncThroughput func() uint64
 
-	// MirrorLimits are the limits of all copies, and the node's budget of synchronisation. A field that is zero has its default.
+	// MirrorLimits are the limits of all copies, and the node's budget for synchronisations. A field that is zero gets its default.
 	MirrorLimits mirror.Limits
-	// QueueLimits and RingLimits are the same for queue processes and for rings.
+	// QueueLimits and RingLimits are the corresponding limits for queue processes and for rings.
 	QueueLimits queue.Limits
 	RingLimits  gm.Config
 
 	// RetainedLimit and RetainedBytes bound the retained messages of each virtual host.
 	RetainedLimit, RetainedBytes int64
-	// WillGrace is how long clients have to come back once a table of sessions serves again.
+	// WillGrace is how long MQTT clients have to reconnect, before their wills are published, once the table of sessions serves again.
 	WillGrace time.Duration
-	// Behind reports whether the others may have changed the metadata without this node: it is paused, or has not caught up since it
-	// stood still. nil: never.
+	// Behind reports whether the other nodes may have changed the metadata without this node, because it is paused, or has not caught up
+	// since it stalled. If it is nil, that is never so.
 	Behind func() bool
 }
 

@@ -22,7 +22,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Timeouts of what a copy asks of others.
+// Timeouts and retry intervals of a copy's requests to other nodes and to the metadata.
 const (
 	callTimeout    = 2 * time.Second
 	proposeTimeout = 30 * time.Second
@@ -30,12 +30,12 @@ const (
 	retryPause = 100 * time.Millisecond
 	// recordConsumerPause is the time between two attempts of recordConsumer.
 	recordConsumerPause = 5 * time.Second
-	// starvedPause is after how long a master looks for room on its disk again.
+	// starvedPause is how long a master waits before it checks again for room on its full disk.
 	starvedPause = 200 * time.Millisecond
 )
 
-// Events of a copy's actor. Those that are frequent, or that a blocking synchronisation holds up, have types of their own; all others
-// are steps.
+// The events of a copy's actor, the event loop that owns the copy. Events that are frequent, or that a blocking synchronisation must hold
+// back, have types of their own. All others are of the type step.
 type (
 	evAssign  struct{ q *state.Queue }
 	evDeleted struct{}
@@ -45,22 +45,23 @@ type (
 	}
 	evNodes struct {
 		up   []protocol.NodeID
-		gone protocol.NodeID // the incarnation that is not up any more, if any
+		gone protocol.NodeID // the incarnation that has gone down, if any
 	}
 	evLinkUp   struct{ node protocol.NodeID }
 	evLinkDown struct{ node protocol.NodeID }
 	evDurable  struct{} // the store's watermark has moved
-	evWake     struct{} // a time has come that the queue process asked for
-	evSettings struct{} // the holds or the feature flags have changed
+	evWake     struct{} // a timer of the queue process has expired
+	evSettings struct{} // the feature flags, or the holds that protect queues during a restore, have changed
 	evRevived  struct{} // a node has left maintenance, and takes masters again
-	evFlush    struct{} // there is more to do
+	evFlush    struct{} // run another batch, because there is more to do
 
 	// step is any other event. An error means that the copy has failed.
 	step func() error
 )
 
-// queueCopy is this node's copy of one queue: the replica, and the queue process, which works while this copy is master. Fields
-// below actor are owned by the actor's goroutine, but for the atomic ones.
+// queueCopy is this node's copy of one queue, either its master or a mirror. Its replica stores and replicates the messages. Its queue
+// process serves the clients while the copy is master. Its record (q) is the queue's entry in the metadata. The fields below actor belong
+// to the actor's goroutine, except for the atomic ones.
 type queueCopy struct {
 	host   *Host
 	id     backingqueue.ID
@@ -70,20 +71,20 @@ type queueCopy struct {
 	master   atomic.Bool // the replica is acting master
 	durable  atomic.Bool // an evDurable is in the mailbox
 	idle     atomic.Pointer[idleFigures]
-	targeted atomic.Bool                 // it may remember dead letters: the sweeper asks it
-	record   atomic.Pointer[state.Queue] // q
+	targeted atomic.Bool                 // It may remember dead letters from other queues, so the sweeper must ask it.
+	record   atomic.Pointer[state.Queue] // q, for other goroutines
 
 	log     *slog.Logger
 	q       *state.Queue
-	args    door.Table // q's; other copies may share it
+	args    door.Table // q's decoded arguments; other copies may share the table
 	replica *mirror.Replica
-	store   backingqueue.Queue // the replica's
+	store   backingqueue.Queue // the replica's storage
 	// found says that the store had something of this queue when it was opened.
 	found bool
 	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
 	unwritten  bool
-	salvage    bool           // the queue may lack some of its messages; see leave
-	ring       *driver.Member // of the replica, once it has joined
+	salvage    bool           // The copy may have messages that the queue lacks; see leave.
+	ring       *driver.Member // the replica's membership in the ring, once it has joined
 	process    *queue.Process
 	scan       *scan      // see mentions
 	unleased   bool       // it is master, and lacked a lease in the last batch
@@ -91,17 +92,17 @@ type queueCopy struct {
 	now        clock.Even // that time
 	unseen     mastership.Unseen
 	sawEnd     uint64     // the last epoch that this copy followed until the queue went down
-	wakeAt     clock.Even // when it is to be woken
-	counted    int64      // bytes, in Host.usage
+	wakeAt     clock.Even // when the next evWake is scheduled
+	counted    int64      // bytes that this copy has added to Host.usage
 	flushAgain bool       // something was done after the last Flush
 	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
 	failed     bool
 	dismissing bool // see dismissReserve
-	// asked says that somebody has asked for the figures, so they are cached if the queue is idle.
+	// asked says that somebody has asked for the figures (statistics), so they are cached if the queue is idle.
 	asked       bool
 	failures    traffic.Failures
-	restored    []queue.Barrier // behind the steps of a restore that are under way
-	purges      uint64          // how many RecordPurge has numbered
+	restored    []queue.Barrier // the barriers that follow the steps of a restore that are in flight
+	purges      uint64          // how many purges RecordPurge has numbered
 	second      *secondCopy     // nil until a confirm has waited for a mirror
 	predecessor mirror.Predecessor
 	restoreTurn uint64 // see snapshot.Progress.Turn
@@ -120,7 +121,7 @@ type queueCopy struct {
 	oldest    oldest
 }
 
-// newCopy makes a copy with its actor. It is called while the metadata wait, so it leaves the rest of the work to prepare.
+// newCopy makes a copy with its actor. The metadata's goroutine is blocked during the call, so the rest of the work is left to prepare.
 func newCopy(h *Host, q *state.Queue) *queueCopy {
 	c := &queueCopy{host: h, id: backingqueue.ID(q.ID), q: q}
 	c.permits.c, c.transfers.c = c, c
@@ -144,8 +145,8 @@ func (c *queueCopy) prepare() {
 	c.configure()
 }
 
-// post hands an event to the actor. What is posted is bounded by credit and by the metadata's pace; after the actor was
-// closed it is dropped.
+// post hands an event to the actor without waiting. The mailbox needs no limit, because credit and the pace of the metadata bound the
+// events. An event is dropped after the actor was closed.
 func (c *queueCopy) post(ev any) { _ = c.actor.PostAlways(ev) }
 
 // do posts f to the actor, and does not wait. An error of f makes the copy fail.
@@ -244,7 +245,7 @@ func (c *queueCopy) HandleOutput(o gm.Output) {
 	}
 }
 
-// tellTime tells the process the time once per batch: the clock costs a system call.
+// tellTime passes the current time to the queue process, only once for each batch because reading the clock costs a system call.
 func (c *queueCopy) tellTime() {
 	if !c.timed {
 		c.timed = true
@@ -264,19 +265,19 @@ func (c *queueCopy) EndBatch() {
 	defer c.permits.endBatch()
 	defer c.countUsage()
 	c.reportNewDefects()
-	defer c.transfers.reconcile() // whatever has ended a synchronisation in this batch
+	defer c.transfers.reconcile() // releases a synchronisation that has ended in this batch, for whatever reason
 	if c.replica == nil || c.failed {
 		return
 	}
-	if !c.check(c.heedDamage()) || !c.check(c.syncing.step()) {
+	if !c.check(c.handleDamage()) || !c.check(c.syncing.step()) {
 		return
 	}
-	// Not before the synchronisation, which reads from the disk and may be held up there for longer than a lease lasts.
+	// The leases are checked only now, because the synchronisation reads from the disk, which may take longer than a lease lasts.
 	if c.replica.Role() == mirror.Master {
 		c.leases.beginBatch()
 		defer c.leases.endBatch()
 	}
-	_ = c.moves.advance() // a move that is given up is logged, and shown in the figures
+	_ = c.moves.advance() // an abandoned move is logged, and shown in the figures
 	c.seekSecondCopy()
 	if !c.check(c.replica.Flush()) {
 		return
@@ -289,7 +290,7 @@ func (c *queueCopy) EndBatch() {
 	c.noteService(held)
 	c.noteOutage(held)
 	outs, more, err := c.process.Flush(held, func() bool {
-		held = c.leases.check() // it has read from the disk, too
+		held = c.leases.check() // check again, because Flush has read from the disk too
 		if !held {
 			c.log.Warn("lease expired while messages were read: nothing delivered, all nodes attach to the queue again", "epoch", c.q.Epoch)
 			c.letters.forget()
@@ -326,7 +327,7 @@ func (c *queueCopy) EndBatch() {
 // on the disk.
 func (c *queueCopy) setWake() {
 	at := c.process.Wake()
-	if at != 0 { // what could not be done by now is not tried again at the same moment
+	if at != 0 { // Work that is overdue is retried a moment later, not at once.
 		at = max(at, c.host.cfg.Clock.Time()+1)
 	}
 	if c.replica.Starved() { // publishes wait for room on the disk
@@ -378,8 +379,8 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 	}
 }
 
-// recordConsumer has the metadata note that this auto-delete queue has had a consumer, so that the next master deletes the queue if
-// the consumer dies together with this one. The queue process asks only once in a term, so a proposal that fails is repeated here.
+// recordConsumer records in the metadata that this auto-delete queue has had a consumer, so that the next master deletes the queue if the
+// consumer dies together with this master. The queue process asks only once in a master's term, so a failed proposal is repeated here.
 func (c *queueCopy) recordConsumer() {
 	q := c.q
 	again := func() error {
@@ -409,7 +410,7 @@ func (c *queueCopy) background(what string, f func(context.Context) error) {
 	})
 }
 
-// wrap says which queue an error is about.
+// wrap adds the queue's name and virtual host to an error.
 func (c *queueCopy) wrap(err error) error {
 	return fmt.Errorf("queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 }

@@ -14,23 +14,24 @@ import (
 // searchWait is how long the readers of a stream wait at a lost message while other copies are searched for it.
 const searchWait = 30 * time.Second
 
-// damage is what a copy knows of messages that its disk has lost (docs/design/storage.md, Damage).
+// damage is a copy's state concerning messages that its disk has lost (docs/design/storage.md, Damage). The master searches the other
+// copies of the queue for such messages, and retrieves them from there.
 type damage struct {
-	reported atomic.Bool // by the store, and not yet told to the replica
-	lostAt   time.Time   // when this copy, as master, last gave messages up
+	reported atomic.Bool // the store has reported damage that the replica does not know of yet
+	lostAt   time.Time   // when this copy, as master, last declared messages lost
 	warnedAt time.Time   // when it last logged that a reader waits for other copies
 }
 
-// onDamage is called by the store, on the goroutine of whoever has met the damage.
+// onDamage is called by the store, on whichever goroutine has found the damage.
 func (c *queueCopy) onDamage() {
 	if !c.damage.reported.Swap(true) {
 		c.post(evFlush{})
 	}
 }
 
-// heedDamage tells the replica of damage that the store has reported. It must come before anything is delivered or synchronised,
+// handleDamage tells the replica of damage that the store has reported. It must come before anything is delivered or synchronised,
 // since both would pass over the lost messages as if they had been removed.
-func (c *queueCopy) heedDamage() error {
+func (c *queueCopy) handleDamage() error {
 	if !c.damage.reported.Load() {
 		return nil
 	}
@@ -76,7 +77,7 @@ func (c *queueCopy) MayRegain() bool {
 	return c.replica.Retrieving() || mayBeElsewhere
 }
 
-// regainable is how many lost messages may still return to the queue.
+// regainable returns how many lost messages may still return to the queue.
 func (c *queueCopy) regainable() int {
 	if !c.MayRegain() {
 		return 0

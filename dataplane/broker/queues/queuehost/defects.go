@@ -10,10 +10,10 @@ import (
 // defectLogPause is the shortest time between two lines in which one copy logs defects.
 const defectLogPause = time.Minute
 
-// defects are the violations of the protocols' invariants that a copy has seen. Each one shows a bug, on this node or on
-// another. The cores recover from them by themselves, so only the log and a metric tell that they have happened.
+// defects counts the violations of the protocols' invariants that a copy of a queue has seen. Each one shows a bug, on this node or on
+// another. The queue process and the ring recover from them by themselves, so only the log and a metric reveal them.
 type defects struct {
-	ofProcess, ofRing uint64 // the counts of the cores that were reported
+	ofProcess, ofRing uint64 // the counts of the queue process and of the ring that were already reported
 	unlogged          uint64
 	loggedAt          time.Time
 }

@@ -7,17 +7,20 @@ import (
 	"warren/metadata/state"
 )
 
-// entry brings a copy that the record lists as joining into the view: as a mirror of the master or, if the queue is down, as its
-// next master.
+// entry brings a copy that the queue's record in the metadata lists as joining into the view, the set of copies that are up. The copy
+// enters as a mirror of the master or, if the queue is down, as its next master.
+//
+// A copy vouches for the queue if the record counts on it to have every confirmed message. The reserve consists of such copies that left
+// while the queue could confirm nothing. A copy is unwritten if nothing was ever stored in it.
 type entry struct {
-	c       *queueCopy
-	offered string      // the master's node, while the copy is offered to it
-	timer   *time.Timer // of the next attempt to recover the queue
-	stands  bool        // as a candidate
-	attempt uint64      // grows with each record
+	c           *queueCopy
+	offered     string      // the master's node, while the copy is asking it for admission
+	timer       *time.Timer // for the next attempt to recover the queue
+	isCandidate bool        // the copy is a candidate to continue the queue
+	attempt     uint64      // grows with each new record, which invalidates older callbacks
 
 	fallbackEpoch uint64
-	fallbackAt    time.Duration // when the wait for a complete copy ends in that epoch
+	fallbackAt    time.Duration // when the wait for a complete copy ends in fallbackEpoch
 }
 
 // start begins the copy's way into the view. If the queue is down, the copy tries to continue it. Otherwise it is offered to the
@@ -31,7 +34,8 @@ func (e *entry) start() error {
 	if !ok || master.Node == c.host.cfg.Self.Name {
 		return nil
 	}
-	// Once it has joined, nothing on its disk would tell that it came back with less than the record vouches for.
+	// The damage must be reported first. After joining, nothing on the copy's disk would show that it came back with less than the record
+	// vouches for.
 	if m, _ := q.Member(c.host.cfg.Self.Name); q.InReserve(m.Node) && !(c.found && c.replica.Intact()) {
 		e.proposeRecovery(0, damageReport(q, m))
 		return nil
@@ -41,7 +45,7 @@ func (e *entry) start() error {
 	return nil
 }
 
-// stop ends the offer, the candidacy and the timer that an earlier record has begun. Their late callbacks do nothing, since
+// stop cancels the offer, the candidacy and the timer that were started for an earlier record. Their late callbacks do nothing, since
 // attempt changes.
 func (e *entry) stop() {
 	e.attempt++
@@ -49,9 +53,9 @@ func (e *entry) stop() {
 		e.c.host.offers.remove(e.offered, e.c)
 		e.offered = ""
 	}
-	if e.stands {
+	if e.isCandidate {
 		e.c.host.recoveries.remove(e.c.q.ID)
-		e.stands = false
+		e.isCandidate = false
 	}
 	if e.timer != nil {
 		e.timer.Stop()
@@ -92,7 +96,7 @@ func (e *entry) recover() error {
 	}
 	report := damageReport(c.q, m)
 	report.Unwritten = c.unwritten && !last && !c.q.Written
-	report.Written = c.store.Stats().Messages > 0 && !c.outdated() // like an empty copy, it stands behind all others
+	report.Written = c.store.Stats().Messages > 0 && !c.outdated() // An outdated copy ranks last, like an empty one.
 	report.UnlessLast = c.found && c.replica.KnowsItsDamage()
 	e.proposeRecovery(0, report)
 	return nil
@@ -122,7 +126,7 @@ func (e *entry) stand(since uint64) {
 	if master, _ := c.q.Member(c.q.Master); recovery.AwaitsMaster() && master.State == state.MemberAway {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", recovery.Wait)
 	}
-	e.stands = true
+	e.isCandidate = true
 	h.recoveries.add(&candidate{Recovery: recovery, chosen: func(cmd *state.RecoverQueue) { e.proposeIn(attempt, 0, cmd) }})
 }
 
@@ -141,7 +145,7 @@ func (e *entry) proposeRecovery(wait time.Duration, cmd state.Command) {
 		return
 	}
 	c.submit(cmd, func(err error) {
-		if unlessStale(err) != nil { // otherwise the record has changed, or is about to: assign sees it
+		if unlessStale(err) != nil { // A stale proposal is not retried, because assign will see the newer record.
 			c.log.Warn("could not propose the recovery of the queue", "error", err)
 			e.proposeIn(attempt, time.Second, cmd)
 		}

@@ -18,7 +18,8 @@ import (
 	"warren/metadata/state"
 )
 
-// env is what a copy's replica asks of its node. Its methods are called on the actor's goroutine.
+// env implements mirror.Env, the services that the replica of a queue's copy needs from its node. Its methods are called on the goroutine
+// of the copy's actor.
 type env struct{ c *queueCopy }
 
 var _ mirror.Env = env{}
@@ -125,7 +126,7 @@ func (e env) SetAsidePart(about mirror.Quarantine, entries iter.Seq2[backingqueu
 	return nil
 }
 
-// label is what is written beside what a copy sets aside.
+// label returns the description that is stored with the messages that a copy quarantines.
 func (e env) label(about mirror.Quarantine) store.Label {
 	label := store.Label{VHost: e.c.q.Vhost, Name: e.c.q.Name, Why: about.Why}
 	if about.Owed != nil {
@@ -137,7 +138,8 @@ func (e env) label(about mirror.Quarantine) store.Label {
 	return label
 }
 
-// giveBack tells operators of a new set that is owed to its queue, and has the node give the set back.
+// giveBack acts if newly quarantined messages are ones that their queue may lack (label.Owed). It publishes an event for operators, and
+// asks the node to return the messages to the queue.
 func (e env) giveBack(label store.Label) {
 	cfg := &e.c.host.cfg
 	if label.Owed == nil {
@@ -151,8 +153,8 @@ func (e env) giveBack(label store.Label) {
 	}
 }
 
-// Acting implements mirror.Env. It starts the queue process as master, and has it flag messages as redelivered if an earlier
-// master may have delivered them unknown to this copy.
+// Acting implements mirror.Env. It starts the queue process as master. The process flags messages as redelivered if an earlier master may
+// have delivered them without this copy's knowledge.
 func (e env) Acting(t mirror.Term) queue.Events {
 	c := e.c
 	c.master.Store(true)
@@ -171,7 +173,7 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	return c.process
 }
 
-// Resigned implements mirror.Env. During a planned move the process is only suspended, since the move may be taken back.
+// Resigned implements mirror.Env. During a planned move the process is only suspended, since the move may be cancelled.
 func (e env) Resigned(r mirror.Resignation) {
 	c := e.c
 	if r == mirror.Suspended {
@@ -220,8 +222,8 @@ func (e env) Report(ev mirror.Event) {
 	}
 }
 
-// lost tells operators that messages are lost. Where nobody knows how many, the field messages is -1, and at_least has
-// those that are known.
+// lost publishes the event that messages are lost. If their number is unknown, the field messages is -1, and at_least counts the known
+// losses.
 func (e env) lost(ev mirror.Event) {
 	e.c.damage.lostAt = time.Now()
 	fields := []any{"name", e.c.q.Name, "vhost", e.c.q.Vhost, "node", e.c.host.cfg.Self.Name, "messages", int64(ev.Messages)}
@@ -233,7 +235,7 @@ func (e env) lost(ev mirror.Event) {
 	}
 }
 
-// lossText is a number of lost messages as the log has it.
+// lossText returns a number of lost messages for the log, where a negative number means "unknown".
 func lossText(n int) any {
 	if n < 0 {
 		return "unknown"

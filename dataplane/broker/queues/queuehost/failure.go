@@ -15,17 +15,18 @@ import (
 const (
 	repairMin = 100 * time.Millisecond
 	repairMax = 5 * time.Minute
-	// repairFull is the longest pause of a copy that found no room on the disk: publishers on all nodes may wait for what it has to remove.
+	// repairFull is the longest pause of a copy that failed because the disk is full. It is short because publishers on all nodes may be
+	// waiting for the messages that the copy has to remove.
 	repairFull = time.Second
 )
 
-// failure is what becomes of a copy that cannot be read or written, or has seen something impossible. It closes its store and leaves the
-// queue's view, so that a whole copy is master; then it comes back as any mirror does, and is sent what it lacks. Other queues do not
-// notice. A copy that is alone is opened again where it is.
+// failure handles a copy of a queue that cannot be read or written, or has met an impossible state. The copy closes its store and leaves
+// the queue's view (the copies that are up), so that an intact copy is master. It then rejoins like any mirror, and is sent the messages
+// that it lacks. Other queues are not affected. A queue's only copy is simply opened again.
 type failure struct {
 	c     *queueCopy
 	on    bool      // the copy is closed because it has failed
-	again time.Time // when the last pause ended, or will
+	again time.Time // when the last pause ended, or will end
 	pause time.Duration
 	timer *time.Timer
 
@@ -33,8 +34,8 @@ type failure struct {
 	deleted bool
 }
 
-// check reports whether err is nil. Otherwise it closes the copy for repair, after which c.replica is nil. If the node's whole
-// store has failed, it ends the incarnation instead.
+// check reports whether err is nil. Otherwise it closes the copy for repair, after which c.replica is nil. If the node's whole store has
+// failed, it ends the node's incarnation instead.
 func (c *queueCopy) check(err error) bool {
 	if err == nil {
 		return true
@@ -78,15 +79,16 @@ func (f *failure) retry(after time.Duration) {
 	f.timer = time.AfterFunc(after, func() { f.c.do(f.repair) })
 }
 
-// stop ends the wait for the next attempt.
+// stop cancels the next attempt at a repair.
 func (f *failure) stop() {
 	if f.timer != nil {
 		f.timer.Stop()
 	}
 }
 
-// repair opens the copy again by its newest record. While the record still has the copy in a view with others, it repeats the
-// request to leave instead: the ring must not take the reopened copy for the member that has failed.
+// repair opens the copy again, according to the queue's newest record in the metadata. While that record still has the copy in a view with
+// other copies, repair repeats the request to leave instead, because the ring must not mistake the reopened copy for the member that has
+// failed.
 func (f *failure) repair() error {
 	c := f.c
 	if !f.on {

@@ -12,15 +12,16 @@ import (
 	"warren/metadata/state"
 )
 
-// figuresTimeout is how long a node waits for its queues, all together. A queue that hangs on its disk costs a list no more than that,
-// and itself alone its figures. figuresCallTimeout is how long another node waits for the answer.
+// Figures are a queue's statistics. figuresTimeout is how long a node waits for the figures of all its queues together. So a queue that
+// hangs on its disk delays a listing by no more than that, and only its own figures are missing. figuresCallTimeout is how long another
+// node waits for the answer.
 const (
 	figuresTimeout     = 2 * time.Second
 	figuresCallTimeout = figuresTimeout + time.Second
 )
 
-// idleFiguresAge is how long the figures of a queue hold where nothing happens, if it has messages in memory: the store may page
-// them out meanwhile.
+// idleFiguresAge is how long the cached figures of an idle queue stay valid if it has messages in memory, which the store may page out
+// meanwhile.
 const idleFiguresAge = time.Minute
 
 // idleFigures are the cached figures of a queue to which nothing has happened since the time at.
@@ -35,7 +36,7 @@ func (c *queueCopy) rememberFigures() {
 	c.asked = false
 	f := c.figures()
 	losingReturns := f.ReturnLoss != nil && f.ReturnLoss.Growing
-	if f.DroppedLetters != nil || losingReturns { // neither a new binding nor time wakes the queue
+	if f.DroppedLetters != nil || losingReturns { // These figures can change with a new binding or with time, and neither wakes the queue.
 		return
 	}
 	if f.Known && c.process.Counters().Steady && c.failures.Still() && f.Work.Still() && !f.Syncing && f.SyncWaitsFor == "" && f.MirrorLag == 0 && f.MirrorWindow == 0 {
@@ -43,14 +44,14 @@ func (c *queueCopy) rememberFigures() {
 	}
 }
 
-// figures asks the queues whose masters are here. Those of other queues are not Known.
+// figures returns the figures of the given queues. They are Known only for queues whose masters are on this node.
 func figures(ctx context.Context, h *Host, ids []uint64) []info.Figures {
 	return askCopies(ctx, h, ids, false)
 }
 
 const callHoldings = "queue.holdings"
 
-// Holdings is Figures with info.Figures.Holdings.
+// Holdings is like Figures, but also fills in info.Figures.Holdings, the unsettled messages of each consumer.
 func (r Remote) Holdings(ctx context.Context, node string, queues []uint64) ([]info.Figures, error) {
 	if r.Host != nil && node == r.Self {
 		return askCopies(ctx, r.Host(), queues, true), nil
@@ -118,8 +119,8 @@ func (c *queueCopy) withBlock(f info.Figures) info.Figures {
 	return f
 }
 
-// gatherFigures asks all queues at once and waits for figuresTimeout at most. ask returns whether an answer will come; it must not
-// block. Queues that do not answer in time are Late.
+// gatherFigures asks all queues at once and waits for at most figuresTimeout. ask reports whether an answer will come, and must not block.
+// Queues that do not answer in time are marked as Late.
 func gatherFigures(ctx context.Context, ids []uint64, ask func(id uint64, answer chan<- info.Figures) bool) []info.Figures {
 	out := make([]info.Figures, len(ids))
 	answers := make(chan info.Figures, len(ids))

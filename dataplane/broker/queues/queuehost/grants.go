@@ -11,23 +11,24 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// leasePause is how often a master that misses a lease, or a grant, looks again.
+// leasePause is the polling interval of a master that lacks a lease, or is waiting for a grant to expire.
 const leasePause = 20 * time.Millisecond
 
-// grants asks other nodes whether they have no unexpired grant left to any incarnation that was declared down unfenced. The death of
-// a node concerns all its queues in one entry of the log, so one answer serves them all.
+// grants asks nodes whether all leases (grants) have expired that they gave to unfenced nodes. An unfenced node was declared down but is
+// not known to be dead, so it may still act as master until then. The death of a node concerns all its queues in one entry of the Raft log,
+// so one answer serves them all.
 type grants struct {
 	cfg *Config
 
 	mu     sync.Mutex
 	nodes  map[protocol.NodeID]*granter
-	newest uint64 // index that anybody has waited for
+	newest uint64 // the highest log index that anybody has waited for
 }
 
 // granter is what is known of one node's grants. question lets only one caller at a time ask that node.
 type granter struct {
 	question retry.Question
-	clear    atomic.Uint64 // as of this index of the log no grant is left
+	clear    atomic.Uint64 // the node has no such grant left as of this log index
 }
 
 func newGrants(cfg *Config) *grants { return &grants{cfg: cfg, nodes: map[protocol.NodeID]*granter{}} }
@@ -52,7 +53,7 @@ func (g *grants) want(id protocol.NodeID, index uint64) *granter {
 	return n
 }
 
-// wait returns true once the node has said that no grant is left as of index, false when ctx ended before.
+// wait returns true once the node has said that no grant is left as of index, or false if ctx ends first.
 func (g *grants) wait(ctx context.Context, id protocol.NodeID, index uint64) bool {
 	n := g.want(id, index)
 	return n.question.Ask(ctx, func() bool { return n.clear.Load() >= index }, func() error {
@@ -90,7 +91,8 @@ func waitGrantsClear(ctx context.Context, l Leases, index uint64) error {
 		if left <= 0 {
 			return nil
 		}
-		if !retry.Sleep(ctx, min(left, leasePause)) { // a node that learns of its verdict says that its incarnation has ended
+		// Poll, because the grant ends early if its holder learns that it was declared down and says so.
+		if !retry.Sleep(ctx, min(left, leasePause)) {
 			return ctx.Err()
 		}
 	}

@@ -10,21 +10,23 @@ import (
 	"warren/dataplane/broker/queues/mastership"
 )
 
-// receiptTimeout is for how long a move is postponed while deliveries with automatic acknowledgement are under way. Then the move is
-// given up. For other deliveries it waits only as long as for its commit, and then goes on, since the next master repeats them.
+// receiptTimeout is how long a move of the master is postponed while deliveries with automatic acknowledgement are in flight. After that
+// the move is abandoned. For other deliveries the move waits only for Host.moveTimeout and then goes on, since the next master redelivers
+// them.
 const receiptTimeout = 30 * time.Second
 
-// handover is the first part of a planned move, in which the master waits for the nodes' receipts (see queue.Process.BeginHandover).
+// handover is the first part of a planned move of a queue's master to another node. The master stops the queue, and waits for a receipt
+// from each node, which confirms that the node has received all deliveries so far (see queue.Process.BeginHandover).
 type handover struct {
 	to    string // the node that is to get the master, or ""
-	final bool   // the node stops, so the queue does not serve again whether its master moves or not
-	epoch uint64 // the term that the move ends
+	final bool   // The node is stopping, so the queue does not serve here again, whether its master moves or not.
+	epoch uint64 // the master's term that the move ends
 	began time.Time
 	asked time.Time // when the publishes were stopped; zero while the move is postponed
 	timer *time.Timer
 	// atRisk is set while a final handover waits for deliveries with automatic acknowledgement. Any goroutine may read it.
 	atRisk atomic.Bool
-	// abandoned says why the last move was given up, abandonedTo where it was to go, and abandonedIn in which epoch.
+	// abandoned says why the last move was given up, abandonedTo names its target, and abandonedIn its epoch.
 	abandoned, abandonedTo string
 	abandonedIn            uint64
 }
@@ -99,7 +101,7 @@ func (m *moves) expectsReceipts() bool {
 	return c.acting() && (c.leases.held() || c.process.AwaitsPausedNode())
 }
 
-// wakeAfter has the actor run another batch after the wait, so that advance sees its timeouts.
+// wakeAfter makes the copy's actor run another batch after the wait, so that advance checks its timeouts.
 func (m *moves) wakeAfter(wait time.Duration) {
 	if h := &m.handover; h.timer != nil {
 		h.timer.Reset(wait)
@@ -147,7 +149,7 @@ func (h *handover) end() {
 	}
 }
 
-// whyAbandoned says why a move was given up in the present term, unless another has begun since.
+// whyAbandoned returns why a move was given up in the master's current term. It returns "" if none was, or if another move has begun since.
 func (m *moves) whyAbandoned() string {
 	if h := &m.handover; h.abandonedIn == m.c.q.Epoch {
 		return h.abandoned

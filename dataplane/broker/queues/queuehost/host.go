@@ -22,8 +22,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Host runs this node's copies of queues during one incarnation of the node. The changes of the metadata (NodeChanged, QueueChanged and
-// their like) come from one goroutine, in the order of the log; the other methods may be called from any.
+// Host runs this node's copies of queues, masters and mirrors, during one incarnation (life) of the node. The methods that report changes
+// of the metadata, such as NodeChanged and QueueChanged, must be called from one goroutine, in the order of the Raft log. The other methods
+// may be called from any goroutine.
 type Host struct {
 	cfg        Config
 	ctx        context.Context
@@ -42,15 +43,15 @@ type Host struct {
 	clears     clearances
 	usage      usage
 	arguments  arguments
-	chores     tasks.Line // proposals that go through the clients' side
+	chores     tasks.Line // runs the copies' background proposals, a limited number at a time
 	made       time.Time
 	release8   atomic.Bool // see FollowFlags
 
 	mu     sync.RWMutex
-	ended  bool // no copy is made any more
+	ended  bool // Close was called, so no more copies are made
 	copies map[backingqueue.ID]*queueCopy
 	nodes  map[string]*state.Node
-	up     []protocol.NodeID // of nodes; replaced, never changed
+	up     []protocol.NodeID // the nodes that are up; the slice is replaced, never modified
 	holds  protected.Set
 }
 
@@ -91,7 +92,7 @@ func (h *Host) Start() {
 // closedAtOnce is how many copies are closed at a time, so that they share the syncs of the journal.
 const closedAtOnce = 256
 
-// Close closes all copies; what they hold stays on disk. No copy is made any more.
+// Close closes all copies, and prevents new ones from being made. Their messages stay on disk.
 func (h *Host) Close(ctx context.Context) error {
 	h.mu.Lock()
 	h.ended = true
@@ -107,11 +108,11 @@ func (h *Host) Close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Wait returns when everything has ended that the host began. The context of New must have ended.
+// Wait returns when all of the host's goroutines have ended. The context of New must have ended.
 func (h *Host) Wait() { h.tasks.Wait() }
 
-// NodeChanged takes a node's new record. It tells all copies if the node has come up, has gone down, has a new incarnation, or has
-// left maintenance.
+// NodeChanged handles a node's new record in the metadata. It notifies all copies if the node has come up, has gone down, has a new
+// incarnation, or has left maintenance.
 func (h *Host) NodeChanged(n *state.Node) {
 	h.mu.Lock()
 	old := h.nodes[n.Name]
@@ -135,7 +136,7 @@ func (h *Host) NodeChanged(n *state.Node) {
 	h.cfg.Rings.Announce(ev)
 }
 
-// NodeForgotten says that a node is no member of the cluster any more.
+// NodeForgotten handles the removal of a node from the cluster.
 func (h *Host) NodeForgotten(name string) {
 	h.probes.forget(name)
 	h.suspects.forget(name)
@@ -153,7 +154,8 @@ func (h *Host) nodesUp() []protocol.NodeID {
 			up = append(up, protocol.NodeID{Name: n.Name, Incarnation: n.Incarnation})
 		}
 	}
-	slices.SortFunc(up, func(a, b protocol.NodeID) int { return cmp.Compare(a.Name, b.Name) }) // so that all processes share it
+	// sorted, so that all queue processes can share the slice
+	slices.SortFunc(up, func(a, b protocol.NodeID) int { return cmp.Compare(a.Name, b.Name) })
 	return up
 }
 
@@ -173,14 +175,14 @@ func (h *Host) takesMasters(node string) bool {
 	return n != nil && n.Status == state.NodeRunning && !h.cfg.Leaving(node, n.Incarnation)
 }
 
-// Holds returns the holds that the copies obey at present.
+// Holds returns the current holds, which keep queues from expiring or dropping messages during a restore or an adoption.
 func (h *Host) Holds() protected.Set {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.holds
 }
 
-// SetHolds tells the copies of the holds, if they have changed.
+// SetHolds replaces the holds, and notifies the copies if they have changed.
 func (h *Host) SetHolds(set protected.Set) {
 	if set.Equal(h.Holds()) {
 		return
@@ -191,24 +193,25 @@ func (h *Host) SetHolds(set protected.Set) {
 	h.cfg.Rings.Announce(evSettings{})
 }
 
-// FollowFlags tells the copies when a flag is enabled that changes what their arguments mean.
+// FollowFlags notifies the copies when a feature flag is enabled that changes what their arguments mean.
 func (h *Host) FollowFlags(s *state.State) {
 	if s.FeatureEnabled(state.FeatureRelease8) && !h.release8.Swap(true) {
 		h.cfg.Rings.Announce(evSettings{})
 		if h.cfg.GiveBack != nil {
-			h.cfg.GiveBack() // sets from before the flag have waited for it
+			h.cfg.GiveBack() // Messages that were quarantined before the flag was enabled can return now.
 		}
 	}
 }
 
-// QueueChanged brings this node's copy of a queue in line with its record, and makes one if the record has a place for it.
+// QueueChanged brings this node's copy of a queue in line with the queue's record in the metadata. It creates the copy if the record lists
+// this node as a member.
 func (h *Host) QueueChanged(q *state.Queue) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.assign(q)
 }
 
-// assign is QueueChanged with mu held.
+// assign is QueueChanged for a caller that holds mu.
 func (h *Host) assign(q *state.Queue) {
 	if c := h.copyFor(q); c != nil {
 		c.newest = q
@@ -216,7 +219,8 @@ func (h *Host) assign(q *state.Queue) {
 	}
 }
 
-// copyFor finds this node's copy of a queue, or makes it; nil if there is to be none. mu is held.
+// copyFor returns this node's copy of a queue, and creates it if necessary. It returns nil if the node should have no copy. The caller
+// holds mu.
 func (h *Host) copyFor(q *state.Queue) *queueCopy {
 	id := backingqueue.ID(q.ID)
 	if c := h.copies[id]; c != nil {
@@ -242,8 +246,8 @@ func (h *Host) QueueDeleted(id backingqueue.ID) {
 	}
 }
 
-// forget removes a copy that has deleted itself. A record that the copy had not handled yet may give this node a place again, and
-// a new copy is then made for it.
+// forget removes a copy that has deleted itself. A record that the copy had not handled yet may list this node as a member again, and a new
+// copy is then made for it.
 func (h *Host) forget(c *queueCopy) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -255,8 +259,8 @@ func (h *Host) forget(c *queueCopy) {
 	}
 }
 
-// Deliver hands a message of the clients' side of a node to the queue's process here. It is dropped if there is no copy: the sender
-// learns who is master from the metadata, and sends it again.
+// Deliver hands a message from the clients' side of a node to the queue's process on this node. The message is dropped if there is no copy
+// here. The sender then learns from the metadata who is master, and sends it again.
 func (h *Host) Deliver(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
 	if c := h.copy(id); c != nil {
 		if showsUse(m) {
@@ -266,7 +270,8 @@ func (h *Host) Deliver(from protocol.NodeID, id backingqueue.ID, m protocol.Mess
 	}
 }
 
-// showsUse says whether a message comes from publishers or consumers. Every node greets every new master, whether it has any or not.
+// showsUse reports whether a message shows that the queue has publishers or consumers. An Attach alone does not, because every node sends
+// one to every new master.
 func showsUse(m protocol.Message) bool {
 	switch m := m.(type) {
 	case *protocol.Publish, *protocol.Ack:
@@ -277,7 +282,7 @@ func showsUse(m protocol.Message) bool {
 	return false
 }
 
-// LetterAnswered says what became of a dead letter that the clients' side published to target (deadletter.Targets).
+// LetterAnswered passes the outcome of a dead letter that was published to target to the queue that sent it (deadletter.Targets).
 func (h *Host) LetterAnswered(target backingqueue.ID, letter backingqueue.OriginID, code protocol.Code) {
 	if c := h.copy(backingqueue.ID(letter.Incarnation)); c != nil {
 		c.do(func() error { return c.letters.answered(target, letter, code) })
@@ -287,13 +292,13 @@ func (h *Host) LetterAnswered(target backingqueue.ID, letter backingqueue.Origin
 // LinkUp tells all copies that a link to another node has begun. The calls of LinkUp and LinkDown must keep their order.
 func (h *Host) LinkUp(node protocol.NodeID) { h.cfg.Rings.Announce(evLinkUp{node}) }
 
-// LinkDown says that what was under way to and from the node is lost.
+// LinkDown tells all copies that the link to a node has ended, so that the messages in flight on it are lost.
 func (h *Host) LinkDown(node protocol.NodeID) {
 	h.syncParts.forget(node)
 	h.cfg.Rings.Announce(evLinkDown{node})
 }
 
-// LinkRoom says that the link which carries a queue's messages to the clients on a node was full, and takes room bytes again.
+// LinkRoom tells a queue that its link to the clients on a node, which was full, accepts room bytes again.
 func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {
 	if c := h.copy(queue); c != nil {
 		c.do(func() error {
@@ -304,7 +309,7 @@ func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64)
 	}
 }
 
-// SyncRoom says that the link to a node has room again for a queue's synchronisation.
+// SyncRoom tells a queue that the link to a node has room for its synchronisation again.
 func (h *Host) SyncRoom(node protocol.NodeID, queue backingqueue.ID) {
 	if c := h.copy(queue); c != nil {
 		c.do(func() error {
@@ -327,7 +332,7 @@ func (h *Host) all() []*queueCopy {
 	return slices.Collect(maps.Values(h.copies))
 }
 
-// propose has a command about a queue executed. A refusal is an error, too.
+// propose submits a command to the metadata and waits for the result. A refusal is returned as an error too.
 func (h *Host) propose(ctx context.Context, cmd state.Command) error {
 	r, err := h.cfg.Metadata.Propose(ctx, cmd)
 	if err != nil {

@@ -12,15 +12,17 @@ import (
 	"warren/metadata/state"
 )
 
-// leases says whether this node's copy may act as master now: whether it may begin (awaitGrants), and go on (held).
+// leases decides whether this node's copy of a queue may act as master. A lease is another node's promise not to take over the queue for a
+// few seconds, and the master needs one from each mirror's node (held). A newly promoted master must also wait until the leases that were
+// granted to dead nodes have expired (awaitGrants).
 type leases struct {
 	c    *queueCopy
 	need *mastership.Leases
 
-	batch, good bool // within the end of a batch the answer is that of the last check
+	batch, good bool // While batch is set, held returns good, the result of the last check.
 
-	granted uint64     // the newest view whose grants were asked for
-	asking  *clearance // nil: it was answered
+	granted uint64     // the newest view for which awaitGrants has asked
+	asking  *clearance // the pending question of awaitGrants; nil once it is answered
 }
 
 func (l *leases) init(c *queueCopy) {
@@ -46,7 +48,7 @@ func (l *leases) check() bool {
 	return l.good
 }
 
-// beginBatch checks the leases once, and has held give that answer until endBatch.
+// beginBatch checks the leases once, and makes held return that result until endBatch.
 func (l *leases) beginBatch() {
 	l.check()
 	l.batch = true
@@ -54,8 +56,8 @@ func (l *leases) beginBatch() {
 
 func (l *leases) endBatch() { l.batch = false }
 
-// awaitGrants asks every member of the view whether a grant of its own is left to a node that was declared down unfenced, and tells
-// the replica when none is. It does nothing if it was asked for this view.
+// awaitGrants asks every member of the view whether it still has an unexpired lease granted to a node that was declared down but is not
+// known to be dead. It notifies the replica when no member has. It does nothing if it has already asked for this view.
 func (l *leases) awaitGrants() {
 	c, q := l.c, l.c.q
 	if l.granted >= q.ViewVersion {
@@ -65,7 +67,7 @@ func (l *leases) awaitGrants() {
 	l.asking = c.host.clears.await(c, l.asking)
 }
 
-// cleared takes the answer to awaitGrants.
+// cleared handles the answer to awaitGrants.
 func (l *leases) cleared(a *clearance) error {
 	c := l.c
 	if l.asking == a {
@@ -118,7 +120,7 @@ func (l *leases) admit(from protocol.NodeID) error {
 	return nil
 }
 
-// wakesPerPause is how many masters that miss a lease are woken every leasePause. More are woken less often.
+// wakesPerPause is how many masters without a lease are woken every leasePause. If there are more, the pause grows.
 const wakesPerPause = 200
 
 // expiredLeases wakes the masters that could not deliver or confirm for want of a lease, so that they check again.
@@ -127,10 +129,10 @@ type expiredLeases struct {
 
 	mu       sync.Mutex
 	copies   map[*queueCopy]bool
-	watching bool // watch runs
+	watching bool // the goroutine of watch is running
 }
 
-// add has a master woken after the next pause, and starts watch unless it runs.
+// add schedules a master to be woken after the next pause, and starts watch unless it is running.
 func (e *expiredLeases) add(c *queueCopy) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

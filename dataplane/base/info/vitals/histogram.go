@@ -12,11 +12,11 @@ var Bounds = [...]time.Duration{
 	500 * time.Millisecond, time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second,
 }
 
-// Histogram counts durations. Each is in one bucket only.
+// Histogram counts durations. The buckets are not cumulative: each duration counts in exactly one.
 type Histogram struct {
 	Buckets [len(Bounds) + 1]uint64 `msgpack:"b"`
 	Count   uint64                  `msgpack:"n"`
-	// Seconds is their sum. A Duration would overflow within days of a flood.
+	// Seconds is the sum of the durations. A time.Duration would overflow within days under heavy load.
 	Seconds float64 `msgpack:"s"`
 }
 

@@ -2,21 +2,23 @@ package vitals
 
 import "time"
 
-// ProcessorUse is what the system has counted for a process. What it does not count is zero.
+// ProcessorUse holds the operating system's CPU counters for a process. Counters that the system lacks are zero.
 type ProcessorUse struct {
 	Processors int
-	// The threads have Run, and have Waited for a processor, in so many Turns.
+	// Run and Waited are the total times that the threads ran and waited for a processor. Turns is the number of times that they were
+	// scheduled.
 	Run, Waited time.Duration
 	Turns       int64
-	// Throttled is for how long a limit has stopped the process, added up over the processors.
+	// Throttled is the time for which a CPU limit has stopped the process, summed over the processors.
 	Throttled time.Duration
-	// ThrottledPeriods is the length of the limit's periods in which that has happened, and ThrottledQuota the processor time that the
-	// limit has allowed in those periods.
+	// ThrottledPeriods is the total length of the limit's periods in which the process was stopped. ThrottledQuota is the processor time
+	// that the limit allowed in those periods.
 	ThrottledPeriods, ThrottledQuota time.Duration
 }
 
-// throttledSince is for how long by the clock a limit has stopped the process. In a period with a stop, the processors first use the
-// quota up and then all wait. So the stop has the same share of that period as of the processors' time, however many they are.
+// throttledSince returns the wall-clock time for which a CPU limit has stopped the process since the sample last. In a throttled period,
+// the processors first use up the quota and then all wait. So the stop takes the same share of the period as of the summed processor time,
+// however many processors there are.
 func (u ProcessorUse) throttledSince(last ProcessorUse) time.Duration {
 	summed := max(u.Throttled-last.Throttled, 0)
 	periods, quota := u.ThrottledPeriods-last.ThrottledPeriods, u.ThrottledQuota-last.ThrottledQuota
@@ -28,16 +30,16 @@ func (u ProcessorUse) throttledSince(last ProcessorUse) time.Duration {
 
 // Processor says how short of processor time a node has recently been. Shares are from 0 to 1.
 type Processor struct {
-	// Throttled is the share of the time in which a limit stopped the node, and Waiting that in which other programs
-	// kept it waiting. Busy is the share of its processors that it used.
+	// Throttled is the share of time in which a CPU limit stopped the node. Waiting is the share in which other programs kept it waiting.
+	// Busy is the share of its processors that it used.
 	Throttled float64 `msgpack:"throttled"`
 	Waiting   float64 `msgpack:"waiting"`
 	Busy      float64 `msgpack:"busy"`
-	// Turn is how long a thread waited for each turn.
+	// Turn is how long a thread waited each time before it was scheduled.
 	Turn Reading `msgpack:"turn"`
 }
 
-// processorMeter keeps each share as its part of a second.
+// processorMeter turns samples of ProcessorUse into recent readings. It stores a share as a duration, where one second means 100 %.
 type processorMeter struct {
 	last                           ProcessorUse
 	at                             time.Time
@@ -45,7 +47,7 @@ type processorMeter struct {
 	throttled, waiting, busy, turn Recent
 }
 
-// Used takes the system's counts, once in a Period.
+// Used records a sample of the system's counters. Call it once per Period.
 func (m *Meter) Used(u ProcessorUse) {
 	now := time.Now()
 	m.mu.Lock()

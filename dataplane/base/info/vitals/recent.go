@@ -8,7 +8,7 @@ import (
 const (
 	// Period is the time over which one mean is taken.
 	Period = 5 * time.Second
-	// periods make up "recently". At least lastingPeriods of them must have a mean before it is a reason to warn.
+	// A Reading covers the last few periods. It justifies a warning only if at least lastingPeriods of them have measurements.
 	periods        = 6
 	lastingPeriods = 3
 )
@@ -17,14 +17,14 @@ const (
 // does not count.
 type Reading struct {
 	Took time.Duration `msgpack:"t"`
-	// Periods counts those in which it happened; 0: its time is unknown.
+	// Periods is the number of periods with measurements. If it is 0, Took is unknown.
 	Periods int `msgpack:"p"`
 }
 
-// Lasting says whether the reading rests on more than a moment.
+// Lasting reports whether the reading covers enough periods to justify a warning.
 func (r Reading) Lasting() bool { return r.Periods >= lastingPeriods }
 
-// Recent makes a Reading. The zero value is ready for use. It is not for several goroutines.
+// Recent collects durations and computes a Reading from them. The zero value is ready for use. It is not safe for concurrent use.
 type Recent struct {
 	slots [periods]slot
 }
@@ -36,7 +36,7 @@ type slot struct {
 
 func periodOf(now time.Time) int64 { return max(now.Unix(), 0) / int64(Period/time.Second) }
 
-// Add notes that n things have each taken so long.
+// Add records n operations that each lasted for took.
 func (r *Recent) Add(now time.Time, took time.Duration, n int) {
 	period := periodOf(now)
 	s := &r.slots[period%periods]

@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// SlowDisk is the Readings.DiskLatency from which on a disk is slow. The alert WarrenDiskSlow has the same, and
-	// the same allowance.
+	// SlowDisk is the Readings.DiskLatency at or above which a disk counts as slow. The alert WarrenDiskSlow uses the same threshold, and
+	// the same allowance for large commits.
 	SlowDisk = 25 * time.Millisecond
 	// diskRate is how many bytes a second any disk should write.
 	diskRate = 40e6
 	// A commit of largeCommit bytes writes new blocks, so it also waits for the file system's own journal.
 	largeCommit = 16e3
-	// usualFor is how long a link's best round trip is remembered after it was last nearly reached.
+	// usualFor is how long a link's best round trip is remembered after a reading last came close to it.
 	usualFor = 24 * time.Hour
 )
 
@@ -25,18 +25,19 @@ type Totals struct {
 	DiskBytes       uint64               `msgpack:"disk_bytes"`
 	MetadataCommits Histogram            `msgpack:"metadata"`
 	RoundTrips      map[string]Histogram `msgpack:"links"` // by peer
-	// AllRoundTrips also has those of peers that have left, so it never falls.
+	// AllRoundTrips includes the peers that have left, so its counts never decrease.
 	AllRoundTrips Histogram     `msgpack:"all_links"`
 	Throttled     time.Duration `msgpack:"throttled"`
 
-	// The node adds the rest. Elections are those of the cluster's life. Store is nil until the store uses packs.
+	// The node fills in the remaining fields. Elections counts over the whole life of the cluster. Store is nil until the store uses packs.
 	Elections uint64     `msgpack:"elections"`
 	Store     *StoreSize `msgpack:"store"`
-	// ClockAhead is how far its clock is ahead of the median of the nodes' clocks; nil while it hears no majority of them.
+	// ClockAhead is how far the node's clock is ahead of the median of all nodes' clocks. It is nil while the node is not in contact with a
+	// majority.
 	ClockAhead *time.Duration `msgpack:"clock"`
 }
 
-// StoreSize divides the bytes in the files of persistent messages into those that are wanted and those that are not.
+// StoreSize divides the bytes in the files of persistent messages into those still needed (Live) and garbage (Dead).
 type StoreSize struct {
 	Live int64 `msgpack:"live"`
 	Dead int64 `msgpack:"dead"`
@@ -44,18 +45,18 @@ type StoreSize struct {
 
 // Readings are what a node has measured recently.
 type Readings struct {
-	// Disk is the time of a commit. DiskLatency is that without the allowance for its size.
+	// Disk is the time of a commit. DiskLatency is that time minus the allowance for the commit's size.
 	Disk        Reading         `msgpack:"disk"`
 	DiskLatency Reading         `msgpack:"disk_latency"`
 	Links       map[string]Link `msgpack:"links"` // by peer
 	Processor   Processor       `msgpack:"processor"`
-	// Confirms are those of this node's clients, by the queue's ID. The node adds them.
+	// Confirms holds the confirm times of this node's clients, by queue ID. The node fills it in.
 	Confirms map[uint64]Confirms `msgpack:"confirms"`
 	// ClockAhead is as in Totals.
 	ClockAhead *time.Duration `msgpack:"clock"`
 }
 
-// Link is the round trip to a peer. Usual is the best lasting reading of the last day; 0: there was none.
+// Link is the recent round trip to a peer. Usual is the best lasting reading of the last day, or 0 if there was none.
 type Link struct {
 	Reading `msgpack:"recent"`
 	Usual   time.Duration `msgpack:"usual"`
@@ -64,7 +65,7 @@ type Link struct {
 // Confirms is the time from a publish until one queue has confirmed it.
 type Confirms struct {
 	Reading `msgpack:"recent"`
-	// Persistent: some of the messages were.
+	// Persistent is set if some of the messages were persistent.
 	Persistent bool `msgpack:"persistent"`
 }
 
@@ -84,7 +85,7 @@ type linkMeter struct {
 	usualAt time.Time
 }
 
-// Confirmed notes that n publishes were confirmed after so long.
+// Confirmed records n publishes whose confirms each took the given time.
 func (m *Meter) Confirmed(took time.Duration, n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -102,7 +103,7 @@ func (m *Meter) DiskCommitted(took time.Duration, bytes int) {
 	m.diskLatency.Add(now, took-allowance(float64(bytes)), 1)
 }
 
-// allowance is how much longer than a small commit one of some bytes may take on a sound disk.
+// allowance returns how much longer than a small commit a commit of the given size may take on a healthy disk.
 func allowance(bytes float64) time.Duration {
 	return time.Duration(bytes/diskRate*float64(time.Second) + min(bytes/largeCommit, 1)*float64(SlowDisk))
 }
@@ -141,14 +142,14 @@ func (l *linkMeter) add(now time.Time, took time.Duration) {
 	}
 }
 
-// KeepPeers forgets the links to all but these.
+// KeepPeers forgets the links to all peers that are not in members.
 func (m *Meter) KeepPeers(members map[string]bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.links, func(peer string, _ *linkMeter) bool { return !members[peer] })
 }
 
-// Totals are as of now.
+// Totals returns a snapshot of the measurements since the start.
 func (m *Meter) Totals() Totals {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -160,7 +161,7 @@ func (m *Meter) Totals() Totals {
 	return t
 }
 
-// Readings are as of now.
+// Readings returns a snapshot of the recent measurements.
 func (m *Meter) Readings() Readings {
 	now := time.Now()
 	m.mu.Lock()

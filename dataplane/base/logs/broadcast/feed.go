@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// MaxQueue is how many values wait for one follower; what comes when there are more, it misses.
+// MaxQueue is the number of values that are buffered for one follower. While the buffer is full, the follower misses new values.
 const MaxQueue = 1000
 
-// Feed is ready for use as it is. It may be used from any goroutine.
+// Feed broadcasts values to its followers, or subscribers. The zero value is ready for use from any goroutine.
 type Feed[T any] struct {
 	mu        sync.Mutex
 	followers map[*Follower[T]]struct{}
@@ -19,7 +19,7 @@ type item[T any] struct {
 	missed int
 }
 
-// Follower takes the values that are sent while it is open.
+// Follower is a subscription to a Feed. It receives the values that are sent while it is open.
 type Follower[T any] struct {
 	feed   *Feed[T]
 	queue  chan item[T]
@@ -40,14 +40,14 @@ func (f *Feed[T]) Send(v T) {
 	}
 }
 
-// Followed tells whether anybody follows, so that what nobody sees need not be made.
+// Followed reports whether the feed has followers, so that a sender can skip building values that nobody receives.
 func (f *Feed[T]) Followed() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.followers) > 0
 }
 
-// Follow opens a follower of what is sent from now on. It has to be closed.
+// Follow subscribes to the values that are sent from now on. The caller must close the follower.
 func (f *Feed[T]) Follow() *Follower[T] {
 	w := &Follower[T]{feed: f, queue: make(chan item[T], MaxQueue)}
 	f.mu.Lock()
@@ -59,7 +59,8 @@ func (f *Feed[T]) Follow() *Follower[T] {
 	return w
 }
 
-// Each calls row for each value, with how many were missed just before it, until ctx ends (nil) or row fails.
+// Each calls row for each value, with the number of values that were missed just before it. It returns the first error of row, or nil when
+// ctx ends.
 func (w *Follower[T]) Each(ctx context.Context, row func(v T, missed int) error) error {
 	for {
 		select {
@@ -73,7 +74,7 @@ func (w *Follower[T]) Each(ctx context.Context, row func(v T, missed int) error)
 	}
 }
 
-// Close ends it; it may be called again.
+// Close ends the subscription. It may be called more than once.
 func (w *Follower[T]) Close() {
 	w.feed.mu.Lock()
 	defer w.feed.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package bigcopy copies bytes that may be as many as those of the largest message.
+// Package bigcopy copies very large byte slices, such as message bodies, in interruptible steps.
 //
-// Go cannot interrupt copy or append. When the garbage collector stops all goroutines meanwhile, the whole process stands until the copy has
-// ended, heartbeats included. For 512 MiB of fresh memory on a busy machine that is long enough to be declared down.
+// Go cannot interrupt copy or append. If the garbage collector stops all goroutines meanwhile, the whole process stalls until the copy has
+// ended, heartbeats included. Copying 512 MiB into fresh memory on a busy machine takes long enough for the node to be declared down.
 package bigcopy

@@ -2,10 +2,10 @@ package bigcopy
 
 import "slices"
 
-// Piece is how many bytes may be worked on without a chance of interruption.
+// Piece is the most bytes that may be processed in one uninterruptible step.
 const Piece = 1 << 20
 
-// Append is append(b, p...), but can be interrupted. p does not overlap the room behind b.
+// Append is like append(b, p...), but can be interrupted. p must not overlap the spare capacity of b.
 func Append(b, p []byte) []byte {
 	if len(b)+len(p) <= Piece {
 		return append(b, p...)
@@ -15,7 +15,7 @@ func Append(b, p []byte) []byte {
 
 func appendPieces(b, p []byte) []byte {
 	if need := len(b) + len(p); need > cap(b) {
-		const trailer = 4 << 10 // or a few fields behind a body would have it copied again
+		const trailer = 4 << 10 // spare room, so that appending a few fields does not copy the body again
 		b = appendPieces(make([]byte, 0, max(need+trailer, cap(b)+cap(b)/4)), b)
 	}
 	for piece := range slices.Chunk(p, Piece) {
@@ -24,16 +24,17 @@ func appendPieces(b, p []byte) []byte {
 	return b
 }
 
-// appendPiece is a call because that is where a goroutine looks whether it is to stop.
+// appendPiece must stay a real function call, because the scheduler can preempt a goroutine there.
 //
 //go:noinline
 func appendPiece(b, p []byte) []byte { return append(b, p...) }
 
-// growth is by how much a buffer grows at a time.
+// growth is the factor by which a buffer grows in one step.
 const growth = 8
 
-// Room is the size of the next buffer for total bytes, of which need have arrived. It is at most eight times need, so an announcement alone
-// takes no memory. The buffers before the last one take a seventh of total together.
+// Room returns the size of the next buffer for a body of total bytes, of which need have arrived. The size is at most eight times need, so
+// a client cannot make the node allocate memory merely by announcing a large body. All buffers before the last one add up to a seventh of
+// total.
 func Room(need, total int64) int64 {
 	for total > growth*max(need, 1) {
 		total = (total + growth - 1) / growth

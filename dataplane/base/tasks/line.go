@@ -2,7 +2,8 @@ package tasks
 
 import "sync"
 
-// Line runs functions in the order in which they come, a limited number at a time. Its methods may be called from any goroutine.
+// Line is a work queue. It starts functions in the order of their submission, and runs at most Limit at a time. Its methods may be called
+// from any goroutine.
 type Line struct {
 	Group *Group // owns the goroutines
 	Limit int
@@ -12,7 +13,7 @@ type Line struct {
 	workers int
 }
 
-// Go has f run, and does not wait.
+// Go queues f and returns at once.
 func (l *Line) Go(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -27,7 +28,7 @@ func (l *Line) Go(f func()) {
 	}
 }
 
-// next takes the first function that waits. After nil the caller works no more.
+// next removes the first waiting function. If there is none, it returns nil, and the calling worker must exit.
 func (l *Line) next() func() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

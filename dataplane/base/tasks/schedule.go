@@ -9,11 +9,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Schedule wakes each of many keys at a time of its own, with one goroutine and one timer for all. Times are in milliseconds.
+// Schedule is a set of timers, one per key, that share one goroutine and one system timer. Times are in milliseconds.
 type Schedule[K comparable] struct {
 	now  func() clock.Even
 	wake func(K)
-	kick chan struct{} // the earliest call has changed
+	kick chan struct{} // signalled when the earliest time has changed
 
 	mu    sync.Mutex
 	heap  []*wakeCall[K]
@@ -27,7 +27,8 @@ type wakeCall[K any] struct {
 	index int // in the heap
 }
 
-// NewSchedule returns an empty schedule on the clock now. wake must neither block nor call Set.
+// NewSchedule returns an empty schedule that reads the time from now, and calls wake when a key's time has come. wake must neither block
+// nor call Set.
 func NewSchedule[K comparable](now func() clock.Even, wake func(K)) *Schedule[K] {
 	earliestFirst := minheap.Order[*wakeCall[K]]{
 		Less:   func(a, b *wakeCall[K]) bool { return a.at < b.at },
@@ -36,7 +37,7 @@ func NewSchedule[K comparable](now func() clock.Even, wake func(K)) *Schedule[K]
 	return &Schedule[K]{now: now, wake: wake, order: earliestFirst, byKey: map[K]*wakeCall[K]{}, kick: make(chan struct{}, 1)}
 }
 
-// Set replaces the time at which key is woken; 0: never. Any goroutine may call it.
+// Set replaces the time at which key is woken; 0 cancels the timer. Any goroutine may call it.
 func (s *Schedule[K]) Set(key K, at clock.Even) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +60,7 @@ func (s *Schedule[K]) Set(key K, at clock.Even) {
 	if s.heap[0] == known {
 		select {
 		case s.kick <- struct{}{}:
-		default: // it was kicked already
+		default: // a signal is already pending
 		}
 	}
 }
@@ -75,14 +76,14 @@ func (s *Schedule[K]) Run(ctx context.Context) {
 		case <-s.kick:
 		case <-timer.C:
 		}
-		if next := s.ring(s.now()); next >= 0 {
-			timer.Reset(time.Duration(min(next, time.Hour.Milliseconds())) * time.Millisecond) // a Duration may overflow
+		if next := s.wakeDue(s.now()); next >= 0 {
+			timer.Reset(time.Duration(min(next, time.Hour.Milliseconds())) * time.Millisecond) // capped, because a Duration could overflow
 		}
 	}
 }
 
-// ring wakes those whose time has come and returns how many milliseconds are left to the next, -1: there is none.
-func (s *Schedule[K]) ring(now clock.Even) int64 {
+// wakeDue wakes the keys whose time has come. It returns the milliseconds until the next one, or -1 if there is none.
+func (s *Schedule[K]) wakeDue(now clock.Even) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.heap) > 0 && s.heap[0].at <= now {

@@ -10,8 +10,8 @@ type Group struct {
 	ended bool
 }
 
-// Go runs f on a goroutine of its own. After Wait was called it does nothing: whoever starts a task when its owner ends must not
-// rely on it.
+// Go runs f on a new goroutine. Once Wait has been called, Go does nothing, so a caller that may race with the owner's shutdown cannot rely
+// on f being run.
 func (g *Group) Go(f func()) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -20,7 +20,7 @@ func (g *Group) Go(f func()) {
 	}
 }
 
-// Wait ends the group: it returns when every goroutine has ended, and none begins any more. The owner tells them to end before.
+// Wait prevents new goroutines from starting, and returns when all running ones have ended. The owner must first tell them to end.
 func (g *Group) Wait() {
 	g.mu.Lock()
 	g.ended = true

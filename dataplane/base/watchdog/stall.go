@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// ErrNoAnswer is the error of a call that was given up, or not begun.
+// ErrNoAnswer is the error of a call that timed out, or was not started because an earlier one is still stuck.
 var ErrNoAnswer = errors.New("it does not answer")
 
-// Guard remembers the places at which a call is stuck, so that no further ones pile up there. The zero value is ready
-// for use by any goroutine.
+// Guard remembers where calls are stuck, so that no further calls pile up there. A place is any name that the caller chooses for the
+// resource, such as a path. The zero value is ready for use from any goroutine.
 type Guard struct {
 	mu    sync.Mutex
-	stuck map[string]int // by place: the calls that were given up, and have not returned
+	stuck map[string]int // by place, the number of calls that timed out and have not returned
 }
 
-// Stuck says whether a call at a place was given up, and has not returned yet.
+// Stuck reports whether a call at a place has timed out and has not returned yet.
 func (g *Guard) Stuck(place string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -31,8 +31,8 @@ func (g *Guard) Do(place string, limit time.Duration, call func() error) error {
 	return err
 }
 
-// Get returns the result of call, or ErrNoAnswer after limit. It fails at once while the place is stuck. A call that is
-// given up goes on alone, since nothing can end it.
+// Get returns the result of call, or ErrNoAnswer after limit. It fails at once while the place is stuck. A call that times out keeps
+// running in the background, because nothing can interrupt it.
 func Get[T any](g *Guard, place string, limit time.Duration, call func() (T, error)) (T, error) {
 	var result, none T
 	var err error
@@ -52,7 +52,7 @@ func Get[T any](g *Guard, place string, limit time.Duration, call func() (T, err
 			}
 		}
 	}()
-	for range 2 { // a pause of the whole process uses up one half only
+	for range 2 { // in two halves, so that a pause of the whole process uses up only one
 		select {
 		case <-returned:
 			return result, err

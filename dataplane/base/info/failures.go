@@ -2,24 +2,25 @@ package info
 
 import "warren/metadata/base/clock"
 
-// Run is something that has happened to so many Messages of a queue. First and Last say how many milliseconds ago.
+// Run is a series of similar failures that affected a number of a queue's messages. First and Last say how many milliseconds ago the first
+// and the last one happened.
 type Run struct {
 	Messages int64 `msgpack:"n"`
 	First    int64 `msgpack:"f"`
 	Last     int64 `msgpack:"l"`
 }
 
-// Rejections are the messages that consumers have rejected, while they Acknowledged next to none.
+// Rejections describes a period in which consumers have rejected nearly all messages. Acknowledged counts the few that succeeded.
 type Rejections struct {
 	Run `msgpack:"r"`
-	// Since is the instant of First.
+	// Since is the time of the first rejection.
 	Since        clock.Real `msgpack:"s"`
 	Acknowledged int64      `msgpack:"a"`
-	// Discarded counts those that ended while the queue had no dead letter exchange.
+	// Discarded counts the rejected messages that were dropped because the queue had no dead letter exchange.
 	Discarded int64 `msgpack:"d"`
 }
 
-// DroppedLetters are dead letters that have reached no queue. Cause, Exchange and Key are those of the last one.
+// DroppedLetters describes a series of dead letters that reached no queue. Cause, Exchange and Key belong to the last one.
 type DroppedLetters struct {
 	Run      `msgpack:"r"`
 	Cause    string `msgpack:"c"`
@@ -27,7 +28,7 @@ type DroppedLetters struct {
 	Key      string `msgpack:"k"`
 }
 
-// Causes of DroppedLetters.
+// The values of DroppedLetters.Cause.
 const (
 	LetterNoExchange = "exchange_missing"
 	LetterUnroutable = "unroutable"
@@ -36,20 +37,20 @@ const (
 	LetterMalformed  = "malformed"
 )
 
-// Overflow is what a full queue does. It Refuses publishes, or else drops its oldest messages. Lettered: they become
-// dead letters.
+// Overflow says what a full queue does. If Refuses is set, it refuses publishes. Otherwise it drops its oldest messages, and dead-letters
+// them if Lettered is set.
 type Overflow struct {
 	Refuses  bool `msgpack:"r"`
 	Lettered bool `msgpack:"l"`
 }
 
-// FailureRates are how many messages a second have recently failed in a queue.
+// FailureRates are a queue's recent rates of failed messages, per second.
 type FailureRates struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
 
-	// Rejected counts what clients have rejected or nacked, with or without requeueing.
+	// Rejected is the rate of messages that clients have rejected or nacked, with or without requeueing.
 	Rejected float64 `json:"rejected" msgpack:"r"`
-	// Dropped counts what Discards.Destroyed does.
+	// Dropped is the rate of the messages that Discards.Destroyed counts.
 	Dropped float64 `json:"dropped" msgpack:"d"`
 }

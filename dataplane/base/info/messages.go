@@ -10,22 +10,22 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Deed is something that a node counts: what is done with messages, and what comes and goes.
+// Deed is a kind of event that a node counts: an operation on a message, or the creation or removal of a connection, channel or queue.
 type Deed int
 
-// All deeds. Nodes tell each other their counts in this order: new ones belong at the end.
+// The kinds of events. Nodes exchange their counts in this order, so new kinds must be added at the end. Deeds is their number.
 const (
 	Published Deed = iota
 	Confirmed
-	Returned // unroutable, to the publisher
-	Dropped  // unroutable
+	Returned // unroutable, and returned to the publisher
+	Dropped  // unroutable, and dropped
 	Acked
 	Delivered
 	DeliveredNoAck
 	Got
 	GotNothing
 	GotNoAck
-	Redelivered // also counted by how
+	Redelivered // also counted as one of the deliveries or gets above
 	PublishedIn // to an exchange
 	Routed      // from an exchange to queues
 	ConnectionCreated
@@ -33,15 +33,15 @@ const (
 	ChannelCreated
 	ChannelClosed
 	QueueDeclared
-	QueueCreated // its master is on the node, as with the next two
+	QueueCreated // counted on the node of the queue's master, like the next two
 	QueueDeleted
 	QueuePromoted
 	ToConfirm // published by a client that waits for the confirm
-	Enqueued  // Routed, of a channel
+	Enqueued  // the same as Routed, but counted for a channel
 	Deeds
 )
 
-// Names in RabbitMQ's message_stats and churn_rates.
+// deedNames are the names of the events in RabbitMQ's message_stats and churn_rates.
 var deedNames = [Deeds]string{
 	"publish", "confirm", "return_unroutable", "drop_unroutable", "ack", "deliver", "deliver_no_ack", "get", "get_empty", "get_no_ack",
 	"redeliver", "publish_in", "publish_out", "connection_created", "connection_closed", "channel_created", "channel_closed", "queue_declared",
@@ -54,23 +54,24 @@ func (d Deed) String() string { return deedNames[d] }
 // deliveries are the deeds that RabbitMQ sums up as deliver_get.
 var deliveries = []Deed{Delivered, DeliveredNoAck, Got, GotNoAck}
 
-// Messages says how often each deed was done, and how often a second of late. Both are by Deed, and empty where all are zero.
+// Messages holds the count and the recent rate per second of each kind of event. Both slices are indexed by Deed, and are empty if all
+// values are zero.
 type Messages struct {
 	Counts []uint64  `json:"counts"`
 	Rates  []float64 `json:"rates"`
-	// Since is when anything was done last, or when counting began, to some seconds.
+	// Since is the time of the last event or, without one, when counting began. It is accurate to a few seconds.
 	Since clock.Real `json:"since"`
-	// Growth is set for a queue whose master serves.
+	// Growth is set only for a queue with a running master.
 	Growth *Growth `json:"growth,omitempty"`
 }
 
-// Growth is by how many messages a second a queue's lengths have changed of late.
+// Growth is the recent change of a queue's lengths, in messages per second.
 type Growth struct {
 	Ready          float64 `json:"ready"`
 	Unacknowledged float64 `json:"unacknowledged"`
 }
 
-// Count returns how often any of the deeds was done.
+// Count returns the sum of the counts of the given events.
 func (m Messages) Count(deeds ...Deed) (n uint64) {
 	for _, d := range deeds {
 		if int(d) < len(m.Counts) {
@@ -80,7 +81,7 @@ func (m Messages) Count(deeds ...Deed) (n uint64) {
 	return n
 }
 
-// Rate returns how often a second any of the deeds was done of late.
+// Rate returns the sum of the recent rates of the given events, per second.
 func (m Messages) Rate(deeds ...Deed) (r float64) {
 	for _, d := range deeds {
 		if int(d) < len(m.Rates) {
@@ -126,14 +127,15 @@ func (m Messages) Field(name string) (any, bool) {
 	return m.Count(deeds...), true
 }
 
-// MarshalJSON writes RabbitMQ's message_stats: of publishers and of consumers, where something was counted.
+// MarshalJSON writes RabbitMQ's message_stats. The fields of publishers, consumers and exchanges each form a group, which is omitted if all
+// its counts are zero.
 func (m Messages) MarshalJSON() ([]byte, error) {
 	var b object
 	for _, group := range [][]Deed{{Published, Confirmed, Returned, Dropped}, {Acked, Delivered, DeliveredNoAck, Got, GotNothing, GotNoAck, Redelivered}, {PublishedIn, Routed}} {
 		if m.Count(group...) == 0 {
 			continue
 		}
-		if group[0] == Published && m.Count(PublishedIn) > 0 { // of an exchange
+		if group[0] == Published && m.Count(PublishedIn) > 0 { // the counts belong to an exchange
 			group = group[2:]
 		}
 		for _, d := range group {
@@ -146,7 +148,7 @@ func (m Messages) MarshalJSON() ([]byte, error) {
 	return b.end(), nil
 }
 
-// Totals are Messages of which RabbitMQ shows everything, even where nothing was counted.
+// Totals are Messages whose JSON has all fields, even those that are zero, as in RabbitMQ's overview.
 type Totals Messages
 
 // Field is Messages.Field.
@@ -164,7 +166,7 @@ func (t Totals) MarshalJSON() ([]byte, error) {
 	return b.end(), nil
 }
 
-// Churn is what came and went.
+// Churn counts the connections, channels and queues that were created and removed.
 type Churn Messages
 
 // Field is Messages.Field.
@@ -179,6 +181,7 @@ func (c Churn) MarshalJSON() ([]byte, error) {
 	return b.end(), nil
 }
 
+// object builds a JSON object from counts and their rates.
 type object struct{ bytes.Buffer }
 
 // add adds a count and its rate.
@@ -186,13 +189,13 @@ func (o *object) add(m Messages, name string, deeds ...Deed) {
 	if o.Len() > 0 {
 		o.WriteByte(',')
 	}
-	rate, _ := json.Marshal(m.Rate(deeds...)) // a number that is finite
+	rate, _ := json.Marshal(m.Rate(deeds...)) // cannot fail, because rates are finite
 	fmt.Fprintf(o, `"%s":%d,"%s_details":{"rate":%s}`, name, m.Count(deeds...), name, rate)
 }
 
 func (o *object) end() []byte { return append(append([]byte{'{'}, o.Bytes()...), '}') }
 
-// Traffic is what the clients of a node have done in one virtual host, or with one exchange of it.
+// Traffic counts the message operations of a node's clients in one virtual host, or on one of its exchanges.
 type Traffic struct {
 	VHost      string   `json:"vhost"`
 	OfExchange bool     `json:"of_exchange"`
@@ -200,9 +203,9 @@ type Traffic struct {
 	Messages   Messages `json:"messages"`
 }
 
-// QueueTraffic is what the consumers of a node have done with all queues of a type, or with the one that it names.
+// QueueTraffic counts the operations of a node's consumers on all queues of a type or, if Name is set, on one queue.
 type QueueTraffic struct {
-	// Protocol is one of GlobalLabels where the counts are those of a type.
+	// Protocol is one of GlobalLabels if the counts cover a queue type.
 	Protocol string `json:"protocol,omitempty"`
 
 	Type     string   `json:"type"`
@@ -211,7 +214,7 @@ type QueueTraffic struct {
 	Messages Messages `json:"messages"`
 }
 
-// Dated returns m with the instant of an even time as Since, unless that is 0.
+// Dated returns m with Since set to the wall-clock time that corresponds to since. If since is 0, m is unchanged.
 func (m Messages) Dated(since clock.Even, calendar clock.Calendar) Messages {
 	if since != 0 {
 		m.Since = calendar.Real(since)

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// PluginAMQP10 is always on, since it has no port of its own.
+// PluginAMQP10 is the plugin for AMQP 1.0. It is always enabled, because it has no port of its own.
 const PluginAMQP10 = "rabbitmq_amqp1_0"
 
 // Plugins returns the names of RabbitMQ's plugins whose function is built in.
@@ -28,13 +28,13 @@ const (
 	PluginWebMQTT  = "rabbitmq_web_mqtt"
 )
 
-// ProtocolPlugins returns those names.
+// ProtocolPlugins returns the names of the plugins that open ports for MQTT and STOMP.
 func ProtocolPlugins() []string {
 	return []string{PluginMQTT, PluginSTOMP, PluginWebMQTT, PluginWebSTOMP}
 }
 
-// WithNeededPlugins adds the plugins that others enable, and sorts them. As in RabbitMQ, a protocol's plugin for
-// WebSockets enables its other one.
+// WithNeededPlugins returns the plugins together with their dependencies, sorted. As in RabbitMQ, the WebSocket plugin of a protocol also
+// enables the protocol's plain plugin.
 func WithNeededPlugins(plugins []string) []string {
 	all := slices.Clone(plugins)
 	if slices.Contains(plugins, PluginWebSTOMP) {
@@ -47,7 +47,7 @@ func WithNeededPlugins(plugins []string) []string {
 	return slices.Compact(all)
 }
 
-// PluginOf is the one of ProtocolPlugins that serves a connection's Protocol; "" if none does.
+// PluginOf returns which of ProtocolPlugins serves a connection's Protocol, or "" if none does.
 func PluginOf(protocol string) string {
 	switch {
 	case strings.HasPrefix(protocol, ProtocolSTOMP):
@@ -62,7 +62,7 @@ func PluginOf(protocol string) string {
 	return ""
 }
 
-// The global parameters that give MQTT clients their virtual hosts. Each is a JSON object of texts.
+// The global parameters that map MQTT clients to virtual hosts. Each is a JSON object with string values.
 const (
 	MQTTVHostsByPort        = "mqtt_port_to_vhost_mapping"
 	MQTTVHostsByCertificate = "mqtt_default_vhosts"

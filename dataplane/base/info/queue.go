@@ -2,23 +2,23 @@ package info
 
 import "warren/metadata/base/clock"
 
-// Queue is one queue: what the metadata know of it, and what only its master knows.
+// Queue describes one queue to operators. Its own fields come from the metadata, and Figures from the queue's master.
 type Queue struct {
 	Name            string    `json:"name"`
 	VHost           string    `json:"vhost"`
-	Node            string    `json:"node"` // of the master; of a queue that is down, of its last master
+	Node            string    `json:"node"` // the master's node; for a queue that is down, that of its last master
 	Durable         bool      `json:"durable"`
 	AutoDelete      bool      `json:"auto_delete"`
 	Exclusive       bool      `json:"exclusive"`
 	Arguments       Arguments `json:"arguments"`
 	Policy          string    `json:"policy"` // name of the policy in effect, or empty
 	OperatorPolicy  string    `json:"operator_policy"`
-	EffectivePolicy JSON      `json:"effective_policy_definition"`     // what both policies come to: an object, or empty for none
+	EffectivePolicy JSON      `json:"effective_policy_definition"`     // both policies merged: an object, or empty if there is none
 	PID             PID       `json:"-" msgpack:"pid"`                 // of the master; zero while the queue is down
 	OwnerPID        PID       `json:"-" msgpack:"owner_pid"`           // the connection that owns an exclusive queue
 	State           string    `json:"state"`                           // running, down, syncing, stopped, …
 	Mirrored        bool      `json:"-" msgpack:"mirrored"`            // a policy mirrors the queue, though it may have no mirror
-	Mirrors         []PID     `json:"-" msgpack:"slaves"`              // those that are up, oldest first
+	Mirrors         []PID     `json:"-" msgpack:"slaves"`              // the mirrors that are up, oldest first
 	InSync          []PID     `json:"-" msgpack:"synchronised_slaves"` // those of Mirrors that are synchronised, in the same order
 	StandIns        []string  `json:"-" msgpack:"stand_ins,omitempty"` // the nodes of the temporary stand-ins, which get no backlog
 	Returning       []string  `json:"-" msgpack:"returning,omitempty"` // the nodes of a running queue's members that are not in its ring yet
@@ -27,11 +27,11 @@ type Queue struct {
 	// SynchronisedCopies counts the master, too. A confirm needs MinCopies of them: a majority, or ha-min-in-sync.
 	SynchronisedCopies int `json:"synchronised_copies"`
 	MinCopies          int `json:"min_copies"`
-	// Confirms says what a confirm rests on now; see the constants.
+	// Confirms says how publishes are confirmed at present; see the Confirms constants.
 	Confirms     string `json:"confirms"`
 	Protected    bool   `json:"protected_from_deletion"`
 	Paused       bool   `json:"paused" msgpack:"paused,omitempty"`
-	CopiesWanted int    `json:"copies_wanted"` // by its policy, the master included, as far as there are nodes; 0: not asked for
+	CopiesWanted int    `json:"copies_wanted"` // by the policy, including the master, and at most one per node; 0: not requested
 
 	Figures
 }
@@ -52,7 +52,7 @@ func (q *Queue) TypeName() string {
 	return q.Type
 }
 
-// Online are the members of a quorum queue or stream that are in its ring, the leader first.
+// Online returns the nodes of a quorum queue or stream that are in its ring, the leader first.
 func (q *Queue) Online() []string {
 	online := []string{}
 	if q.State != "down" && q.State != "unknown" {
@@ -64,13 +64,13 @@ func (q *Queue) Online() []string {
 	return online
 }
 
-// Figures are what only a queue's master knows. Message bytes are those of bodies.
+// Figures are the statistics that only a queue's master can report. Message bytes count only bodies.
 type Figures struct {
-	// Most figures of most queues are zero, and a list may have a hundred thousand rows.
+	// Empty fields are omitted, because most figures of most queues are zero, and a list may have a hundred thousand rows.
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
 
-	ID    uint64 `json:"-" msgpack:"id"`    // of the queue, in what a node answers to another
+	ID    uint64 `json:"-" msgpack:"id"`    // the queue's ID, set in replies between nodes
 	Known bool   `json:"-" msgpack:"known"` // the master answered; if not, all other figures are zero
 	Late  bool   `json:"-" msgpack:"late"`  // the master is up, but did not answer in time
 
@@ -84,21 +84,21 @@ type Figures struct {
 	MessageBytesUnacknowledged uint64 `json:"message_bytes_unacknowledged" msgpack:"message_bytes_unack"`
 	MessageBytesPersistent     uint64 `json:"message_bytes_persistent" msgpack:"message_bytes_persis"`
 	MessageBytesRAM            uint64 `json:"message_bytes_ram"`
-	Footprint                  uint64 `json:"-" msgpack:"footprint"` // what the messages count for in a quota
+	Footprint                  uint64 `json:"-" msgpack:"footprint"` // the bytes that the messages count for in a quota
 	Memory                     uint64 `json:"memory"`                // bytes of the master's index and of the bodies that it holds in memory
 	Consumers                  uint64 `json:"consumers"`
-	ExclusiveConsumerTag       string `json:"exclusive_consumer_tag"` // of the consumer that shuts out all others
+	ExclusiveConsumerTag       string `json:"exclusive_consumer_tag"` // of the exclusive consumer
 	ExclusiveConsumerPID       PID    `json:"-" msgpack:"exclusive_consumer_pid"`
 
-	// MessagesDelayed wait for a retry. They count among Messages, and their bodies among MessageBytesReady. The first is
-	// due at NextRetry, and all are by LastRetry.
+	// MessagesDelayed counts the messages that wait for a retry. They are included in Messages, and their bodies in MessageBytesReady.
+	// NextRetry and LastRetry are the times of the earliest and the latest retry.
 	MessagesDelayed uint64     `json:"messages_delayed"`
 	NextRetry       clock.Even `json:"-" msgpack:"next_retry"`
 	LastRetry       clock.Even `json:"-" msgpack:"last_retry"`
 
 	// MessagesDLX are dead letters that wait for their targets. With at-least-once dead-lettering they count among Messages.
 	MessagesDLX uint64 `json:"messages_dlx"`
-	// StalledLetters are those of them whose targets have taken none for a second.
+	// StalledLetters counts the waiting dead letters whose target queues have accepted none for a second.
 	StalledLetters uint64 `json:"-" msgpack:"stalled_letters,omitempty"`
 	// PublishesWaiting have reached the master and are not stored yet: they wait for a majority, the ring or room on the disk.
 	PublishesWaiting uint64 `json:"publishes_waiting"`
@@ -108,89 +108,91 @@ type Figures struct {
 	// ConsumerCapacity is the share of the last seconds in which a consumer had room for a message; 0 without consumers.
 	ConsumerCapacity float64 `json:"consumer_capacity"`
 
-	// HeadTimestamp is the timestamp property of the oldest message, acknowledged ones apart; 0: it has none.
+	// HeadTimestamp is the timestamp property of the oldest message that is still in the queue, or 0 if it has none.
 	HeadTimestamp int64 `json:"head_message_timestamp"`
-	// OldestArrival is when that message came; 0: there is none, or the
-	// master's version cannot tell. OldestAge is its age in seconds; see Age. OldestAgeAtLeast: it came before ages were kept.
+	// OldestArrival is when the oldest message arrived. It is 0 if the queue is empty, or the master's version does not report it.
+	// OldestAge is that message's age in seconds; see Age. OldestAgeAtLeast means that the age is only a lower bound, because the message
+	// arrived before ages were recorded.
 	OldestArrival    clock.Even `json:"-" msgpack:"oldest_arrival"`
 	OldestAge        int64      `json:"-" msgpack:"oldest_age"`
 	OldestAgeAtLeast bool       `json:"oldest_message_age_at_least,omitempty"`
 
-	// Work is nil for an empty queue. Holdings are there only if asked for.
+	// Work is nil for an empty queue. Holdings is filled in only on request.
 	Work     *Work     `json:"-" msgpack:"work"`
 	Holdings []Holding `json:"-" msgpack:"holdings"`
 
-	// Active is the consumer that is given the messages of a queue with a single active consumer; zero: there is none.
+	// Active is the single active consumer of the queue, or zero if there is none.
 	Active ConsumerID `json:"-" msgpack:"active_consumer"`
 
-	MessageStats Messages `json:"message_stats"`      // since the queue's master is where it is
-	Discarded    Discards `json:"messages_discarded"` // as long
+	MessageStats Messages `json:"message_stats"`      // since the master began to run on its present node
+	Discarded    Discards `json:"messages_discarded"` // over the same period
 
 	// FailureRates is nil if the rates are unknown, as with a master before 0.7.0.
 	FailureRates *FailureRates `json:"warren_failure_rates" msgpack:"fr"`
 
-	// Each of these is nil unless it goes on at present (docs/reference/rules/vitals.md).
+	// Each of these describes an ongoing problem, and is nil otherwise (docs/reference/rules/vitals.md).
 	Rejections     *Rejections     `json:"-" msgpack:"rejections"`
 	DroppedLetters *DroppedLetters `json:"-" msgpack:"dropped_letters"`
 	Overflow       *Overflow       `json:"-" msgpack:"overflow"`
-	// ReturnLoss is nil if no consumer holds a message, and if the master's version cannot tell.
+	// ReturnLoss is nil if no message is unacknowledged, or if the master's version does not report it.
 	ReturnLoss *ReturnLoss `json:"-" msgpack:"return_loss"`
 	Surplus    Surplus     `json:"-" msgpack:"surplus"`
 	// SyncStall is nil unless a synchronisation has made no progress for a while.
 	SyncStall *SyncStall `json:"-" msgpack:"sync_stall,omitempty"`
-	// LeftOut says in a clause why the master has taken a mirror out of the ring, by its node.
+	// LeftOut maps the node of each mirror that the master has removed from the ring to the reason, worded as a clause.
 	LeftOut map[string]string `json:"-" msgpack:"left_out"`
-	// EndsWithMove: see EndsWithMoveText. A master before 0.7.0 does not tell.
+	// EndsWithMove is set if moving the master would delete the queue; see EndsWithMoveText. A master before 0.7.0 does not report it.
 	EndsWithMove bool `json:"-" msgpack:"ends_with_move,omitempty"`
-	// MoveAbandoned says why the master has given up its last planned move, and goes on in the same epoch.
+	// MoveAbandoned says why the master gave up its last planned move and continues in the same epoch.
 	MoveAbandoned string `json:"-" msgpack:"move_abandoned,omitempty"`
 
-	// Lost counts the messages that disks and promotions of unsynchronised mirrors are known to have cost the queue. LostMore: there are
-	// others.
+	// Lost counts the messages that the queue is known to have lost through disk failures and promotions of unsynchronised mirrors.
+	// LostMore means that an unknown number of further messages were lost.
 	Lost     uint64 `json:"messages_lost" msgpack:"lost"`
 	LostMore bool   `json:"messages_lost_unknown" msgpack:"lost_more"`
-	// InDoubt are those of Lost that a copy has brought back too late, and that may never have been confirmed.
-	// KnownLost leaves them out.
+	// InDoubt counts the lost messages that a returning copy offered too late, and that may never have been confirmed. KnownLost excludes
+	// them.
 	InDoubt uint64 `json:"-" msgpack:"in_doubt"`
 	// LostPositions are where lost messages stood in the queue, as far as that is known: "13-20, 33".
 	LostPositions string `json:"messages_lost_positions" msgpack:"lost_positions"`
 
-	// MirrorLag is how many of the master's operations the slowest mirror has not received yet, MirrorWindow how full the window is that
-	// holds publishers back: 1 is full.
+	// MirrorLag is the number of the master's operations that the slowest mirror has not received yet. MirrorWindow is the fill level of
+	// the flow-control window that holds publishers back; 1 means full.
 	MirrorLag    uint64  `json:"mirror_lag"`
 	MirrorWindow float64 `json:"mirror_window"`
 	// MirrorLagSeconds is for how long the slowest mirror is behind; less than a quarter of a second counts as 0.
 	MirrorLagSeconds float64 `json:"mirror_lag_seconds"`
 
-	// SyncWaitsFor names what holds a synchronisation back, such as its turn or room on a mirror's disk. It is empty if nothing does, and
-	// with a master before 0.8.0.
+	// SyncWaitsFor names what a synchronisation is waiting for, such as its turn or space on a mirror's disk. It is empty if it does not
+	// wait, and with a master before 0.8.0.
 	SyncWaitsFor string `json:"sync_waits_for" msgpack:"sync_waits_for,omitempty"`
-	// SyncCancelled are the nodes of the mirrors whose synchronisation an operator has cancelled. It is empty before warren_0_8.
+	// SyncCancelled lists the nodes of the mirrors whose synchronisation an operator has cancelled. It is empty until the feature
+	// warren_0_8 is enabled.
 	SyncCancelled []string `json:"-" msgpack:"sync_cancelled,omitempty"`
 
-	// The fields from here on describe the synchronisation that is in progress, if Syncing. What is left to do is estimated.
+	// The fields from here on describe the synchronisation in progress, if Syncing is set. The remaining work is an estimate.
 	Syncing       bool    `json:"-" msgpack:"is_syncing"`
-	SyncMessages  uint64  `json:"sync_messages" msgpack:"syncing"` // done
+	SyncMessages  uint64  `json:"sync_messages" msgpack:"syncing"` // transferred so far
 	SyncToGo      uint64  `json:"sync_messages_to_go" msgpack:"sync_to_go"`
-	SyncBytes     uint64  `json:"sync_bytes"` // done
+	SyncBytes     uint64  `json:"sync_bytes"` // transferred so far
 	SyncBytesToGo uint64  `json:"sync_bytes_to_go"`
 	SyncRate      float64 `json:"sync_messages_rate" msgpack:"sync_rate"` // messages per second
 	SyncTimeToGo  float64 `json:"sync_time_to_go"`                        // seconds; unknown while SyncRate is 0
 }
 
-// Age is that of the oldest message in seconds, and 0 for an empty queue.
+// Age returns the age of the oldest message in seconds, or 0 for an empty queue, and whether the age is known.
 func (f *Figures) Age() (seconds int64, known bool) {
 	return f.OldestAge, f.Known && (f.OldestArrival != 0 || f.Messages == 0)
 }
 
-// KnownLost is what operators are shown as lost.
+// KnownLost returns the number of lost messages that operators are shown.
 func (f *Figures) KnownLost() uint64 { return f.Lost - min(f.Lost, f.InDoubt) }
 
 // SyncStall is a synchronisation that makes no progress.
 type SyncStall struct {
-	Node    string `msgpack:"node"` // of a mirror that waits
+	Node    string `msgpack:"node"` // the node of a mirror that waits
 	Seconds int64  `msgpack:"seconds"`
-	Cause   string `msgpack:"cause"` // a clause
+	Cause   string `msgpack:"cause"` // the reason, worded as a clause
 }
 
 // ConsumerID names a consumer of a queue. Number is unique among its node's consumers of the queue; 0: there is none, or it is not known.

@@ -1,22 +1,25 @@
 package info
 
-// PromptMillis is how long a prompt consumer holds a message at most. Under a very short time to live it always has some that have
-// expired, and that must not keep an operator from disconnecting it.
+// PromptMillis is the longest time for which a fast consumer holds a message. Messages held for less do not count in ReturnLoss.Expired:
+// under a very short time to live, even a fast consumer always has some expired ones, and that must not keep an operator from disconnecting
+// it.
 const PromptMillis = 1000
 
-// ReturnLoss is what a queue would destroy if its consumers gave back what they hold. Dead letters are not destroyed.
+// ReturnLoss predicts how many messages a queue would destroy if its consumers requeued their unacknowledged deliveries. Messages that
+// would be dead-lettered do not count.
 type ReturnLoss struct {
-	// Overflow is how many messages its length limits would drop.
+	// Overflow is the number of messages that the queue's length limits would drop.
 	Overflow uint64 `msgpack:"o"`
-	// Expired counts the held messages whose time to live has passed, by the nodes of their consumers.
+	// Expired counts the unacknowledged messages whose time to live has passed, by the nodes of their consumers.
 	Expired map[string]uint64 `msgpack:"e"`
-	// Bounded are the queues with a length limit that get those messages as dead letters. Nothing is lost while they have room.
+	// Bounded lists the queues with a length limit that would receive such messages as dead letters. Nothing is lost while they have room.
 	Bounded []string `msgpack:"b,omitempty"`
-	// Growing: the figures can change while the queue is idle.
+	// Growing is set if the figures can change even while the queue is idle.
 	Growing bool `msgpack:"-"`
 }
 
-// SetOverflow takes by how many messages and bytes the held ones would exceed the limits. They are the oldest, so no others go.
+// SetOverflow sets Overflow, given the number of unacknowledged messages (held) and by how many messages and bytes their return would
+// exceed the limits. They are the oldest messages, so no others would be dropped.
 func (l *ReturnLoss) SetOverflow(held uint64, messages, bytes int64) {
 	l.Overflow = min(held, uint64(max(messages, 0)))
 	if bytes > 0 {
@@ -24,7 +27,7 @@ func (l *ReturnLoss) SetOverflow(held uint64, messages, bytes int64) {
 	}
 }
 
-// AddExpired counts messages that consumers at a node hold.
+// AddExpired adds expired messages that are unacknowledged by consumers on a node.
 func (l *ReturnLoss) AddExpired(node string, messages uint64) {
 	if l.Expired == nil {
 		l.Expired = map[string]uint64{}

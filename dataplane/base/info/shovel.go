@@ -9,7 +9,7 @@ type Shovel struct {
 	VHost     string `json:"vhost"`
 	Type      string `json:"type"`  // dynamic
 	State     string `json:"state"` // starting, running, blocked, terminated
-	// Reason is why it ended, or why the last attempt failed.
+	// Reason says why the shovel ended, or why its last attempt failed.
 	Reason       string `json:"reason,omitempty"`
 	Messages     uint64 `json:"messages_moved"` // since this node began to run it
 	SrcURI       string `json:"src_uri,omitempty"`
@@ -43,7 +43,7 @@ type FederationLink struct {
 	URI              string `json:"uri,omitempty"` // without user, password and options
 	Timestamp        string `json:"timestamp"`     // of the last change: 2006-01-02 15:04:05
 	Messages         uint64 `json:"messages_moved"`
-	// ConnectionName is what the link calls its connections, and Channel is the one on which it publishes in this cluster.
+	// ConnectionName is the name that the link gives its connections. Channel is the channel on which it publishes in this cluster.
 	ConnectionName string   `json:"-" msgpack:"-"`
 	Channel        *Channel `json:"-" msgpack:"channel,omitempty"`
 }

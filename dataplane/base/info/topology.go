@@ -33,20 +33,20 @@ type VHost struct {
 	Tracing          bool       `json:"tracing"`
 	Protected        bool       `json:"protected_from_deletion"`
 	ClusterState     []NodeText `json:"-" msgpack:"cluster_state"`
-	// Quota is nil without the limit max-bytes, and until the node has counted.
+	// Quota is nil if the virtual host has no max-bytes limit, or the node has not counted its bytes yet.
 	Quota *Quota `json:"quota,omitempty" msgpack:"quota,omitempty"`
 }
 
-// Quota is the footprint of the queues of a virtual host, and its limit.
+// Quota reports how many bytes the queues of a virtual host use, and their limit.
 type Quota struct {
 	Used    int64 `json:"used_bytes"`
 	Limit   int64 `json:"max_bytes"`
 	Blocked bool  `json:"blocked"`
-	// Near: it is time to warn.
+	// Near is set if the usage is close enough to the limit for a warning.
 	Near bool `json:"near"`
 }
 
-// Reason is what blocked publishers are told.
+// Reason returns the text that is sent to blocked publishers.
 func (q Quota) Reason() string {
 	return "the queues of this vhost hold more than its max-bytes of " + strconv.FormatInt(q.Limit, 10)
 }

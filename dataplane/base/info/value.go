@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// PID names a process of a node in RabbitMQ's form, <node.creation.id.serial>, which scripts take apart. The zero PID means "none".
-// Creation is the node's incarnation. ID and Serial tell the processes of one node apart.
+// PID names a process of a node in RabbitMQ's form, <node.creation.id.serial>, which scripts parse. The zero PID means "none". Creation is
+// the node's incarnation. ID and Serial distinguish the processes of one node.
 type PID struct {
 	Node     string `json:"node"`
 	Creation uint64 `json:"creation"`
@@ -56,7 +56,7 @@ type Argument struct {
 	Value Value  `json:"value"`
 }
 
-// Get returns the value of a name; it has no Kind if there is none.
+// Get returns the value for a name. If the name is missing, the value's Kind is empty.
 func (a Arguments) Get(name string) Value {
 	for _, one := range a {
 		if one.Name == name {
@@ -198,7 +198,8 @@ func (v Value) plain() any {
 	return v.Int
 }
 
-// JSONNumber returns f, or its name as a string if it is not finite: JSON has no form for that, and one such value would fail a whole list.
+// JSONNumber returns f, or its name as a string if it is not finite. JSON cannot represent such a number, and a single one would make the
+// encoding of a whole list fail.
 func JSONNumber[F float32 | float64](f F) any {
 	switch {
 	case math.IsNaN(float64(f)):
@@ -211,7 +212,7 @@ func JSONNumber[F float32 | float64](f F) any {
 	return f
 }
 
-// appendJSON leaves <, > and & as they are.
+// appendJSON encodes v without escaping <, > and &.
 func appendJSON(b *bytes.Buffer, v any) error {
 	enc := json.NewEncoder(b)
 	enc.SetEscapeHTML(false)
@@ -244,7 +245,7 @@ func (t *Tags) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// JSON is a JSON text, which stands in a larger JSON text as it is.
+// JSON is encoded JSON text, which is embedded unchanged in a larger JSON document.
 type JSON string
 
 // MarshalJSON returns the text.

@@ -2,48 +2,50 @@ package info
 
 import "warren/metadata/base/clock"
 
-// Work is how a queue's consumers get on, as its master knows it. Times are milliseconds.
+// Work describes the progress of a queue's consumers, as the master measures it. The tools use it to explain a backlog. Times are in
+// milliseconds. A client finishes a message when it settles the message for good.
 type Work struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
 
-	// Now is the cluster's time, and Dry when no message was ready last; 0: never.
+	// Now is the cluster's time. Dry is when the queue last had no ready message, or 0 if that never happened.
 	Now clock.Even `msgpack:"n"`
 	Dry clock.Even `msgpack:"d"`
-	// In the last Period the queue has grown by Change messages. Clients have Finished some, and have given back
-	// Repeats, which had been delivered before and do not wait for a retry.
+	// These cover the last Period. Change is the growth of the queue in messages, and Finished counts the messages that clients have
+	// finished. Repeats counts requeues of messages that had been delivered before and do not wait for a retry.
 	Period   int64 `msgpack:"p"`
 	Change   int64 `msgpack:"c"`
 	Finished int64 `msgpack:"f"`
 	Repeats  int64 `msgpack:"r"`
-	// Usual and Longest are how long clients have taken for the messages that they finished; 0: there were none.
+	// Usual and Longest are the typical and the longest time that clients took to finish a message, or 0 if none was finished.
 	Usual   int64 `msgpack:"u"`
 	Longest int64 `msgpack:"l"`
-	// Consumed: the queue has had consumers of its own, and not just a short visit.
+	// Consumed is set if the queue has had regular consumers, not only a brief visitor.
 	Consumed bool `msgpack:"h"`
-	// Attended is when the queue last had a consumer, a client finished a message, or this master began. Expired
-	// messages have been given up since.
+	// Attended is when the queue last had a consumer, a client last finished a message, or this master started. Expired counts the messages
+	// that have expired since then.
 	Attended clock.Even `msgpack:"t"`
 	Expired  int64      `msgpack:"z"`
-	// Expiring: the oldest message will expire into a dead letter exchange. Death is why it was dead-lettered to this
-	// queue, unless it has been here before.
+	// Expiring is set if the oldest message will expire into a dead letter exchange. Death is the reason why that message was dead-lettered
+	// to this queue; it is empty if the message has been in this queue before.
 	Expiring bool   `msgpack:"e"`
 	Death    string `msgpack:"x"`
-	// Quiet are the consumers that have held messages for longest without settling one, in that order.
+	// Quiet lists the consumers that have held messages for longest without settling one, the longest first.
 	Quiet []Holder `msgpack:"q"`
-	// Fullest is the consumer that holds most, if one holds several.
+	// Fullest is the consumer with the most unacknowledged messages, if any has more than one.
 	Fullest *Holder `msgpack:"m"`
-	// Poison is the first of the messages that were given back, while the queue has it.
+	// Poison counts the requeues of the oldest requeued message, as long as that message is in the queue.
 	Poison Returns `msgpack:"o"`
-	// Retries counts the messages that were given back once more and had to wait for a retry, since a client last
-	// finished one or the queue was empty.
+	// Retries counts the repeated requeues after which a message had to wait for a retry, since a client last finished a message or the
+	// queue was empty.
 	Retries Returns `msgpack:"y"`
-	// Blocked is why the publishers of the virtual host have been waiting since BlockedSince; "": they are not.
+	// Blocked is the reason why the publishers of the virtual host have been blocked since BlockedSince, or "" if they are not.
 	Blocked      string     `msgpack:"b"`
 	BlockedSince clock.Even `msgpack:"s"`
 }
 
-// Returns says how many Times messages were given back, from First to Last. Abandoned: one was not answered the last time.
+// Returns counts how many Times messages were requeued between First and Last. Abandoned is set if the last delivery came back without an
+// answer from the client.
 type Returns struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
@@ -54,40 +56,42 @@ type Returns struct {
 	Abandoned bool       `msgpack:"a"`
 }
 
-// Still reports whether time alone changes nothing but Now. w may be nil.
+// Still reports whether the description stays the same, apart from Now, while the queue is idle. w may be nil.
 func (w *Work) Still() bool { return w == nil || w.Change == 0 && w.Finished == 0 && w.Repeats == 0 }
 
-// Delays reports whether a queue without consumers is meant to keep its messages until they expire.
+// Delays reports whether a queue without consumers is a delay queue, which is meant to keep its messages until they expire.
 func (w *Work) Delays() bool { return w.Expiring && !w.Consumed }
 
-// Parks reports whether a queue without consumers is meant to keep dead letters. One that has had consumers, and gets
-// expired messages, is fed by a delay queue.
+// Parks reports whether a queue without consumers is a parking queue, which is meant to keep dead letters. A queue that has had consumers
+// and receives expired messages is not: it is fed by a delay queue.
 func (w *Work) Parks() bool { return w.Death != "" && (w.Death != "expired" || !w.Consumed) }
 
-// Hoard is how many messages a consumer may hold, and yet be taken to work at all of them. Further ones wait there.
+// Hoard is the largest number of unacknowledged messages that a consumer is assumed to process at once. Further messages are assumed to
+// wait in the client's buffer.
 const Hoard = 10
 
-// MostQuiet bounds Work.Quiet.
+// MostQuiet is the maximum length of Work.Quiet.
 const MostQuiet = 8
 
-// Holder is a consumer that holds Messages, and has settled none Since.
+// Holder describes a consumer with unacknowledged Messages. It has settled none since the time Since.
 type Holder struct {
 	Channel  PID        `msgpack:"c"`
 	Tag      string     `msgpack:"t"`
 	Messages int64      `msgpack:"m"`
 	Since    clock.Even `msgpack:"s"`
-	// Earlier: it has been quiet since before this master began.
+	// Earlier is set if the consumer has settled nothing since before this master started.
 	Earlier bool `msgpack:"e"`
-	// Reached is when the messages were delivered at which it is working.
+	// Reached is the delivery time of the messages that the consumer is now working on.
 	Reached  clock.Even `msgpack:"r"`
 	Prefetch uint32     `msgpack:"p"`
 }
 
-// Holding is what a consumer has not acknowledged.
+// Holding describes the unacknowledged deliveries of one consumer.
 type Holding struct {
 	Consumer ConsumerID `msgpack:"c"`
 	Messages int64      `msgpack:"m"`
-	// Age is the seconds since the first of them was delivered. AgeAtLeast: that was before the count began.
+	// Age is the number of seconds since the oldest of them was delivered. AgeAtLeast means that Age is only a lower bound, because the
+	// delivery happened before the measurement began.
 	Age        int64   `msgpack:"a"`
 	AgeAtLeast bool    `msgpack:"l"`
 	AckRate    float64 `msgpack:"r"`

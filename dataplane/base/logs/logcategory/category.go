@@ -23,16 +23,16 @@ func (c Category) String() string {
 	return [Count]string{"connection", "channel", "queue", "mirroring", "federation", "ra"}[c]
 }
 
-// Attr marks a line, or all lines of a logger. The last mark counts.
+// Attr returns the attribute that assigns a line, or all lines of a logger, to the category. If a line has several, the last one counts.
 func (c Category) Attr() slog.Attr { return slog.Any("category", c) }
 
 // Of returns a logger whose lines belong to the category.
 func (c Category) Of(log *slog.Logger) *slog.Logger { return log.With(c.Attr()) }
 
-// LogValue implements slog.LogValuer. Handlers leave an empty group out, so the mark is never printed.
+// LogValue implements slog.LogValuer. Handlers omit an empty group, so the attribute is never printed.
 func (Category) LogValue() slog.Value { return slog.GroupValue() }
 
-// Marked returns the category that an attribute is the mark of.
+// Marked returns the category of an attribute that Category.Attr has made. ok is false for any other attribute.
 func Marked(a slog.Attr) (c Category, ok bool) {
 	if a.Value.Kind() == slog.KindLogValuer {
 		c, ok = a.Value.LogValuer().(Category)

@@ -16,7 +16,7 @@ func Explain(err error) error {
 	return ExplainFor(err, name.Host)
 }
 
-// ExplainFor is Explain for the error of a library that keeps only the text of the refusal. host is the server's.
+// ExplainFor is like Explain, for the error of a library that keeps only the text of the refusal. host is the server's host name.
 func ExplainFor(err error, host string) error {
 	if err == nil {
 		return nil

@@ -4,7 +4,7 @@ import "context"
 
 type placeKey struct{}
 
-// WithPlace returns a context for the requests of the connection that has a place.
+// WithPlace returns a context that carries a connection's place, its slot in the listener's limit, to the connection's requests.
 func WithPlace(ctx context.Context, p *Place) context.Context {
 	return context.WithValue(ctx, placeKey{}, p)
 }
@@ -15,8 +15,8 @@ func From(ctx context.Context) *Place {
 	return p
 }
 
-// Lend offers the place of a request's connection until keep is called. A request calls it while it waits for its client or for its turn,
-// so that waiting requests cannot keep others from connecting.
+// Lend allows the request's connection to be closed in favour of a new one, until keep is called. A request calls it while it waits for its
+// client or for its turn, so that waiting requests cannot keep others from connecting.
 func Lend(ctx context.Context) (keep func()) {
 	p := From(ctx)
 	if p == nil {

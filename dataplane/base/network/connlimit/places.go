@@ -9,23 +9,27 @@ import (
 )
 
 const (
-	// minHold is how long a connection has its place at least. It is short because the line moves by one Set in this time.
+	// minHold is how long a connection is safe from eviction after its place was offered. It is short because at most one Set of waiting
+	// connections is admitted in this time.
 	minHold = 250 * time.Millisecond
-	// A listener gets one of share descriptors, so that all of them together stay within the quarter that clients leave.
-	share = 32
-	least = 16
+	// A listener gets 1/share of the file descriptors, so that all listeners together stay within the quarter that messaging clients may
+	// not use. It gets at least minPlaces.
+	share     = 32
+	minPlaces = 16
 )
 
-// Afford is how many places a listener gets that wants so many: fewer if the process may open few files (ulimit -n).
+// Afford returns wanted, or a smaller number of places if the process may open only few files (ulimit -n).
 func Afford(wanted int) int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return wanted
 	}
-	return int(min(uint64(wanted), max(files.Cur/share, least)))
+	return int(min(uint64(wanted), max(files.Cur/share, minPlaces)))
 }
 
-// Set is the places of one listener. Its methods and those of its places may be called from any goroutine.
+// Set limits the connections of one listener. Each connection occupies a place. A place is kept while its connection is being served, and
+// offered while the node waits for the client; an offered connection may be closed in favour of a new one. The methods of Set and Place may
+// be called from any goroutine.
 type Set struct {
 	size int
 	left chan struct{} // signalled when a place becomes free
@@ -34,21 +38,21 @@ type Set struct {
 	taken map[*Place]struct{}
 }
 
-// Place is that of one connection.
+// Place is the slot of one connection in a Set.
 type Place struct {
 	set     *Set
 	conn    net.Conn
 	host    string
-	offered time.Time // since when another may have it; zero: it is kept
+	offered time.Time // since when the connection may be evicted; zero while the place is kept
 }
 
-// New makes a Set of so many places.
+// New returns a Set with size places.
 func New(size int) *Set {
 	return &Set{size: size, left: make(chan struct{}, 1), taken: map[*Place]struct{}{}}
 }
 
-// Take waits for a place for a connection that was just accepted; the place begins as offered. If none is free, the oldest offered
-// connection of the address with the most of them is closed. If ctx ends first, conn is closed and the error is net.ErrClosed.
+// Take waits for a place for a newly accepted connection. The place starts as offered. If no place is free, Take closes the oldest offered
+// connection of the address that has the most offered ones. If ctx ends first, it closes conn and returns net.ErrClosed.
 func (s *Set) Take(ctx context.Context, conn net.Conn) (*Place, error) {
 	p := &Place{set: s, conn: conn}
 	if tcp, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
@@ -57,7 +61,7 @@ func (s *Set) Take(ctx context.Context, conn net.Conn) (*Place, error) {
 	for {
 		yielded, wait := s.try(p)
 		if yielded != nil {
-			_ = yielded.conn.Close() // its reader finds out
+			_ = yielded.conn.Close() // the goroutine that reads it gets an error
 		}
 		if wait == 0 {
 			return p, nil
@@ -66,13 +70,14 @@ func (s *Set) Take(ctx context.Context, conn net.Conn) (*Place, error) {
 		case <-s.left:
 		case <-time.After(wait):
 		case <-ctx.Done():
-			_ = conn.Close() // nothing was said to it
+			_ = conn.Close() // nothing was written to it
 			return nil, net.ErrClosed
 		}
 	}
 }
 
-// try gives p a place, perhaps that of another, or says when to try again.
+// try gives p a place, and returns the connection that it has evicted for p, if any. If it cannot, it returns how long to wait before the
+// next attempt.
 func (s *Set) try(p *Place) (yielded *Place, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,7 +96,7 @@ func (s *Set) try(p *Place) (yielded *Place, wait time.Duration) {
 	return yielded, 0
 }
 
-// nextToYield is nil if all places are kept. mu is held.
+// nextToYield chooses the place to evict, or returns nil if all places are kept. The caller holds mu.
 func (s *Set) nextToYield() (next *Place) {
 	offers, most := map[string]int{}, 0
 	for p := range s.taken {
@@ -108,10 +113,10 @@ func (s *Set) nextToYield() (next *Place) {
 	return next
 }
 
-// Keep says that the connection is being served: it does not yield.
+// Keep marks the connection as being served, so that it is not evicted.
 func (p *Place) Keep() { p.offer(time.Time{}) }
 
-// Offer says that the node waits for the other end again: the connection may be closed in favour of another.
+// Offer marks the connection as waiting for its client, so that it may be closed in favour of another.
 func (p *Place) Offer() { p.offer(time.Now()) }
 
 func (p *Place) offer(since time.Time) {
@@ -120,7 +125,7 @@ func (p *Place) offer(since time.Time) {
 	p.offered = since
 }
 
-// Leave frees the place and leaves the connection as it is. It may be called more than once.
+// Leave frees the place without closing the connection. It may be called more than once.
 func (p *Place) Leave() {
 	p.set.mu.Lock()
 	defer p.set.mu.Unlock()

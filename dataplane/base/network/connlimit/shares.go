@@ -9,9 +9,9 @@ import (
 // Shares divides a resource, such as running requests or bytes of memory, among users so that none can take all of it. Set the limits
 // before the first use. The methods may be called from any goroutine.
 type Shares struct {
-	// Total is what all users hold together at most, apart from Guaranteed.
+	// Total limits the sum over all users. Amounts within Guaranteed may exceed it.
 	Total int64
-	// PerUser is what one user holds at most.
+	// PerUser limits the amount of one user.
 	PerUser int64
 	// Guaranteed is what each user may hold even when Total is used up.
 	Guaranteed int64

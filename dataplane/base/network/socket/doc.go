@@ -1,6 +1,6 @@
 // Package socket reads and writes TCP connections without telling Go's scheduler that a system call begins.
 //
-// The scheduler watches system calls, in case they block: each one that begins while a process has nothing else to do wakes the thread that
-// watches them. A connection's descriptor never blocks, so that thread wakes for nothing. At some hundred messages per second it took
-// more than a quarter of a node's processor time.
+// The scheduler monitors system calls in case they block, and each call that begins in an otherwise idle process wakes the monitor thread.
+// A connection's descriptor never blocks, so those wake-ups are useless. At a few hundred messages per second they cost more than a quarter
+// of a node's processor time.
 package socket

@@ -5,8 +5,8 @@ import (
 	"syscall"
 )
 
-// PeerClosed reports whether the other end has closed the connection beneath c, so that no read can block any more.
-// There may still be bytes to read. It does not wait, and says false where it cannot tell.
+// PeerClosed reports whether the other end has closed the connection beneath c, so that no read can block any more. There may still be
+// bytes to read. It does not block, and returns false if it cannot find out.
 func PeerClosed(c net.Conn) bool {
 	for {
 		switch layer := c.(type) {

@@ -10,26 +10,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// most is how many buffers the kernel takes at a time.
-const most = 1024
+// maxBuffers is the largest number of buffers that the kernel accepts in one call.
+const maxBuffers = 1024
 
-// Conn is a net.Conn. One goroutine may read while another writes; further ones may not.
+// Conn is a net.Conn that uses raw system calls. It allows one reader and one writer at a time.
 type Conn struct {
 	net.Conn
 	raw  syscall.RawConn
 	in   transfer
 	out  transfer
-	one  [1][]byte // for Write
+	one  [1][]byte // the single buffer of Write, kept here to avoid an allocation
 	vecs []unix.Iovec
-	left []unix.Iovec // of vecs
+	left []unix.Iovec // the part of vecs that is not written yet
 
 	tryOnce func(fd uintptr)
 	drained bool
 }
 
-// transfer is one direction. The function that makes the calls is made once, since each new one would be allocated.
+// transfer is the state of the current read or write. try is stored once, because creating the function value for each call would allocate.
 type transfer struct {
-	b     []byte // what is read into, or left to write
+	b     []byte // the buffer to read into, or the bytes left to write
 	n     int
 	errno syscall.Errno
 	try   func(fd uintptr) (done bool)
@@ -39,11 +39,11 @@ type transfer struct {
 func Wrap(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
-		return c // TLS does its work in larger steps
+		return c // TLS reads and writes in larger steps anyway
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
-		return c // it is closed, and will say so
+		return c // the connection is closed, which its next use reports
 	}
 	s := &Conn{Conn: c, raw: raw}
 	s.in.try, s.out.try = s.read, s.write
@@ -73,13 +73,13 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return t.n, nil
 }
 
-// Drained says whether the last Read has taken all that there was.
+// Drained reports whether the last Read has emptied the socket's receive buffer.
 func (c *Conn) Drained() bool { return c.drained }
 
 // gatherBytes is how much may arrive during Gather before the kernel tells Go's poller of it.
 const gatherBytes = 64 << 10
 
-// Gather is for the reader: it sleeps while input gathers, without a thread being woken for each packet.
+// Gather lets the reader sleep for d while input accumulates, without a thread being woken for each packet.
 func (c *Conn) Gather(d time.Duration) {
 	c.wakeAt(gatherBytes)
 	time.Sleep(d)
@@ -121,7 +121,8 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return int(n), err
 }
 
-// TryWrite writes as much of b as the kernel takes at once, whatever the deadline. It leaves an error for the next Write to meet.
+// TryWrite writes as much of b as the kernel accepts without blocking, regardless of the deadline, and returns that count. It ignores
+// errors, which the next Write will report.
 func (c *Conn) TryWrite(b []byte) int {
 	if c.tryOnce == nil {
 		c.tryOnce = c.writeOnce
@@ -139,11 +140,11 @@ func (c *Conn) writeOnce(fd uintptr) {
 	}
 }
 
-// WriteBuffers writes all of bufs and takes out what has left, like net.Buffers.WriteTo.
+// WriteBuffers writes all of bufs and removes the written bytes from it, like net.Buffers.WriteTo.
 func (c *Conn) WriteBuffers(bufs *net.Buffers) (written int64, err error) {
 	for len(*bufs) > 0 && err == nil {
 		c.vecs = c.vecs[:0]
-		for _, b := range (*bufs)[:min(len(*bufs), most)] {
+		for _, b := range (*bufs)[:min(len(*bufs), maxBuffers)] {
 			if len(b) > 0 {
 				v := unix.Iovec{Base: &b[0]}
 				v.SetLen(len(b))
@@ -162,7 +163,7 @@ func (c *Conn) WriteBuffers(bufs *net.Buffers) (written int64, err error) {
 	return written, err
 }
 
-// consume takes n bytes out of bufs, and the empty ones that follow.
+// consume removes the first n bytes from bufs, and any empty buffers that follow them.
 func consume(bufs *net.Buffers, n int) {
 	for len(*bufs) > 0 && len((*bufs)[0]) <= n {
 		n -= len((*bufs)[0])
@@ -174,7 +175,7 @@ func consume(bufs *net.Buffers, n int) {
 	}
 }
 
-// write goes on until everything is written.
+// write writes c.left. It returns false if the socket is full, so that the poller calls it again.
 func (c *Conn) write(fd uintptr) bool {
 	t := &c.out
 	for len(c.left) > 0 {

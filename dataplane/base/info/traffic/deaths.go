@@ -6,38 +6,38 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Fate is what becomes of a message that a queue gives up.
+// Fate says whether a message that a queue discards is dropped or dead-lettered.
 type Fate int
 
 // All fates.
 const (
 	Dropped  Fate = iota
-	Lettered      // it becomes a dead letter
-	Kept          // it becomes a dead letter of the strategy at-least-once
+	Lettered      // dead-lettered
+	Kept          // dead-lettered with the strategy at-least-once
 	fates
 )
 
-// Deaths counts the messages that the queues of a node give up. Its methods may be called from any goroutine.
+// Deaths counts the messages that the queues of a node drop or dead-letter. Its methods may be called from any goroutine.
 type Deaths struct {
 	classic, quorum [info.Causes][fates]atomic.Uint64
 	abandoned       atomic.Uint64
 	withQueue       atomic.Uint64
 }
 
-// Abandon adds n dead letters that were deleted with their queue before their targets had them. It may be called on nil.
+// Abandon counts n dead letters that were deleted with their queue before they reached their target queues. d may be nil.
 func (d *Deaths) Abandon(n uint64) {
 	if d != nil {
 		d.abandoned.Add(n)
 	}
 }
 
-// Abandoned returns their count.
+// Abandoned returns the total that Abandon has counted.
 func (d *Deaths) Abandoned() uint64 { return d.abandoned.Load() }
 
 // ExpireWithQueue adds n messages that were deleted because their queue has expired.
 func (d *Deaths) ExpireWithQueue(n uint64) { d.withQueue.Add(n) }
 
-// ExpiredWithQueues returns their count.
+// ExpiredWithQueues returns the total that ExpireWithQueue has counted.
 func (d *Deaths) ExpiredWithQueues() uint64 { return d.withQueue.Load() }
 
 // Count adds n messages of a classic or a quorum queue. It may be called on nil.

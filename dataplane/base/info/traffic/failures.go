@@ -5,13 +5,13 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Failures turns a queue's counts of rejected and dropped messages into rates. It is told the counts when somebody asks
-// for the queue's figures, so it costs a message nothing. The zero value has not begun. It is not for several goroutines.
+// Failures turns a queue's counts of rejected and dropped messages into rates. It samples the counts only when the queue's figures are
+// requested, so it adds no cost per message. The zero value is ready for use. It is not safe for concurrent use.
 type Failures struct {
 	from              clock.Even
-	rejected, dropped uint64             // at from
-	grown             bool               // a count has grown since from
-	rates             *info.FailureRates // nil: unknown; never changed in place, since callers keep it
+	rejected, dropped uint64             // the counts at the time from
+	grown             bool               // a count has grown since the time from
+	rates             *info.FailureRates // nil while unknown; never changed in place, because callers keep the pointer
 }
 
 var noFailures info.FailureRates
@@ -34,5 +34,5 @@ func (f *Failures) Measure(now clock.Even, rejected, dropped uint64) *info.Failu
 	return f.rates
 }
 
-// Still reports whether the rates are zero, and stay so while the counts are those of the last Measure.
+// Still reports whether the rates are zero, and will stay zero as long as the counts do not change.
 func (f *Failures) Still() bool { return f.rates != nil && *f.rates == noFailures && !f.grown }

@@ -5,11 +5,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Growth measures how fast a queue's length changes. Rates of publishes and acknowledgements cannot tell that: messages also expire, are
-// rejected, pushed out and purged. The zero value has not begun. It is not for several goroutines.
+// Growth measures how fast a queue's length changes. The rates of publishes and acknowledgements do not show that, because messages also
+// expire, or are rejected, dropped by a length limit, or purged. The zero value is ready for use. It is not safe for concurrent use.
 type Growth struct {
 	from           clock.Even
-	ready, unacked int // at from
+	ready, unacked int // the lengths at the time from
 	rates          info.Growth
 }
 
@@ -25,7 +25,7 @@ func (g *Growth) Measure(now clock.Even, ready, unacked int) {
 	g.from, g.ready, g.unacked = now, ready, unacked
 }
 
-// Rates are those between the last two measurements.
+// Rates returns the growth per second between the last two measurements.
 func (g *Growth) Rates() info.Growth { return g.rates }
 
 // Still reports whether the rates are zero, and stay so while the queue has these lengths.

@@ -8,10 +8,11 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// ByQueueType counts what the node's consumers do with each type of queue. Its methods may be called from any goroutine.
+// ByQueueType counts the deliveries and acknowledgements of the node's consumers for each type of queue. Its methods may be called from any
+// goroutine.
 type ByQueueType struct{ classic, quorum, stream, qos0 Meter }
 
-// Of is the meter of a type, by its name in x-queue-type.
+// Of returns the meter of a queue type, named as in x-queue-type.
 func (b *ByQueueType) Of(queueType string) *Meter {
 	switch queueType {
 	case "quorum":
@@ -24,12 +25,12 @@ func (b *ByQueueType) Of(queueType string) *Meter {
 	return &b.classic
 }
 
-// QueueTypesOf are the meters of a protocol; see info.ProtocolLabel.
+// QueueTypesOf returns the meters of a protocol; see info.ProtocolLabel.
 func (r *Register) QueueTypesOf(protocol string) *ByQueueType {
 	return r.queueTypes[info.GlobalLabel(protocol)]
 }
 
-// QueueTypes returns the counts of every protocol of info.GlobalLabels with every type that it has, without rates.
+// QueueTypes returns the counts, without rates, for each protocol of info.GlobalLabels and each queue type that the protocol supports.
 func (r *Register) QueueTypes() (all []info.QueueTraffic) {
 	for i, protocol := range info.GlobalLabels() {
 		last := info.TypeQoS0
@@ -48,13 +49,13 @@ func (m *Meter) counted() info.Messages {
 	return info.Messages{Counts: used(t[:])}
 }
 
-// Streams counts what the node's consumers read from each stream, of which its master hears nothing. Its methods may
-// be called from any goroutine.
+// Streams counts the messages that the node's consumers read from each stream, because a stream's master does not learn of these reads. Its
+// methods may be called from any goroutine.
 type Streams struct{ meters sync.Map }
 
 type streamName struct{ vhost, name string }
 
-// Of is the meter of a stream. It needs no closing.
+// Of returns the meter of a stream. The meter need not be closed.
 func (s *Streams) Of(vhost, name string) *Meter {
 	m, _ := s.meters.LoadOrStore(streamName{vhost, name}, &Meter{})
 	return m.(*Meter)

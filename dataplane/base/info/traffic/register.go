@@ -12,16 +12,16 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Meter counts what one channel does, or does with one exchange. Its methods may be called from any goroutine, and on nil.
+// Meter counts the events of one channel, or of one channel on one exchange. Its methods may be called from any goroutine, and on nil.
 type Meter struct {
 	key    key
 	counts [info.Deeds]atomic.Uint64
 	sizes  sizes
-	told   Tally // of counts, what is in the sum of key
+	told   Tally // the part of counts that was already added to the sum for key
 	window Window
 
 	forgotten atomic.Bool
-	protocol  *Tally // of the register, which locks it; nil: none
+	protocol  *Tally // the sum for the meter's protocol, guarded by the register's lock; may be nil
 }
 
 // Forgotten reports whether the meter's exchange or virtual host was deleted. Such a meter counts in no sum.
@@ -52,28 +52,30 @@ type sum struct {
 	window Window
 }
 
-// Register knows all meters of a node and sums them up. Its methods may be called from any goroutine.
+// Register tracks all meters of a node, and sums them up by virtual host, exchange and protocol. Its methods may be called from any
+// goroutine.
 type Register struct {
-	// Clock is this machine's, unless it is set before the register is used.
+	// Clock defaults to this machine's clock. It may be replaced before the register is used.
 	Clock clock.Source
-	// Node counts what comes and goes on the node, but for channels, which Channel and Close count.
+	// Node counts the connections, channels and queues that are created and removed on the node. Channel and Close count the channels;
+	// callers count the rest.
 	Node *Meter
-	// Deaths are of the queues whose masters are here.
+	// Deaths counts for the queues whose masters are on this node.
 	Deaths Deaths
-	// Defects counts how often a queue or its ring has seen something that its protocol excludes.
+	// Defects counts the violations of their protocols that queues and rings have detected.
 	Defects atomic.Uint64
-	// Streams and queueTypes count deliveries and acknowledgements once more.
+	// Streams and queueTypes count deliveries and acknowledgements a second time, by stream and by queue type.
 	Streams    Streams
 	queueTypes map[string]*ByQueueType // by info.GlobalLabel; it never changes
 
 	mu     sync.Mutex
 	open   map[*Meter]struct{}
 	sums   map[key]*sum
-	closed info.Sizes // of the meters that are closed
+	closed info.Sizes // the message sizes that closed meters have counted
 
 	protocols map[string]*Tally
 
-	ofExchange map[key]map[*Meter]struct{} // those of open that count for an exchange
+	ofExchange map[key]map[*Meter]struct{} // the open meters of each exchange
 }
 
 // NewRegister makes a register.
@@ -97,14 +99,14 @@ func (r *Register) Channel(vhost string) *Meter {
 	return r.meter(key{vhost: vhost})
 }
 
-// Attribute has a new meter of a channel count for a protocol, too; see info.ProtocolLabel.
+// Attribute makes a channel's new meter also count towards a protocol; see info.ProtocolLabel.
 func (r *Register) Attribute(m *Meter, protocol string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m.protocol = r.protocols[protocol]
 }
 
-// Protocols returns what the clients of each protocol have done, without rates.
+// Protocols returns the counts of each protocol, without rates.
 func (r *Register) Protocols() (all []info.ProtocolTraffic) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -117,7 +119,7 @@ func (r *Register) Protocols() (all []info.ProtocolTraffic) {
 	return all
 }
 
-// Exchange opens the meter of what a channel publishes to an exchange.
+// Exchange opens a meter for the publishes of one channel to one exchange.
 func (r *Register) Exchange(vhost, exchange string) *Meter {
 	return r.meter(key{vhost, exchange, true})
 }
@@ -136,7 +138,7 @@ func (r *Register) meter(k key) *Meter {
 	return m
 }
 
-// Close ends a meter; the sums keep what it counted.
+// Close unregisters a meter. Its counts remain in the sums.
 func (r *Register) Close(m *Meter) {
 	if !m.key.ofExchange {
 		r.Node.Count(info.ChannelClosed, 1)
@@ -183,7 +185,7 @@ func (t *Tally) advance(from, to *Tally) {
 	}
 }
 
-// Forget drops the sum of an exchange that was deleted, and closes its meters, which would begin the sum again.
+// Forget drops the sum of a deleted exchange. It also closes the exchange's meters, which would otherwise create the sum again.
 func (r *Register) Forget(vhost, exchange string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -204,14 +206,15 @@ func (r *Register) ForgetVHost(vhost string) {
 	r.Keep(func(other, _ string) bool { return other != vhost })
 }
 
-// Keep forgets all that does not exist. A virtual host is asked for with the empty name of its default exchange.
+// Keep forgets the meters and sums of all virtual hosts and exchanges for which exists returns false. For a virtual host, exists is called
+// with the empty name of the default exchange.
 func (r *Register) Keep(exists func(vhost, exchange string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	gone := func(k key) bool { return k != r.Node.key && !exists(k.vhost, k.exchange) }
 	for m := range r.open {
 		if gone(m.key) {
-			m.forgotten.Store(true) // that of a channel stays open, since it also counts for its protocol
+			m.forgotten.Store(true) // a channel's meter stays open, because it also counts for its protocol
 			r.forget(m.key)
 		}
 	}
@@ -256,7 +259,7 @@ func (r *Register) Messages(m *Meter) info.Messages {
 	return m.window.Messages(&m.told).Dated(m.window.Since(), r.Clock.Calendar())
 }
 
-// Sums returns what the node's clients have done, by virtual host and exchange.
+// Sums returns the counts and rates of the node's clients, by virtual host and exchange.
 func (r *Register) Sums() []info.Traffic {
 	r.mu.Lock()
 	defer r.mu.Unlock()

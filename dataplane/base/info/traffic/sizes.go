@@ -6,7 +6,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// sizes are counted for each meter, so that publishers share no counter.
+// sizes is a histogram of message sizes. Each meter has its own, so that publishers share no counter.
 type sizes struct {
 	counts [len(info.SizeBounds) + 1]atomic.Uint64
 	bytes  atomic.Uint64
@@ -32,7 +32,7 @@ func (m *Meter) CountSize(bytes int) {
 	m.sizes.bytes.Add(uint64(bytes))
 }
 
-// Sizes returns what all meters have noted, closed ones too.
+// Sizes returns the message sizes that all meters have counted, including closed ones.
 func (r *Register) Sizes() info.Sizes {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,21 +7,21 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// windowMillis is how long a rate is measured at least.
+// windowMillis is the shortest period over which a rate is measured.
 const windowMillis = 5000
 
-// Tally counts by deed.
+// Tally holds one counter for each kind of event, indexed by info.Deed.
 type Tally [info.Deeds]uint64
 
-// Window measures the rates of a Tally. It is not for several goroutines.
+// Window measures the rates of a Tally. It is not safe for concurrent use.
 type Window struct {
-	from  clock.Even // 0: not begun
-	last  *measured  // nil while all is zero, as in most of a hundred thousand queues
+	from  clock.Even // start of the current period; 0 before the first Roll
+	last  *measured  // nil while all counts are zero, which saves memory with many idle queues
 	since clock.Even
 }
 
 type measured struct {
-	base  Tally // at from
+	base  Tally // the tally at the start of the current period
 	rates [info.Deeds]float64
 }
 
@@ -29,7 +29,7 @@ var nothingMeasured measured
 
 func (w *Window) measured() *measured { return cmp.Or(w.last, &nothingMeasured) }
 
-// Roll is told the time every now and then: before the tally grows after a pause, and before Messages.
+// Roll computes new rates if the current period is over. Call it regularly, before the tally grows after a pause, and before Messages.
 func (w *Window) Roll(now clock.Even, t *Tally) {
 	restart := w.from == 0 || now < w.from
 	if !restart && now.Sub(w.from) < windowMillis {
@@ -58,10 +58,10 @@ func (w *Window) Messages(t *Tally) info.Messages {
 	return info.Messages{Counts: used(t[:]), Rates: used(w.measured().rates[:])}
 }
 
-// Since is when the tally has grown last, or when counting began; 0: it has not begun.
+// Since returns when the tally last grew or, if it never did, when counting began. It is 0 before the first Roll.
 func (w *Window) Since() clock.Even { return w.since }
 
-// used returns a copy without the zeros at the end; nil if there is nothing else.
+// used returns a copy of all without trailing zeros, or nil if all values are zero.
 func used[T uint64 | float64](all []T) []T {
 	n := len(all)
 	for n > 0 && all[n-1] == 0 {

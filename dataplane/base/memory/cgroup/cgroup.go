@@ -17,7 +17,7 @@ import (
 func MemoryLimit(root fs.FS) int64 {
 	least := int64(math.MaxInt64)
 	for _, dir := range directories(root, "memory") {
-		for _, file := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} { // above the second, the kernel stalls the process
+		for _, file := range []string{"memory.max", "memory.high", "memory.limit_in_bytes"} { // above memory.high, the kernel stalls the process
 			text, _ := fs.ReadFile(root, path.Join(dir, file)) // the top group has no such file
 			if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 {
 				least = min(least, n)
@@ -27,11 +27,11 @@ func MemoryLimit(root fs.FS) int64 {
 	return least
 }
 
-// Throttling is what the processor limits of the process's group and of the groups above it have done.
+// Throttling sums up the effect of the CPU limits on the process's group and the groups above it.
 type Throttling struct {
-	// Stopped is for how long they have stopped the groups, added up over the processors.
+	// Stopped is the time for which the limits have stopped the groups, summed over the processors.
 	Stopped time.Duration
-	// Periods is the length of the periods in which that has happened, and Quota the processor time that those have allowed.
+	// Periods is the total length of the periods with throttling, and Quota the processor time that the limits allowed in those periods.
 	Periods, Quota time.Duration
 }
 
@@ -59,13 +59,13 @@ func Throttled(root fs.FS) (sum Throttling) {
 	return sum
 }
 
-// number is 0 for the words that stand for no limit.
+// number parses a counter or limit. It returns 0 for "max" and -1, which mean no limit.
 func number(word string) time.Duration {
 	n, _ := strconv.ParseInt(word, 10, 64)
 	return time.Duration(max(n, 0))
 }
 
-// directories are those in which a controller may have files about the process, in both versions of control groups.
+// directories returns the directories in which a controller may have files about the process, for both versions of control groups.
 func directories(root fs.FS, controller string) (all []string) {
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // absent on other systems
 	table, _ := fs.ReadFile(root, "proc/self/mountinfo")
@@ -87,8 +87,8 @@ type mount struct{ group, dir string }
 
 var unescape = strings.NewReplacer(`\040`, " ", `\134`, `\`).Replace
 
-// findMount finds a file system in the mount table (proc_pid_mountinfo(5)), or assumes the usual place. The
-// controller is empty where one file system has them all.
+// findMount finds a cgroup file system in the mount table (proc_pid_mountinfo(5)), or assumes the usual mount point. controller is empty
+// for version 2, where one file system has all controllers.
 func findMount(table, fsType, controller string) mount {
 	usual := path.Join("/sys/fs/cgroup", controller)
 	found := mount{group: "/", dir: usual}
@@ -108,7 +108,7 @@ func findMount(table, fsType, controller string) mount {
 	return found
 }
 
-// upwards are the directories of a group and of each group above it that the mount shows.
+// upwards returns the directories of a group and of each of its ancestors that is visible in the mount.
 func (m mount) upwards(group string) (all []string) {
 	below, inside := strings.CutPrefix(group+"/", strings.TrimSuffix(m.group, "/")+"/")
 	if !inside {

@@ -3,13 +3,14 @@ package memory
 import "context"
 
 const (
-	// freeListing is how many bytes of rows a listing may collect without room, so that small ones never wait.
+	// freeListing is how many bytes of rows a listing may collect without reserving memory, so that small listings never wait.
 	freeListing = 1 << 20
-	// listingRoom is what a larger one takes at once. It cannot know its size, and may not wait for the pool again.
+	// listingRoom is how many bytes a larger listing reserves at once. It cannot know its final size, and must not wait for the pool a
+	// second time.
 	listingRoom = 16 << 20
 )
 
-// Listing counts in a pool the rows that one request collects before it answers. It is for one goroutine at a time.
+// Listing charges a pool for the rows that one request collects before it answers. It is not safe for concurrent use.
 type Listing struct {
 	Pool *Pool
 	Who  string
@@ -17,7 +18,7 @@ type Listing struct {
 	size, held int64
 }
 
-// Add counts a row, and waits for room when the listing becomes a large one. It fails only when ctx ends.
+// Add counts a row. When the listing first exceeds freeListing, Add waits for room in the pool. It fails only when ctx ends.
 func (l *Listing) Add(ctx context.Context, bytes int64) error {
 	l.size += bytes
 	if l.size <= max(freeListing, l.held) {

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Pool counts the bytes that are held for one purpose, and serves those who wait for room in the order in which they
-// came. It has room while less than its limit is held. So it takes a message of any size, and only its last holder
-// exceeds the limit. While it has room, no method locks or allocates.
+// Pool is a memory budget for one purpose. It counts the bytes in use, and grants waiting requests in the order of their arrival. It has
+// room as long as less than its limit is in use. So it admits a message of any size, and only the last grant exceeds the limit. While it
+// has room, no method locks or allocates.
 //
 // A nil Pool has no limit and counts nothing. The methods may be called from any goroutine.
 type Pool struct {
@@ -21,10 +21,10 @@ type Pool struct {
 	onFull      func()
 
 	mu   sync.Mutex
-	line list.List // of *Ticket
+	line list.List // the waiting requests, as *Ticket
 }
 
-// Ticket is a place in the line of a pool.
+// Ticket is a request that waits for room in a pool.
 type Ticket struct {
 	pool    *Pool
 	bytes   int64
@@ -40,11 +40,11 @@ func NewPool(limit int64) *Pool {
 	return p
 }
 
-// OnFull has f called whenever bytes are added and the pool has no room left, or somebody begins to wait. f must not
-// wait. OnFull comes before any use of the pool.
+// OnFull registers f, which is called whenever added bytes fill the pool or a request begins to wait. f must not block. Call OnFull before
+// the pool is used.
 func (p *Pool) OnFull(f func()) { p.onFull = f }
 
-// SetLimit changes the limit. What is held stays.
+// SetLimit changes the limit. Bytes that were already granted stay granted.
 func (p *Pool) SetLimit(bytes int64) {
 	p.limit.Store(max(bytes, 1))
 	p.serve()
@@ -66,12 +66,12 @@ func (p *Pool) Used() int64 {
 	return p.used.Load()
 }
 
-// Full reports whether a newcomer would have to wait.
+// Full reports whether a new request would have to wait.
 func (p *Pool) Full() bool {
 	return p != nil && (p.used.Load() >= p.limit.Load() || p.waiting.Load() > 0)
 }
 
-// TryTake takes room if that needs no wait.
+// TryTake reserves the bytes if that is possible without waiting, and reports whether it did.
 func (p *Pool) TryTake(bytes int64) bool { return p == nil || p.waiting.Load() == 0 && p.take(bytes) }
 
 func (p *Pool) take(bytes int64) bool {
@@ -100,7 +100,7 @@ func (p *Pool) Add(bytes int64) {
 	}
 }
 
-// Give returns room.
+// Give releases bytes that were reserved or added.
 func (p *Pool) Give(bytes int64) {
 	if p != nil && bytes != 0 {
 		p.used.Add(-bytes)
@@ -108,7 +108,7 @@ func (p *Pool) Give(bytes int64) {
 	}
 }
 
-// serve grants what there is room for.
+// serve grants waiting requests as long as the pool has room.
 func (p *Pool) serve() {
 	for p.waiting.Load() > 0 && p.used.Load() < p.limit.Load() {
 		t := p.next()
@@ -134,8 +134,8 @@ func (p *Pool) next() *Ticket {
 	return t
 }
 
-// Enqueue waits for room without blocking: granted is called once the bytes are counted. That may be before Enqueue
-// returns, or under the locks of whoever gives room back, so granted must not wait. who is shown to operators.
+// Enqueue requests room without blocking, and calls granted once the bytes are reserved. That may happen before Enqueue returns, or under
+// the locks of a goroutine that releases room, so granted must not block. who names the requester to operators.
 func (p *Pool) Enqueue(bytes int64, who string, granted func()) *Ticket {
 	t := &Ticket{pool: p, bytes: bytes, who: who, granted: granted}
 	p.mu.Lock()
@@ -147,14 +147,14 @@ func (p *Pool) Enqueue(bytes int64, who string, granted func()) *Ticket {
 	return t
 }
 
-// leave is called with the pool's lock.
+// leave removes the ticket from the waiting line. The caller holds the pool's lock.
 func (t *Ticket) leave() {
 	t.pool.line.Remove(t.place)
 	t.pool.waiting.Add(-1)
 	t.place = nil
 }
 
-// Cancel leaves the line. It reports false if the room was granted first.
+// Cancel withdraws the request. It reports false if the room was already granted.
 func (t *Ticket) Cancel() bool {
 	t.pool.mu.Lock()
 	defer t.pool.mu.Unlock()
@@ -165,7 +165,7 @@ func (t *Ticket) Cancel() bool {
 	return true
 }
 
-// Force grants the room at once, beyond the limit. It is for holders who would otherwise wait for each other.
+// Force grants the request at once, beyond the limit. It breaks a deadlock between holders that would otherwise wait for each other.
 func (t *Ticket) Force() {
 	if t.Cancel() {
 		t.pool.Add(t.bytes)
@@ -191,8 +191,8 @@ func (p *Pool) Take(ctx context.Context, bytes int64, who string) error {
 	return context.Cause(ctx)
 }
 
-// Lease is Take for a holder who then waits for another node. The room returns with release, but after the term at the
-// latest, so that a silent node does not stop the others.
+// Lease is like Take, for a caller that then waits for another node. The room is returned by release, or automatically after term, so that
+// an unresponsive node cannot block the pool's other users.
 func (p *Pool) Lease(ctx context.Context, bytes int64, who string, term time.Duration) (release func(), err error) {
 	if err := p.Take(ctx, bytes, who); err != nil {
 		return nil, err
@@ -205,18 +205,18 @@ func (p *Pool) Lease(ctx context.Context, bytes int64, who string, term time.Dur
 	}, nil
 }
 
-// namedWaiters is how many of those who wait a Usage names.
+// namedWaiters is the maximum length of Usage.Waiters.
 const namedWaiters = 5
 
-// Usage is how a pool stands.
+// Usage is a snapshot of a pool's state.
 type Usage struct {
 	Used, Limit int64
 	Waiting     int
-	// Waiters are the first different names in the line.
+	// Waiters lists the first few distinct names of the waiting requests.
 	Waiters []string
 }
 
-// Usage looks at the pool.
+// Usage returns the pool's current state.
 func (p *Pool) Usage() Usage {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package webhost tells the host names that only the operator controls from those that the owner of a web site can point at a node.
+// Package webhost distinguishes host names that only the operator controls from those that the owner of a web site can point at a node.
 //
-// With such a name, a foreign page and the node have the same host in the eyes of a browser. That attack is called DNS rebinding.
+// With a name of the second kind, a browser treats a foreign page and the node as the same host. That attack is called DNS rebinding.
 package webhost
 
 import (
@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// IsLoopback reports whether a host, without a port, is the browser's own. That includes the names below localhost, which browsers
-// resolve themselves (RFC 6761).
+// IsLoopback reports whether a host, given without a port, is the browser's own machine. That includes the names below localhost, which
+// browsers resolve themselves (RFC 6761).
 func IsLoopback(host string) bool {
 	if address, err := netip.ParseAddr(host); err == nil {
 		return address.IsLoopback()
@@ -28,7 +28,7 @@ func CanBeRebound(host string) bool {
 	if !strings.Contains(host, ".") || slices.Contains([]string{"localhost", "local", "internal"}, topLevelDomain(host)) {
 		return false
 	}
-	own, _ := os.Hostname() // without one, no name is the machine's own
+	own, _ := os.Hostname() // on failure, no name counts as the machine's own
 	return !strings.EqualFold(strings.TrimSuffix(host, "."), own)
 }
 

@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// These are the limits of connections that have not logged in. Such a connection costs the node a descriptor and some memory before
-// anyone knows who the client is. So a silent connection is closed in favour of a new one as soon as places are short.
+// These limits apply to connections that have not logged in. Such a connection costs a descriptor and some memory before the client is
+// known, so their number is limited. When the limit is reached, a silent connection is closed in favour of a new one.
 const (
 	// defaultHandshakes is how many connections may be in their handshake at once.
 	defaultHandshakes = 1024
-	// addressShare: one address may have a quarter of these places; its silent connections yield beyond that.
+	// addressShare limits one address to a quarter of the handshakes. Beyond that, its silent connections are closed.
 	addressShare = 4
 	// defaultEvictAfter is how long a client may say nothing before its connection may be closed in favour of another.
 	defaultEvictAfter = time.Second
-	// defaultRefusalDelay is how long a connection is kept after a refused login (RabbitMQ's SILENT_CLOSE_DELAY): whoever tries passwords
-	// waits, or uses up the places of their own address.
+	// defaultRefusalDelay is how long a connection stays open after a refused login (RabbitMQ's SILENT_CLOSE_DELAY). A client that guesses
+	// passwords must either wait, or use up the handshakes allowed for its own address.
 	defaultRefusalDelay = 3 * time.Second
 )
 
@@ -71,8 +71,8 @@ func (l *pendingLogins) count(host string) (all, ofHost int) {
 	return len(l.conns), l.byHost[host]
 }
 
-// evict closes the connection of host that has been silent for longest, provided that is at least evictAfter. An empty host means
-// the one with the most pending connections. evict reports whether it has closed a connection.
+// evict closes the connection from host that has been silent for longest, provided that is at least evictAfter. An empty host means the
+// address with the most pending connections. evict reports whether it has closed a connection.
 func (l *pendingLogins) evict(host string, evictAfter time.Duration) bool {
 	now := time.Now()
 	l.mu.Lock()
@@ -95,7 +95,7 @@ func (l *pendingLogins) evict(host string, evictAfter time.Duration) bool {
 	if oldest == nil {
 		return false
 	}
-	delete(l.conns, oldest) // it is not chosen again while it ends
+	delete(l.conns, oldest) // so that it is not chosen again while it is closing
 	l.byHost[host]--
 	if l.byHost[host] == 0 {
 		delete(l.byHost, host)
@@ -129,8 +129,8 @@ var (
 	errConnectionMax  = errors.New("connection_max is reached")
 )
 
-// admit waits until there is a place for the new connection c, and makes one by closing a silent pending connection if it can. It
-// returns why there is no place: at once at connection_max, and otherwise after HandshakeTimeout. The listener accepts nothing
+// admit waits until the limits allow the new connection c, and makes room by closing a silent pending connection if it can. Otherwise it
+// returns the limit that was reached: at once for connection_max, and after HandshakeTimeout for the others. The listener accepts nothing
 // meanwhile, so further clients wait in the kernel's backlog instead of being turned away.
 func (d *Door) admit(c *Client) error {
 	host := hostOf(c.Info.Remote)
@@ -163,7 +163,7 @@ func (d *Door) admit(c *Client) error {
 			return ErrClosed
 		}
 		if errors.Is(why, errDescriptors) && d.ended.Load() != ended {
-			return nil // c keeps its high number, and the one that became free is the next to be given
+			return nil // c keeps its high descriptor number, but another descriptor has become free
 		}
 		if !errors.Is(why, errDescriptors) && d.crowded(c) == nil {
 			return nil
@@ -176,7 +176,7 @@ func (d *Door) crowded(c *Client) error { return d.crowdedFor(descriptor(c.Socke
 
 // crowdedFor is crowded for a connection whose descriptor has the number fd.
 func (d *Door) crowdedFor(fd int) error {
-	// The system gives the lowest free number, so all below it are in use: by clients, by other nodes, or by files.
+	// The system assigns the lowest free number, so all descriptors below fd are in use: by clients, by other nodes, or by files.
 	if d.cfg.MaxDescriptor > 0 && fd > d.cfg.MaxDescriptor {
 		return errDescriptors
 	}

@@ -14,15 +14,15 @@ import (
 
 // Backend is the broker behind a [Door]. Its methods may be called from any goroutine.
 //
-// An error that a method of Backend, Session or ChannelBackend returns is answered to the client: an [*Error] (found by
-// errors.As) with its code and text, anything else as 541 INTERNAL_ERROR and logged. Whether it closes the channel or the
-// connection follows from the code (AMQP 0-9-1 section 1.2, see [Error.Hard]).
+// An error from a method of Backend, Session or ChannelBackend is sent to the client. An [*Error] (found by errors.As) keeps its code and
+// text; any other error is logged and becomes 541 INTERNAL_ERROR. The code decides whether the channel or the connection is closed (AMQP
+// 0-9-1 section 1.2, see [Error.Hard]).
 //
-// The context of a request ends when its client is gone or the server is torn down; the caller of a request does not set
-// another limit, so the backend bounds its own waiting.
+// The context of a request ends when its client is gone or the server stops. The caller sets no other timeout, so the backend must bound
+// its own waiting.
 type Backend interface {
-	// Authenticate checks who connects. A refusal is an [*Error] with [AccessRefused], whose text the client does not
-	// get to see: it is told what RabbitMQ tells (403, see the log). After [ErrSealed], the client is sent away when it opens a vhost.
+	// Authenticate checks a client's credentials. A refusal is an [*Error] with [AccessRefused]. The client does not see its text, but
+	// RabbitMQ's usual 403, which refers to the log. After [ErrSealed], the client is refused only when it opens a vhost.
 	Authenticate(ctx context.Context, c Credentials) (User, error)
 	// Open begins the use of a vhost by an authenticated connection: [NotAllowed] if the vhost does not exist or the
 	// user may not use it. Exactly one Close follows on the session if err is nil.
@@ -35,7 +35,7 @@ type Credentials struct {
 	Username  string
 	Password  string // not with EXTERNAL: the client's certificate proves who it is
 	Remote    net.Addr
-	// Proxy is the load balancer that has named Remote in a PROXY header; nil: there is none.
+	// Proxy is the load balancer that has named Remote in a PROXY header, or nil if there is none.
 	Proxy net.Addr
 	// ForeignOrigin is the origin of the page that has opened the client's WebSocket, if the page belongs to another site. OriginsKey
 	// is the group of configuration keys that would list the origin as trusted.
@@ -49,28 +49,28 @@ type User struct {
 	Name         string
 	Impersonator bool // may publish with another user's user-id (RabbitMQ's tag of that name)
 	System       bool // the broker itself, who may do everything
-	// Rights says what the user may do; nil: the cluster's metadata do.
+	// Rights decides the user's permissions. If it is nil, the cluster's metadata decide.
 	Rights Rights
-	// Pass is what the user logged in with, if it expires; nil: it does not.
+	// Pass is the credential with which the user logged in, if it expires, and otherwise nil.
 	Pass Pass
 	// Address is where the user logged in from, without a port; "" if that is within this process.
 	Address string
-	// Home is the node that the user's new queues count as declared at; "": this one. Only the HTTP API names another.
+	// Home is the node on which the user's new queues count as declared; "" means this node. Only the HTTP API names another.
 	Home string
 	// ClientID is the identifier that a client of MQTT has chosen. Permissions may depend on it.
 	ClientID string
-	// Standing follows what becomes of the login; nil: nothing does.
+	// Standing tracks changes to the user after the login. It may be nil.
 	Standing Standing
 }
 
 // TagImpersonator is the tag of a user who may publish under other users' names.
 const TagImpersonator = "impersonator"
 
-// Standing tells what has happened to a user since the login. Its methods may be called from any goroutine.
+// Standing reports changes to a user since the login. Its methods may be called from any goroutine.
 type Standing interface {
-	// Ended says whether the user was deleted since, or an operator has closed the user's connections.
+	// Ended reports whether the user has been deleted, or an operator has closed the user's connections.
 	Ended() bool
-	// Tags are those that the user has now.
+	// Tags returns the user's current tags.
 	Tags() []string
 }
 
@@ -87,25 +87,26 @@ func (u User) MayImpersonate() bool {
 
 // Rights are the permissions of a user who is known to an external service, and not to the cluster's metadata.
 type Rights interface {
-	// Allows answers a question; false also if the service cannot be asked. It returns within ten seconds, and at once if the same was
-	// asked a moment ago. It may be called from any goroutine.
+	// Allows reports whether the permission is granted. It returns false if the service cannot be reached. It returns within ten seconds,
+	// and at once if the same question was asked recently. It may be called from any goroutine.
 	Allows(Question) bool
 }
 
 // Question asks for a permission.
 type Question struct {
-	Kind       string // of what is to be used; see the constants
+	Kind       string // the kind of resource; see the Kind constants
 	VHost      string
 	Permission string // configure, write or read; not for a virtual host
 	Name       string // of the queue or exchange
-	RoutingKey string // KindTopic
-	Address    string // KindVHost: the client's, without its port
+	RoutingKey string // only for KindTopic
+	Address    string // only for KindVHost: the client's address without its port
 	ClientID   string // see User
 	Delayed    bool   // KindTopic: the exchange is a delayed one that routes by topic
 }
 
-// Fills reports whether a value, such as the user's name, may stand for its variable in a pattern of a permission. A permission to read
-// sees a binding key, in which a value with the word * or # would be a wildcard, and so stand for the topics of all clients.
+// Fills reports whether a value, such as the user's name, may be substituted for its variable in the pattern of a permission. A topic
+// permission to read is matched against a binding key. There, a value with the word * or # would act as a wildcard, and so cover the topics
+// of all clients.
 func (q Question) Fills(value string) bool {
 	if q.Kind != KindTopic || q.Permission != "read" {
 		return true
@@ -113,7 +114,7 @@ func (q Question) Fills(value string) bool {
 	return !slices.ContainsFunc(strings.Split(value, "."), func(word string) bool { return word == "*" || word == "#" })
 }
 
-// FillsClientID reports whether there is a client identifier that may stand for its variable.
+// FillsClientID reports whether the client has an identifier that may be substituted for its variable; see Fills.
 func (q Question) FillsClientID() bool { return q.ClientID != "" && q.Fills(q.ClientID) }
 
 // Kinds of questions.
@@ -128,11 +129,11 @@ const (
 type Pass interface {
 	// Expires is when the login ends.
 	Expires() time.Time
-	// Renew puts another secret of the same user in the place of the last one. The error says why it was refused.
+	// Renew replaces the credential with a new secret of the same user. The error says why the secret was refused.
 	Renew(ctx context.Context, secret string) error
 }
 
-// ConnectionInfo describes a connection. It does not change once the vhost is open. TLS is nil without it.
+// ConnectionInfo describes a connection. It does not change once the vhost is open. TLS is nil for an unencrypted connection.
 type ConnectionInfo struct {
 	ID               uint64 // unique in the life of the door, from 1
 	Protocol         string // with its version, as operators see it; "" is AMQP 0-9-1
@@ -145,7 +146,7 @@ type ConnectionInfo struct {
 	ChannelMax       uint16 // negotiated
 	HeartbeatSeconds uint16 // negotiated, 0: off
 	TLS              *tls.ConnectionState
-	// Details are what only the protocol's own listing shows.
+	// Details are properties that appear only in the protocol's own list of connections.
 	Details Table
 	// RemoteName and LocalName are shown instead of the IP addresses, unless they are empty.
 	RemoteName, LocalName string
@@ -182,30 +183,29 @@ type Session interface {
 // ChannelInfo names a channel.
 type ChannelInfo struct {
 	Connection uint64 // ConnectionInfo.ID
-	Number     uint16 // the client's, used again after a close
+	Number     uint16 // chosen by the client, and reused after a close
 	ID         uint64 // unique within the connection, from 1, never used again
 }
 
-// ChannelBackend carries out what one channel asks for. All methods are called on the channel's one goroutine, in the
-// order in which the client sent them, except Drained. The names "" (last declared queue) and server-generated ones are
-// resolved before the call; reserved prefixes and the default exchange are guarded before the call.
+// ChannelBackend carries out the requests of one channel. All methods except Drained are called on the channel's goroutine, in the order in
+// which the client sent the requests. The caller has already resolved the name "" (the last declared queue), generated server-side names,
+// and checked for reserved prefixes and the default exchange.
 type ChannelBackend interface {
-	// Publish routes and hands over one message. It must return fast and never wait for a queue. If p.Seq is not 0, exactly
-	// one Sink.Confirm for it follows, at any time, even before Publish returns (also if no queue takes it; if mandatory,
-	// Sink.Return precedes it), unless Publish returned an error, which closes the channel ([NotFound] for the exchange).
+	// Publish routes one message and hands it to its queues. It must return quickly and never wait for a queue. If p.Seq is not 0, exactly
+	// one Sink.Confirm follows, possibly before Publish returns, and even if the message is unroutable; for a mandatory message,
+	// Sink.Return then comes first. An error closes the channel instead ([NotFound] for a missing exchange).
 	//
-	// Back-pressure: a wait that is not nil holds the channel back: nothing else is taken from this channel until wait is
-	// closed, and soon the client's connection is not read any more. The message itself has been taken. A protocol with
-	// links holds back only the message's link.
+	// A non-nil wait applies back-pressure. The message itself is accepted, but the channel processes nothing else until wait is closed,
+	// and soon the client's connection is no longer read. A protocol with links pauses only the message's link.
 	Publish(p Publish) (wait <-chan struct{}, err error)
-	// Check returns the error that Publish would return now. It is asked when a publish joins a transaction.
+	// Check returns the error that Publish would return now. It is called when a publish is added to a transaction.
 	Check(p Publish) error
-	// Settle tells the fate of deliveries, in the order of their delivery tags; tokens is only valid during the call. It
-	// must not wait for a queue. Each token is settled at most once. What was not settled when the channel closes is the
-	// backend's to requeue (it knows what it delivered and what was settled).
+	// Settle applies an outcome to deliveries, in the order of their delivery tags. tokens is valid only during the call. Settle must not
+	// wait for a queue. Each token is settled at most once. The backend tracks its unsettled deliveries, and requeues them when the channel
+	// closes.
 	Settle(o Outcome, tokens []Token)
-	// Flush ends a run of Publish and Settle calls: what they began and the backend gathered is to leave now. It is called before
-	// the channel waits for anything, and before any other method.
+	// Flush ends a series of Publish and Settle calls, and makes the backend send the work that it has batched. It is called before the
+	// channel waits for anything, and before any other method.
 	Flush()
 
 	ExchangeDeclare(ctx context.Context, d ExchangeDeclare) error
@@ -214,7 +214,7 @@ type ChannelBackend interface {
 	ExchangeBind(ctx context.Context, b Binding) error
 	ExchangeUnbind(ctx context.Context, b Binding) error
 	QueueDeclare(ctx context.Context, d QueueDeclare) (QueueInfo, error)
-	// QueueDelete returns the number of messages that were in the queue; deleting what does not exist is no error.
+	// QueueDelete returns the number of messages that were in the queue. Deleting a missing queue is not an error.
 	QueueDelete(ctx context.Context, d QueueDelete) (uint32, error)
 	// QueuePurge returns the number of messages dropped.
 	QueuePurge(ctx context.Context, queue string) (uint32, error)
@@ -224,38 +224,37 @@ type ChannelBackend interface {
 
 	// Consume attaches a consumer. Deliveries may begin before it returns; they reach the client after consume-ok.
 	Consume(ctx context.Context, c Consume) error
-	// Cancel detaches it: no Deliver for the tag begins after Cancel has returned. Its unsettled deliveries stay valid.
+	// Cancel detaches a consumer. No Deliver for the tag begins after Cancel has returned. The consumer's unsettled deliveries stay valid.
 	Cancel(ctx context.Context, tag string) error
 	// Get takes one message; ok is false if the queue is empty.
 	Get(ctx context.Context, queue string, noAck bool) (g Got, ok bool, err error)
-	// Qos bounds all consumers of the channel together (global=true, in RabbitMQ's meaning). A global=false arrives here as
-	// 0, which is no limit, and as Consume.Prefetch of later consumers.
+	// Qos sets the prefetch limit for all consumers of the channel together (global=true, in RabbitMQ's meaning). A basic.qos with
+	// global=false arrives here as 0, which means no limit, and its count becomes the Consume.Prefetch of later consumers.
 	Qos(ctx context.Context, globalPrefetch uint16) error
 
-	// Drained says that deliveries to the consumer were written to the client's socket or are in its connection's small
-	// send buffer, and so gives window back (see Consume). Called on the connection's writer, perhaps during and after any
-	// other method, even Cancel and Close; it must not block. It may call the Sink.
+	// Drained reports that deliveries to the consumer were written to the client's socket or to the connection's small send buffer, which
+	// reopens the consumer's window (see Consume). The connection's writer calls it, possibly during or after any other method, even Cancel
+	// and Close. It must not block. It may call the Sink.
 	Drained(tag string, messages int, bytes int64)
-	// Close ends the channel: consumers are detached, unsettled deliveries requeued; publishes that were taken go on. The
-	// client's channel.close is answered when it returns. ctx limits the wait.
+	// Close ends the channel. It detaches the consumers and requeues unsettled deliveries, while accepted publishes continue on their way.
+	// The client's channel.close is answered when Close returns. ctx limits the wait.
 	Close(ctx context.Context)
 }
 
-// Sink is what a backend tells one channel. Its methods may be called from any goroutine, never block (they take one
-// short lock) and never call the backend back. What one goroutine says in order reaches the client in that order,
-// except that confirms may be sent later than what was said after them.
+// Sink receives the backend's deliveries, confirms and other events for one channel. Its methods may be called from any goroutine, never
+// block (they take one short lock) and never call the backend. The events from one goroutine reach the client in order, except that later
+// events may overtake a confirm.
 type Sink interface {
-	// Deliver hands over deliveries to consumers of this channel; ds is only valid during the call. The backend keeps to
-	// each consumer's window. A delivery to a tag that is not a consumer is ignored (its unsettled message is requeued by
-	// Close at the latest).
+	// Deliver hands over deliveries to consumers of this channel; ds is valid only during the call. The backend must respect each
+	// consumer's window. A delivery to an unknown tag is ignored (its unsettled message is requeued by Close at the latest).
 	Deliver(ds []Delivery)
-	// Confirm tells that the publishes were taken over for good (basic.ack) or were not (basic.nack), in any order. What
-	// was confirmed before, or never published, is ignored.
+	// Confirm reports that publishes were accepted for good (basic.ack) or were not (basic.nack), in any order. Numbers that were already
+	// confirmed, or never published, are ignored.
 	Confirm(seqs []uint64, ok bool)
 	// Return gives a mandatory message back (basic.return); code and text such as 312, NO_ROUTE.
 	Return(code uint16, text string, m message.Message)
-	// ConsumerCancelled tells that the consumer is detached by the server (queue deleted, failover): basic.cancel to
-	// clients that announced consumer_cancel_notify. No Deliver for the tag may follow.
+	// ConsumerCancelled reports that the server has detached the consumer (queue deleted, failover). Clients that announced
+	// consumer_cancel_notify get a basic.cancel. No Deliver for the tag may follow.
 	ConsumerCancelled(tag string)
 	// Fail closes the channel, or the connection if the error is hard, with the error; Close is called as usual.
 	Fail(err error)
@@ -263,7 +262,7 @@ type Sink interface {
 
 // Token is the backend's name for a delivery. This package hands it back in Settle and does not look inside.
 type Token struct {
-	Ref any // such as a pointer to the backend's handle of the queue
+	Ref any // for example, a pointer to the backend's handle of the queue
 	Pos uint64
 }
 
@@ -282,7 +281,7 @@ type Got struct {
 	Token       Token // not handed back if no-ack
 	Redelivered bool
 	Message     message.Message
-	Messages    uint32 // that remain ready in the queue
+	Messages    uint32 // the number of ready messages that remain in the queue
 }
 
 // Outcome is what a client decided about deliveries.
@@ -295,13 +294,13 @@ const (
 	Rejected
 	// Requeued means that the client asks for the message to be delivered again: basic.nack with requeue, basic.recover.
 	Requeued
-	// Released goes back to its position in any type of queue.
+	// Released means that the message goes back to its old position, in any type of queue.
 	Released
-	// Unseen is Released for a delivery that never reached the client, and so was no attempt.
+	// Unseen is like Released, for a delivery that never reached the client and so does not count as an attempt.
 	Unseen
-	// Failed is Requeued after a failed attempt: basic.reject with requeue.
+	// Failed is like Requeued, after a failed attempt: basic.reject with requeue.
 	Failed
-	// Abandoned is Released after a failed attempt.
+	// Abandoned is like Released, after a failed attempt.
 	Abandoned
 )
 
@@ -309,16 +308,16 @@ const (
 type Publish struct {
 	Seq       uint64 // in confirm mode: 1, 2, 3, … of this channel; 0: no confirm wanted
 	Mandatory bool
-	// Retain: the message also becomes the retained one of its routing key; see Device.ProvideRetained.
+	// Retain makes the message also the retained message of its routing key; see Device.ProvideRetained.
 	Retain bool
-	// Deferred: the message is checked, counted and retained, but reaches its queues by DeviceMemory.Release.
+	// Deferred means that the message is checked, counted and retained now, but reaches its queues only through DeviceMemory.Release.
 	Deferred bool
-	// Message is complete: properties validated and scanned (Expiry is arrival plus expiration). Its Exchange and
-	// RoutingKey say where it goes. Body and Properties are its own memory and may be kept.
+	// Message has validated and scanned properties (Expiry is the arrival time plus the expiration). Its Exchange and RoutingKey say where
+	// it goes. Body and Properties share no memory with the connection's buffers, and may be kept.
 	Message message.Message
 }
 
-// ExchangeDeclare is exchange.declare. Passive: only tell whether it exists ([NotFound]).
+// ExchangeDeclare is exchange.declare. A Passive declaration only checks that the exchange exists, and fails with [NotFound] otherwise.
 type ExchangeDeclare struct {
 	Name, Type                             string
 	Passive, Durable, AutoDelete, Internal bool
@@ -348,9 +347,9 @@ type QueueDeclare struct {
 // QueueInfo answers queue.declare.
 type QueueInfo struct {
 	Name      string
-	Messages  uint32 // ready
+	Messages  uint32 // the number of ready messages
 	Consumers uint32
-	Created   bool // by this declaration
+	Created   bool // this declaration has created the queue
 }
 
 // QueueDelete is queue.delete.
@@ -361,9 +360,9 @@ type QueueDelete struct {
 
 // Consume is basic.consume.
 //
-// Window: the backend may have at most WindowMessages deliveries to the consumer under way, that is, given to Sink.Deliver
-// and not yet given back by Drained, and begins none while WindowBytes of bodies or more are. It holds for no-ack
-// consumers as well, and comes on top of Prefetch, which counts what is not settled.
+// The window limits the deliveries in flight to the consumer: those passed to Sink.Deliver and not yet reported by Drained. The backend
+// keeps at most WindowMessages in flight, and starts no delivery while their bodies add up to WindowBytes or more. The window also applies
+// to no-ack consumers, and is in addition to Prefetch, which limits unsettled deliveries.
 type Consume struct {
 	Queue, Tag                string
 	NoLocal, NoAck, Exclusive bool
@@ -371,8 +370,8 @@ type Consume struct {
 	Arguments                 Table
 	WindowMessages            int
 	WindowBytes               int64
-	// KeepsUnwritten, with NoAck: a message stays in its queue until Drained says that it was written to the client.
+	// KeepsUnwritten makes a NoAck consumer's messages stay in their queue until Drained reports that they were written to the client.
 	KeepsUnwritten bool
-	// Credited: the consumer gets only what LinkBackend.Allow allows.
+	// Credited means that the consumer receives only as many messages as LinkBackend.Allow grants.
 	Credited bool
 }

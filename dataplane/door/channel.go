@@ -16,9 +16,9 @@ import (
 // Front is a protocol's side of one channel. Its methods may be called from any goroutine.
 type Front interface {
 	Sink
-	// Describe gives the channel's figures.
+	// Describe returns the channel's statistics for operators.
 	Describe() info.Channel
-	// Waiting is Deliveries.Look of all that the client has not settled.
+	// Waiting returns the ages of the deliveries that the client has not settled; see Deliveries.Look.
 	Waiting(now time.Time) Ages
 }
 
@@ -35,7 +35,7 @@ type Channel struct {
 
 // OpenChannel begins a channel; it may be called from any goroutine. Exactly one Close follows if err is nil.
 func (c *Client) OpenChannel(ctx context.Context, info ChannelInfo, front Front) (*Channel, error) {
-	if info.ID > 1 { // the first one was admitted with its connection
+	if info.ID > 1 { // the memory for the first channel was checked with its connection
 		if refusal := c.afford("channel", channelCost, PreconditionFailed); refusal != nil {
 			return nil, refusal
 		}
@@ -108,7 +108,7 @@ func (ch *Channel) ExchangeDelete(ctx context.Context, d ExchangeDelete) error {
 	return ch.backend.ExchangeDelete(ctx, d)
 }
 
-// ExchangeBind refuses the default exchange, as the other three methods of bindings do.
+// ExchangeBind is ChannelBackend.ExchangeBind. Like the other three binding methods, it refuses the default exchange.
 func (ch *Channel) ExchangeBind(ctx context.Context, b Binding) error {
 	return bind(ctx, ch.backend.ExchangeBind, b, true)
 }
@@ -174,8 +174,8 @@ func (ch *Channel) QueuePurge(ctx context.Context, queue string) (uint32, error)
 	return ch.backend.QueuePurge(ctx, queue)
 }
 
-// Consume starts a consumer with the configured window, unless the channel has too many consumers or the node too little memory.
-// others is how many consumers the channel has already. For a queue that the client's ticket withholds, Consume succeeds without
+// Consume starts a consumer with the configured window, unless the channel has too many consumers or the node too little memory. others is
+// how many consumers the channel has already. If the queue is being moved by an adoption (see Ticket.Withholds), Consume succeeds without
 // attaching anything.
 func (ch *Channel) Consume(ctx context.Context, c Consume, others int) error {
 	cfg := &ch.client.door.cfg
@@ -192,7 +192,7 @@ func (ch *Channel) Consume(ctx context.Context, c Consume, others int) error {
 	return ch.backend.Consume(ctx, c)
 }
 
-// Get is ChannelBackend.Get. A queue that the client's ticket withholds is empty.
+// Get is ChannelBackend.Get, but a queue that is being moved by an adoption appears empty.
 func (ch *Channel) Get(ctx context.Context, queue string, noAck bool) (g Got, ok bool, err error) {
 	queue = CleanName(queue)
 	if ch.client.Ticket.Withholds(queue) {
@@ -226,8 +226,8 @@ func (ch *Channel) Settle(o Outcome, tokens []Token) { ch.backend.Settle(o, toke
 // Flush is ChannelBackend.Flush.
 func (ch *Channel) Flush() { ch.backend.Flush() }
 
-// Drained gives a consumer's window back to the backend. If the connection has a backlog in the spool, that is put off until the
-// client has read the backlog.
+// Drained reopens a consumer's window for deliveries that were written. If the connection's output is waiting in the spool on disk, that is
+// postponed until the client has read it.
 func (ch *Channel) Drained(tag string, messages int, bytes int64) {
 	if c := ch.client; c.Socket.Spooled() {
 		c.unread.add(unreadRun{ch, tag, messages, bytes}, c.Socket.backlog)

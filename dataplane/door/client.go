@@ -25,7 +25,7 @@ var ErrGone = errors.New("the connection is gone")
 // MechanismExternal is the mechanism of a login by certificate.
 const MechanismExternal = "EXTERNAL"
 
-// MechanismAnonymous is that of a login as the user whom the configuration names.
+// MechanismAnonymous is the mechanism of a login without credentials, as the user that the configuration names.
 const MechanismAnonymous = "ANONYMOUS"
 
 // ParsePlain reads a PLAIN response (RFC 4616); an authorisation identity is ignored, as RabbitMQ does.
@@ -43,16 +43,17 @@ type Client struct {
 	Socket *Meter
 	// Held counts the messages that the protocol holds for the client, from their arrival until they are written.
 	Held *outgoing.Account
-	// Bodies has the messages that the client has begun to send, until they are published.
+	// Bodies accounts for the messages that the client has begun to send, until they are published.
 	Bodies *incoming.Account
 	Log    *slog.Logger
 	// Info is completed by the protocol and by the methods here. It does not change after Open.
 	Info ConnectionInfo
-	// Local is the user of a connection from within this process; see Door.Enter.
+	// Local is the user of a connection from within this process, and nil for any other; see Door.Enter.
 	Local *User
 	// Context ends with Cancel.
 	Context context.Context
-	// Ticket and Session are set by Open. A connection that is passed through has no session.
+	// Open sets Ticket and Session. The ticket says whether an adoption passes the connection through to the old cluster; such a connection
+	// has no session.
 	Ticket  Ticket
 	Session Session
 
@@ -66,7 +67,7 @@ type Client struct {
 	waiting      atomic.Int64 // before the login: since when the node waits for input, in ms since 1970; 0: it does not wait
 	crowdedOut   atomic.Bool  // closed by pendingLogins.evict
 	held         atomic.Bool  // the connection is blocked: it publishes while memory or disk space is short
-	unread       unread       // the windows to give back when the client has read the spool
+	unread       unread       // the consumer windows to reopen when the client has read its spooled output
 	sealedOut    bool         // the login came while the cluster was sealed, so Open refuses the client
 
 	mu       sync.Mutex
@@ -86,14 +87,14 @@ func newClient(d *Door, nc net.Conn, local *User) *Client {
 	return c
 }
 
-// Limits is Door.Limits.
+// Limits returns the door's configuration; see Door.Limits.
 func (c *Client) Limits() *Config { return &c.door.cfg }
 
 // Cancel ends Context. Like Cut, it may be called from any goroutine.
 func (c *Client) Cancel() { c.cancel(ErrGone) }
 
 // Cut closes the socket without telling the client why.
-func (c *Client) Cut() { _ = c.Socket.Close() } // both directions fail from now on, which is the point
+func (c *Client) Cut() { _ = c.Socket.Close() } // an error does not matter: reads and writes fail from now on
 
 // CrowdedOut reports whether the connection was cut in favour of another. The door has logged that.
 func (c *Client) CrowdedOut() bool { return c.crowdedOut.Load() }
@@ -163,7 +164,7 @@ func (c *Client) handshakeTLS() error {
 	return nil
 }
 
-// Certified is the user that the client's certificate stands for. The error is an *Error.
+// Certified returns the name of the user that the client's certificate identifies. The error is an *Error.
 func (c *Client) Certified() (string, error) {
 	if c.Local != nil {
 		return c.Local.Name, nil
@@ -191,7 +192,8 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 		cred.ForeignOrigin, cred.OriginsKey = web.ForeignOrigin()
 	}
 	c.Info.User, err = c.door.backend.Authenticate(c.Context, cred)
-	if errors.Is(err, ErrSealed) { // Open refuses it: client libraries take any end of the login for a wrong password, and may give up
+	// Open refuses the client later, because client libraries take any failed login for a wrong password, and may give up
+	if errors.Is(err, ErrSealed) {
 		c.Info.User, c.sealedOut = User{}, true
 		return nil
 	}
@@ -202,8 +204,8 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 	return c.checkCertificate()
 }
 
-// checkCertificate refuses a client certificate that was revoked since the TLS handshake. Before the login the connection belonged
-// to no user, so an operator who has closed the user's connections has missed this one.
+// checkCertificate refuses a client certificate that was revoked since the TLS handshake. Before the login the connection belonged to no
+// user, so closing the user's connections after the revocation has missed it.
 func (c *Client) checkCertificate() error {
 	check, secure := c.door.cfg.CheckCertificate, c.Info.TLS
 	if check == nil || secure == nil || len(secure.PeerCertificates) == 0 {
@@ -215,12 +217,12 @@ func (c *Client) checkCertificate() error {
 	return nil
 }
 
-// Open begins the use of a virtual host: it takes the connection's ticket, and opens a session with the backend. If the old
-// cluster of an adoption serves the virtual host, Open calls passThrough instead. A protocol that cannot be passed through gives
-// nil, and its client is refused.
+// Open begins the use of a virtual host: it takes the connection's ticket, and opens a session with the backend. If the old cluster of an
+// adoption still serves the virtual host, Open calls passThrough instead. A protocol that cannot be passed through passes nil, and its
+// client is then refused.
 func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	c.Info.VHost = vhost
-	if c.sealedOut { // also if the seal has gone since
+	if c.sealedOut { // even if the cluster has been unsealed since
 		return Errorf(ConnectionForced, "%v", ErrSealed)
 	}
 	if refusal := c.afford("connection", connectionCost, ResourceError); refusal != nil {
@@ -230,7 +232,8 @@ func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	err := c.takeTicket()
 	switch _, again := c.Info.ClientProperties[ViaProperty]; {
 	case err != nil:
-	case again && c.Ticket.Adopted: // a client would go round in a circle, and a mover would move each queue into itself
+	// the connection came from Warren itself: a client would loop, and a mover would move each queue into itself
+	case again && c.Ticket.Adopted:
 		err = Errorf(NotAllowed,
 			"the address of the old cluster of vhost '%s' leads back to Warren: name its own nodes with warren adopt start", vhost)
 	case len(c.Ticket.Elsewhere) == 0:
@@ -262,7 +265,7 @@ func (c *Client) lookUpHosts() {
 	c.Info.RemoteName, c.Info.LocalName = name(c.Context, peer), name(c.Context, own)
 }
 
-// Established ends the login. From now on a connection with a session is listed.
+// Established marks the end of the login. From now on, a connection with a session appears in lists.
 func (c *Client) Established() {
 	c.door.pendingLogins.leave(c)
 	if c.Session == nil {
@@ -323,9 +326,9 @@ func (c *Client) LogEnd(failure *Error, err error) {
 // AwaitAlarm blocks the reader of a publish until no alarm blocks this client, or the connection ends.
 func (c *Client) AwaitAlarm() { c.AwaitAlarmWithin(c.Context) }
 
-// AwaitAdmission is AwaitAlarm for a reader that has read the whole message already. It returns ErrGone if the connection ends
-// while the virtual host is over its quota, and the caller then drops the message. A quota may be exceeded for good, and a client
-// that gives up and reconnects would otherwise get one message past it each time. An alarm drops nothing, as in RabbitMQ.
+// AwaitAdmission is like AwaitAlarm, for a reader that has already read the whole message. It returns ErrGone if the connection ends while
+// the virtual host is over its quota, and the caller then drops the message. A quota may stay exceeded indefinitely, and a client that
+// gives up and reconnects would otherwise get one more message in each time. An alarm drops nothing, as in RabbitMQ.
 func (c *Client) AwaitAdmission() error {
 	c.AwaitAlarm()
 	if c.Context.Err() != nil && c.door.blockedVHosts()[c.Info.VHost] != nil {
@@ -337,8 +340,8 @@ func (c *Client) AwaitAdmission() error {
 // Alarmed reports whether AwaitAlarm would wait. It may be called from any goroutine.
 func (c *Client) Alarmed() bool { return c.alarm() != nil }
 
-// AwaitAlarmWithin is AwaitAlarm for a part of the connection that ends with ctx. It may be called from any goroutine
-// on which Conn.Blocked may.
+// AwaitAlarmWithin is like AwaitAlarm, for a part of the connection that ends with ctx. It may be called from any goroutine that may call
+// Conn.Blocked.
 func (c *Client) AwaitAlarmWithin(ctx context.Context) {
 	for a := c.alarm(); a != nil && ctx.Err() == nil; {
 		c.block(a.reason)
@@ -366,8 +369,8 @@ func (c *Client) endIfBroken() {
 	}
 }
 
-// alarm returns the alarm that blocks this client, or nil. An alarm of the node comes first, unless it spares the client as one of
-// the node's jobs. The quota of a virtual host never blocks a mover, since the consumers that would make room wait for the mover.
+// alarm returns the alarm that blocks this client, or nil. An alarm of the node comes first, unless it exempts local shovels and similar
+// jobs. The quota of a virtual host never blocks the mover of an adoption, because the consumers that would make room wait for the mover.
 func (c *Client) alarm() *alarm {
 	if a := c.door.alarm.Load(); a != nil && !(a.spares && c.Local != nil && c.Info.Resends()) {
 		return a

@@ -15,19 +15,21 @@ import (
 	"warren/metadata/state"
 )
 
-// letters sends the dead letters of a copy that is master, and the messages that operators move (batches.go).
+// letters sends a master's dead letters (letters, for short) to their target queues, and also the messages that operators move
+// (batches.go). A target remembers each letter in order to deduplicate it, until the source queue says that it will never send the letter
+// again.
 type letters struct {
 	c       *queueCopy
 	to      declare.DeadLetters
-	out     *deadletter.Outbox  // made for the first letter: most queues never have one
-	nowhere []protocol.Position // letters that no queue takes: the process is told after this Flush
+	out     *deadletter.Outbox  // created for the first letter, because most queues never have one
+	nowhere []protocol.Position // Letters that are routed to no queue. The queue process is told after the current Flush.
 	retry   *time.Timer
 
-	batches []*batch // that operators move or delete
+	batches []*batch // the messages that operators are moving or deleting
 }
 
-// send publishes one dead letter to its targets. It tells the process if a message that has failed had died in this queue before.
-// A letter that no queue takes is noted for report.
+// send publishes one dead letter to its targets. If a consumer has failed the message, and the message was dead-lettered from this queue
+// before, send tells the queue process. A letter that is routed to no queue is noted for report.
 func (l *letters) send(letter *queue.Letter) {
 	if c := l.c; l.out == nil {
 		l.out = new(deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log))
@@ -43,8 +45,9 @@ func (l *letters) send(letter *queue.Letter) {
 	}
 }
 
-// report is called at the end of each batch. It advances the operators' batches, and tells the process which letters are done and
-// which are parked because their targets do not take them now. While letters wait, it keeps a timer that tries them again.
+// report is called at the end of each batch of the copy's events. It advances the operators' batches, and tells the queue process which
+// letters are done and which are parked because their targets do not accept them now. While letters wait, it keeps a timer that retries
+// them.
 func (l *letters) report() error {
 	l.advance()
 	if l.out == nil {
@@ -79,7 +82,7 @@ func (l *letters) report() error {
 	return nil
 }
 
-// answered takes the answer of a letter's target.
+// answered handles the answer of a letter's target queue.
 func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) error {
 	if l.answeredMove(target, id, code) || l.out == nil {
 		return nil
@@ -102,7 +105,7 @@ func (l *letters) abandon() {
 	}
 }
 
-// forget drops all letters and batches that are under way, at the end of a term. The next master sends again what was not
+// forget drops all letters and batches that are in flight, at the end of a master's term. The next master resends the letters that were not
 // confirmed.
 func (l *letters) forget() {
 	for len(l.batches) > 0 {
@@ -128,10 +131,12 @@ func (l *letters) forgotten(positions []protocol.Position) []protocol.Position {
 	return gone
 }
 
-// letterQueues are the queues of a host, as a deadletter.Sweeper asks them.
+// letterQueues implements deadletter.Queues for a host. A deadletter.Sweeper uses it to make targets forget the letters that cannot be sent
+// again.
 type letterQueues struct{ h *Host }
 
-// Masters implements deadletter.Queues. It leaves out those that remembered no letter and have had no message since.
+// Masters implements deadletter.Queues. It leaves out the masters that remembered no letter at the last sweep and have had no message
+// since.
 func (l letterQueues) Masters() (ids []backingqueue.ID) {
 	for _, c := range l.h.all() {
 		if c.targeted.Load() && c.master.Load() {

@@ -14,15 +14,16 @@ import (
 
 const callLookup = "table.lookup"
 
-// maxSessionRows bounds the table of sessions of one virtual host.
+// maxSessionRows is the most rows in one virtual host's table of MQTT sessions.
 const maxSessionRows = 2_000_000
 
-// LookupRequest asks for the rows of a table whose keys begin with Prefix, from the key From on.
+// LookupRequest asks for the rows of a table whose keys begin with Prefix, from the key From on. A table is an internal queue with keyed
+// rows, which holds MQTT's sessions or retained messages.
 type LookupRequest struct {
 	Queue  uint64 `msgpack:"q"`
 	Prefix string `msgpack:"p"`
 	From   string `msgpack:"f"`
-	// Pattern is a binding key that the keys match, and Part a text that they contain. Both are left out if they are empty.
+	// Pattern is a binding key that the keys must match, and Part a text that they must contain. Each is ignored if it is empty.
 	Pattern string `msgpack:"m"`
 	Part    string `msgpack:"c"`
 	// Held asks for the messages of held rows, too.
@@ -40,7 +41,7 @@ type LookupAnswer struct {
 	More    bool   `msgpack:"m"`
 	Leaving bool   `msgpack:"l"`
 	Needs   int64  `msgpack:"z,omitempty"`
-	// Leased: the master held its leases, so the page has every change that was confirmed.
+	// Leased says that the master held its leases, so the page reflects every confirmed change.
 	Leased bool `msgpack:"s"`
 }
 
@@ -113,7 +114,7 @@ func (h *Host) limitTable(name string, s *queue.Settings) {
 	s.MaxBytes = queue.Limit{Set: true, Value: h.cfg.RetainedBytes}
 }
 
-// noteService tells a table whether clients can use it.
+// noteService tells the process of a table whether clients can use the table, which they can while the master holds its leases.
 func (c *queueCopy) noteService(leased bool) {
 	if c.q.IsTable() {
 		c.process.NoteService(leased)

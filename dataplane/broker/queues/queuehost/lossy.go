@@ -16,7 +16,7 @@ import (
 const callSoundLinks = "mirror.sound-links"
 
 const (
-	// lossyPoll is how often a node looks whether its links are lossy.
+	// lossyPoll is how often a node checks whether its links are lossy.
 	lossyPoll = 250 * time.Millisecond
 	// lossyRound is for how long masters are moved before the links are judged again.
 	lossyRound = 5 * time.Second
@@ -50,10 +50,10 @@ func (h *Host) moveToSoundLinks() (stuck bool) {
 		return true
 	}
 	if !h.cfg.Limping(h.cfg.Self.Name) {
-		return false // a detour has been found meanwhile
+		return false // the links have recovered meanwhile, by a detour through another node
 	}
 	h.cfg.Log.Warn("the links of this node lose packets; moving its masters to nodes with sound links", "masters", len(leaving), "peers", sound)
-	// The round is cancelled and has no deadline, after which the node would wait for deliveries as it does before a stop.
+	// The round ends by cancellation, not by a deadline. After a deadline the node would wait for deliveries, as it does before a stop.
 	ctx, cancel := context.WithCancel(h.ctx)
 	defer cancel()
 	defer time.AfterFunc(h.cfg.Peers.Timeout(lossyRound), cancel).Stop()
@@ -61,8 +61,9 @@ func (h *Host) moveToSoundLinks() (stuck bool) {
 	return !slices.ContainsFunc(leaving, func(c *queueCopy) bool { return !h.movable(c, fit) })
 }
 
-// nodesWithSoundLinks asks the other nodes to try their links. It waits for all answers, up to callTimeout. The answers cross this
-// node's lossy links, so one may come much later than another, and the first node to answer must not get all masters.
+// nodesWithSoundLinks asks the other nodes to test their links, and returns those whose links are good. It waits for all answers, up to
+// callTimeout. The answers cross this node's lossy links, so one may come much later than another, and the first node to answer must not
+// get all masters.
 func (h *Host) nodesWithSoundLinks() (sound []string) {
 	ctx, cancel := context.WithTimeout(h.ctx, h.cfg.Peers.Timeout(callTimeout))
 	defer cancel()

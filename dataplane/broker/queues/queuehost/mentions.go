@@ -14,15 +14,17 @@ import (
 	"warren/metadata/state"
 )
 
-// While the master of the table of sessions is silent, a synchronised mirror can still tell that a client has no rows:
-// it has every confirmed change. It has no index, so it reads them all.
+// callMentions asks a mirror of the table of MQTT sessions, an internal queue with keyed rows, whether it has anything about a client.
+// While the table's master does not respond, a synchronised mirror can still tell that a client has no rows, because it has every confirmed
+// change. A mirror has no index of the keys, so it scans all changes.
 
 const callMentions = "table.mentions"
 
 const (
-	// maxScanned is the size of the largest table that a mirror reads for this.
+	// maxScanned is the most messages that a table may have for a mirror to scan it.
 	maxScanned = 20_000
-	// scanKept is for how long a scan is only extended. So long, it names clients whose rows have gone.
+	// scanKept is how long a scan is extended with new messages before it is begun afresh. Until then it still names clients whose rows
+	// have been deleted.
 	scanKept = 5 * time.Second
 )
 
@@ -31,13 +33,13 @@ type mentionRequest struct {
 	ClientID string `msgpack:"c"`
 }
 
-// scan is what a mirror has read of the table, in one view.
+// scan holds the clients that a mirror has found in the table. It is valid for one view of the table's members.
 type scan struct {
 	view    uint64
 	began   time.Time
-	next    uint64 // position
+	next    uint64 // the next position to read
 	seed    maphash.Seed
-	clients map[uint64]struct{} // by hash
+	clients map[uint64]struct{} // the hashes of the client IDs
 }
 
 var errNoScan = errors.New("this copy of the table is not a synchronised mirror, or is too large to be read")

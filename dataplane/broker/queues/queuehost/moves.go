@@ -17,20 +17,20 @@ import (
 
 var errMoving = errors.New("a move of its master is under way")
 
-// moves are the planned moves of a copy's master (docs/design/mirroring.md, Planned moves).
+// moves carries out the planned moves of a queue's master from this node to a mirror's node (docs/design/mirroring.md, Planned moves).
 type moves struct {
 	c          *queueCopy
 	pace       mastership.Moves
 	handover   handover
-	timeout    *time.Timer // of the move under way
-	later      *time.Timer // to look at the policy again
-	leftDiskAt time.Time   // when it last tried to leave a full disk
+	timeout    *time.Timer // the timeout of the current move
+	later      *time.Timer // calls review again
+	leftDiskAt time.Time   // when the master last tried to leave a full disk
 
 	overdueIn uint64 // the epoch of the last move whose timeout was logged
 }
 
-// review starts a move if the policy wants the master on another node that has a synchronised mirror. It looks again later if an
-// earlier attempt has begun a pause. A queue that the move would delete stays.
+// review starts a move if the policy wants the master on another node that has a synchronised mirror. During the back-off after an earlier
+// attempt, it checks again later. A queue that the move would delete stays.
 func (m *moves) review() {
 	c := m.c
 	if !c.acting() || m.handover.to != "" {
@@ -43,7 +43,7 @@ func (m *moves) review() {
 		m.reviewLater(wait)
 	case c.endsWithMove():
 		c.log.Warn("the master is not moved to the node that the policy names: "+info.EndsWithMoveText, "peer", to, "epoch", c.q.Epoch)
-		m.reviewLater(0) // the attempt has begun a pause
+		m.reviewLater(0) // this counts as an attempt, so the next review backs off
 	default:
 		c.log.Info("moving the master to the node that the policy names", "peer", to, "epoch", c.q.Epoch)
 		if err := m.to(to); err != nil {
@@ -52,7 +52,7 @@ func (m *moves) review() {
 	}
 }
 
-// reviewLater has review called in the actor after the wait, in place of an earlier such call.
+// reviewLater schedules a call of review in the copy's actor after the wait, replacing an earlier such call.
 func (m *moves) reviewLater(wait time.Duration) {
 	again := func() {
 		m.c.do(func() error {
@@ -86,15 +86,15 @@ func (m *moves) to(node string) error {
 	return m.begin(node)
 }
 
-// moveTimeout is how long a move may take to be committed. It allows for the way round the ring, and to the leader of the metadata
-// and back.
+// moveTimeout is how long a move may take to be committed. It allows for a trip round the ring of mirrors, and to the leader of the
+// metadata and back.
 func (h *Host) moveTimeout() time.Duration { return h.cfg.Peers.Timeout(mastership.MoveTimeout) }
 
-// handOver moves the master to the oldest synchronised mirror whose node takes masters; without one nothing happens.
+// handOver moves the master to the oldest synchronised mirror whose node accepts masters. It does nothing if there is none.
 func (m *moves) handOver() error { return m.handOverTo("", m.c.host.takesMasters) }
 
-// handOverTo starts a move to the first synchronised mirror on a fit node that works. It tries the preferred node first, unless
-// the last move to that node was given up. Failures are logged, and the result is always nil.
+// handOverTo starts a move to a synchronised mirror on a node for which fit is true, trying them in turn until a move begins. It tries the
+// preferred node first, unless the last move to that node was given up. Failures are logged, and the result is always nil.
 func (m *moves) handOverTo(preferred string, fit func(node string) bool) error {
 	c := m.c
 	if !c.acting() || m.handover.to != "" {
@@ -120,8 +120,8 @@ func (m *moves) handOverTo(preferred string, fit func(node string) bool) error {
 // fullDiskPause is how long a master that could not leave a full disk waits before it tries again.
 const fullDiskPause = 2 * time.Second
 
-// leaveFullDisk moves the master of MQTT's table of sessions away from a full disk. Other masters stay: they only hold up
-// publishers, whom the disk alarm blocks anyway. That table holds up consumers with QoS 2 and devices with a will, on all nodes.
+// leaveFullDisk moves the master of MQTT's table of sessions away from a full disk, because that table would block consumers with QoS 2 and
+// devices with a will, on all nodes. Other masters stay, because they only hold up publishers, whom the disk alarm blocks anyway.
 func (m *moves) leaveFullDisk() {
 	c := m.c
 	if c.q.Name != state.SessionTable || time.Since(m.leftDiskAt) < fullDiskPause || len(mastership.MoveTargets(c.q, c.host.takesMasters)) == 0 {
@@ -132,7 +132,7 @@ func (m *moves) leaveFullDisk() {
 	c.do(m.handOver)
 }
 
-// timedOut takes a move back that was not committed in time, and tries again until the metadata have decided.
+// timedOut cancels a move that was not committed in time, and repeats the cancellation until the metadata have decided.
 func (m *moves) timedOut() error {
 	c := m.c
 	if c.replica == nil || c.replica.Role() != mirror.Ending || m.timeout == nil {
@@ -155,15 +155,16 @@ func (m *moves) end() {
 	}
 }
 
-// movesAtOnce is how many masters a node hands over at a time. A move stops its queue, and is taken back if it takes too long.
+// movesAtOnce is how many masters a node hands over at a time. It is limited because a move stops its queue, and is cancelled if it takes
+// too long.
 const movesAtOnce = 512
 
-// handOverPoll is how often a node looks whether its masters have moved.
+// handOverPoll is how often a node checks whether its masters have moved.
 const handOverPoll = 10 * time.Millisecond
 
-// HandOverMasters is for a node that stops. It moves every master that has a synchronised mirror elsewhere, those in use first. It returns
-// when all have moved, or with how many have not when ctx ends. Unless ctx was cancelled, it then stops the deliveries of all masters
-// that stay, and waits for those with automatic acknowledgement.
+// HandOverMasters is called when the node stops. It moves every master that has a synchronised mirror elsewhere, beginning with the queues
+// in use. It returns when all have moved or ctx ends, with the number of masters that have not moved. Unless ctx was cancelled, it first
+// stops the deliveries of all remaining masters, and waits until those with automatic acknowledgement have arrived.
 func (h *Host) HandOverMasters(ctx context.Context) (left int) {
 	left = h.handOver(ctx, departure{fit: h.takesMasters})
 	if errors.Is(ctx.Err(), context.Canceled) {
@@ -174,7 +175,7 @@ func (h *Host) HandOverMasters(ctx context.Context) (left int) {
 		h.cfg.Log.Error("the node stops although deliveries with automatic acknowledgement are still under way; their messages may be lost",
 			"queue", q.Name, "vhost", q.Vhost)
 	}
-	if left > 0 { // postponed moves have gone on, and need a moment for their commits
+	if left > 0 { // Postponed moves can continue now, and need a moment for their commits.
 		ctx, cancel := context.WithTimeout(h.ctx, h.moveTimeout())
 		defer cancel()
 		left = h.handOver(ctx, departure{fit: h.takesMasters})
@@ -182,7 +183,8 @@ func (h *Host) HandOverMasters(ctx context.Context) (left int) {
 	return left
 }
 
-// SpreadMasters is HandOverMasters for a drain: the masters go to the nodes that have the fewest. A queue that its move would delete stays.
+// SpreadMasters is like HandOverMasters, for draining the node. The masters go to the nodes that have the fewest. A queue that its move
+// would delete stays.
 func (h *Host) SpreadMasters(ctx context.Context) (left int) {
 	return h.spreadMasters(ctx, h.takesMasters)
 }
@@ -191,18 +193,18 @@ func (h *Host) SpreadMasters(ctx context.Context) (left int) {
 func (h *Host) spreadMasters(ctx context.Context, fit func(node string) bool) (left int) {
 	var queues []*state.Queue
 	h.cfg.Metadata.View(func(s *state.State) { queues = s.Queues() })
-	return h.handOver(ctx, departure{fit: fit, heirs: mastership.Heirs(queues, h.cfg.Self.Name, fit), keepIntact: true})
+	return h.handOver(ctx, departure{fit: fit, preferredNodes: mastership.Heirs(queues, h.cfg.Self.Name, fit), keepIntact: true})
 }
 
 // departure says how the masters leave this node.
 type departure struct {
-	fit        func(node string) bool // whether a node may get masters
-	heirs      map[uint64]string      // the nodes that each attempt tries first, by the queue's ID
-	keepIntact bool                   // the queues that a move would delete stay
+	fit            func(node string) bool // whether a node may get masters
+	preferredNodes map[uint64]string      // the preferred target node of each queue, by the queue's ID
+	keepIntact     bool                   // the queues that a move would delete stay
 }
 
-// handOver moves this node's masters away, at most movesAtOnce at a time, and tries again those whose moves fall through. It
-// returns when no movable master is left, or when ctx ends. left is then how many have stayed.
+// handOver moves this node's masters away, at most movesAtOnce at a time, and retries the moves that fail. It returns when no movable
+// master is left, or when ctx ends. left is then how many have stayed.
 func (h *Host) handOver(ctx context.Context, d departure) (left int) {
 	var passedOver sync.Map // of *queueCopy
 	stays := func(c *queueCopy) bool {
@@ -215,7 +217,7 @@ func (h *Host) handOver(ctx context.Context, d departure) (left int) {
 	for moving := map[*queueCopy]time.Time{}; ; {
 		overdue := 2 * h.moveTimeout()
 		maps.DeleteFunc(moving, func(c *queueCopy, since time.Time) bool {
-			return !h.movable(c, d.fit) || stays(c) || time.Since(since) >= overdue // one whose move fell through comes again
+			return !h.movable(c, d.fit) || stays(c) || time.Since(since) >= overdue // an overdue move is retried in the next round
 		})
 		if len(todo)+len(moving) == 0 {
 			todo = slices.DeleteFunc(h.movableCopies(d.fit), stays)
@@ -224,7 +226,7 @@ func (h *Host) handOver(ctx context.Context, d departure) (left int) {
 			}
 		}
 		for ; len(todo) > 0 && len(moving) < movesAtOnce; todo = todo[1:] {
-			c, heir := todo[0], d.heirs[uint64(todo[0].id)]
+			c, heir := todo[0], d.preferredNodes[uint64(todo[0].id)]
 			moving[c] = time.Now()
 			c.do(func() error {
 				if !d.keepIntact || !c.endsWithMove() {
@@ -243,12 +245,12 @@ func (h *Host) handOver(ctx context.Context, d departure) (left int) {
 	}
 }
 
-// stopDeliveries stops the deliveries of all masters on this node for good. It waits until those with automatic acknowledgement have
-// arrived, since the end of the node would lose them, and returns the masters for which it has waited in vain.
+// stopDeliveries stops the deliveries of all masters on this node for good. It waits until the deliveries with automatic acknowledgement
+// have arrived, since stopping the node would lose them. It returns the masters for which the wait has timed out.
 func (h *Host) stopDeliveries() (atRisk []*queueCopy) {
 	masters := slices.DeleteFunc(h.all(), func(c *queueCopy) bool { return !c.master.Load() })
 	for _, c := range masters {
-		c.moves.handover.atRisk.Store(true) // until the actor knows better
+		c.moves.handover.atRisk.Store(true) // until the copy's actor has checked
 		c.do(func() error {
 			c.moves.handover.final = true
 			return nil
@@ -264,7 +266,7 @@ func (h *Host) stopDeliveries() (atRisk []*queueCopy) {
 	}
 }
 
-// movableCopies are the masters here that a synchronised mirror on a fit node could take, those in use first.
+// movableCopies returns the masters on this node that have a synchronised mirror on a fit node, beginning with the queues in use.
 func (h *Host) movableCopies(fit func(node string) bool) []*queueCopy {
 	var busy, idle []*queueCopy
 	for _, c := range h.all() {
@@ -288,7 +290,7 @@ func (h *Host) movable(c *queueCopy, fit func(node string) bool) bool {
 	return ok && q.Master == h.cfg.Self.Name && len(mastership.MoveTargets(q, fit)) > 0
 }
 
-// queue finds a queue's newest record.
+// queue returns a queue's newest record in the metadata.
 func (h *Host) queue(id uint64) (q *state.Queue, ok bool) {
 	h.cfg.Metadata.View(func(s *state.State) { q, ok = s.QueueByID(id) })
 	return q, ok

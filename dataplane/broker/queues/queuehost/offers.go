@@ -13,35 +13,36 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// callOffers offers copies to their masters' node. The answer names queues that clients use at the master's node.
+// callOffers offers copies to their masters' node. To offer a copy is to ask the queue's master to admit it to the view, the set of copies
+// that are up. The answer names queues that clients use at the master's node.
 const callOffers = "mirror.offers"
 
 const (
-	// offersAtOnce is how many copies one call offers. The next call follows when the master's node has dealt with them, which makes
-	// mirrors join at the pace at which their masters take them.
+	// offersAtOnce is how many copies one call offers. The next call follows when the master's node has handled them, so mirrors join at
+	// the pace at which their masters admit them.
 	offersAtOnce = 256
 	// Copies that are not in their views yet are offered again after a pause that grows from offerMin to offerMax.
 	offerMin = 50 * time.Millisecond
 	offerMax = 2 * time.Second
 )
 
-// offers tells the nodes of masters which copies here are open and wait to enter their views.
+// offers tells the nodes of masters which copies on this node are open and waiting to enter their views.
 type offers struct {
 	host *Host
 
 	mu sync.Mutex
-	to map[string]*offerList // by the masters' node; each has a goroutine
+	to map[string]*offerList // by the masters' node; each list has a goroutine
 }
 
-// offerList holds the copies that are offered to the masters on one node. open are all that wait to enter their views, and added
-// wakes the list's goroutine.
+// offerList holds the copies that are offered to the masters on one node. open has all copies that are waiting to enter their views, and
+// added wakes the list's goroutine.
 type offerList struct {
 	open       map[*queueCopy]bool
-	busy, idle []*queueCopy // are offered next; some may not be open any more
+	busy, idle []*queueCopy // the copies to offer next; some may have left open meanwhile
 	added      chan struct{}
 }
 
-// add has a copy offered to its master's node, again and again, until remove is called.
+// add offers a copy to its master's node repeatedly, until remove is called.
 func (o *offers) add(master string, c *queueCopy) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -96,7 +97,7 @@ func (o *offers) run(master string, l *offerList) {
 				again = time.Now().Add(pause)
 			}
 		case <-time.After(time.Until(again)):
-			// Each offer wakes the queue at its master: many are repeated less often.
+			// Each offer wakes the queue's master, so a long list is repeated less often.
 			pause = max(retry.Backoff{Max: offerMax}.After(pause), time.Duration(o.repeat(l)/offersAtOnce)*offerMin)
 			again = time.Now().Add(pause)
 		case <-ctx.Done():
@@ -104,7 +105,7 @@ func (o *offers) run(master string, l *offerList) {
 	}
 }
 
-// take returns the queues to offer next. ended: no copy is left, and the list is dropped.
+// take returns the queues to offer next. ended says that no copy is left, and that the list has been dropped.
 func (o *offers) take(master string, l *offerList) (ids []uint64, ended bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -122,7 +123,7 @@ func (o *offers) take(master string, l *offerList) (ids []uint64, ended bool) {
 	return ids, false
 }
 
-// repeat has all open copies offered again, and returns how many those are.
+// repeat queues all waiting copies for another offer, and returns their number.
 func (o *offers) repeat(l *offerList) int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -153,8 +154,8 @@ func (o *offers) call(master string, ids []uint64) (used []uint64) {
 	return used
 }
 
-// offers answers callOffers. It has each master here consider the caller's copy, and waits until all have done so. The answer
-// names queues that clients use here.
+// offers answers callOffers. It asks each master on this node to admit the caller's copy, and waits until all have decided. The answer
+// names queues that clients use on this node.
 func (s Server) offers(ctx context.Context, from link.PeerID, body []byte) ([]byte, error) {
 	ids, err := questionedQueues(body)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 // Now implements mirror.Calendar.
 func (e env) Now() clock.Even { return e.c.now }
 
-// oldest remembers what figures need of a queue's oldest message, which may have to be read from the disk.
+// oldest caches the facts about a queue's oldest message that the queue's figures (statistics) need, because the message may have to be
+// read from the disk.
 type oldest struct {
 	epoch, seq uint64
 	timestamp  int64
@@ -28,13 +29,13 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 	f.OldestArrival, f.OldestAgeAtLeast = arrival.Since(), arrival.Vague()
 	*f = aged(*f, c.now)
 	if c.oldest.seq != seq || c.oldest.epoch != c.q.Epoch {
-		cursor := c.replica.Store().Cursor() // the consumers keep what they have read ahead
+		cursor := c.replica.Store().Cursor() // A separate cursor leaves the consumers' read-ahead buffer alone.
 		defer cursor.Release()
 		e, held, err := cursor.Get(seq)
 		if err != nil || !held { // the store reports damage by itself
 			return
 		}
-		p, _ := property.Decode(e.Message.Properties) // they were checked when the message was published
+		p, _ := property.Decode(e.Message.Properties) // the properties were checked when the message was published
 		c.oldest = oldest{c.q.Epoch, seq, int64(p.Timestamp), e.Message.Expiry != 0, property.DeathElsewhere(p.Headers, c.q.Name)}
 	}
 	f.HeadTimestamp = c.oldest.timestamp
@@ -43,7 +44,7 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 	}
 }
 
-// aged brings figures up to date in which nothing but the time has changed.
+// aged updates the ages in cached figures to the time now.
 func aged(f info.Figures, now clock.Even) info.Figures {
 	if f.OldestArrival != 0 {
 		f.OldestAge = ages.Seconds(f.OldestArrival, now)
@@ -55,7 +56,7 @@ func aged(f info.Figures, now clock.Even) info.Figures {
 	return f
 }
 
-// calendar dates the queue's messages.
+// calendar returns the calendar that converts the times of the queue's messages to dates.
 func (c *queueCopy) calendar() clock.Calendar {
 	return c.host.cfg.Clock.Calendar().OfQueue(uint64(c.id))
 }

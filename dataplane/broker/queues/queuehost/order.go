@@ -10,9 +10,9 @@ import (
 // manyChanges is the number of changes in one command from which BusyFirst reorders them. Fewer do not delay a failover.
 const manyChanges = 100
 
-// BusyFirst reorders the changes of one command, so that the queues that clients use on this node get their QueueChanged before
-// idle queues do. Changes of other kinds keep their places. A command changes each queue once, so the order among queues means
-// nothing else.
+// BusyFirst reorders the changes that one metadata command has caused, so that the queues that clients use on this node get their
+// QueueChanged before idle queues do, and so fail over sooner. Changes of other kinds keep their places. A command changes each queue only
+// once, so the order among queues has no other meaning.
 func (h *Host) BusyFirst(changes []state.Change) []state.Change {
 	if len(changes) < manyChanges {
 		return changes

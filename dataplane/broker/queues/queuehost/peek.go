@@ -7,8 +7,8 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
-// PeekRequest asks for messages of a queue that stay in it: from position From on, Count of them after the next Skip, with Truncate bytes of
-// each body at most.
+// PeekRequest asks for messages of a queue without removing them. Beginning at position From, it skips Skip messages and returns the next
+// Count, with at most Truncate bytes of each body.
 type PeekRequest struct {
 	Queue    uint64 `msgpack:"q"`
 	From     uint64 `msgpack:"f"`
@@ -17,12 +17,14 @@ type PeekRequest struct {
 	Truncate int    `msgpack:"t"`
 }
 
-// PeekAnswer has messages, and where to go on: from position Next, after Skip more messages. Next is 0 at the end of the queue.
+// PeekAnswer holds messages, and says where the next request should continue: at position Next, skipping Skip more messages. Next is 0 at
+// the end of the queue.
 type PeekAnswer struct {
 	Messages []Peeked `msgpack:"m"`
 	Next     uint64   `msgpack:"n"`
 	Skip     int      `msgpack:"s"`
-	// Damaged: the master has met a damaged message and leaves the queue to another copy. Ask its successor.
+	// Damaged says that the master has met a damaged message and is leaving the queue to another copy. The caller should ask the next
+	// master.
 	Damaged bool `msgpack:"d,omitempty"`
 }
 
@@ -30,7 +32,7 @@ type PeekAnswer struct {
 type Peeked struct {
 	Position   uint64 `msgpack:"p"`
 	Delivered  bool   `msgpack:"d"`
-	Taken      bool   `msgpack:"u"` // somebody has it and has not acknowledged it yet
+	Taken      bool   `msgpack:"u"` // the message is delivered and not acknowledged yet
 	Exchange   string `msgpack:"x"`
 	RoutingKey string `msgpack:"k"`
 	Properties []byte `msgpack:"h"`
@@ -60,7 +62,7 @@ func (s Server) peek(ctx context.Context, q PeekRequest) (a PeekAnswer, _ error)
 	found, err := r.scan(ctx, &selection.Step{
 		Queue: q.Queue, Select: selection.Selection{After: from - 1, Limit: q.Count}, Skip: q.Skip, Detail: selection.Contents, Truncate: q.Truncate,
 	})
-	if err != nil && ctx.Err() == nil { // it has met damage, or its term has ended meanwhile
+	if err != nil && ctx.Err() == nil { // The master has met damage, or its term has ended meanwhile.
 		return PeekAnswer{Next: from, Skip: q.Skip, Damaged: true}, nil
 	}
 	a.Skip = found.Skip

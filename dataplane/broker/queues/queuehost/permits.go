@@ -9,10 +9,11 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// smallStep is how much room a queue takes at a time for small messages, in bytes.
+// smallStep is how many bytes of memory a queue reserves at a time for small messages.
 const smallStep = 64 << 10
 
-// The pools from which a master takes room.
+// The purposes for which a master reserves memory, each with its own pool: small and large deliveries to this node, large deliveries to
+// other nodes, the bookkeeping of consumers with many unacknowledged messages (hoards), and synchronisations.
 const (
 	forSmall = iota
 	forLarge
@@ -22,10 +23,10 @@ const (
 	purposes
 )
 
-// permits implements queue.Permits: it takes room from the node's memory pools before the master reads and delivers a message. The
-// room is kept only until the end of the actor's batch, by when this node's connections count what they were given. Room for a
-// large message to another node is kept until the link has taken the message. The actor owns permits, apart from the atomic
-// fields.
+// permits implements queue.Permits. It reserves memory (room) in the node's pools before the master reads and delivers a message. The room
+// is kept only until the end of the current batch of the copy's events, because by then this node's connections account for the messages
+// themselves. Room for a large message to another node is kept until the link has taken the message. The copy's actor owns permits, apart
+// from the atomic fields.
 type permits struct {
 	c      *queueCopy
 	room   [purposes]reservation
@@ -33,17 +34,17 @@ type permits struct {
 	closed atomic.Bool
 }
 
-// reservation is what a copy has of one pool, in bytes.
+// reservation is the memory that a copy has taken from one pool, and how much of it is spent, in bytes.
 type reservation struct {
 	taken, spent int64
-	ticket       *memory.Ticket // not nil while it waits
-	granted      atomic.Int64   // for the ticket
+	ticket       *memory.Ticket // not nil while the copy waits for the pool
+	granted      atomic.Int64   // bytes granted for the ticket, and not collected yet
 }
 
-// forwarded is the large deliveries that a link has not taken yet.
+// forwarded counts the large deliveries that the link to a node has not taken yet.
 type forwarded struct {
 	bytes int64
-	full  bool // Host.LinkRoom follows, or the link's end
+	full  bool // The link is full. Host.LinkRoom is called later, unless the link ends.
 }
 
 func (p *permits) pool(purpose int) *memory.Pool {
@@ -79,8 +80,8 @@ func (p *permits) Room(to protocol.NodeID, body int64) bool {
 	return !counted || p.reserve(purpose, max(body, smallStep))
 }
 
-// MayHoard implements queue.Permits. It reports whether a consumer on a node may be given even more unacknowledged messages. Both
-// that node and the master's keep something about each delivery, so neither may be short of that memory.
+// MayHoard implements queue.Permits. It reports whether a consumer on a node may be given even more unacknowledged messages. Both that node
+// and the master's node keep state for each delivery, so neither may be short of memory for it.
 func (p *permits) MayHoard(to protocol.NodeID) bool {
 	return !p.held(to, memory.NoHoards) && (!p.pool(forHoards).Full() || p.reserve(forHoards, 1))
 }
@@ -91,8 +92,8 @@ func (p *permits) held(by protocol.NodeID, s memory.Shortage) bool {
 	return held != nil && held(by.Name, p.c.id, s)
 }
 
-// reserve reports whether the copy has unspent room of a pool, and takes that many bytes if it has none. If the pool is full, the
-// copy queues for the bytes, is woken when they are granted, and reserve reports false.
+// reserve reports whether the copy has unspent room in a pool, and tries to take the given bytes if it has none. If the pool is full,
+// reserve returns false. The copy then queues for the bytes, and is woken when they are granted.
 func (p *permits) reserve(purpose int, bytes int64) bool {
 	r := &p.room[purpose]
 	if r.taken > r.spent || r.ticket != nil && r.collect() {
@@ -124,7 +125,7 @@ func queueName(vhost, name string) string {
 	return fmt.Sprintf("queue '%s' in vhost '%s'", name, vhost)
 }
 
-// collect takes the room that was granted, if any.
+// collect adds the room that the pool has granted to the reservation, and reports whether there was any.
 func (r *reservation) collect() bool {
 	bytes := r.granted.Swap(0)
 	if bytes > 0 {
@@ -155,17 +156,17 @@ func (p *permits) Spend(to protocol.NodeID, body, size int64) {
 	}
 }
 
-// noteLink takes how much room the link to a node has left for the queue.
+// noteLink records how much room the link to a node has left for the queue.
 func (p *permits) noteLink(to protocol.NodeID, room int64) {
 	if f, ok := p.links[to]; ok {
 		p.links[to] = forwarded{f.bytes, room <= 0}
 	}
 }
 
-// forgetLink says that a link has ended or begun, so that nothing waits in it.
+// forgetLink records that a link has ended or begun, so that no message is waiting in it.
 func (p *permits) forgetLink(to protocol.NodeID) { p.noteLink(to, 1) }
 
-// endBatch gives back all room but that of messages that wait for a link.
+// endBatch returns all room to the pools, except that of messages that are waiting for a link.
 func (p *permits) endBatch() {
 	for purpose := range p.room {
 		if r := &p.room[purpose]; r.taken != 0 {
@@ -185,7 +186,7 @@ func (p *permits) endBatch() {
 	}
 }
 
-// close gives back everything when the copy ends.
+// close returns all room to the pools when the copy ends.
 func (p *permits) close() {
 	p.closed.Store(true)
 	for purpose := range p.room {
@@ -197,7 +198,7 @@ func (p *permits) close() {
 	p.endBatch()
 }
 
-// Resume says that Config.Held may have another answer for a queue now.
+// Resume wakes a queue because Config.Held may give another answer for it now.
 func (h *Host) Resume(queue backingqueue.ID) {
 	if c := h.copy(queue); c != nil {
 		c.post(evFlush{})

@@ -11,16 +11,17 @@ import (
 	"warren/metadata/state"
 )
 
-// Frames with which masters find silent and slow mirrors. They are answered by the link's reader, so that they wait for no queue.
+// The frames with which masters find silent and slow mirrors, in order to drop them from their rings. A probe is a ping, and an echo is its
+// answer. The link's reader answers probes itself, so that they wait for no queue.
 const (
-	FrameProbe link.FrameKind = 48 // probe
-	FrameEcho  link.FrameKind = 49 // mastership.Echo
+	FrameProbe link.FrameKind = 48 // carries a probe
+	FrameEcho  link.FrameKind = 49 // carries a mastership.Echo
 )
 
 const (
-	// suspectAfter is how long an operation may be under way before the nodes of its ring are probed.
+	// suspectAfter is how long an operation may be in flight before the nodes of its ring are probed.
 	suspectAfter = 25 * time.Millisecond
-	// electAfter is for how much longer than a mirror the metadata's leader may be silent before another is elected.
+	// electAfter is how much longer than a mirror the leader of the metadata may be silent before a new election is forced.
 	electAfter = 250 * time.Millisecond
 	// maxNamed limits the queues and the nodes that a probe names.
 	maxNamed = 64
@@ -28,11 +29,12 @@ const (
 
 type probe struct {
 	Sent time.Duration `msgpack:"s"`
-	// About are nodes that do not answer the sender: the receiver probes them, too.
+	// About lists nodes that do not answer the sender. The receiver probes them too, as a witness of their silence.
 	About []string `msgpack:"a"`
-	// Waiting are queues whose clients wait for the receiver's copy.
+	// Waiting lists queues whose clients are waiting for the receiver's copy.
 	Waiting []uint64 `msgpack:"w"`
-	// Padding measures the link's rate. The probe follows one with Lead, which is not answered.
+	// Padding measures the link's rate. A padded probe directly follows one with Lead, which is not answered, and the time between their
+	// arrivals gives the rate.
 	Padding []byte `msgpack:"p"`
 	Lead    bool   `msgpack:"l"`
 }
@@ -44,7 +46,7 @@ type probes struct {
 
 	mu       sync.Mutex
 	pace     mastership.Pace
-	sampling map[string]time.Duration // nodes whose speed is wanted, and until when
+	sampling map[string]time.Duration // the nodes whose speed is being measured, and until when
 	leads    map[string]time.Duration // when the last probe with Lead came from each node
 	elected  time.Duration            // when an election was last asked for
 	sent     uint64                   // bytes that this node had sent at sentAt
@@ -70,7 +72,7 @@ func (p *probes) send(node string, kind link.FrameKind, v any) {
 }
 
 // tick is called every ProbeInterval with the masters that clients use. It probes the mirrors of each master that has waited for
-// suspectAfter, and has silent mirrors left out. late is by how much this tick is late, which shows this node's own load.
+// suspectAfter, and has silent mirrors dropped from their rings. late is the delay of this tick, which shows this node's own load.
 func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 	var stalled []*queueCopy
 	waiting := map[string][]uint64{}
@@ -109,13 +111,13 @@ func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 	}
 }
 
-// judgeSilence has a mirror of c left out if its node is among the quiet ones, has been silent for too long by the word of the
-// witnesses, and can be spared. If the silence goes on, it also asks for an election, in case that node leads the metadata. The
-// caller holds mu.
+// judgeSilence has a mirror of c dropped from the ring if its node is among the quiet ones, other nodes (witnesses) confirm that it has
+// been silent for too long, and the queue can spare it. If the silence goes on, it also asks for an election, in case that node leads the
+// metadata. The caller holds mu.
 func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 	q := c.record.Load()
 	for _, node := range quiet {
-		// The answer of a distant node is late, and no reason to leave it out.
+		// A distant node answers late, which is no reason to drop it.
 		overdue := p.pace.Silence(now, node) - p.host.cfg.Peers.RoundTrip(node) - p.pace.SilenceLimit(now)
 		m, ok := q.Member(node)
 		if overdue < 0 || !ok || m.State != state.MemberUp || !q.CanSpare(node) || !p.pace.Silent(now, node, mastership.Witnesses(q, node)) {
@@ -131,7 +133,7 @@ func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 	}
 }
 
-// sample probes the nodes whose speed is wanted, and measures this node's own disk and rate of sending. The caller holds mu.
+// sample probes the nodes whose speed is being measured, and measures this node's own disk and sending rate. The caller holds mu.
 func (p *probes) sample(now time.Duration) {
 	maps.DeleteFunc(p.sampling, func(_ string, until time.Duration) bool { return now > until })
 	if len(p.sampling) == 0 {
@@ -149,8 +151,8 @@ func (p *probes) sample(now time.Duration) {
 	}
 }
 
-// slowMirror is called for a queue whose ring sets its pace, and has the speed of its mirrors sampled. If the slowness is lasting
-// and a mirror is to blame, it returns that mirror and the cause. Otherwise the cause is empty.
+// slowMirror is called for a queue whose throughput is limited by its ring, and has the speed of its mirrors sampled. If the slowness is
+// lasting and a mirror is to blame, it returns that mirror and the cause. Otherwise the cause is empty.
 func (p *probes) slowMirror(q *state.Queue, load mastership.Load, lasting bool) (state.Member, mastership.Cause) {
 	for _, m := range q.Members {
 		c, ok := mastership.Compare(q, m.Node, p.host.zoneOf)
@@ -229,7 +231,7 @@ func (p *probes) hear(from string, e mastership.Echo) {
 	p.pace.Hear(p.host.age(), from, e)
 }
 
-// probeFrame makes the handler of a frame of probes.
+// probeFrame returns a frame handler that decodes a probe or an echo, and passes it to take.
 func probeFrame[T any](s Server, take func(*probes, string, T)) func(link.PeerID, []byte) {
 	return func(from link.PeerID, body []byte) {
 		var v T
@@ -241,7 +243,7 @@ func probeFrame[T any](s Server, take func(*probes, string, T)) func(link.PeerID
 	}
 }
 
-// leavesOut says whether masters here may leave silent and slow mirrors out.
+// leavesOut reports whether masters on this node may drop silent and slow mirrors from their rings.
 func (h *Host) leavesOut() bool { return h.cfg.ReplaceLeader != nil }
 
 func (h *Host) diskWork() (w mastership.DiskWork) {

@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// maxBatch is how many commands go into one entry of the log.
+	// maxBatch is the most commands that go into one entry of the Raft log.
 	maxBatch = 256
-	// batchesAtOnce is how many proposals of a lane are under way.
+	// batchesAtOnce is the most batches that a lane has in flight.
 	batchesAtOnce = 4
-	// choresAtOnce is how many proposals that go through the clients' side are under way.
+	// choresAtOnce is the most background proposals (queueCopy.background) that are in flight.
 	choresAtOnce = 64
 )
 
-// proposal is a command about one queue. done takes its outcome, a refusal included, and must not wait.
+// proposal is a command to the metadata about one queue. done receives its outcome, including a refusal, and must not block.
 type proposal struct {
 	cmd   state.Command
 	queue uint64
 	done  func(error)
 }
 
-// lane proposes commands in the order in which they come. What gathers while some are under way goes together, so the metadata set the pace,
-// and more commands make larger entries rather than more of them.
+// lane is a queue of commands, which it proposes to the metadata in order. Commands that arrive while others are in flight are batched. So
+// the metadata set the pace, and more commands make larger log entries rather than more of them.
 type lane struct {
 	ctx   context.Context
 	meta  Metadata
@@ -45,7 +45,8 @@ func (l *lanes) init(ctx context.Context, meta Metadata, group *tasks.Group) {
 	}
 }
 
-// submit proposes a command of state.BatchQueue's kinds about this copy's queue. done is not called once the host has ended.
+// submit proposes a command about this copy's queue, which must be of a kind that state.BatchQueue accepts. done is not called once the
+// host has ended.
 func (c *queueCopy) submit(cmd state.Command, done func(error)) {
 	l := &c.host.lanes.idle
 	switch {
@@ -57,7 +58,8 @@ func (c *queueCopy) submit(cmd state.Command, done func(error)) {
 	l.add(proposal{cmd, uint64(c.id), done})
 }
 
-// submitOrWarn is submit for a command that nobody waits for. One that a newer record has overtaken is no failure.
+// submitOrWarn is submit for a command that nobody waits for, and logs a failure. A command that is refused because the queue has changed
+// meanwhile is not a failure.
 func (c *queueCopy) submitOrWarn(failure string, cmd state.Command) {
 	c.submit(cmd, func(err error) {
 		if unlessStale(err) != nil {
@@ -81,8 +83,8 @@ func (l *lane) add(p proposal) {
 	}
 }
 
-// take returns up to maxBatch proposals, all about different queues; a second one about the same queue stays first in line. If it
-// returns none, the calling worker must end.
+// take returns up to maxBatch proposals, all about different queues. A second proposal about the same queue stays at the front of the lane.
+// If take returns none, the calling worker must end.
 func (l *lane) take() (batch []proposal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,7 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// RecordPurge implements queue.PurgeRecorder. If an absent copy may bring messages back, it has the purge noted in the queue's record.
+// RecordPurge implements queue.PurgeRecorder. If a copy that is away could later bring the purged messages back, it has the purge noted in
+// the queue's record in the metadata, and returns the purge's number. Otherwise it returns 0.
 func (c *queueCopy) RecordPurge() (number uint64) {
 	if !c.host.release8.Load() || !c.q.MayGetMessagesBack() {
 		return 0

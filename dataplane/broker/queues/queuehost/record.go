@@ -23,15 +23,16 @@ func (c *queueCopy) readArguments(q *state.Queue) {
 	c.args = args
 }
 
-// configure gives the queue process the settings that follow from the queue's arguments, its policies, the holds and the feature
-// flags.
+// configure gives the queue process the settings that follow from the queue's arguments, its policies, the feature flags, and the holds
+// that protect queues during a restore or an adoption.
 func (c *queueCopy) configure() {
 	settings := declare.SettingsOf(c.q, c.args)
 	if c.q.IsTable() {
 		c.host.limitTable(c.q.Name, &settings.Settings)
 	}
 	bounded := (settings.MaxLength.Set || settings.MaxBytes.Set) && !state.IsHoldingQueue(c.q.Name)
-	if bounded || settings.Expires.Set || c.q.AutoDelete || c.q.DeclaredType() == state.Quorum { // a seal costs a quorum queue no attempt
+	// A quorum queue needs its hold too, so that a seal of the cluster costs its messages no delivery attempt.
+	if bounded || settings.Expires.Set || c.q.AutoDelete || c.q.DeclaredType() == state.Quorum {
 		settings.Held = c.host.Holds().Of(c.q)
 	}
 	c.letters.to = settings.DeadLetters
@@ -45,9 +46,9 @@ func (c *queueCopy) configure() {
 	c.process.Configure(settings.Settings)
 }
 
-// assign brings the copy in line with the queue's new record. A copy without a place is deleted. A copy that has left the view is
-// closed and opened again, and then tries to enter anew. For a member of the view, the replica gets the record, and a named master
-// starts to wait for the grants.
+// assign brings the copy in line with the queue's new record in the metadata. A copy that the record does not list as a member is deleted.
+// A copy that has left the view (the members that are up) is closed and opened again, and then tries to enter anew. For a member of the
+// view, the replica gets the record. If the record makes it master, it starts to wait until the old master's leases have expired.
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.unseen.Note(c.q, q)
 	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
@@ -71,12 +72,12 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	if !ok {
 		return c.leave()
 	}
-	c.salvage = false // a copy with a place is compared with the master's
+	c.salvage = false // a member's messages are compared with the master's instead
 	if m.Incarnation != self.Incarnation || m.State == state.MemberAway {
-		return nil // the record is of an earlier or a later incarnation
+		return nil // the record is about an earlier or a later incarnation of this node
 	}
 	if c.failure.on {
-		return nil // repair follows
+		return nil // the repair will open the copy
 	}
 	if c.replica != nil && c.replica.Role() != mirror.Idle &&
 		(m.State == state.MemberJoining || c.replica.Self().JoinIndex != m.JoinIndex) {
@@ -125,8 +126,9 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 	return nil
 }
 
-// leave deletes this node's copy, because the record has no place for it. If the queue may lack some of its messages, the copy asks
-// for a place as a holder instead. Where the queue keeps no holders, those messages are set aside first.
+// leave deletes this node's copy, because the queue's record no longer lists it. If the queue may lack some of the copy's messages, the
+// copy asks to be readmitted as a holder instead, which keeps its place until those messages have returned. If the queue keeps no holders,
+// the messages are quarantined first.
 func (c *queueCopy) leave() error {
 	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
 	mayHoldLost := c.salvage || isLate || (c.replica != nil && c.replica.MayHoldLostMessages())
@@ -145,7 +147,7 @@ func (c *queueCopy) leave() error {
 	}
 	if c.salvage || isLate && late.Next == 0 {
 		if err := c.keepForSalvage(); err != nil {
-			return err // it is tried again
+			return err // the repair tries again
 		}
 		c.salvage = false
 	}
@@ -170,11 +172,11 @@ func (c *queueCopy) deleted() error {
 	return nil
 }
 
-// end gives back everything that a deleted copy has held, and closes its actor. err is the result of the deletion. If that has
-// failed, end only returns the error, and the repair tries again.
+// end releases all resources of a deleted copy, and closes its actor. err is the result of the deletion. If that has failed, end only
+// returns the error, and the repair tries again.
 func (c *queueCopy) end(err error) error {
 	if err != nil {
-		return err // it is tried again
+		return err // the repair tries again
 	}
 	c.failure.stop()
 	c.stall.watchAs(notWatched)
@@ -190,7 +192,7 @@ func (c *queueCopy) end(err error) error {
 	return nil
 }
 
-// resign ends the queue process's term.
+// resign ends the queue process's term as master.
 func (c *queueCopy) resign() {
 	c.process.Resign()
 	c.letters.forget()
@@ -213,7 +215,7 @@ func (c *queueCopy) open() error {
 	if c.replica, err = c.newReplica(recovery); err == nil {
 		return nil
 	}
-	// The messages may be whole, but not what tells where they belong, nor the account of earlier losses.
+	// The messages may be intact, but the state that says where they belong is not, nor is the record of earlier losses.
 	recovery = backingqueue.Recovery{Found: true, Damaged: true, More: true, Lost: uint64(c.store.Stats().Messages)}
 	c.log.Error("this node's copy of the queue cannot be read; it is set aside, and begins empty", "messages", recovery.Lost, "error", err)
 	if c.store, err = (env{c}).SetAside(mirror.Quarantine{Why: "its state cannot be read: " + err.Error()}); err != nil {
@@ -240,8 +242,8 @@ func (c *queueCopy) outdated() bool {
 	return c.host.cfg.OutdatedBefore != nil && m.JoinIndex < c.host.cfg.OutdatedBefore()
 }
 
-// openStore opens the copy's store, and sets found and unwritten. An unwritten copy is reported to the replica as found, since it
-// lacks nothing.
+// openStore opens the copy's store, and sets found and unwritten. An unwritten copy, in which nothing was ever stored, is reported to the
+// replica as found, since it lacks nothing.
 func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	opened, recovery, err := c.host.cfg.Store.Open(c.id, backingqueue.Options{
 		Durable: c.q.Durable, OnDurable: env{c}.onDurable, OnDamage: c.onDamage,
@@ -249,7 +251,8 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	if err != nil {
 		return recovery, fmt.Errorf("open this node's copy of queue '%s' in vhost '%s': %w", c.q.Name, c.q.Vhost, err)
 	}
-	// No persistent message is confirmed before it is on this disk. So a copy that was never written is whole, if the disk lost nothing.
+	// No persistent message is confirmed before it is on this disk. So a copy that was never written is complete, if the disk has lost
+	// nothing.
 	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
 	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && blank(opened) && c.host.cfg.Store.CompleteSince(since) &&
 		!c.host.cfg.Store.WasSetAside(c.id) && !c.outdated()
@@ -262,12 +265,12 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 // blank says whether a copy has stored nothing, not even its first epoch.
 func blank(q backingqueue.Queue) bool { return len(q.Meta()) == 0 && q.Stats().NextSeq <= 1 }
 
-// closeStore ends the replica; its content stays on disk.
+// closeStore closes the replica. Its messages stay on disk.
 func (c *queueCopy) closeStore() error {
 	c.resign()
 	r := c.replica
 	c.replica = nil
-	c.leases.granted = 0 // the answer is gone with the replica, and the next one may be master of the same view
+	c.leases.granted = 0 // Ask for the grants again, because the next replica may be master of the same view and lacks the answer.
 	c.transfers.reconcile()
 	if r == nil {
 		return nil
@@ -275,7 +278,7 @@ func (c *queueCopy) closeStore() error {
 	return r.Close()
 }
 
-// shut ends the copy with the incarnation; its content stays on disk.
+// shut closes the copy when the node's incarnation ends. Its messages stay on disk.
 func (c *queueCopy) shut(ctx context.Context) error {
 	var closing error
 	err := c.actor.Do(ctx, func() {
@@ -289,7 +292,7 @@ func (c *queueCopy) shut(ctx context.Context) error {
 	})
 	c.actor.Close()
 	if errors.Is(err, driver.ErrClosed) {
-		err = nil // it ended by itself
+		err = nil // the copy has already ended by itself
 	}
 	return errors.Join(err, closing)
 }

@@ -12,8 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// callCandidates asks for the histories of copies of queues that are down. The answer has those
-// that are open and whole, by queue.
+// callCandidates asks a node for the histories of its copies of queues that are down. The answer has the copies that are open and complete,
+// by queue.
 const callCandidates = "mirror.candidates"
 
 // A candidate asks its rivals again after a pause that grows from compareMin to compareMax.
@@ -22,8 +22,8 @@ const (
 	compareMax = 500 * time.Millisecond
 )
 
-// recoveries compares this node's candidates with those of the other nodes. One call serves many queues, and its answer
-// wakes no copy.
+// recoveries chooses which copy continues a queue that is down. It compares this node's candidates with their rivals, the same queues'
+// candidates on other nodes. One call serves many queues, and answering it wakes no copy.
 type recoveries struct {
 	host *Host
 
@@ -32,18 +32,18 @@ type recoveries struct {
 	running bool                  // a goroutine compares them
 }
 
-// candidate is a copy that may continue its queue. After add, only the goroutine of recoveries changes it.
+// candidate is a copy that may continue its queue as master. After add, only the goroutine of recoveries changes it.
 type candidate struct {
 	mastership.Recovery
-	chosen func(*state.RecoverQueue) // is called once, and must not wait
+	chosen func(*state.RecoverQueue) // called once if this copy wins; must not block
 
 	decided    bool
 	due, pause time.Duration
-	heard      map[string]mastership.Candidacy // in the present round
+	heard      map[string]mastership.Candidacy // the rivals' answers in the current round, by node
 }
 
-// add makes a copy a candidate, and decides at once if it can. A decided candidate stays in the list, so that its rivals can ask
-// for its history.
+// add makes a copy a candidate, and decides at once if it can. A decided candidate stays in the list, so that its rivals can ask for its
+// history.
 func (r *recoveries) add(c *candidate) {
 	r.decide(c) // most queues have no rival
 	c.due = 0
@@ -64,7 +64,7 @@ func (r *recoveries) remove(queue uint64) {
 	defer r.mu.Unlock()
 	delete(r.waiting, queue)
 	if len(r.waiting) == 0 {
-		r.waiting = nil // a map never shrinks
+		r.waiting = nil // frees the memory, because a map never shrinks
 	}
 }
 
@@ -99,7 +99,8 @@ func (r *recoveries) due() (due []*candidate, more bool) {
 	return due, more
 }
 
-// decide lets a candidate judge by what its rivals have just answered. It either calls chosen, or doubles the candidate's pause.
+// decide evaluates a candidate against the answers that its rivals have just given. It either calls chosen, or doubles the candidate's
+// pause.
 func (r *recoveries) decide(c *candidate) {
 	now := r.host.age()
 	cmd := c.Decide(now, c.heard, func(node string) bool {

@@ -6,14 +6,15 @@ import (
 	"warren/metadata/state"
 )
 
-// reserveIsDismissible reports whether the queue has a reserve that must be ended before a purge, a deletion or a move of messages
-// is answered. The copies in the reserve still have those messages, and could bring them back.
+// reserveIsDismissible reports whether the queue has a reserve that must be ended before a purge, a deletion or a move of messages is
+// answered. The reserve consists of the copies that left while the queue could confirm nothing, and that may therefore continue it after an
+// outage. They still have the removed messages, and could bring them back.
 func (c *queueCopy) reserveIsDismissible() bool {
 	return len(c.q.Reserve) > 0
 }
 
-// dismissReserve proposes to end the queue's reserve. It is called in each batch for as long as an answer waits for that, and has
-// one proposal under way at a time.
+// dismissReserve proposes to end the queue's reserve. It is called in each batch of events for as long as an answer waits for that, and has
+// only one proposal in flight at a time.
 func (c *queueCopy) dismissReserve() {
 	if c.dismissing || !c.reserveIsDismissible() {
 		return

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// restorePoll is how often a restore first looks again whether its queue has room, or has reached the disks.
+	// restorePoll is the initial interval at which a restore checks whether its queue has room, or has its messages on disk.
 	restorePoll = time.Millisecond
-	// restoreWait is how long one request waits for that before it tells its tool why.
+	// restoreWait is how long one request waits for that, before it tells the restoring tool what it is waiting for.
 	restoreWait = 2 * time.Second
-	// restoreSteps of about restoreStep bytes may be on their way to the disks.
+	// At most restoreSteps writes of about restoreStep bytes each may be in flight to the disks.
 	restoreSteps = 2
 	restoreStep  = 512 << 10
 
@@ -26,7 +26,7 @@ const (
 	waitingForCopies = "a copy of the queue is slow or has no room"
 )
 
-// restoring is one request of a restore at a queue's master.
+// restoring is one request of the tool that restores a backup, as the queue's master handles it.
 type restoring struct {
 	Backups
 	c      *queueCopy
@@ -51,7 +51,7 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 			if s.Begun || r.Step == snapshot.StepBegin && s.Messages > 0 {
 				return nil
 			}
-			if r.Alone && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // 0: a new master, which has seen no restore
+			if r.Alone && c.restoreTurn != 0 && c.restoreTurn != r.Turn { // A turn of 0 means a new master, which has seen no restore yet.
 				return nil
 			}
 			c.restoreTurn++
@@ -110,8 +110,8 @@ func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, err
 	return p, err
 }
 
-// tooFewCopies reports whether the restore has to wait as a confirm would. It does not wait for copies that the queue
-// cannot get: the tool names such a queue, and the backup still has its messages.
+// tooFewCopies reports whether the restore has to wait for more synchronised copies, as a confirm would. It does not wait for copies that
+// the queue cannot get. The tool then reports that queue, and the backup still has its messages.
 func (re restoring) tooFewCopies(s queue.RestoreState) bool { return s.Short && !re.c.q.LacksMembers() }
 
 // change runs f in the master's actor, and returns the progress after it. During a blocking synchronisation it does not run f, and
@@ -164,8 +164,8 @@ func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error
 	return p, err
 }
 
-// write takes a piece of a block of messages. Once the block is whole, it appends those messages that the queue does not have yet,
-// for at most restoreWait. The progress says how far the queue has come, and Waiting says why it has not taken all.
+// write takes a piece of a block of messages. Once the block is complete, it appends the messages that the queue does not have yet, for at
+// most restoreWait. The progress says how far the queue has come, and Waiting says why it has not taken all.
 func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p snapshot.Progress, err error) {
 	data, err := re.Sessions.Assemble(snapshot.Transfer{Session: r.Session, Queue: r.Queue, First: r.First}, r.Offset, r.Size, r.Data)
 	if err != nil || data == nil {
@@ -225,13 +225,13 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 	return p, err
 }
 
-// take appends messages in steps of about restoreStep bytes, while fewer than restoreSteps are on their way to the disks. The
-// caller offers the rest again. A full ring would make each commit of the journals so long that other queues' confirms suffer.
+// take appends messages in steps of about restoreStep bytes, while fewer than restoreSteps are in flight to the disks. The caller offers
+// the rest again. The limit exists because a full ring would make each commit of the journals so long that other queues' confirms suffer.
 func (re restoring) take(first uint64, messages []queue.Restoring) error {
 	c := re.c
 	c.restored = slices.DeleteFunc(c.restored, func(b queue.Barrier) bool {
 		passed, err := c.process.Passed(b)
-		return passed || err != nil // of an earlier term
+		return passed || err != nil // an error means a barrier of an earlier term
 	})
 	for len(messages) > 0 && len(c.restored) < restoreSteps {
 		n := 0

@@ -10,44 +10,47 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Config of a [Door]. The zero value of a field means its default.
+// Config configures a [Door], which accepts the connections of clients. A field that is zero gets its default.
 type Config struct {
-	MaxMessageSize   int64         // octets of a body; 134217728
-	ConsumerTimeout  time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
-	HandshakeTimeout time.Duration // for which a client waits for a place, or at the gate of an adoption; 10 s
-	TLSTimeout       time.Duration // from accept to the end of TLS's handshake; 5 s
-	CloseTimeout     time.Duration // wait for a client that is told to leave, and for a backend's Close; 5 s
-	WindowMessages   int           // deliveries under way per consumer; 256
-	WindowBytes      int64         // their bodies; 1 MiB
-	MaxUnconfirmed   int           // publishes of a channel that wait for their confirm; 65536
-	MaxConnections   int           // at once; 0: no limit; negative: none
-	MaxConsumers     int           // of a channel; 0: no limit
-	Prefetch         uint16        // of a client's consumers until it names one; 0: no limit
+	MaxMessageSize   int64         // the largest body in octets; default 128 MiB
+	ConsumerTimeout  time.Duration // an unacknowledged delivery closes its channel after this time; 0: never
+	HandshakeTimeout time.Duration // the longest wait for admission, or for Admit; default 10 s
+	TLSTimeout       time.Duration // from accept to the end of the TLS handshake; default 5 s
+	CloseTimeout     time.Duration // the wait for a client to close, and for a backend's Close; default 5 s
+	WindowMessages   int           // deliveries in flight per consumer; default 256
+	WindowBytes      int64         // bytes of those deliveries' bodies; default 1 MiB
+	MaxUnconfirmed   int           // unconfirmed publishes per channel; default 65536
+	MaxConnections   int           // 0: no limit; negative: no connection is allowed
+	MaxConsumers     int           // per channel; 0: no limit
+	Prefetch         uint16        // the default prefetch of a consumer; 0: no limit
 	GlobalPrefetch   bool          // Prefetch also bounds each channel as a whole
-	MaxHandshakes    int           // connections that have not opened a vhost; 1024
-	EvictAfter       time.Duration // after which a silent client that has not logged in yields to others; 1 s
+	MaxHandshakes    int           // connections that have not opened a vhost yet; default 1024
+	EvictAfter       time.Duration // a client that is silent for this long before its login may be closed; default 1 s
 	MaxDescriptor    int           // the highest file descriptor that a client may have; 0: no limit
-	RefusalDelay     time.Duration // for which a connection is kept after its login was refused; 3 s
-	Logger           *slog.Logger  // slog.Default()
+	RefusalDelay     time.Duration // how long a connection stays open after a refused login; default 3 s
+	Logger           *slog.Logger  // default slog.Default()
 	Memory           MemoryPlan
-	// Clock times the lives of messages, and dates them and the connections; this machine's.
+	// Clock provides the time for message expiry and for the timestamps of messages and connections. The default is this machine's clock.
 	Clock clock.Source
-	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
+	// QueueTimeout, if not nil, returns the consumer timeout of the queue that a delivery's Token.Ref identifies. If ok is true, it
+	// overrides ConsumerTimeout.
 	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
-	// Admit is asked when a client that has logged in opens a vhost, and may make it wait. nil: all get the zero Ticket.
+	// Admit is called when an authenticated client opens a vhost, and may block. Its Ticket says where the client is served. If Admit is
+	// nil, all clients get the zero Ticket.
 	Admit func(ctx context.Context, vhost string) (Ticket, error)
-	// HostName, if not nil, returns the name by which an IP address is shown, or "". It is asked after the login.
+	// HostName, if not nil, returns the name to show for an IP address, or "". It is called after the login.
 	HostName func(ctx context.Context, address string) string
-	// CertUser is the user that a client's certificate, which TLS has checked, stands for; nil: nobody.
+	// CertUser returns the user that a client certificate identifies, after TLS has verified it. If it is nil, no certificate identifies a
+	// user.
 	CertUser func(*x509.Certificate) (string, error)
-	// Stamp, if not nil, returns the properties that a message has when it is published now.
+	// Stamp, if not nil, returns a published message's properties with the broker's additions, such as a timestamp.
 	Stamp func(properties []byte, now clock.Real) []byte
-	// AwaitAwake, if not nil, is called after each read from a client, and holds it while the node may not act on it.
+	// AwaitAwake, if not nil, is called after each read from a client. It blocks while the node must not act on input.
 	AwaitAwake func(context.Context)
-	// Silent, if not nil, is told of each client that is given up for its missed heartbeats.
+	// Silent, if not nil, is called for each client that is disconnected because it missed its heartbeats.
 	Silent func(vhost, client string, silence time.Duration)
-	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. protocol is
-	// ConnectionInfo.Protocol: WebSockets have certificates of their own.
+	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. protocol is ConnectionInfo.Protocol; it is needed
+	// because WebSocket listeners have their own certificates.
 	CheckCertificate func(s *tls.ConnectionState, protocol string) error
 }
 

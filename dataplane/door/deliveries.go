@@ -9,8 +9,8 @@ type Unsettled struct {
 	settled bool
 }
 
-// Deliveries holds a channel's deliveries that wait for their acknowledgement, in the order of their tags. A settled entry stays
-// as a hole until holes are the majority, so memory is proportional to what waits. The owner does the locking.
+// Deliveries holds a channel's unacknowledged deliveries, in the order of their tags. A settled entry stays as a hole until holes are the
+// majority, so memory is proportional to the unsettled deliveries. The owner does the locking.
 type Deliveries struct {
 	entries []Unsettled
 	holes   int
@@ -18,7 +18,7 @@ type Deliveries struct {
 	marks   []mark // by ascending time and tag; see overdue.go
 }
 
-// Add notes a delivery, whose tag is higher than all before.
+// Add records a delivery, whose tag must be higher than all earlier ones.
 func (u *Deliveries) Add(tag uint64, t Token) {
 	u.entries = append(u.entries, Unsettled{Tag: tag, Token: t})
 	u.last = tag

@@ -12,9 +12,9 @@ import (
 // Description describes a connection at this moment. The figures are not taken at exactly the same time.
 type Description struct {
 	ConnectionInfo
-	Session Session // that Backend.Open returned
-	// Info and Channels, by ascending number, lack what the door does not know: of the PIDs they have the Serial of channels, and TLS is
-	// nil.
+	Session Session // as returned by Backend.Open
+	// Info and Channels, which is sorted by number, lack the details that only the broker knows: TLS is nil, and the PIDs are empty except
+	// for the Serial of channels.
 	Info     info.Connection
 	Channels []info.Channel
 }
@@ -41,14 +41,14 @@ func (d *Door) describe(wanted func(*Client) bool) []Description {
 	return all
 }
 
-// Clients lists the connections that Describe would describe, in no order. A description takes kilobytes, so a caller that may
-// meet very many connections selects among these first, and describes one at a time.
+// Clients lists the connections that Describe would describe, in no order. A description takes kilobytes, so a caller that expects very
+// many connections filters this list first, and describes one at a time.
 func (d *Door) Clients() []*Client {
 	return slices.DeleteFunc(d.snapshot(), func(c *Client) bool { return !c.open.Load() || c.Local != nil })
 }
 
-// Briefs calls each with the description of one connection after the other. The descriptions lack the clients' properties and
-// details, which make up most of the cost.
+// Briefs calls each once per connection, with a short description. It omits the client's properties and the protocol's details, which make
+// up most of the cost.
 func (d *Door) Briefs(each func(Description)) {
 	for _, c := range d.Clients() {
 		each(c.brief())

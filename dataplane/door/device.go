@@ -8,66 +8,71 @@ import (
 	"warren/dataplane/message"
 )
 
-// DeviceSession is a Session that can serve a client with a lasting identity, User.ClientID, as MQTT has them.
+// DeviceSession is a Session that can serve a device: a client with a lasting identity (User.ClientID), as in MQTT.
 type DeviceSession interface {
 	Device(DeviceSink) Device
 }
 
-// Device is what the broker does for such a client beyond its channel (docs/design/mqtt.md).
+// Device provides the broker's services to one connection of a device, beyond those of its channel (docs/design/mqtt.md). "The memory"
+// below is the session's replicated state; see DeviceMemory.
 type Device interface {
 	DeviceQueues
 	DeviceMemory
-	// Claim ends the other connections of the client in the cluster, and returns when they can change nothing any more.
-	// If only silent nodes are left, isNew is true and the memory has nothing of the client, it returns before that, with
-	// complete false. The caller must then call AwaitClaim before it uses the session's queues or memory.
-	// Another user's connection is ended only if seize returns nil, and the claim fails otherwise. Any goroutine may call seize.
+	// Claim closes the client's other connections in the cluster, and returns when they can no longer change anything.
+	//
+	// It returns early, with complete false, if only unresponsive nodes remain, isNew returns true and the memory has no record of the
+	// client. The caller must then call AwaitClaim before it uses the session's queues or memory.
+	//
+	// A connection of another user is closed only if seize returns nil; otherwise the claim fails. seize may be called from any goroutine.
 	Claim(ctx context.Context, isNew func() bool, seize func() error) (complete bool, err error)
 	AwaitClaim(ctx context.Context) error
 	// Claimed reports whether all nodes that AwaitClaim would wait for have answered.
 	Claimed() bool
-	// May refuses what the user may not do in the virtual host.
+	// May returns an error if the user lacks the permission in the virtual host.
 	May(Question) error
-	// Retained returns retained messages whose routing keys match a binding key, from a key on. next is "" after the last.
-	// The caller releases them. If they find no room in memory, it waits if mayWait is set, and fails otherwise.
+	// Retained returns one page of the retained messages whose routing keys match pattern, starting at the key from. next is the start of
+	// the next page, or "" after the last. The caller releases the messages. If there is no room for them in memory, Retained waits if
+	// mayWait is set, and fails otherwise.
 	Retained(ctx context.Context, pattern, from string, mayWait bool) (page []*outgoing.Parked, next string, err error)
 	// AwaitRetained waits until the retained messages that any node has routed so far are stored.
 	AwaitRetained(ctx context.Context)
-	// ProvideRetained comes before a publish with Publish.Retain.
+	// ProvideRetained prepares the storage of retained messages. Call it before a publish with Publish.Retain.
 	ProvideRetained(ctx context.Context) error
-	// WhenSettled calls then once the deliveries of a token's queue that were settled so far can never come again.
-	// then must not wait, nor call the channel.
+	// WhenSettled calls then once the deliveries that were settled so far on the token's queue can never be redelivered. then must not
+	// block or call the channel.
 	WhenSettled(t Token, then func())
-	// Count notes messages of Listen that were sent to the client, or dropped because it was slow.
+	// Count records how many messages from Listen were sent to the client, and how many were dropped because it was slow.
 	Count(sent, dropped int)
-	// Close comes before that of the session. Changes of the memory that were begun go on, and later ones fail.
+	// Close must be called before Session.Close. Changes to the memory that have begun are completed, and later ones fail.
 	Close()
 }
 
-// DeviceQueues are the queues of a device's session. The methods are called by one goroutine at a time.
+// DeviceQueues manages the queues and bindings of a device's session. The methods are called by one goroutine at a time.
 type DeviceQueues interface {
 	// SessionQueue describes a queue as this node knows it.
 	SessionQueue(name string) (q SessionQueue, exists bool)
-	// Provide declares a replicated queue that is deleted after so long without use (0: never), or gives that expiry to the one
-	// that exists.
+	// Provide declares a replicated queue that is deleted when it has been unused for the time expires (0: never). If the queue exists,
+	// Provide sets its expiry.
 	Provide(ctx context.Context, queue string, quorum bool, expires time.Duration) error
 	// Prolong is Provide for a queue that several sessions share. It never shortens the expiry.
 	Prolong(ctx context.Context, queue string, quorum bool, expires time.Duration) error
-	// Discard deletes a queue, also if it was left by another connection.
+	// Discard deletes a queue, even one that another connection has left behind.
 	Discard(ctx context.Context, queue string) error
-	// Mend says that the client knows of SessionQueue.Incomplete.
+	// Mend clears SessionQueue.Incomplete, once the client has learnt of it.
 	Mend(ctx context.Context, queue string) error
-	// Mark adds or removes a binding that is only a note, and so needs no right to its routing key.
+	// Mark adds or removes a binding that only records information, and so needs no permission for its routing key.
 	Mark(ctx context.Context, b Binding, on bool) error
 	// Marked reports whether any queue has a binding with the source and the key of b, and at least its arguments.
 	Marked(b Binding) bool
 	// RoutesByTopic reports whether an exchange is a topic exchange.
 	RoutesByTopic(exchange string) bool
-	// Listen has the sink offered what a binding from a topic exchange would bring to b.Destination, a queue that need not exist.
-	// The caller has asked for the rights; the device fails when the right to read that queue ends.
+	// Listen subscribes without a queue: the sink is offered the messages that the binding b from a topic exchange would route to
+	// b.Destination, which need not exist. The caller has checked the permissions. The device fails if the permission to read that queue is
+	// revoked.
 	Listen(ctx context.Context, b Binding) error
 	Unlisten(key string)
-	// Subscribing announces a subscription with a binding key until done. AwaitSubscribers waits a moment for those that are
-	// announced on this node and match a routing key.
+	// Subscribing announces that a subscription with a binding key is being set up, until done is called. AwaitSubscribers waits briefly
+	// for the announced subscriptions on this node that match a routing key.
 	Subscribing(pattern string) (done func())
 	AwaitSubscribers(ctx context.Context, key string)
 }
@@ -77,7 +82,7 @@ type SessionQueue struct {
 	Exclusive bool
 	Expires   time.Duration // 0: never
 	Bindings  []Binding
-	// Incomplete: somebody else has removed one of its bindings.
+	// Incomplete is set if somebody else has removed one of the queue's bindings.
 	Incomplete bool
 }
 
@@ -86,60 +91,63 @@ func (q SessionQueue) Outlasts(expiry time.Duration) bool {
 	return expiry > 0 && (q.Expires == 0 || expiry < q.Expires)
 }
 
-// DeviceMemory is the replicated state of a device's session besides its queues: its QoS 2 exchanges and its will. Changes are
-// stored in the order of the calls, which may come from any goroutine and do not wait. A change's done, which may be nil, is told
-// whether the change is stored; it must not wait.
+// DeviceMemory is the replicated state of a device's session apart from its queues: its unfinished QoS 2 handshakes and its will. Changes
+// are stored in the order of the calls, which may come from any goroutine and do not block. The callback done, which may be nil, reports
+// whether a change was stored; it must not block.
 type DeviceMemory interface {
-	// Recall reads what earlier connections have left, and cancels their wills. With clean it sends those that were delayed.
-	// A session that another user has left, and that has no queues to guard it, is taken only if seize returns nil. The same
-	// holds for another user's will, which is left alone otherwise.
+	// Recall reads the state that earlier connections have left, and cancels their wills. With clean, it sends the delayed wills instead. A
+	// session of another user that has no queues to protect it is taken over only if seize returns nil. The same applies to another user's
+	// will, which otherwise stays untouched.
 	Recall(ctx context.Context, clean bool, seize func() error) (Memory, error)
-	// Describe says for how long the memory outlasts the connection, and whether the session has queues. 0 ends it at Close.
+	// Describe sets how long the memory outlasts the connection, and whether the session has queues. An expiry of 0 deletes the memory at
+	// Close.
 	Describe(expiry time.Duration, subscribed bool)
-	// Remember has a session without queues known to its next connection. It waits a moment for that to be stored. If it cannot
-	// be, the connection goes on.
+	// Remember records a session without queues, so that its next connection finds it. It waits briefly for the record to be stored; a
+	// failure does not end the connection.
 	Remember(ctx context.Context)
-	// Forget ends what Recall has read.
+	// Forget deletes the state that Recall has read.
 	Forget()
-	// Hold keeps a message, in place of any other of this packet identifier, until Release sends it on, once.
+	// Hold stores a message under a packet identifier, replacing any earlier one. Release publishes that message exactly once.
 	Hold(id uint16, m message.Message, done func(ok bool))
 	Release(id uint16, done func(ok bool))
-	// DropHeld ends a held message without sending it.
+	// DropHeld deletes a held message without publishing it.
 	DropHeld(id uint16)
 	// NoteSent remembers a delivery with QoS 2 until ForgetSent.
 	NoteSent(s Sent, done func(ok bool))
 	ForgetSent(id uint16)
-	// KeepWill stores a will. If the node dies it is sent, unless the client returns in time, and at the earliest after the delay.
+	// KeepWill stores a will. If the node dies, the will is published, at the earliest after the delay, unless the client reconnects in
+	// time.
 	KeepWill(ctx context.Context, m message.Message, retain bool, delay time.Duration) error
-	// SendWill sends it after a delay. If the node is leaving, the client has at least the time that it has after a death.
+	// SendWill publishes the will after a delay. If the node is shutting down (leaving), the client gets at least as long to reconnect as
+	// after the node's death.
 	SendWill(delay time.Duration, leaving bool)
 	DropWill()
 }
 
-// NeverExpires is the expiry of a memory that is kept until it is ended.
+// NeverExpires is the expiry of a session that is kept until it is explicitly ended.
 const NeverExpires = time.Duration(1<<63 - 1)
 
-// Memory is what earlier connections of a device have left.
+// Memory is the session state that earlier connections of a device have left.
 type Memory struct {
 	Known      bool // a session has used QoS 2 or was remembered, and has not ended
-	Subscribed bool // it had queues
+	Subscribed bool // the session had queues
 	Sent       []Sent
 }
 
-// Sent is a delivery with QoS 2 whose exchange is not over.
+// Sent is a delivery with QoS 2 whose handshake is not complete.
 type Sent struct {
-	ID       uint16 // of its packets
-	Message  string // the identity that its publisher's node gave it
-	Received bool   // the client has said so
+	ID       uint16 // the packet identifier
+	Message  string // the message's ID, assigned by its publisher's node
+	Received bool   // the client has sent PUBREC
 }
 
-// DeviceSink is a protocol's side of a Device. Its methods may be called from any goroutine, and do not wait.
+// DeviceSink is a protocol's side of a Device. Its methods may be called from any goroutine, and must not block.
 type DeviceSink interface {
-	// Offer hands over a message of Listen, which other sinks share. A sink that keeps it retains it.
+	// Offer hands over a message from Listen, which is shared with other sinks. A sink that keeps the message must retain it.
 	Offer(*outgoing.Shared)
 	// TakenOver ends the connection in favour of a later one.
 	TakenOver()
-	// CheckSubscriptions ends the connection if one of its bindings was removed. The queue is "" for those of Listen.
+	// CheckSubscriptions ends the connection if one of its bindings was removed. The queue is "" for the bindings of Listen.
 	CheckSubscriptions(removed func(exchange, queue, key string) bool)
 	Fail(error)
 }
@@ -157,5 +165,5 @@ func (c *Client) Device(sink DeviceSink) (Device, error) {
 // Leaving reports whether the door is closing all its connections.
 func (c *Client) Leaving() bool { return c.door.isClosed() }
 
-// Detailer is a Conn whose ConnectionInfo.Details change while it lives.
+// Detailer is a Conn whose ConnectionInfo.Details change during the connection.
 type Detailer interface{ Details() Table }

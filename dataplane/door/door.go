@@ -23,14 +23,14 @@ type Protocol interface {
 
 // Conn is a protocol's side of one connection.
 type Conn interface {
-	// Serve is the connection's life. When it returns, the channels and the session that it has opened are closed.
+	// Serve runs the connection until it ends. When Serve returns, the channels and the session that it has opened are closed.
 	Serve()
-	// Fail tells the client why the connection ends, and ends it within Config.CloseTimeout. The first failure counts.
-	// It may be called from any goroutine, and does not wait.
+	// Fail tells the client why the connection ends, and ends it within Config.CloseTimeout. Only the first call has an effect. It may be
+	// called from any goroutine, and does not block.
 	Fail(*Error)
 	// Closing reports whether Fail was called.
 	Closing() bool
-	// Blocked is called on Serve's goroutine when the client is not read any more for a reason, and with "" afterwards.
+	// Blocked is called on Serve's goroutine with the reason when the node stops reading from the client, and with "" when it resumes.
 	Blocked(reason string)
 }
 
@@ -68,7 +68,7 @@ type Door struct {
 type alarm struct {
 	reason string
 	over   chan struct{} // closed when the alarm ends, or is replaced by one that blocks other clients
-	spares bool          // the alarm does not block the node's own jobs
+	spares bool          // the alarm exempts the node's own shovels, federation links and movers
 }
 
 // New makes a door; Serve gives it listeners.
@@ -84,7 +84,7 @@ func New(cfg Config, b Backend) *Door {
 	}
 }
 
-// Limits is the door's configuration with its defaults. It must not be changed.
+// Limits returns the door's configuration with the defaults filled in. It must not be changed.
 func (d *Door) Limits() *Config { return &d.cfg }
 
 // Serve accepts connections from l, which may also be a TLS listener, until Shutdown (ErrClosed) or until l fails for
@@ -121,7 +121,7 @@ func (d *Door) Serve(l net.Listener, p Protocol) error {
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("accept connections on %s: %w", l.Addr(), err)
 		}
-		// Such as too many open files: it passes when connections close.
+		// An error such as "too many open files" is temporary: it ends when connections close.
 		d.cfg.Logger.Warn("cannot accept a connection", "address", l.Addr().String(), "error", err)
 		time.Sleep(backoff.Next())
 	}
@@ -133,14 +133,13 @@ func (d *Door) isClosed() bool {
 	return d.closed
 }
 
-// Enter serves nc on a goroutine of its own as soon as there is a place for it. local, if not nil, makes it a connection
-// from within this process that acts for a user who is logged in already. Those are not listed, and are logged at the
-// level debug only.
+// Enter serves nc on a new goroutine as soon as the connection limits allow it. If local is not nil, the connection comes from within this
+// process and acts for that user without a login. Such connections are not listed, and are logged only at the level debug.
 func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 	c := newClient(d, nc, local)
 	c.conn = p.Attach(c)
 	if err := d.admit(c); err != nil {
-		_ = nc.Close() // nothing was said yet
+		_ = nc.Close() // nothing was written yet
 		if !errors.Is(err, ErrClosed) {
 			d.cfg.Logger.Warn("connection refused", "remote", nc.RemoteAddr().String(), "reason", err)
 		}
@@ -149,7 +148,7 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
-		_ = nc.Close() // nothing was said yet
+		_ = nc.Close() // nothing was written yet
 		return
 	}
 	if len(d.clients) >= roomySockets {
@@ -165,7 +164,7 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 		d.mu.Lock()
 		delete(d.clients, c.Info.ID)
 		d.mu.Unlock()
-		if !c.crowdedOut.Load() { // else its descriptor was passed on already
+		if !c.crowdedOut.Load() { // an evicted connection's descriptor was already granted to a new one
 			d.ended.Add(1)
 		}
 		d.pendingLogins.leave(c)
@@ -217,12 +216,12 @@ func (d *Door) snapshot() []*Client {
 // protocol allows that. Connections that only consume go on.
 func (d *Door) Block(reason string) { d.raise(&alarm{reason: reason}) }
 
-// BlockAllButJobs is Block for a node that is itself short of memory. Its shovels, links and movers go on, because only
-// their publishes free the memory of the messages that they hold.
+// BlockAllButJobs is like Block, for a node that is itself short of memory. Its own shovels, federation links and the movers of adoptions
+// continue, because only their publishes free the memory of the messages that they hold.
 func (d *Door) BlockAllButJobs(reason string) { d.raise(&alarm{reason: reason, spares: true}) }
 
-// raise sets or replaces the node's alarm. Blocked connections are woken only if the new alarm differs in whom it spares, so that
-// they check whether it still applies to them.
+// raise sets or replaces the node's alarm. It wakes blocked connections only if the new alarm exempts other clients than the old one, so
+// that they check whether it still applies to them.
 func (d *Door) raise(a *alarm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -292,8 +291,8 @@ func (d *Door) Pending() int {
 	return n
 }
 
-// ClosePassed closes, with 320 and the text, the connections that are passed through to an old cluster for the users that of
-// selects. It returns their number. No listing shows such connections, so CloseConnection cannot be used for them.
+// ClosePassed closes, with 320 and the text, the connections that are passed through to an old cluster and whose user the function of
+// accepts. It returns their number. No listing shows such connections, so CloseConnection cannot be used for them.
 func (d *Door) ClosePassed(of func(User) bool, text string) (closed uint64) {
 	for _, c := range d.snapshot() {
 		if c.passed.Load() && of(c.Info.User) {

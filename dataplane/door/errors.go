@@ -29,7 +29,7 @@ const (
 	InternalError      = 541
 )
 
-// Error is an AMQP exception: what a client is told in channel.close or connection.close.
+// Error is an AMQP exception, which a client receives in channel.close or connection.close.
 type Error struct {
 	Code uint16
 	// Text comes after the code's name in the reply text: "no queue 'q' in vhost '/'" is sent as
@@ -41,7 +41,7 @@ type Error struct {
 	Kind ErrorKind
 }
 
-// ErrorKind is Error.Kind.
+// ErrorKind is a finer classification of an Error than its code; see Error.Kind.
 type ErrorKind uint8
 
 // Kinds of errors.
@@ -49,8 +49,8 @@ const (
 	NoSuchVHost ErrorKind = iota + 1
 	LimitReached
 	Overloaded   // the node is at fault and not the client, which may try again
-	ReservedName // no right would allow it
-	QueueDown    // it exists, and has no master at present
+	ReservedName // no permission would allow the operation
+	QueueDown    // the queue exists, but has no master at present
 	InExclusiveUse
 )
 

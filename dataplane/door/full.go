@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Shortage is what a door has run out of.
+// Shortage names the resource whose lack keeps a door from accepting connections.
 type Shortage int
 
 // The shortages. With each of them, a client that connects waits or is turned away.
@@ -19,8 +19,7 @@ const (
 	ShortOfMemory
 )
 
-// Shortage says why a client that connected now would find no place or no memory. It predicts the decision of admit, and changes
-// nothing.
+// Shortage says which limit a client would meet if it connected now. It predicts the decision of admit, and changes nothing.
 func (d *Door) Shortage() Shortage {
 	if afford := d.cfg.Memory.Afford; afford != nil && afford(0) != nil {
 		return ShortOfMemory

@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// MissedHeartbeats is after how many of its intervals a silent client is taken for dead. RabbitMQ bears between two and three.
+// MissedHeartbeats is the number of heartbeat intervals after which a silent client counts as dead. RabbitMQ tolerates between two and
+// three.
 const MissedHeartbeats = 3
 
-// SilenceRemedy is what to do about a client that has missed its heartbeats.
+// SilenceRemedy is the advice that operators get about a client that has missed its heartbeats.
 const SilenceRemedy = "if the client was busy with a long job, let it work in another thread than its connection's, or give it a longer heartbeat"
 
-// longestClientName is how many characters of the name that a client gives itself are reported.
+// longestClientName limits how many characters of a client's self-chosen name are reported.
 const longestClientName = 200
 
-// NoteSilence reports that a client is given up because it has sent nothing, not even a heartbeat, for so long.
+// NoteSilence logs and reports that a client is disconnected because it has sent nothing, not even a heartbeat, for the given time.
 func (c *Client) NoteSilence(silence time.Duration) {
 	given, _ := c.Info.ClientProperties["connection_name"].(string)
 	name := fmt.Sprintf("%.*s", longestClientName, cmp.Or(given, c.Info.Name()))

@@ -5,30 +5,31 @@ import "context"
 // DirectReplyTo is the name from which a client consumes replies that pass through no queue.
 const DirectReplyTo = "amq.rabbitmq.reply-to"
 
-// LinkBackend is what a ChannelBackend offers a protocol with links, each of which has its own address and credit. Its
-// methods are called as that one's are, and check the user's rights.
+// LinkBackend extends a ChannelBackend for AMQP 1.0, whose links each have their own address and credit. Its methods are called under the
+// same conditions as those of ChannelBackend, and check the user's permissions.
 type LinkBackend interface {
 	// CheckTarget refuses an exchange that is missing, or that the user may not publish to.
 	CheckTarget(ctx context.Context, exchange string) error
-	// FindQueue describes a queue, also another connection's exclusive one. Only with count does it ask the master.
+	// FindQueue describes a queue, even another connection's exclusive one. It asks the master for the numbers of messages and consumers
+	// only if count is set.
 	FindQueue(ctx context.Context, name string, count bool) (QueueDetails, error)
-	// BindingArguments returns the arguments of each binding that equals b in all else.
+	// BindingArguments returns the arguments of each binding that equals b apart from its arguments.
 	BindingArguments(ctx context.Context, b Binding, toExchange bool) ([]Table, error)
-	// ReplyName is the queue's name that leads to a consumer of DirectReplyTo.
+	// ReplyName returns the queue name under which replies reach a consumer of DirectReplyTo.
 	ReplyName(tag string) string
 
-	// Allow sets how many deliveries a consumer with Consume.Credited may have had in all.
+	// Allow grants credit to a consumer with Consume.Credited. total is the number of deliveries allowed since the consumer started.
 	Allow(tag string, total uint64)
-	// Sync returns when the queue obeys the last Allow, and has delivered what it can deliver at once.
+	// Sync returns when the queue has applied the last Allow, and has made all deliveries that are possible at once.
 	Sync(ctx context.Context, tag string) Backlog
-	// Annotate precedes the Settle of a quorum queue's delivery. The message has the headers when it comes again, or
-	// becomes a dead letter.
+	// Annotate adds headers to a quorum queue's delivery, and is called before its Settle. The message has the headers when it is
+	// redelivered or dead-lettered.
 	Annotate(t Token, headers Table) error
 }
 
-// LinkSink is a Sink whose clients tell a queue that is down from one that is gone.
+// LinkSink is a Sink whose clients distinguish a queue that is down from one that was deleted.
 type LinkSink interface {
-	// QueueDown is called in the place of ConsumerCancelled if the queue may come back.
+	// QueueDown is called instead of ConsumerCancelled if the queue may come back.
 	QueueDown(tag string)
 }
 
@@ -57,6 +58,6 @@ func (ch *Channel) AdmitLink() error {
 type Backlog struct {
 	Known bool // false if the queue did not answer, or is a stream
 	Ready uint64
-	// Due says that the consumer is entitled to some of the ready messages. If it has credit, they only wait for memory.
+	// Due is set if the consumer is entitled to some of the ready messages. If it has credit, they are only waiting for memory.
 	Due bool
 }

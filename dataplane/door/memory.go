@@ -9,15 +9,16 @@ import (
 	"warren/dataplane/door/outgoing"
 )
 
-// MemoryPlan is a door's part in the memory of its node (docs/design/memory.md).
+// MemoryPlan connects a door to the memory limits of its node (docs/design/memory.md).
 type MemoryPlan struct {
-	// Incoming has the bodies that have not come completely; nil: a pool of 128 MiB.
+	// Incoming counts the bodies that have not arrived completely. The default is a pool of 128 MiB.
 	Incoming *memory.Pool
-	// Pager has the messages on their way to clients; nil: they have no limit.
+	// Pager counts the messages on their way to clients, and moves them to disk (the spool) if memory is short. If it is nil, they have no
+	// limit.
 	Pager *outgoing.Pager
-	// Afford, if not nil, says why the node cannot spare so many bytes for a new connection, channel or consumer.
+	// Afford, if not nil, returns an error if the node cannot spare the bytes for a new connection, channel or consumer.
 	Afford func(bytes int64) error
-	// Measure, if not nil, raises the memory alarm now if it is due.
+	// Measure, if not nil, checks the node's memory at once, and raises the memory alarm if necessary.
 	Measure func()
 }
 
@@ -28,8 +29,8 @@ const (
 	consumerCost   = 4 << 10
 )
 
-// The kernel buffers up to 4 MiB for each client that does not read. A container's limit counts that memory, and the node has to
-// remember each delivery in it. So once a door has roomySockets connections, a new socket buffers only mostUnsent unsent bytes.
+// The kernel buffers up to 4 MiB for each client that does not read. That memory counts towards a container's limit, and the node has to
+// track each delivery in it. So once a door has roomySockets connections, a new socket buffers only mostUnsent unsent bytes.
 const (
 	roomySockets = 32
 	mostUnsent   = 64 << 10
@@ -50,10 +51,10 @@ func (m MemoryPlan) intake(largest int64) *incoming.Intake {
 	return incoming.New(incoming.Config{Pool: m.Incoming, Spool: m.Pager.Spool(), Largest: largest, Measure: m.Measure})
 }
 
-// Unfinished is how many bytes of memory the bodies hold that clients are still sending.
+// Unfinished returns the bytes of memory in the bodies that clients are still sending.
 func (d *Door) Unfinished() int64 { return d.cfg.Memory.Incoming.Used() }
 
-// publisher is a client as an incoming.Publisher.
+// publisher adapts a Client to incoming.Publisher.
 type publisher struct{ *Client }
 
 func (p publisher) Name() string { return p.Info.Name() }
@@ -70,8 +71,8 @@ func (p publisher) Waits(waits bool) {
 	}
 }
 
-// afford returns a refusal with the given code if the node cannot spare so many bytes for a new connection, channel, consumer or
-// link, which what names. Local connections are never refused, since other limits bound them.
+// afford returns a refusal with the given code if the node cannot spare the bytes for a new object; what is "connection", "channel",
+// "consumer" or "link". Local connections are never refused, because other limits bound them.
 func (c *Client) afford(what string, bytes int64, code uint16) *Error {
 	afford := c.door.cfg.Memory.Afford
 	if afford == nil || c.Local != nil {
@@ -83,12 +84,12 @@ func (c *Client) afford(what string, bytes int64, code uint16) *Error {
 	return nil
 }
 
-// AwaitSent waits until the client has read what is spooled for it, or ctx ends. A protocol calls it, on any goroutine,
-// before it brings messages into memory that no consumer's window bounds.
+// AwaitSent waits until the client has read its spooled output, or ctx ends. A protocol calls it, on any goroutine, before it loads
+// messages that are not limited by a consumer's window.
 func (c *Client) AwaitSent(ctx context.Context) { c.Socket.awaitSent(ctx.Done()) }
 
-// finish ends a connection whose protocol has returned. It releases the messages that the connection held, gives the client
-// CloseTimeout to read what is spooled, and closes the socket.
+// finish cleans up after the protocol's Serve has returned. It releases the messages that the connection held, gives the client
+// CloseTimeout to read its spooled output, and closes the socket.
 func (c *Client) finish() {
 	c.Held.Close()
 	if c.Socket.Spooled() {
@@ -100,8 +101,8 @@ func (c *Client) finish() {
 	c.Socket.backlog.Wait()
 }
 
-// unread remembers the deliveries that were written to the spool. Their consumers get their windows back only when the client has
-// read the spool, or the queues would empty themselves into the spool.
+// unread records the deliveries that were written to the spool instead of the socket. Their consumers' windows reopen only when the client
+// has read the spool, because otherwise the queues would drain into the spool.
 type unread struct {
 	mu   sync.Mutex
 	runs []unreadRun
@@ -115,8 +116,7 @@ type unreadRun struct {
 	bytes    int64
 }
 
-// add postpones a run until the connection behind has sent its backlog. If the backlog is gone already, the run is reported at
-// once.
+// add postpones a run until the connection has sent its spooled output. If nothing is spooled any more, the run is reported at once.
 func (u *unread) add(run unreadRun, behind *outgoing.Conn) {
 	u.mu.Lock()
 	u.runs = append(u.runs, run)
@@ -126,7 +126,7 @@ func (u *unread) add(run unreadRun, behind *outgoing.Conn) {
 	}
 }
 
-// report gives the windows of all postponed runs back to their consumers.
+// report makes all postponed calls of Drained, which reopens the consumers' windows.
 func (u *unread) report() {
 	u.mu.Lock()
 	runs := u.runs

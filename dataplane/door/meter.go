@@ -12,20 +12,20 @@ import (
 	"warren/dataplane/door/outgoing"
 )
 
-// Traffic is what went over a connection, without TLS's own overhead: octets, and reads or writes that carried them. Pending is
-// how many octets the system holds that the peer has not acknowledged; 0 where it does not say.
+// Traffic counts the octets of a connection, without the overhead of TLS, and the reads and writes that carried them. Pending is the number
+// of octets in the kernel that the peer has not acknowledged, or 0 if the system does not report it.
 type Traffic struct {
 	Received, Reads uint64
 	Sent, Writes    uint64
 	Pending         uint64
 }
 
-// Meter is a client's socket, with counters of its traffic. Its writes pass through an outgoing.Conn, which can divert them to the
-// spool.
+// Meter is a client's socket, with counters of its traffic. Its writes pass through an outgoing.Conn, which can divert them to the spool, a
+// temporary file for output that the client is slow to read.
 type Meter struct {
 	net.Conn
 	data, out                     net.Conn       // the connections that Read and Write use
-	backlog                       *outgoing.Conn // the layer that spools what the client does not read
+	backlog                       *outgoing.Conn // the layer that spools output
 	received, reads, sent, writes atomic.Uint64
 }
 
@@ -63,7 +63,8 @@ func (m *Meter) SetWriteDeadline(t time.Time) error { return m.out.SetWriteDeadl
 // SetDeadline implements net.Conn.
 func (m *Meter) SetDeadline(t time.Time) error { return m.out.SetDeadline(t) }
 
-// CloseWrite ends the sending side after all that was written. errors.ErrUnsupported: the connection cannot do that.
+// CloseWrite shuts down the sending side after all output has been sent. It returns errors.ErrUnsupported if the connection cannot be half
+// closed.
 func (m *Meter) CloseWrite() error {
 	m.awaitSent(nil)
 	half, ok := m.Conn.(interface{ CloseWrite() error })
@@ -138,7 +139,7 @@ func (m *Meter) traffic() Traffic {
 	}
 }
 
-// pending is what the connection has been given and the peer has not acknowledged, in bytes; 0 if it is closed, or no TCP.
+// pending returns the number of written bytes that the peer has not acknowledged, or 0 if the connection is closed or not TCP.
 func pending(nc net.Conn) (n uint64) {
 	control(nc, func(fd int) {
 		n = unacknowledged(fd)
@@ -155,10 +156,11 @@ func descriptor(nc net.Conn) (number int) {
 // Data is the connection through which the meter reads.
 func (m *Meter) Data() net.Conn { return m.data }
 
-// ResetOnClose has the connection end with a reset instead of the end of its stream.
+// ResetOnClose makes Close send a TCP reset instead of an orderly end of the stream.
 func (m *Meter) ResetOnClose() {
 	control(m.Conn, func(fd int) {
-		_ = syscall.SetsockoptLinger(fd, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1}) // it ends either way
+		// the connection closes even if this fails
+		_ = syscall.SetsockoptLinger(fd, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1})
 	})
 }
 
@@ -188,7 +190,7 @@ func control(nc net.Conn, f func(fd int)) {
 		return
 	}
 	if raw, err := sc.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // an error: it is closed
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // an error means that the connection is closed
 	}
 }
 

@@ -14,7 +14,7 @@ const (
 	longestLook  = time.Minute
 )
 
-// mark is the highest delivery tag that a channel had given by a moment.
+// mark records the highest delivery tag that a channel had assigned at a moment.
 type mark struct {
 	at  time.Time
 	tag uint64
@@ -64,7 +64,7 @@ func (l *overdueSchedule) overdue(now time.Time, look func(time.Time) Ages, time
 		return 0
 	}
 	waiting, pause := look(now), longestLook
-	for ref, since := range waiting { // the backend is not asked under the channel's lock
+	for ref, since := range waiting { // outside the channel's lock, because timeoutOf calls the backend
 		timeout := timeoutOf(ref)
 		if timeout > 0 && now.Sub(since) >= timeout {
 			return timeout

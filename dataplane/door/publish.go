@@ -12,11 +12,11 @@ import (
 // Claims are the properties of a message that the broker checks. A nil slice is a property that the message lacks.
 type Claims struct{ UserID, Expiration []byte }
 
-// Accepted is a message that Accept has let through.
+// Accepted is a message that has passed the checks of Accept.
 type Accepted struct {
 	publish Publish
 	ttl     int64 // milliseconds from Channel.Publish on, or noTTL
-	// foreign: it names another user as its sender. The right to that may end before a transaction's commit.
+	// foreign is set if the message names another user as its sender. The permission for that may be revoked before a transaction commits.
 	foreign bool
 }
 
@@ -42,15 +42,15 @@ func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
 		p.Message.Properties = ch.Stamped(p.Message.Properties)
 		return Accepted{p, ttl, claims.UserID != nil && string(claims.UserID) != ch.client.Info.User.Name}, nil
 	}
-	// RabbitMQ tells of a missing exchange or permission first.
+	// RabbitMQ reports a missing exchange or permission before any other error.
 	if first := (*Error)(nil); errors.As(ch.backend.Check(p), &first) && first.Code != PreconditionFailed {
 		return Accepted{}, first
 	}
 	return Accepted{}, err
 }
 
-// Stamped returns the properties with the additions of Config.Stamp, as Accept does. A mover's message keeps the stamps that it
-// has.
+// Stamped returns the properties with the additions of Config.Stamp, as Accept does. A message that an adoption moves from another cluster
+// keeps its original stamps.
 func (ch *Channel) Stamped(properties []byte) []byte {
 	if cfg := &ch.client.door.cfg; cfg.Stamp != nil && !ch.client.Info.Mover() {
 		return cfg.Stamp(properties, clock.Read(cfg.Clock).Real)
@@ -73,8 +73,8 @@ func (ch *Channel) checkClaims(c Claims) (ttl int64, err error) {
 	return ttl, nil
 }
 
-// Publish starts the message's time to live, and is ChannelBackend.Publish with seq as Publish.Seq. The protocol keeps
-// to Config.MaxUnconfirmed.
+// Publish starts the message's time to live, and calls ChannelBackend.Publish with seq as Publish.Seq. The protocol must enforce
+// Config.MaxUnconfirmed.
 func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err error) {
 	if user := &ch.client.Info.User; a.foreign && !user.MayImpersonate() {
 		return nil, Errorf(PreconditionFailed, "user_id property names another user, and '%s' has lost the tag impersonator", user.Name)
@@ -89,13 +89,13 @@ func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err e
 // Message is the message as it was published, or will be.
 func (a *Accepted) Message() message.Message { return a.publish.Message }
 
-// maxTxEntries and maxTxBytes bound what the open transactions of a channel hold.
+// maxTxEntries and maxTxBytes limit the total size of a channel's open transactions.
 const (
 	maxTxEntries = 65536
 	maxTxBytes   = 128 << 20
 )
 
-// Uncommitted is the size of what the open transactions of a channel hold.
+// Uncommitted is the total size of a channel's open transactions.
 type Uncommitted struct{ Entries, Bytes int64 }
 
 // Add counts one more entry of a transaction, and refuses it beyond the limits.
@@ -112,7 +112,7 @@ func (u *Uncommitted) Add(bytes int) error {
 // Size returns the bytes of the body and the properties, which Uncommitted counts.
 func (a *Accepted) Size() int { return len(a.publish.Message.Body) + len(a.publish.Message.Properties) }
 
-// Check returns the error that Publish would return now. It is asked when a message joins a transaction.
+// Check returns the error that Publish would return now. It is called when a message is added to a transaction.
 func (ch *Channel) Check(a *Accepted) error { return ch.backend.Check(a.publish) }
 
 // MaxExpiration is the limit of an expiration in milliseconds, for protocols that can express longer times.
@@ -121,7 +121,8 @@ const MaxExpiration = property.MaxExpiration
 // ParseExpiration reads the expiration of a publish. The error is RabbitMQ's text.
 func ParseExpiration(b []byte) (ms int64, err error) { return property.ParseExpiration(b) }
 
-// ExtraKeys is property.ExtraKeys with the refusal that a publisher gets.
+// ExtraKeys returns the routing keys in the CC and BCC headers, like property.ExtraKeys, but reports a wrong header type as an error for
+// the publisher.
 func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
 	cc, bcc, err = property.ExtraKeys(properties)
 	if errors.Is(err, property.ErrHeaderType) {
@@ -132,12 +133,12 @@ func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
 
 // Retrier is a ChannelBackend that can repeat a publish which a queue has refused.
 type Retrier interface {
-	// RetryRefusals has each later publish offered again to the queues that refuse it, for at most the given time. Only then is
-	// the refusal told.
+	// RetryRefusals makes the backend retry each later publish on the queues that refuse it, for at most the given time. Only then is the
+	// refusal reported.
 	RetryRefusals(time.Duration)
 }
 
-// RetryRefusals is Retrier.RetryRefusals, for a protocol that cannot tell its client of a refusal. It comes before the first publish.
+// RetryRefusals is Retrier.RetryRefusals, for a protocol that cannot report a refusal to its client. Call it before the first publish.
 func (ch *Channel) RetryRefusals(patience time.Duration) {
 	if backend, ok := ch.backend.(Retrier); ok {
 		backend.RetryRefusals(patience)

@@ -8,9 +8,9 @@ import (
 const (
 	// WriteSize is how many bytes are gathered before a write.
 	WriteSize = 32 << 10
-	// directSize is from which size on a body is written from where it is, instead of being copied.
+	// directSize is the size from which a body is written directly, without being copied into the buffer.
 	directSize = 16 << 10
-	// largestKept bounds the memory that is used again: a large header makes it grow.
+	// largestKept is the largest capacity of a buffer that is reused. A large header can make a buffer grow beyond it.
 	largestKept = 4 * WriteSize
 )
 
@@ -19,7 +19,7 @@ var sendMemory = sync.Pool{New: func() any { return new(make([]byte, 0, WriteSiz
 // SendBuffer gathers the frames for a client into few writes. It has memory only between Begin and End, since most connections are idle.
 // After a write has failed it discards everything. It belongs to one goroutine at a time.
 type SendBuffer struct {
-	// Bytes are what has gathered. The protocol appends its frames to them.
+	// Bytes is the buffered output. The protocol appends its frames to it.
 	Bytes []byte
 
 	socket *Meter
@@ -38,7 +38,7 @@ func (b *SendBuffer) Begin() {
 	}
 }
 
-// End writes what has gathered, and gives the memory back.
+// End flushes the buffer, and returns its memory to the pool.
 func (b *SendBuffer) End() {
 	b.Flush()
 	if b.memory != nil && cap(b.Bytes) <= largestKept {
@@ -48,9 +48,9 @@ func (b *SendBuffer) End() {
 	b.memory, b.Bytes = nil, nil
 }
 
-// AddBody adds a body, and the bytes that end its frame. A small body is copied, and the buffer is written once it is full. A
-// large body is written at once, without a copy, behind what has gathered. The body and end always leave in one write, since
-// browsers take each message of a WebSocket for a whole frame.
+// AddBody adds a body, and the bytes that end its frame. A small body is copied, and the buffer is written once it is full. A large body is
+// written at once after the buffered output, without a copy. The body and end always go out in one write, because browser clients treat
+// each WebSocket message as a whole frame.
 func (b *SendBuffer) AddBody(body []byte, end string) {
 	if len(body) < directSize {
 		b.Bytes = append(append(b.Bytes, body...), end...)
@@ -69,14 +69,14 @@ func (b *SendBuffer) AddBody(body []byte, end string) {
 	b.Bytes = b.Bytes[:0]
 }
 
-// FlushIfFull writes if enough has gathered.
+// FlushIfFull flushes the buffer if it holds at least WriteSize bytes.
 func (b *SendBuffer) FlushIfFull() {
 	if len(b.Bytes) >= WriteSize {
 		b.Flush()
 	}
 }
 
-// Flush writes what has gathered.
+// Flush writes the buffered output.
 func (b *SendBuffer) Flush() {
 	if b.err == nil && len(b.Bytes) > 0 {
 		_, b.err = b.socket.Write(b.Bytes)
@@ -90,8 +90,8 @@ func (b *SendBuffer) Send(frame string) {
 	b.Flush()
 }
 
-// Writes counts the writes to the socket that have carried something.
+// Writes returns the number of non-empty writes to the socket.
 func (b *SendBuffer) Writes() uint64 { return b.socket.writes.Load() }
 
-// Err is why a write has failed.
+// Err returns the error of the first failed write, or nil.
 func (b *SendBuffer) Err() error { return b.err }

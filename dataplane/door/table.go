@@ -2,7 +2,8 @@ package door
 
 import "warren/dataplane/message/field"
 
-// The values in a client's requests are those of stored messages. Code that calls package declare may know them by these names.
+// A client's requests use the same field types as stored messages. These aliases let users of this package name them without importing
+// package field.
 type (
 	// Table is a field table.
 	Table = field.Table

@@ -2,10 +2,10 @@
 
 package door
 
-// unacknowledged is not known here.
+// unacknowledged returns 0, because only Linux reports the number.
 func unacknowledged(int) uint64 { return 0 }
 
-// broken is not known here.
+// broken returns false, because only Linux reports the state.
 func broken(int) bool { return false }
 
 // limitUnsent leaves the socket as it is.

@@ -8,39 +8,42 @@ import (
 	"sync"
 )
 
-// ViaProperty is the client property of connections that a node has opened to another broker for a virtual host that moves. Its value is the
-// address of the client that is passed through, or ViaMover for the connection that moves messages.
+// ViaProperty is a client property on the connections that a node opens to another broker during an adoption, the move of a virtual host
+// between RabbitMQ and Warren. Its value is the address of the client that is passed through, or ViaMover for the mover, the connection
+// that transfers the messages.
 const (
 	ViaProperty = "warren.via"
 	ViaMover    = "mover"
 )
 
-// Resends is the client property of shovels, links and movers, and the capability of brokers that heed it. Such a client keeps a message that
-// is refused, and publishes it again on the same channel. So a refusal makes no dead letter, and the queues that took the message the first
-// time do not get it again.
+// Resends is a client property of shovels, federation links and movers, and the capability of brokers that support it. Such a client keeps
+// a refused message, and publishes it again on the same channel. So the refusal creates no dead letter, and queues that accepted the
+// message the first time do not get it again.
 const Resends = "warren.resends"
 
 // Resends reports whether the client has the property Resends.
 func (c *ConnectionInfo) Resends() bool { return c.ClientProperties[Resends] == true }
 
-// Mover says whether the connection is the node's own that moves a virtual host's messages.
+// Mover reports whether this is the node's own connection that transfers a virtual host's messages in an adoption.
 func (c *ConnectionInfo) Mover() bool {
 	return c.User.System && c.ClientProperties[ViaProperty] == ViaMover
 }
 
-// Ticket says where a connection is served, and for how long. The zero value: here, for ever.
+// Ticket is a connection's admission to a virtual host. It says which cluster serves the connection, and for how long. The zero value means
+// this cluster, without a limit.
 type Ticket struct {
-	// Elsewhere connect to the nodes of another broker. The connection is passed through to the first that answers.
+	// Elsewhere holds a dial function for each node of another broker. If it is not empty, the connection is passed through to the first
+	// node that answers.
 	Elsewhere []func(context.Context) (net.Conn, error)
-	// Passed, if not nil, is told whether one of them has answered.
+	// Passed, if not nil, is called with whether one of those nodes has answered.
 	Passed func(answered bool)
-	// Adopted: the virtual host is being taken over from another broker, wherever it is served now.
+	// Adopted is set if the virtual host is being taken over from another broker, whichever cluster serves it now.
 	Adopted bool
-	// Withheld are queues, sorted, that the client may consume from, but gets nothing from.
+	// Withheld lists, sorted, the queues that are being moved. The client may consume from them, but receives nothing.
 	Withheld []string
 	// Revoked ends when the connection has to close.
 	Revoked context.Context
-	// Return is called once, when the connection can do nothing to any queue any more. It is set if Revoked is.
+	// Return must be called once, when the connection can no longer affect any queue. It is set if Revoked is.
 	Return func()
 }
 
@@ -105,10 +108,10 @@ func (c *Client) awaitChannels() {
 	}
 }
 
-// SiteProperty is a server property of AMQP 0-9-1. It tells apart the clusters that have the same name by default, and only those
+// SiteProperty is a server property of AMQP 0-9-1. It distinguishes clusters that have the same default name, and only such clusters
 // announce it.
 const SiteProperty = "warren_site"
 
-// PrefetchBytes is an argument of a consumer. A Warren stops delivering on the channel soon after so many bytes are
-// unacknowledged, so that it holds no message that the client has no room for.
+// PrefetchBytes is an argument of a consumer. A Warren node stops delivering on the channel soon after that many bytes are unacknowledged,
+// so that it does not hand out messages for which the client has no room.
 const PrefetchBytes = "x-prefetch-bytes"

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// postponedCost is the memory that a message of a transaction takes besides its texts, in bytes.
+	// postponedCost is the memory overhead in bytes of a message in a transaction, apart from its strings and body.
 	postponedCost = 256
-	// recordBytes is after how many bytes of messages a record of the spool ends.
+	// recordBytes is the approximate size of a record, a batch of messages that is written to the spool together.
 	recordBytes = 64 << 10
 )
 
-// Postponed has the messages of an open transaction. Those for which the node has no memory wait on disk, or they would
-// raise the alarm that keeps their commit from being read. One goroutine at a time uses it, and ends it with Commit or Drop.
+// Postponed holds the messages of an open transaction. If memory is short, they wait in the spool on disk, because in memory they could
+// raise the alarm that keeps their own commit from being read. One goroutine at a time uses a Postponed, and ends it with Commit or Drop.
 type Postponed struct {
 	channel *Channel
 	shelf   incoming.Shelf // counts the memory of newest, and keeps the older messages in the spool
@@ -26,7 +26,7 @@ type Postponed struct {
 	count   int
 }
 
-// postponed is an Accepted that can be encoded. The spool does not outlast the process, so it needs no version.
+// postponed is an Accepted in a form that can be encoded. The spool does not outlast the process, so the encoding needs no version.
 type postponed struct {
 	Publish Publish
 	TTL     int64
@@ -133,7 +133,7 @@ func (p *Postponed) admit(bytes int64) error {
 	return nil
 }
 
-// Commit hands the messages to publish in their order, up to the first error, and ends the transaction.
+// Commit calls publish for each message in order, stops at the first error, and ends the transaction.
 func (p *Postponed) Commit(publish func(a Accepted, notes []string) error) error {
 	defer p.Drop()
 	publishAll := func(run []postponed) error {
@@ -156,7 +156,7 @@ func (p *Postponed) Commit(publish func(a Accepted, notes []string) error) error
 	return publishAll(p.newest)
 }
 
-// Drop gives up the messages that are left.
+// Drop discards the remaining messages.
 func (p *Postponed) Drop() {
 	p.shelf.Free()
 	p.newest = nil

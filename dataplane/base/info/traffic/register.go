@@ -17,7 +17,7 @@ type Meter struct {
 	key    key
 	counts [info.Deeds]atomic.Uint64
 	sizes  sizes
-	told   Tally // the part of counts that was already added to the sum for key
+	summed Tally // the part of counts that was already added to the sum for key
 	window Window
 
 	forgotten atomic.Bool
@@ -158,13 +158,13 @@ func (r *Register) Close(m *Meter) {
 
 // add brings a meter's sum up to date. It is called with mu held.
 func (r *Register) add(m *Meter) {
-	t, told := m.tally(), m.told
-	if t == told {
+	t, summed := m.tally(), m.summed
+	if t == summed {
 		return
 	}
-	m.told = t
+	m.summed = t
 	if m.protocol != nil {
-		m.protocol.advance(&told, &t)
+		m.protocol.advance(&summed, &t)
 	}
 	if m.Forgotten() {
 		return
@@ -175,7 +175,7 @@ func (r *Register) add(m *Meter) {
 		s.window.Roll(r.Clock.Time(), &s.tally)
 		r.sums[m.key] = s
 	}
-	s.tally.advance(&told, &t)
+	s.tally.advance(&summed, &t)
 }
 
 // advance adds what was counted between two tallies.
@@ -244,7 +244,7 @@ func (r *Register) roll(now clock.Even) {
 	defer r.mu.Unlock()
 	for m := range r.open {
 		r.add(m)
-		m.window.Roll(now, &m.told)
+		m.window.Roll(now, &m.summed)
 	}
 	for _, s := range r.sums {
 		s.window.Roll(now, &s.tally)
@@ -256,7 +256,7 @@ func (r *Register) Messages(m *Meter) info.Messages {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(m)
-	return m.window.Messages(&m.told).Dated(m.window.Since(), r.Clock.Calendar())
+	return m.window.Messages(&m.summed).Dated(m.window.Since(), r.Clock.Calendar())
 }
 
 // Sums returns the counts and rates of the node's clients, by virtual host and exchange.

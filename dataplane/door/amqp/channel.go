@@ -21,8 +21,8 @@ type channel struct {
 	backend *door.Channel
 	done    chan struct{} // closed when run has returned
 
-	// ended is set before channel.close goes out, or the connection's end is begun by this channel: the reader then
-	// discards what still comes on the channel.
+	// ended is set before channel.close is sent, or before this channel closes the connection. The reader then discards further frames for
+	// the channel.
 	ended    atomic.Bool
 	failOnce sync.Once
 	failErr  error // the first error given to Fail; written before failed is closed
@@ -123,7 +123,7 @@ func (ch *channel) loop(ctx context.Context) (closed bool, err error) {
 func (ch *channel) exception(err error) {
 	ch.ended.Store(true)
 	if errors.Is(err, door.ErrGone) || ch.conn.ctx.Err() != nil {
-		return // nobody is left to be told
+		return // the client is gone
 	}
 	e, internal := door.AsError(err)
 	if internal {
@@ -142,8 +142,8 @@ func (ch *channel) log(level slog.Level, text string, args ...any) {
 	ch.conn.log.Log(ch.conn.ctx, level, text, append(about, args...)...)
 }
 
-// handle carries out one command. Once the connection is gone, only what needs no answer is still done: what the client
-// had published and settled before it left counts.
+// handle carries out one command. Once the connection is gone, it handles only publishes and settlements, which need no answer and must
+// still take effect.
 func (ch *channel) handle(ctx context.Context, c *command) error {
 	select {
 	case <-ch.failed:
@@ -195,11 +195,11 @@ func (ch *channel) waitRoom(ctx context.Context) error {
 	return ch.wait(ctx, func(o *outbox) bool { return o.weight <= maxWeight })
 }
 
-// wait blocks until ok returns true, the connection ends (door.ErrGone) or the channel fails. ok is called under the outbox's
-// lock, whenever the outbox signals room.
+// wait blocks until ok returns true, the connection ends (door.ErrGone) or the channel fails. ok is called under the outbox's lock,
+// whenever the outbox signals room.
 //
-// No consumer's window bounds basic.get and basic.return, so a client that does not read could fill the spool with their messages.
-// After each maxWeight of such messages, wait therefore also blocks until the client has read what is spooled.
+// No consumer's window limits basic.get and basic.return, so a client that does not read could fill the spool on disk with their messages.
+// After each maxWeight of such messages, wait therefore also blocks until the client has read its spooled output.
 func (ch *channel) wait(ctx context.Context, ok func(*outbox) bool) error {
 	for {
 		ch.out.mu.Lock()

@@ -66,7 +66,7 @@ func (r Remote) Holdings(ctx context.Context, node string, queues []uint64) ([]i
 }
 
 func (s Server) holdings(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
-	ids, err := questionedQueues(body)
+	ids, err := decodeQueueIDs(body)
 	if err != nil {
 		return nil, err
 	}

@@ -157,7 +157,7 @@ func (o *offers) call(master string, ids []uint64) (used []uint64) {
 // offers answers callOffers. It asks each master on this node to admit the caller's copy, and waits until all have decided. The answer
 // names queues that clients use on this node.
 func (s Server) offers(ctx context.Context, from link.PeerID, body []byte) ([]byte, error) {
-	ids, err := questionedQueues(body)
+	ids, err := decodeQueueIDs(body)
 	if err != nil {
 		return nil, err
 	}

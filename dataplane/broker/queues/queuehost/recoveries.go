@@ -150,7 +150,7 @@ func (r *recoveries) ask(round []*candidate) {
 
 // candidates answers callCandidates.
 func (s Server) candidates(_ context.Context, _ link.PeerID, body []byte) ([]byte, error) {
-	ids, err := questionedQueues(body)
+	ids, err := decodeQueueIDs(body)
 	if err != nil {
 		return nil, err
 	}

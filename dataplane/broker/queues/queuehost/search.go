@@ -25,25 +25,27 @@ var (
 	errUnleased  = errors.New("its master is out of touch with other nodes, and may have been replaced")
 )
 
-// Search does one step of a search at a queue's master.
+// Search performs one step of an operator's search for messages, at the node of the queue's master.
 func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (found selection.Found, err error) {
 	err = r.ask(ctx, node, callSearch, step, &found)
 	return found, err
 }
 
-// reading is a master's store as another goroutine reads it, so that the queue goes on serving its clients.
+// reading is a read session on a master's store. It runs outside the queue's actor, the event loop that owns the queue, so that the queue
+// goes on serving its clients. Its horizon fixes which messages it covers.
 type reading struct {
 	selection.Copy
 	c       *queueCopy
 	store   backingqueue.Queue
 	horizon selection.Horizon
 	release func()
-	// leased: the master held its leases when the horizon was fixed, so no successor had confirmed a message.
+	// leased says that the master held its leases when the horizon was fixed, so no successor can have confirmed a message.
 	leased bool
-	// regainable is as of that moment, too: a message may return at a position that the reading has passed.
+	// regainable is how many lost messages could still return at that moment. Such a message may return at a position that the reading has
+	// already passed.
 	regainable int
-	// barrier is behind the publishes of all that a request moves. One for each batch would also wait for the removals of those
-	// before it. The actor owns it.
+	// barrier shows when all messages that a request moves are stored on all copies. The request's batches share it, because a barrier for
+	// each batch would also wait for the removals of the earlier batches. The actor owns it.
 	barrier queue.Barrier
 }
 
@@ -84,8 +86,8 @@ func (r *reading) end() {
 	r.release()
 }
 
-// valid is called by the actor. It reports whether what was read is the queue: a store that was closed meanwhile has
-// looked empty, and a damaged one has had gaps.
+// valid reports whether the data that was read really is the queue's content. It is not if the store was closed meanwhile, which makes it
+// look empty, or was damaged, which leaves gaps. It is called by the actor.
 func (r *reading) valid() bool {
 	c := r.c
 	return c.replica != nil && c.replica.Store() == r.store && c.process.Acts() && c.q.Epoch == r.horizon.Epoch && !c.damage.reported.Load()
@@ -134,8 +136,8 @@ func (r *reading) scan(ctx context.Context, step *selection.Step) (found selecti
 	return ask(ctx, r.c, r.withStates(found, step.Select.After+1))
 }
 
-// turn returns the positions of the step's next messages in the order of delivery. If the first step finds that this is the order
-// of positions, it clears step.InTurn instead. It is called by the actor.
+// turn returns the positions of the step's next messages in the order of delivery. If the first step finds that the queue delivers in the
+// order of positions anyway, it clears step.InTurn instead. It is called by the actor.
 func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
 	p := r.c.process
 	if !r.serves() {
@@ -156,7 +158,8 @@ func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
 // the reading is still valid, and adds each hit's state and count of returns.
 func (r *reading) withStates(found selection.Found, from uint64) func() (selection.Found, error) {
 	return func() (selection.Found, error) {
-		// The reader of a history waits while other copies are searched for a lost message: a binding gets its replay only once.
+		// The reader of an exchange's history must wait while other copies are searched for a lost message, because a binding gets its
+		// replay only once.
 		if c := r.c; !r.valid() || (state.IsHistoryQueue(c.q.Name) && !c.mayPass(from, math.MaxUint64, false)) {
 			return found, errUnsettled
 		}

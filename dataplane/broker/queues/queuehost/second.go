@@ -10,7 +10,9 @@ import (
 	"warren/metadata/state"
 )
 
-// secondCopy finds a mirror for a master that is alone in its view, so that its confirms mean two disks.
+// secondCopy finds a mirror for a master that is the only copy of its queue that is up, so that confirmed messages are still on two disks.
+// It may ask for a stand-in, a mirror in place of one that is away. A temporary stand-in gets only new messages, and a permanent one also
+// the backlog.
 type secondCopy struct {
 	mastership.SecondCopy
 	timer *time.Timer // wakes the copy when the present wait ends
@@ -19,8 +21,8 @@ type secondCopy struct {
 	confirmedAlone bool
 }
 
-// seekSecondCopy is called in each batch. If a confirm waits for a mirror, it asks for a stand-in, or lets the master confirm
-// alone when no mirror is to be had. Idle queues do nothing, so the restart of a node moves none of their copies.
+// seekSecondCopy is called in each batch of events. If a confirm is waiting for a mirror, it asks for a stand-in, or lets the master
+// confirm alone when no mirror is available. Idle queues do nothing, so the restart of a node moves none of their copies.
 func (c *queueCopy) seekSecondCopy() {
 	if !c.replica.AwaitsMirror() {
 		return
@@ -49,7 +51,7 @@ func (c *queueCopy) seekSecondCopy() {
 	}
 }
 
-// askForStandIn proposes AddStandIn. After a refusal, the master decides anew a moment later, when its record is up to date.
+// askForStandIn proposes AddStandIn. After a refusal, the master decides anew a moment later, when it has the queue's current metadata.
 func (c *queueCopy) askForStandIn() {
 	c.submit(&state.AddStandIn{Queue: c.q.ID, View: c.q.ViewVersion}, func(err error) {
 		answered := func() error {
@@ -63,7 +65,7 @@ func (c *queueCopy) askForStandIn() {
 			c.do(answered)
 		case errors.Is(err, state.ErrStale), errors.Is(err, state.ErrNoNode), errors.Is(err, state.ErrNotFound):
 			time.AfterFunc(retryPause, func() { c.do(answered) })
-		default: // the wait ends by its timeout, so that metadata which take no writes stop no publisher
+		default: // The master's wait ends by its timeout, so metadata that accept no writes block no publisher.
 			c.log.Warn("could not get a stand-in for the queue's mirror", "error", err)
 			time.AfterFunc(proposeTimeout, func() { c.do(answered) })
 		}

@@ -15,23 +15,23 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Links takes the handlers of a node's links; see link.Transport.
+// Links is the part of link.Transport with which a Server registers its handlers.
 type Links interface {
 	HandleCall(method string, h link.CallHandler)
 	HandleFrame(kind link.FrameKind, h func(from link.PeerID, body []byte))
 	Reset(node string)
 }
 
-// Server answers what nodes ask each other about their copies (Remote), for as long as the node runs.
+// Server answers other nodes' calls about this node's copies of queues, for as long as the node runs. Remote is its client side.
 type Server struct {
 	Links  Links
 	Leases Leases
 	Log    *slog.Logger
-	// Host returns the present incarnation's host, nil while there is none.
+	// Host returns the Host of the node's current incarnation, or nil while there is none.
 	Host func() *Host
 }
 
-// Register makes the server known to the links, which must not have been started yet.
+// Register installs the server's handlers. The links must not have been started yet.
 func (s Server) Register() {
 	s.Links.HandleFrame(FrameSync, s.syncFrame)
 	s.Links.HandleCall(callGrants, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
@@ -161,21 +161,22 @@ func (s Server) letters(ctx context.Context, _ link.PeerID, body []byte) ([]byte
 	}
 	var gone []protocol.Position
 	if c, err := s.copy(r.Queue); err == nil && c.master.Load() {
-		gone, _ = ask(ctx, c, func() ([]protocol.Position, error) { return c.letters.forgotten(r.Positions), nil }) // none: it asks again
+		// After an error the answer is empty, and the caller asks again.
+		gone, _ = ask(ctx, c, func() ([]protocol.Position, error) { return c.letters.forgotten(r.Positions), nil })
 	}
 	return msgpack.Marshal(gone)
 }
 
 func (s Server) figures(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
-	ids, err := questionedQueues(body)
+	ids, err := decodeQueueIDs(body)
 	if err != nil {
 		return nil, err
 	}
 	return link.Marshal(figures(ctx, s.Host(), ids))
 }
 
-// questionedQueues decodes the IDs of the queues that a request is about, at most FiguresAtOnce.
-func questionedQueues(body []byte) (ids []uint64, err error) {
+// decodeQueueIDs decodes the IDs of the queues that a request is about, at most FiguresAtOnce.
+func decodeQueueIDs(body []byte) (ids []uint64, err error) {
 	if err := link.Unmarshal(body, &ids); err != nil {
 		return nil, fmt.Errorf("read a request for queues: %w", err)
 	}
@@ -185,7 +186,7 @@ func questionedQueues(body []byte) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// syncFrame takes a frame of a synchronisation. A malformed frame resets the link.
+// syncFrame handles a frame of a synchronisation. A malformed frame resets the link.
 func (s Server) syncFrame(from link.PeerID, body []byte) {
 	id, size := binary.Uvarint(body)
 	if size <= 0 || len(body) == size {

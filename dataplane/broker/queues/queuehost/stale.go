@@ -10,14 +10,16 @@ import (
 	"warren/metadata/state"
 )
 
-// The master of a stale copy's queue is asked so often, with such pauses, whether it has lost messages.
+// A stale copy is one on this node's disk whose queue no longer lists the node as a member. The queue's master is asked up to staleAttempts
+// times, with stalePause in between, whether the queue has lost messages.
 const (
 	staleAttempts = 10
 	stalePause    = time.Second
 )
 
-// dropStaleCopies removes the copies on disk that lost their places while the node was away. No change of a record concerns them any more.
-// Such a copy may have the only whole form of a message that was lost since, so it is not deleted unless its queue is known to be whole (leave).
+// dropStaleCopies removes the copies on disk that were dropped from their queues while the node was away. No change of the metadata will
+// ever concern them again. Such a copy may have the only intact form of a message that was lost since, so it is simply deleted only if its
+// queue is known to have lost nothing (see queueCopy.leave).
 func (h *Host) dropStaleCopies() {
 	var stale []*state.Queue
 	for _, id := range h.cfg.Store.IDs() {
@@ -39,21 +41,21 @@ func (h *Host) dropStaleCopies() {
 	}
 }
 
-// placed reports whether the record lists this node as a member of the queue.
+// placed reports whether the queue's metadata list this node as a member.
 func (h *Host) placed(q *state.Queue) bool {
 	_, placed := q.Member(h.cfg.Self.Name)
 	return placed
 }
 
-// dropJudged drops each stale copy for which the record or the master says whether the queue has lost messages. The copy is set
-// aside if the queue has lost some or is down. It returns the queues of which that is not known yet.
+// dropJudged drops each stale copy for which the metadata or the master say whether the queue has lost messages. The copy's messages are
+// kept if the queue has lost some or is down. It returns the queues for which that is not known yet.
 func (h *Host) dropJudged(stale []*state.Queue) (unknown []*state.Queue) {
 	byMaster := map[string][]*state.Queue{}
 	for _, was := range stale {
 		switch q, exists := h.queue(was.ID); {
 		case !exists:
 			h.dropStale(was, false)
-		case h.placed(q): // it returns as any mirror does
+		case h.placed(q): // The node is a member again, and its copy rejoins like any mirror.
 		case q.Status == state.QueueDown || q.LastLossEpoch > 0:
 			h.dropStale(q, true)
 		default:
@@ -90,8 +92,8 @@ func (h *Host) dropAnswered(master string, queues []*state.Queue) (unknown []*st
 	return unknown
 }
 
-// dropStale removes a stale copy from the disk, after setting its messages aside if salvage is set. It does so through a queueCopy
-// that leaves at once, so that a new place which this node is given meanwhile waits for the removal.
+// dropStale removes a stale copy from the disk, after quarantining its messages if salvage is set. It does so through a queueCopy that
+// leaves at once. If this node becomes a member of the queue again meanwhile, the new copy therefore waits for the removal.
 func (h *Host) dropStale(q *state.Queue, salvage bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -106,7 +108,7 @@ func (h *Host) dropStale(q *state.Queue, salvage bool) {
 	h.assign(q)
 }
 
-// askForReadmission proposes ReadmitCopy for a copy without a place, unless the copy is empty.
+// askForReadmission proposes ReadmitCopy for a copy that is no longer a member of its queue, unless the copy is empty.
 func (c *queueCopy) askForReadmission() (asked bool, err error) {
 	if err := c.closeStore(); err != nil {
 		return false, err
@@ -118,7 +120,7 @@ func (c *queueCopy) askForReadmission() (asked bool, err error) {
 	return true, nil
 }
 
-// proposeReadmission proposes ReadmitCopy again and again while the queue's record is q.
+// proposeReadmission proposes ReadmitCopy, and retries for as long as q is the queue's current metadata.
 func (c *queueCopy) proposeReadmission(q *state.Queue) {
 	self := c.host.cfg.Self
 	c.submit(&state.ReadmitCopy{Queue: q.ID, Node: self.Name, Incarnation: self.Incarnation}, func(err error) {
@@ -137,7 +139,7 @@ func (c *queueCopy) proposeReadmission(q *state.Queue) {
 	})
 }
 
-// keepForSalvage sets the messages of a stale copy aside: the queue may have lost them.
+// keepForSalvage quarantines the messages of a stale copy, because the queue may have lost them.
 func (c *queueCopy) keepForSalvage() error {
 	if err := c.closeStore(); err != nil {
 		return err

@@ -14,32 +14,35 @@ import (
 	"warren/metadata/state"
 )
 
-// stall watches the ring of a copy that is master, and has the member dropped that holds it up.
+// stall detects when a master's ring, the chain of mirrors through which it replicates, stops or slows down, and has the mirror that is to
+// blame dropped from the view (the members that are up). A look is one periodic check of the ring. The record is the queue's entry in the
+// metadata.
 type stall struct {
 	c     *queueCopy
 	ring  mastership.RingWatch
 	lag   mastership.Lag
-	named time.Time // since when the copy has been seen named master without acting, or when that was last reported
+	named time.Time // Since when the copy has been named master without acting, or when that was last logged.
 
 	watched   watched
 	rounds    mastership.Rounds
-	rested    int           // looks since something was last under way
-	wrote     bool          // this copy's disk has worked for it since the last look
-	called    bool          // clients have sent or awaited something since the master last held its leases
-	lapsed    time.Duration // since when clients have waited for a lease; 0: they do not
+	idleLooks int           // looks since an operation was last in flight
+	wrote     bool          // this copy's disk has written for the queue since the last look
+	called    bool          // Clients have sent or awaited something since the master last held its leases.
+	lapsed    time.Duration // since when clients have been waiting for a lease; 0 if they are not
 	since     atomic.Int64  // rounds.Since or lapsed, for the host's probes
-	leaving   atomic.Bool   // a mirror is being left out
-	promoting atomic.Bool   // vacant, for Awaited
+	leaving   atomic.Bool   // a proposal to leave a mirror out is in flight
+	promoting atomic.Bool   // the last result of vacant, for Host.Awaited
 }
 
-// restingLooks is after how many looks at an idle ring its master is not watched any more. A ring in use is idle between any two messages.
+// restingLooks is the number of looks at an idle ring after which its master is no longer watched. One is not enough, because a ring in use
+// is idle between any two messages.
 const restingLooks = 4
 
-// vacantFor is after how long, beyond a lease, a queue whose master does not act is reported, and again.
+// vacantFor is how long, in addition to a lease, a named master may fail to act before that is logged, and logged again.
 const vacantFor = 30 * time.Second
 
-// watchVacancy reports a copy that the record names master and that does not act. It forces nothing: what the copy waits for keeps a queue
-// from having two masters, and a successor would wait for the same.
+// watchVacancy logs an error if the record names this copy master and the copy has not acted for too long. It forces nothing, because the
+// copy's wait keeps the queue from having two masters, and a successor would have to wait too.
 func (s *stall) watchVacancy() {
 	c := s.c
 	switch {
@@ -55,9 +58,9 @@ func (s *stall) watchVacancy() {
 // vacant reports whether the record names this copy master, and the copy does not act yet.
 func (s *stall) vacant() bool { return s.c.replica != nil && s.c.replica.Role() == mirror.Promoting }
 
-// endBatch decides after each batch whether the host watches this copy: while its ring has something under way, while it is named
-// master and does not act, or while its clients wait for a lease. A silent mirror holds up a queue through its lease even if the
-// ring is idle. endBatch also publishes since when the master has waited, for the probes.
+// endBatch decides after each batch of events whether the host watches this copy. It does while the ring has operations in flight, while
+// the copy is named master and does not act, or while its clients wait for a lease. A silent mirror blocks a queue through its lease even
+// if the ring is idle. endBatch also publishes since when the master has waited, for the probes.
 func (s *stall) endBatch() {
 	p, ok := s.progress()
 	busy, vacant := ok && !p.Idle(), s.vacant()
@@ -75,7 +78,7 @@ func (s *stall) endBatch() {
 	}
 	// Clients that have waited for the ring go on waiting if a lease has run out meanwhile.
 	waited := s.watched == watchedUsed && s.since.Load() != 0
-	// A new master is greeted by all nodes, whether they have clients or not.
+	// All nodes send a message to a new master, so a call alone does not prove that clients are waiting.
 	s.called = (s.called || waited) && ok && s.c.unleased && s.c.process.Serving()
 	if !s.called {
 		s.lapsed = 0
@@ -87,7 +90,7 @@ func (s *stall) endBatch() {
 	}
 	switch {
 	case s.lapsed != 0, busy && (s.watched == watchedUsed || s.c.actor.IsBusy()):
-		s.rested = 0
+		s.idleLooks = 0
 		s.watchAs(watchedUsed)
 	case busy || vacant:
 		s.watchAs(max(s.watched, watchedUnused))
@@ -108,7 +111,7 @@ func (s *stall) watchAs(as watched) {
 	}
 }
 
-// progress is how far the master's ring is; ok is false if this copy is not master.
+// progress returns the progress of the master's ring; ok is false if this copy is not master.
 func (s *stall) progress() (p mastership.Progress, ok bool) {
 	c := s.c
 	if !c.acting() {
@@ -118,9 +121,9 @@ func (s *stall) progress() (p mastership.Progress, ok bool) {
 	return p, ok
 }
 
-// look is called every watchInterval for a watched copy. It leaves out a slow mirror, and asks the members how far they are if the
-// ring has made no progress for ha-mirror-timeout. Without judge it only reports a master that does not act. With keep the fault
-// may lie elsewhere, so the time does not count towards that timeout.
+// look is called every watchInterval for a watched copy. It leaves out a slow mirror, and asks the members for their progress if the ring
+// has made none for ha-mirror-timeout. If judge is false, it only reports a master that does not act. keep says that the fault may lie
+// elsewhere, so the time does not count towards that timeout.
 func (s *stall) look(judge, keep bool) error {
 	if s.vacant() {
 		s.watchVacancy()
@@ -128,8 +131,8 @@ func (s *stall) look(judge, keep bool) error {
 	}
 	c, q := s.c, s.c.q
 	p, ok := s.progress()
-	s.rested++
-	resting := p.Idle() && s.rested >= restingLooks
+	s.idleLooks++
+	resting := p.Idle() && s.idleLooks >= restingLooks
 	if !ok || resting {
 		s.watchAs(notWatched)
 		return nil
@@ -138,7 +141,7 @@ func (s *stall) look(judge, keep bool) error {
 		s.ring.Rest()
 		return nil
 	}
-	if err := s.lookAtPace(); err != nil {
+	if err := s.checkPace(); err != nil {
 		return err
 	}
 	now := time.Now()
@@ -149,7 +152,7 @@ func (s *stall) look(judge, keep bool) error {
 	}
 	timeout := time.Duration(q.Effective.HA().MirrorTimeout) * time.Millisecond
 	if p.Idle() {
-		s.lookAtLeases(timeout)
+		s.checkLeases(timeout)
 	}
 	if !s.ring.Look(now, p, q.ViewVersion, timeout) {
 		return nil
@@ -162,9 +165,9 @@ func (s *stall) look(judge, keep bool) error {
 	return nil
 }
 
-// lookAtLeases drops a mirror whose lease has run out, once clients have waited for it for the timeout. Their work does not enter
-// the ring, so the ring shows no stall.
-func (s *stall) lookAtLeases(timeout time.Duration) {
+// checkLeases drops a mirror whose lease has run out, once clients have waited for it for the timeout. Without the lease their work does
+// not enter the ring, so the ring itself shows no stall.
+func (s *stall) checkLeases(timeout time.Duration) {
 	c, known := s.c, s.c.host.cfg.Leases
 	if s.lapsed == 0 || c.host.age()-s.lapsed < timeout {
 		return
@@ -178,12 +181,12 @@ func (s *stall) lookAtLeases(timeout time.Duration) {
 	}
 }
 
-// lookAtPace leaves out a mirror that the queue can spare if its links lose packets, or if it has lastingly slowed a queue that
+// checkPace leaves out a mirror that the queue can spare if its links lose packets, or if it has lastingly slowed a queue that
 // clients use.
-func (s *stall) lookAtPace() error {
+func (s *stall) checkPace() error {
 	c := s.c
 	for _, m := range c.q.Members {
-		if m.State == state.MemberUp && c.host.suspects.limps(c.q, m.Node) {
+		if m.State == state.MemberUp && c.host.suspects.isSpareAndLossy(c.q, m.Node) {
 			return s.leaveOut(m, mastership.CauseLossy)
 		}
 	}
@@ -198,8 +201,8 @@ func (s *stall) lookAtPace() error {
 	return nil
 }
 
-// leaveOut asks the metadata to take a mirror out of the view that the queue can spare. The master waits for that mirror until the new view
-// comes: nothing is confirmed without it while the record counts it as synchronised.
+// leaveOut asks the metadata to take a mirror out of the view, if the queue can spare it. The master keeps waiting for that mirror until
+// the new view arrives, because nothing may be confirmed without a mirror that the record counts as synchronised.
 func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
 	c := s.c
 	now, _ := c.q.Member(m.Node)
@@ -214,7 +217,7 @@ func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
 		if unlessStale(err) != nil {
 			c.log.Warn("could not leave a mirror out", "peer", m.Node, "error", err)
 		}
-		c.do(func() error { // behind the new record
+		c.do(func() error { // runs after the event with the new record
 			s.leaving.Store(false)
 			return nil
 		})
@@ -229,7 +232,7 @@ func (s *stall) leftOut() (causes map[string]string) {
 			continue
 		}
 		cause := s.ring.Cause(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
-		if s.c.host.suspects.limps(s.c.q, m.Node) {
+		if s.c.host.suspects.isSpareAndLossy(s.c.q, m.Node) {
 			cause = mastership.CauseLossy
 		}
 		if cause == "" {
@@ -243,8 +246,8 @@ func (s *stall) leftOut() (causes map[string]string) {
 	return causes
 }
 
-// askWatermarks asks the members directly how much of the master's stream they have, all at once. The report of a member that does
-// not answer within the limit is not Answered.
+// askWatermarks asks all members directly, and concurrently, how many of the master's operations they have. The report of a member that
+// does not answer within the limit is not Answered.
 func (h *Host) askWatermarks(queue uint64, members []state.Member, limit time.Duration) []mastership.Report {
 	ctx, cancel := context.WithTimeout(h.ctx, limit)
 	defer cancel()
@@ -269,7 +272,7 @@ func (s *stall) judge(members []state.Member, reports []mastership.Report) error
 	own := c.watermark()
 	verdict, i := s.ring.Judge(p, c.q.ViewVersion, own.report(), reports)
 	if !ok || c.host.keepsMirrors() {
-		return nil // it is not master any more, or the fault has turned out to lie elsewhere
+		return nil // The copy is not master any more, or the fault has turned out to lie elsewhere.
 	}
 	switch verdict {
 	case mastership.Drop:
@@ -289,7 +292,7 @@ func (s *stall) drop(m state.Member) {
 	c.log.Warn("mirror holds up the queue; taking it out of the view", "peer", m.Node, "epoch", c.q.Epoch,
 		"view", c.q.ViewVersion, "synchronised", m.Synchronised, "back_in", pause)
 	cmd := &state.DropMirror{Queue: uint64(c.id), Node: m.Node, JoinIndex: m.JoinIndex, View: c.q.ViewVersion}
-	c.submitOrWarn("could not remove a mirror from the view", cmd) // if the view has changed, the ring may make progress now
+	c.submitOrWarn("could not remove a mirror from the view", cmd) // a refusal is harmless: with a changed view, the ring may make progress
 }
 
 // report converts a watermark to what mastership.RingWatch needs.
@@ -297,7 +300,7 @@ func (w *Watermark) report() mastership.Report {
 	return mastership.Report{Answered: true, Received: w.Received, Persisted: w.Persisted, Sending: w.Sending, Unsaved: w.Window}
 }
 
-// watermark is how much of the master's stream this copy has.
+// watermark returns how many of the master's operations this copy has received and persisted.
 func (c *queueCopy) watermark() (w Watermark) {
 	m, ok := c.q.MasterMember()
 	if c.ring == nil || c.replica == nil || !ok {
@@ -305,7 +308,8 @@ func (c *queueCopy) watermark() (w Watermark) {
 	}
 	w.Missing, w.More = c.replica.Lacks()
 	w.Received, w.Persisted = streamOf(c.ring.Group(), mastership.RingMember(m))
-	// Sender: bytes not yet received by all members. Forwarder: bytes held but not yet both forwarded and persisted.
+	// For the master, Window is the bytes that not all members have received. For a mirror, it is the bytes that it has not both forwarded
+	// and persisted.
 	st := c.ring.Group().Stats()
 	w.Window, w.Limit = st.Held, st.Window
 	if m.Node == c.host.cfg.Self.Name {
@@ -315,7 +319,7 @@ func (c *queueCopy) watermark() (w Watermark) {
 	return w
 }
 
-// streamOf is how much of a sender's stream a member has.
+// streamOf returns how much of a sender's stream of operations this member has received and persisted.
 func streamOf(g *gm.Group, sender gm.Member) (received, persisted uint64) {
 	for _, s := range g.Senders() {
 		if s.Sender == sender {

@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// A reader without a copy on its node asks the master again after pollFirst, and ever more slowly up to pollLast.
+	// A reader without a copy on its node polls the master, at an interval that grows from pollFirst to pollLast.
 	pollFirst = 2 * time.Millisecond
 	pollLast  = 100 * time.Millisecond
-	// startWait is how long a new consumer waits for what was published before it came to become safe. Then it gets that, too.
+	// startWait is how long a new consumer waits for the messages that were published before it came to become safe, which means readable
+	// for consumers. After that it starts anyway, and receives those messages too.
 	startWait = time.Second
-	// startTimeout is how long it waits for an answer of the master.
+	// startTimeout is how long a new consumer waits for an answer from the master.
 	startTimeout = 30 * time.Second
 	// readTimeout bounds one call for a batch, which may be one very large message.
 	readTimeout = time.Minute
@@ -26,8 +27,8 @@ const (
 
 var errStreamGone = errors.New("the stream has been deleted")
 
-// StreamReader reads a stream for one consumer: from this node's copy while that is complete, else from the master. It has one caller
-// at a time.
+// StreamReader reads a stream for one consumer. It reads from this node's copy while that is complete, and otherwise from the master. It is
+// for one caller at a time.
 type StreamReader struct {
 	host        *Host
 	queue       uint64
@@ -39,7 +40,7 @@ type StreamReader struct {
 	room        streamRoom
 }
 
-// ReadStream returns a reader that stands where the consumer starts.
+// ReadStream returns a reader that is positioned where the consumer starts.
 func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start, filter *stream.Filter) (*StreamReader, error) {
 	r := &StreamReader{host: h, queue: queue, filter: filter, awaitCopies: start.AwaitCopies}
 	r.room.pools, r.room.who = &h.cfg.Pools, "consumers of streams"
@@ -54,7 +55,7 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ; {
 		overdue := time.Since(began) > startWait
 		err := r.findStart(ctx, overdue)
-		if err == nil && (r.start == nil || overdue) { // a new master without a majority knows nothing yet; Read asks again
+		if err == nil && (r.start == nil || overdue) { // A new master without a majority knows no safe position yet. Read then asks again.
 			return r, nil
 		}
 		if errors.Is(err, errStreamGone) || !backoff.Wait(ctx) {
@@ -63,8 +64,8 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 	}
 }
 
-// findStart asks the master once where the consumer starts, and sets the position if the answer is final. An answer is final when
-// all that was published before the consumer came is safe or, if the start is overdue, when the master knows any safe position.
+// findStart asks the master once where the consumer starts, and sets the position if the answer is final. An answer is final when all
+// messages that were published before the consumer came are safe or, if the start is overdue, when the master knows any safe position.
 func (r *StreamReader) findStart(ctx context.Context, overdue bool) error {
 	var a startAnswer
 	if err := r.askMaster(ctx, callTimeout, callStreamStart, r.start, &a); err != nil {
@@ -84,13 +85,13 @@ func (r *StreamReader) Read(ctx context.Context, wanted int) ([]stream.Record, e
 	return r.read(ctx, wanted, true)
 }
 
-// Poll is Read, but returns no messages at the end of the stream.
+// Poll is like Read, but returns no messages at the end of the stream instead of waiting.
 func (r *StreamReader) Poll(ctx context.Context, wanted int) ([]stream.Record, error) {
 	return r.read(ctx, wanted, false)
 }
 
-// read takes room in memory and fetches batches until one has messages. When there is nothing to read, it returns at once unless
-// wait is set. Errors other than the stream's deletion are retried.
+// read reserves memory and fetches batches until one has messages. When there is nothing to read, it returns at once unless wait is set.
+// Errors other than the stream's deletion are retried.
 func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]stream.Record, error) {
 	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ctx.Err() == nil; {
 		limit, err := r.room.take(ctx, wanted)
@@ -120,17 +121,17 @@ func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]strea
 	return nil, ctx.Err()
 }
 
-// Delivered says that the caller holds none of the messages any more.
+// Delivered releases the memory of the last batch. The caller must no longer hold any of its messages.
 func (r *StreamReader) Delivered() { r.room.give() }
 
 // Close gives back the reader's memory.
 func (r *StreamReader) Close() {
 	r.room.give()
-	r.see(logView{})
+	r.setView(logView{})
 }
 
-// see replaces the reader's view of the local copy, and releases the cursor of the old view.
-func (r *StreamReader) see(v logView) {
+// setView replaces the reader's view of the local copy, and releases the cursor of the old view.
+func (r *StreamReader) setView(v logView) {
 	if r.view.cursor != nil {
 		r.view.cursor.Release()
 	}
@@ -149,14 +150,14 @@ func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.
 			return b, nil, nil
 		}
 	}
-	r.see(logView{})
+	r.setView(logView{})
 	if c := r.host.copy(backingqueue.ID(r.queue)); c != nil {
 		if v, err := c.viewLog(ctx, r.position, r.awaitCopies); err == nil {
 			if v.from >= v.safe {
 				return stream.Batch{}, v.changed, nil
 			}
 			if b, err = stream.Read(v.cursor, v.from, v.safe, r.filter, limit); err == nil {
-				r.see(v)
+				r.setView(v)
 				return b, nil, nil
 			}
 		}

@@ -8,15 +8,16 @@ import (
 	"warren/dataplane/stream"
 )
 
-// streamRoom is the memory for one reader's batches. A reader that finds the pools full does not wait: it reads no more
-// than its consumer takes at once, within the memory.Allowance. It waits only for a message that is larger than that.
+// streamRoom reserves the memory (room) for the batches of messages that one consumer reads from a stream. If the pools are full, the
+// reader does not wait, but reads only what its consumer takes at once, within the memory.Allowance. It waits only for a message that is
+// larger than that.
 type streamRoom struct {
 	pools *memory.Pools
 	who   string
 
-	needs   int64  // the length of the next body, if the last batch has told it
-	ahead   int64  // bytes of pools.Streams
-	release func() // of the room for one message; may be nil
+	needs   int64  // the length of the next body, if it did not fit into the last batch
+	ahead   int64  // bytes taken from pools.Streams
+	release func() // releases the room for a single large message; may be nil
 }
 
 // take gives back the room of the last batch, finds room for the next, and returns that batch's limits. It reads a whole batch

@@ -13,7 +13,7 @@ import (
 	"warren/metadata/state"
 )
 
-// What nodes ask each other about copies of streams.
+// The names of the remote calls with which readers of streams ask the master. A position of a stream is safe once consumers may read it.
 const (
 	callStreamStart = "stream.start"
 	callStreamRead  = "stream.read"
@@ -22,15 +22,15 @@ const (
 type startRequest struct {
 	Queue uint64       `msgpack:"q"`
 	Start stream.Start `msgpack:"s"`
-	// End is where the stream ended when the consumer came; 0 in its first request.
+	// End is where the stream ended when the consumer came, or 0 in its first request.
 	End uint64 `msgpack:"e"`
 }
 
-// startAnswer has the start among the messages that are before both End and Safe.
+// startAnswer holds the consumer's start position, chosen among the messages before both End and Safe.
 type startAnswer struct {
 	Position uint64 `msgpack:"p"`
 	End      uint64 `msgpack:"e"`
-	Safe     uint64 `msgpack:"s"` // 0: the master does not know yet
+	Safe     uint64 `msgpack:"s"` // 0 if the master does not know it yet
 }
 
 type readRequest struct {
@@ -39,21 +39,22 @@ type readRequest struct {
 	Filter *stream.Filter `msgpack:"x"`
 	// AwaitCopies is stream.AwaitCopies.
 	AwaitCopies bool `msgpack:"p,omitempty"`
-	// Limit is nil where the reader takes a whole batch, and a message of any size.
+	// Limit is nil if the reader takes a whole batch, and messages of any size.
 	Limit *stream.Limit `msgpack:"l,omitempty"`
 }
 
-// StreamCopy is how one copy of a stream stands. It holds the positions from First to before End, and may be read before Safe.
+// StreamCopy is the state of one copy of a stream. The copy holds the positions from First up to End, and may be read up to Safe, both
+// exclusive.
 type StreamCopy struct {
 	First uint64 `msgpack:"f"`
 	End   uint64 `msgpack:"e"`
 	Safe  uint64 `msgpack:"s"`
-	// Files is how many files of its own it has on disk. The newest messages are in the node's journal.
+	// Files is how many files on disk hold its messages, apart from the node's journal, which has the newest.
 	Files int `msgpack:"n"`
 }
 
-// logView lets another goroutine than the actor's read a complete copy, from position from to before safe. The disk then holds up no
-// publisher and no other reader.
+// logView lets a goroutine other than the copy's actor read a complete copy, from the position from up to safe, exclusive. So disk reads
+// delay no publisher and no other reader.
 type logView struct {
 	cursor     backingqueue.Cursor
 	from, safe uint64
@@ -75,7 +76,7 @@ func (c *queueCopy) viewLog(ctx context.Context, from uint64, awaitCopies bool) 
 		} else {
 			v.safe = min(v.safe, from)
 		}
-		// This is asked last: another reader may meet damage at any time, and leave a gap.
+		// This check comes last, because another reader may meet damage at any time and leave a gap.
 		if !c.replica.Complete() || !c.mayPass(from, v.from, awaitCopies) {
 			return logView{}, errIncomplete
 		}
@@ -152,7 +153,7 @@ func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, er
 	return stream.Read(v.cursor, v.from, v.safe, r.Filter, limit)
 }
 
-// streamCopy is nil unless this is an open copy of a stream. It is called by the actor.
+// streamCopy returns the state of this copy, or nil unless it is an open copy of a stream. It is called by the actor.
 func (c *queueCopy) streamCopy() *StreamCopy {
 	if c.replica == nil || c.q.Type != state.Stream {
 		return nil

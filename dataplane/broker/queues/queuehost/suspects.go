@@ -10,18 +10,18 @@ import (
 	"warren/metadata/state"
 )
 
-// callRates has a node measure its links to the nodes that are up.
+// callRates asks a node to measure the throughput of its links to the nodes that are up.
 const callRates = "mirror.link-rates"
 
 const (
 	// rateTimeout is how long the measurement of a link may take, beyond its round trips.
 	rateTimeout = 5 * time.Second
-	// capacityAge is for how long a measurement counts.
+	// capacityAge is how long a measurement stays valid.
 	capacityAge = 5 * time.Second
 )
 
-// suspects are the nodes whose mirrors have held up a queue of this node. A queue that can spare such a mirror takes it
-// back only on evidence that its links carry the load (docs/design/network.md).
+// suspects are the nodes whose mirrors have slowed or stalled a queue whose master is on this node. A queue that can spare such a mirror
+// takes it back only once a measurement shows that its links can carry the load (docs/design/network.md).
 type suspects struct {
 	host *Host
 
@@ -31,12 +31,12 @@ type suspects struct {
 
 type suspect struct {
 	capacity  mastership.Capacity
-	measured  time.Duration // 0: not since it last held a queue up
+	measured  time.Duration // when the links were last measured; 0 if not since the node became a suspect
 	measuring bool
-	refused   bool // that was logged
+	refused   bool // the refusal of its mirrors has been logged
 
-	since time.Duration // from when the load is counted
-	sent  uint64        // by then
+	since time.Duration // start of the period over which this node's load is measured
+	sent  uint64        // bytes that this node had sent by then
 }
 
 // add makes a node a suspect, also in its later incarnations. It forgets earlier measurements, and starts to count this node's
@@ -57,8 +57,8 @@ func (s *suspects) forget(node string) {
 	delete(s.byNode, node)
 }
 
-// limps says whether a mirror that a queue can spare is behind lossy links.
-func (s *suspects) limps(q *state.Queue, node string) bool {
+// isSpareAndLossy reports whether a node's links lose packets and the queue can spare its mirror.
+func (s *suspects) isSpareAndLossy(q *state.Queue, node string) bool {
 	limping := s.host.cfg.Limping
 	return limping != nil && q.CanSpare(node) && limping(node)
 }
@@ -71,7 +71,7 @@ func (s *suspects) keepOut(q *state.Queue, node string) bool {
 	defer s.mu.Unlock()
 	one := s.byNode[node]
 	switch {
-	case s.limps(q, node):
+	case s.isSpareAndLossy(q, node):
 	case one == nil || !q.CanSpare(node):
 		return false
 	case one.measuring:
@@ -95,7 +95,7 @@ func (s *suspects) measure(node string, one *suspect) {
 	h := s.host
 	sent, _ := h.cfg.Peers.Traffic()
 	capacity := mastership.Capacity{Load: float64(sent-one.sent) / max(h.age()-one.since, time.Second).Seconds()}
-	capacity.Own, _ = h.rates(h.ctx, node) // the doubt is in favour of the mirror
+	capacity.Own, _ = h.rates(h.ctx, node) // Use the lower estimate for this node, to give the mirror the benefit of the doubt.
 	ctx, cancel := context.WithTimeout(h.ctx, 3*h.cfg.Peers.Timeout(rateTimeout))
 	defer cancel()
 	capacity.Theirs, _ = link.Ask[map[string]float64](ctx, h.cfg.Peers, node, callRates, nil) // without an answer there is no evidence

@@ -10,37 +10,37 @@ import (
 	"warren/metadata/state"
 )
 
-// syncTick is how often a master looks whether its synchronisation makes progress.
+// syncTick is how often a master checks whether its synchronisation makes progress.
 const syncTick = time.Second
 
-// syncStalledAfter is after how long without progress a synchronisation is reported.
+// syncStalledAfter is how long a synchronisation may make no progress before it is reported as stalled.
 const syncStalledAfter = 30 * time.Second
 
-// syncing drives a copy's synchronisations, both as master and as mirror, and measures their progress. It also keeps the events
-// that wait for a blocking synchronisation.
+// syncing drives the synchronisations of a queue's copy, in which a master sends a mirror the messages that it lacks, and measures their
+// progress. It serves both master and mirror. During a blocking synchronisation, which stops the queue, it also keeps the clients' events.
 type syncing struct {
 	c     *queueCopy
-	timer *time.Timer // of the next tick; nil: none is needed
-	// held are the events of clients that wait until a blocking synchronisation is done; the clients' credit bounds them.
+	timer *time.Timer // for the next tick; nil if none is needed
+	// held are the clients' events that wait until a blocking synchronisation is done. The clients' credit bounds their number.
 	held []any
 	// rateSamples are an older and a newer point of the present synchronisation. Its rate is measured from the older one. Both are
 	// zero while there is no synchronisation.
 	rateSamples [2]point
-	// steps is mirror.SyncState.Steps at the last tick, and since is when that last changed; zero: nothing is to be done.
+	// steps is mirror.SyncState.Steps at the last tick, and since is when that last changed, or zero if there is nothing to synchronise.
 	steps uint64
 	since time.Time
 }
 
-// point is how far a synchronisation had come at a time.
+// point is a sample of a synchronisation's progress.
 type point struct {
 	at   time.Time
 	done uint64
 }
 
-// rateSpan is the time over which the rate of a synchronisation is taken, at least; it may be twice as long.
+// rateSpan is the shortest time over which the rate of a synchronisation is measured. The real span may be twice as long.
 const rateSpan = 3 * time.Second
 
-// policy is what a queue's policy and the node's configuration say of synchronisation.
+// policy returns the synchronisation settings from a queue's policy and the node's configuration.
 func (s *syncing) policy(q *state.Queue) mirror.SyncPolicy {
 	ha := q.Effective.HA()
 	p := mirror.SyncPolicy{Automatic: ha.SyncMode == "automatic", Blocking: ha.SyncStrategy == "blocking", Batch: ha.SyncBatchSize}
@@ -56,7 +56,7 @@ func (s *syncing) tick() error {
 	s.timer = nil
 	s.watchProgress()
 	if s.c.replica == nil {
-		return nil // step arms it again
+		return nil // step starts the timer again
 	}
 	for node := range s.c.transfers.full {
 		s.c.replica.SyncSending(node.Name, node.Incarnation)
@@ -92,7 +92,7 @@ func (s *syncing) stall() *info.SyncStall {
 	return &info.SyncStall{Node: now.Node, Seconds: int64(time.Since(s.since).Seconds()), Cause: cause}
 }
 
-// linkDown forgets what was under way to and from a node.
+// linkDown forgets the data that was in flight to and from a node.
 func (s *syncing) linkDown(node protocol.NodeID) error {
 	delete(s.c.transfers.full, node)
 	if s.c.replica == nil {
@@ -126,12 +126,13 @@ func (s *syncing) step() error {
 	return err
 }
 
-// blocks reports whether a blocking synchronisation stops the queue. It does not stop a handover, which needs the nodes' receipts.
+// blocks reports whether a blocking synchronisation stops the queue. The queue is not stopped during a handover of the master, which needs
+// the nodes' receipts.
 func (s *syncing) blocks() bool {
 	return s.c.replica != nil && s.c.replica.Blocked() && !s.c.moves.handover.underWay()
 }
 
-// hold keeps an event of the clients' side while a blocking synchronisation is under way; false: it is to be handled.
+// hold keeps a client's event for later while a blocking synchronisation is under way. It returns false if the event should be handled now.
 func (s *syncing) hold(ev any) bool {
 	if !s.blocks() {
 		return false
@@ -161,7 +162,7 @@ func (s *syncing) release() {
 	}
 }
 
-// figures adds how far a synchronisation has come.
+// figures adds the progress of the synchronisation to the queue's statistics.
 func (s *syncing) figures(f *info.Figures) {
 	f.SyncStall, f.SyncWaitsFor = s.stall(), s.c.transfers.waitsFor()
 	now := s.c.replica.SyncState()

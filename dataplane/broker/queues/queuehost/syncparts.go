@@ -10,11 +10,11 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// maxSyncMessage limits what is put together from parts: the largest message body and a batch's rest.
+// maxSyncMessage limits the size of a reassembled message. It allows for the largest message body plus the rest of its batch.
 const maxSyncMessage = 600 << 20
 
-// syncParts holds the beginnings of synchronisation messages that arrive in several frames. They belong to the link and
-// not to a copy: a copy may be closed or replaced between two frames, and must not take the rest for a whole message.
+// syncParts reassembles synchronisation messages that arrive in several frames. The partial messages belong to the link and not to a copy
+// of a queue, because a copy may be closed or replaced between two frames, and must not mistake the remainder for a whole message.
 type syncParts struct {
 	mu    sync.Mutex
 	begun map[syncSender][]byte
@@ -25,7 +25,7 @@ type syncSender struct {
 	queue backingqueue.ID
 }
 
-// add takes a frame, and returns the message once it is whole. more says that it continues in the next frame.
+// add adds a frame, and returns the message once it is complete. more says that the message continues in the next frame.
 func (p *syncParts) add(from syncSender, part []byte, more bool) (whole []byte, err error) {
 	p.mu.Lock()
 	whole, begun := p.begun[from]
@@ -50,14 +50,14 @@ func (p *syncParts) add(from syncSender, part []byte, more bool) (whole []byte, 
 	return nil, nil
 }
 
-// forget drops what a link that has ended had begun.
+// forget drops the partial messages from a node whose link has ended.
 func (p *syncParts) forget(node protocol.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.begun, func(from syncSender, _ []byte) bool { return from.node == node })
 }
 
-// takeSyncPart takes a frame of a synchronisation, and hands each whole message to the queue's copy, if there is one.
+// takeSyncPart handles a frame of a synchronisation, and hands each complete message to the queue's copy, if there is one.
 func (h *Host) takeSyncPart(from protocol.NodeID, queue backingqueue.ID, part []byte, more bool) error {
 	whole, err := h.syncParts.add(syncSender{from, queue}, part, more)
 	if err != nil || more {

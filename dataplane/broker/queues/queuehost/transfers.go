@@ -11,16 +11,18 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// transfers implements mirror.Gate: it gets a master's transfers their places in the node's scheduler, and holds them to the limits
-// on throughput and memory. The actor owns it.
+// transfers implements mirror.Gate. A transfer copies messages between a master and one mirror: in a synchronisation to the mirror, and in
+// a retrieval of lost messages (run 0) from it. transfers gets each one a place in the node's scheduler, and enforces the limits on
+// throughput and memory. The copy's actor owns it.
 type transfers struct {
 	c   *queueCopy
 	all []*transfer
 	// full are the nodes whose link takes no more of this queue's batches now (Host.SyncRoom).
 	full map[protocol.NodeID]bool
-	// paces enforce mirroring_sync_max_throughput, by the mirror's node. They outlast a run, so that a restart is no way around them.
+	// paces are the rate limiters for mirroring_sync_max_throughput, by the mirror's node. They outlast a transfer, so that restarting it
+	// does not evade the limit.
 	paces map[string]*scheduler.Pace
-	large int64 // bytes of large messages on their way, counted in the pool for synchronisations
+	large int64 // bytes of large messages in flight, counted in the pool for synchronisations
 }
 
 // transfer is the host's state of a mirror.Transfer that has asked for a place.
@@ -28,14 +30,14 @@ type transfer struct {
 	job    scheduler.Job
 	mirror gm.Member
 	run    uint64
-	sent   uint64 // bytes that the paces have counted
-	// booked is the estimated size of the next batch, which the node's pace has given the turn.
+	sent   uint64 // bytes that the rate limiters have counted
+	// booked is the estimated size of the next batch, as booked with the node's rate limiter, and turn says when it may be sent.
 	booked int64
 	turn   scheduler.Turn
 	timer  *time.Timer
-	// waitsFor names what holds the next batch back, for operators; "": nothing does.
+	// waitsFor tells operators what is holding the next batch back, and is empty if nothing is.
 	waitsFor string
-	queued   bool // the transfer has no place, and before others come first
+	queued   bool // The transfer is waiting for a place, and before is how many others come first.
 	before   int
 }
 
@@ -47,12 +49,12 @@ func (ts *transfers) Buffer() []byte { return ts.c.host.scheduler.Buffer() }
 // Recycle implements mirror.Gate.
 func (ts *transfers) Recycle(b []byte) { ts.c.host.scheduler.Recycle(b) }
 
-// Admit implements mirror.Gate. Every obstacle wakes the copy when it may be gone.
+// Admit implements mirror.Gate. If the transfer has to wait, the copy is woken when the reason may be gone.
 func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
 	c, t := ts.c, ts.find(of)
 	t.waitsFor, t.queued = "", false
 	if ts.exceedsQueueLimit(t) {
-		if !of.Unanswered { // other queues use the place meanwhile, or the limit of one queue would become that of all
+		if !of.Unanswered { // Leave the place to other queues meanwhile, or this queue's limit would slow them all.
 			c.host.scheduler.Leave(&t.job)
 		}
 		t.waitsFor = "the limit mirroring_sync_max_throughput"
@@ -63,7 +65,7 @@ func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
 	case !running:
 		t.queued, t.before = true, before
 		return mirror.AwaitTurn
-	case of.Run == 0: // the mirror sends
+	case of.Run == 0: // a retrieval, in which the mirror sends
 		return mirror.Proceed
 	case ts.full[protocol.NodeID{Name: t.mirror.Node, Incarnation: t.mirror.Incarnation}]:
 		t.waitsFor = "room on the link to " + t.mirror.Node
@@ -90,7 +92,8 @@ func (ts *transfers) find(of mirror.Transfer) *transfer {
 
 func (ts *transfers) wake() { ts.c.post(evFlush{}) }
 
-// urgency ranks a transfer by what its queue lacks. The messages that a retrieval fetches may be on no other disk.
+// urgency ranks a transfer by how short of copies its queue is. A retrieval is urgent because the messages that it fetches may be on no
+// other disk.
 func (ts *transfers) urgency(t *transfer) scheduler.Urgency {
 	switch q := ts.c.q; {
 	case !q.HasMinCopies():
@@ -117,7 +120,7 @@ func (ts *transfers) exceedsQueueLimit(t *transfer) bool {
 	return ts.sleep(t, pace.Wait(now, limit, pace.Book(now, limit, 0)))
 }
 
-// exceedsNodeLimit books the next batch with the node's pace, and reports whether its turn is still to come.
+// exceedsNodeLimit books the next batch with the node's rate limiter, and reports whether the batch has to wait.
 func (ts *transfers) exceedsNodeLimit(t *transfer, batchBytes int) bool {
 	node, limit := ts.c.host.scheduler, ts.nodeLimit()
 	if t.booked == 0 {
@@ -134,7 +137,7 @@ func (ts *transfers) nodeLimit() uint64 {
 	return 0
 }
 
-// sleep has the copy woken after a time, and reports whether there is any to wait.
+// sleep schedules a wake-up of the copy after wait, and reports whether wait is not zero.
 func (ts *transfers) sleep(t *transfer, wait time.Duration) bool {
 	switch {
 	case wait == 0:
@@ -147,7 +150,7 @@ func (ts *transfers) sleep(t *transfer, wait time.Duration) bool {
 	return true
 }
 
-// charge counts what a transfer has sent since the last call, in place of its booking.
+// charge counts the bytes that a transfer has sent since the last call against the rate limits, in place of its booking.
 func (ts *transfers) charge(t *transfer, sent uint64) {
 	bytes := int64(sent - t.sent)
 	ts.c.host.scheduler.Book(ts.nodeLimit(), bytes-t.booked)
@@ -195,7 +198,7 @@ func (ts *transfers) reconcile() {
 	c.host.cfg.Pools.Sync.Give(max(0, before-ts.large))
 }
 
-// filled notes that the link to a node takes no more.
+// filled notes that the link to a node is full.
 func (ts *transfers) filled(node protocol.NodeID) {
 	if ts.full == nil {
 		ts.full = map[protocol.NodeID]bool{}

@@ -13,24 +13,24 @@ import (
 
 const callUsage = "vhost.bytes"
 
-// messageCharge is what a message counts for besides its bytes. Its place in the index takes up to an eighth of that in
-// memory, so a quota bounds memory, too.
+// messageCharge is how many bytes a message counts for in a virtual host's quota, besides its own size. Its entry in the index takes up to
+// an eighth of that in memory, so a quota bounds memory too.
 const messageCharge = 256
 
-// footprint is what the messages of a copy count for in a quota.
+// footprint returns how many bytes the messages of a copy count for in a quota.
 func footprint(s backingqueue.Stats) int64 { return s.Stored + messageCharge*int64(s.Messages) }
 
-// usage adds up the footprints of the queues whose masters are here, so that a quota wakes no queue.
+// usage keeps the sum of the footprints of the queues whose masters are on this node, so that checking a quota wakes no queue.
 type usage struct {
-	started atomic.Bool // the node has been given the copies with which it begins
-	whole   atomic.Bool // and they have been counted
+	started atomic.Bool // the node has been given its initial copies
+	whole   atomic.Bool // those copies have been counted
 
 	mu      sync.Mutex
 	byVHost map[string]int64
 }
 
-// countUsage updates this copy's part of its virtual host's usage. A copy counts if the record names it master, so that it counts
-// before it acts.
+// countUsage updates this copy's part of its virtual host's usage. A copy counts as soon as the metadata name it master, even before it
+// acts.
 func (c *queueCopy) countUsage() {
 	var held int64
 	if c.replica != nil && c.q.Master == c.host.cfg.Self.Name {
@@ -53,7 +53,7 @@ func (c *queueCopy) countUsage() {
 	c.counted = held
 }
 
-// countFirst waits for the masters that a starting node has yet to open, so that their queues do not pass for empty.
+// countFirst waits for the masters that a starting node has yet to open, so that their queues are not counted as empty.
 func (h *Host) countFirst(ctx context.Context) error {
 	if h.usage.whole.Load() {
 		return nil
@@ -90,7 +90,7 @@ func (s Server) usage(ctx context.Context, vhosts []string) (map[string]int64, e
 	return held, nil
 }
 
-// Usage is the footprint of the masters on a node in each of some virtual hosts.
+// Usage returns the total footprint of the masters on a node, for each of the given virtual hosts.
 func (r Remote) Usage(ctx context.Context, node string, vhosts []string) (map[string]int64, error) {
 	return link.Ask[map[string]int64](ctx, r, node, callUsage, vhosts)
 }

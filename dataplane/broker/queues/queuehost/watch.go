@@ -11,18 +11,20 @@ import (
 )
 
 const (
-	// watchInterval is how often masters that wait for their rings check them for progress.
+	// watchInterval is how often a master that is waiting for its ring of mirrors checks the ring for progress.
 	watchInterval = 250 * time.Millisecond
-	// crowdedRings is how many rings that no client uses may wait at once and still be judged. More wait because the nodes have a backlog
-	// of work, to which dropping mirrors would add. They are looked at every crowdedInterval, for masters that do not act.
+	// crowdedRings is how many rings without clients may be waiting at once and still have slow mirrors dropped. If more are waiting, the
+	// cause is a backlog of work on the nodes, to which dropping mirrors would add. Such rings are then checked only every crowdedInterval,
+	// and only for masters that do not act.
 	crowdedRings    = 64
 	crowdedInterval = 10 * time.Second
 )
 
-// watch knows the masters that wait for their rings, so that idle queues cost nothing. Only a copy's actor moves it between the sets.
+// watch holds the masters that are waiting for their rings. Only these are checked for stalls, so idle queues cost nothing. Only a copy's
+// own actor moves it between the sets.
 type watch struct {
 	mu     sync.Mutex
-	used   map[*queueCopy]struct{} // by clients, within the last second
+	used   map[*queueCopy]struct{} // the masters that clients have used within the last second
 	unused map[*queueCopy]struct{}
 	added  chan struct{}
 }
@@ -67,7 +69,7 @@ func (w *watch) usedCopies(to []*queueCopy) (used []*queueCopy, empty bool) {
 	return slices.AppendSeq(to, maps.Keys(w.used)), len(w.used)+len(w.unused) == 0
 }
 
-// usedQueues are some of the queues that clients use.
+// usedQueues returns the IDs of up to most watched queues that clients use.
 func (w *watch) usedQueues(most int) (ids []uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -80,7 +82,7 @@ func (w *watch) usedQueues(most int) (ids []uint64) {
 	return ids
 }
 
-// promotingCopies are some of the masters that cannot act yet.
+// promotingCopies returns up to crowdedRings of the masters that cannot act yet.
 func (w *watch) promotingCopies() (some []*queueCopy) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -146,7 +148,7 @@ func (h *Host) watchWhileWaiting() {
 		if len(unused) > 0 {
 			lookedAtCrowd = now
 		}
-		keep := h.keepsMirrors() // as of now, since a copy may be waiting for the disk
+		keep := h.keepsMirrors() // Evaluated now, because a copy that is waiting for the disk runs its check later.
 		for _, c := range unused {
 			c.do(func() error { return c.stall.look(!crowded, keep) })
 		}
@@ -159,12 +161,12 @@ func (h *Host) watchWhileWaiting() {
 // keepsMirrors reports whether the failure detector advises against dropping mirrors now, because the fault may lie elsewhere.
 func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.KeepsMirrors() }
 
-// Standstill is how long clients must have waited before their ring's nodes count as Awaited. It is longer than TCP takes to
-// repair the loss of one packet.
+// Standstill is how long clients must have waited before their ring's nodes count as Awaited. It is longer than TCP takes to repair the
+// loss of one packet.
 const Standstill = 300 * time.Millisecond
 
-// Awaited returns the nodes in the rings of masters that cannot act yet, or whose clients have waited for a Standstill. This node
-// is among them if there is any.
+// Awaited returns the nodes in the rings of masters that cannot act yet, or whose clients have waited for at least Standstill. If there are
+// any such nodes, this node is included too.
 func (h *Host) Awaited() (nodes []string) {
 	used, _ := h.watch.usedCopies(nil)
 	now := h.age()

@@ -1,5 +1,6 @@
-// Package replacement gives a queue with ha-mode exactly a new mirror when one of its nodes stays down (docs/design/metadata.md, Placement).
-// Every node counts the time, so that a new leader need not start again; only the leader proposes.
+// Package replacement gives a queue with ha-mode exactly a new mirror when one of its nodes stays down (docs/design/metadata.md,
+// Placement). Every node measures the downtime, so that a new leader of the metadata need not start again. Only the leader proposes
+// replacements.
 package replacement
 
 import (
@@ -15,10 +16,10 @@ import (
 const (
 	interval       = 250 * time.Millisecond // between two checks
 	proposeTimeout = 30 * time.Second
-	pausePerQueue  = 100 * time.Microsecond // between two walks over all queues
+	pausePerQueue  = 100 * time.Microsecond // the pause between two scans of all queues, for each queue
 )
 
-// Metadata is this node's part in the metadata group; see raftstore.Store.
+// Metadata is this node's access to the cluster's metadata; see raftstore.Store.
 type Metadata interface {
 	View(func(*state.State))
 	Propose(context.Context, state.Command) (state.Result, error)
@@ -90,12 +91,13 @@ func propose(ctx context.Context, meta Metadata, cmd state.Command) error {
 	return r.Refusal()
 }
 
-// absences finds members of queues that have been away for too long and have no replacement. The time is an argument.
+// absences finds members of queues that have been away for too long and have no replacement. It reads no clock: its methods get the time as
+// an argument.
 type absences struct {
 	delay time.Duration
-	walk  time.Time            // when the queues may be looked at again
-	away  map[string]time.Time // nodes that are not up: since when this node knows
-	next  map[uint64]time.Time // queues for which no node was left: when to ask again
+	walk  time.Time            // when the queues may be scanned again
+	away  map[string]time.Time // for each node that is not up, when this node first noticed
+	next  map[uint64]time.Time // for each queue that found no free node, when to try again
 }
 
 func newAbsences(delay time.Duration) *absences {

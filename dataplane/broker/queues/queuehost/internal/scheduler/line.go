@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/mirror"
 )
 
-// Urgency orders the transfers that wait. Lower values come first.
+// Urgency orders the waiting transfers, each of which copies messages between a queue's master and one mirror. Lower values come first.
 type Urgency uint8
 
 const (
@@ -19,15 +19,15 @@ const (
 	Replicated
 )
 
-// sharesOfPlace is how many of the smallest transfers run together in one place. Over a distant link each transfer takes at least
-// a round trip, so thousands of small queues must not run one by one.
+// A place is a slot in which one large transfer can run. sharesOfPlace is how many of the smallest transfers can share a place instead.
+// Over a distant link each transfer takes at least a round trip, so thousands of small queues must not run one by one.
 const sharesOfPlace = 64
 
-// demand is what decides about a transfer's turn.
+// demand is the urgency and the size of a transfer, which decide when it runs.
 type demand struct {
 	urgency Urgency
 	large   bool
-	shares  int // of a place, from 1 to sharesOfPlace
+	shares  int // shares of a place that it takes, from 1 to sharesOfPlace
 }
 
 // demandOf classifies a transfer of that many bytes. A place stands for Limits.AheadBytes on the link.
@@ -38,8 +38,8 @@ func demandOf(urgency Urgency, bytes uint64, limits *mirror.Limits) demand {
 	return demand{urgency, false, int(min(sharesOfPlace, 1+bytes*sharesOfPlace/uint64(limits.AheadBytes)))}
 }
 
-// line holds the transfers with one other node, by urgency and then by arrival. Each node has its own places, so that a slow
-// node holds up no other. A line has no clock and no lock.
+// line is the queue of the transfers with one other node, ordered by urgency and then by arrival. Each node has its own places, so that a
+// slow node delays no other. A line has no clock and no lock.
 type line struct {
 	jobs    []*Job
 	running []*Job
@@ -62,8 +62,8 @@ func (l *line) remove(j *Job) {
 	l.jobs = slices.Delete(l.jobs, i, i+1)
 }
 
-// choose gives the places to the first jobs, and returns those that did not run before. There is one place more than large
-// transfers may take. Since later arrivals stand behind, a job runs to its end unless a more urgent one comes.
+// choose gives the places to the first jobs, and returns the jobs that were not running before. There is one place more than large
+// transfers may take. Since later arrivals queue behind it, a job runs to its end unless a more urgent one comes.
 func (l *line) choose(limits *mirror.Limits) (started []*Job) {
 	var chosen []*Job
 	free, large := (limits.LargeTransfers+1)*sharesOfPlace, 0

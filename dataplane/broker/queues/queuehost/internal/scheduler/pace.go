@@ -2,12 +2,12 @@ package scheduler
 
 import "time"
 
-// Pace keeps senders below a throughput in bytes per second, which may change at any time; 0 is no limit. A sender books its
-// bytes, and may send them once the throughput has paid for all earlier bookings. Idle time pays for nothing. A Pace has no clock
-// and no lock.
+// Pace is a rate limiter that keeps senders below a throughput in bytes per second. The throughput may change at any time, and 0 means no
+// limit. A sender books its bytes, and may send them once enough time has passed for all earlier bookings. Idle time earns no credit. A
+// Pace has no clock and no lock.
 type Pace struct {
 	booked, paid float64
-	at           time.Time // when paid was right
+	at           time.Time // When paid, the booked bytes whose time has passed, was last updated.
 }
 
 // Turn is the sum of the bookings that come before a sender's.

@@ -10,10 +10,11 @@ import (
 	"warren/dataplane/mirror"
 )
 
-// spareBuffers is how many buffers are kept for later batches. It is enough for all places with two other nodes.
+// spareBuffers is how many buffers are kept for later batches. It is enough for all transfers that can run with two other nodes.
 const spareBuffers = 32
 
-// Scheduler is shared by all masters of a node. Any goroutine may use it.
+// Scheduler is shared by all masters of a node. It keeps a waiting line for each other node, and a transfer runs while it has one of that
+// line's places. Any goroutine may use it.
 type Scheduler struct {
 	limits  *mirror.Limits
 	buffers chan []byte
@@ -37,7 +38,7 @@ type Job struct {
 	Wake func()
 
 	demand
-	arrival         uint64 // 0: the job has never asked
+	arrival         uint64 // the job's rank by arrival; 0 if it has never asked
 	inLine, running bool
 }
 
@@ -126,5 +127,5 @@ func (s *Scheduler) Recycle(b []byte) {
 	}
 }
 
-// bufferSize leaves room for the message that ends a batch.
+// bufferSize returns the size of a buffer, which leaves room for the last message of a batch to exceed BatchBytes.
 func (s *Scheduler) bufferSize() int { return s.limits.BatchBytes + s.limits.BatchBytes/8 }

@@ -4,14 +4,14 @@ import (
 	"time"
 )
 
-// ackLead is the head start that an acknowledgement gets before its channel is closed. RabbitMQ passes it to a queue on another node
-// through a further process, but the end of the channel directly. If that arrives first, the queue delivers the messages again. No
-// method of the protocol waits for an acknowledgement.
+// ackLead is the head start that an acknowledgement gets before its channel is closed. RabbitMQ relays an acknowledgement to a queue on
+// another node through an extra process, but reports the end of the channel directly. If the end arrives first, the queue delivers the
+// messages again. The protocol has no way to wait until an acknowledgement is processed.
 const ackLead = 25 * time.Millisecond
 
 // noteAck records the time of an acknowledgement, so that Close can give it a head start of ackLead.
 func (ch *Channel) noteAck() {
-	if TakesResends(ch.conn.Server) { // Warren keeps the order
+	if TakesResends(ch.conn.Server) { // a Warren broker keeps them in order
 		return
 	}
 	ch.conn.mu.Lock()

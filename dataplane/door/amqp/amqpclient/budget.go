@@ -15,17 +15,18 @@ const (
 	maxTurns = 2
 	// longestYield is how long a message that its destination has refused lets other messages take their turns first.
 	longestYield = 30 * time.Second
-	// longestAsk is for how long a source that has not answered keeps the next one from being asked.
+	// longestAsk is how long a source broker that has not answered delays the next caller of Ask.
 	longestAsk = time.Second
 )
 
-// Budget is the memory that the windows of a node share. A window never waits in the pool's line, because the answer to a call may
-// lie behind the delivery that would wait. A message that finds no room goes to the spool, or takes a turn beyond the limit.
+// Budget is the memory that all windows of a node share; a Window bounds the deliveries of one channel. A window never blocks in the pool,
+// because the answer to a pending request may follow the blocked delivery on the same connection. A message that finds no room goes to the
+// spool on disk, or takes a turn: the permission to be in memory beyond the limit, which only few messages have at a time.
 type Budget struct {
 	*memory.Pool
-	// Short, if not nil, reports whether the node has a memory alarm. Windows then take nothing from other brokers.
+	// Short, if not nil, reports whether the node has a memory alarm. Windows then accept nothing from other brokers.
 	Short func() bool
-	// Spool, if not nil, takes the bodies for which the budget has no room.
+	// Spool, if not nil, stores the bodies for which the budget has no room.
 	Spool Spool
 
 	mu     sync.Mutex
@@ -34,9 +35,9 @@ type Budget struct {
 	asking chan struct{}     // holds a token during Ask
 }
 
-// takeTurn reports whether holder may keep a message in memory although the budget has no room, and if so begins its turn. Such
-// messages go one after the other, since each costs several times its size while it moves. With yields, the turn is denied while
-// other messages are waiting for one.
+// takeTurn reports whether holder may keep a message in memory although the budget has no room, and if so begins its turn. Such messages go
+// one after the other, because each costs several times its size while it is transferred. If yields is set, the turn is denied while other
+// messages are waiting for one.
 func (b *Budget) takeTurn(holder any, yields bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,9 +65,9 @@ func (b *Budget) endTurn(holder any) {
 	delete(b.turns, holder)
 }
 
-// Ask waits until the caller may ask a source for a message of unknown size. The caller calls answered when the message has come.
-// Such a message takes memory before any window can count it, so jobs that start together ask one after the other. The next job
-// waits for longestAsk at most. b may be nil.
+// Ask waits until the caller may request a message of unknown size from a source broker. The caller calls answered when the message has
+// arrived. Such a message takes memory before any window can count it, so shovels and links that start together ask one after the other.
+// Each delays the next for longestAsk at most. b may be nil.
 func (b *Budget) Ask(ctx context.Context) (answered func()) {
 	if b == nil {
 		return func() {}
@@ -89,7 +90,7 @@ func (b *Budget) Ask(ctx context.Context) (answered func()) {
 	}
 }
 
-// Budget is what the connection's windows share with others; nil if there is none.
+// Budget returns the memory budget of the connection's windows, or nil if there is none.
 func (c *Conn) Budget() *Budget { return c.budget }
 
 // Local reports whether the broker is this node.

@@ -20,7 +20,7 @@ const maxOutboundBody = 2 << 30
 type Content struct {
 	Exchange, RoutingKey string
 	Properties, Body     []byte
-	// Spooled, if not nil, stands for Body; see Window.UseSpool.
+	// Spooled, if not nil, is the body in a temporary file, and replaces Body; see Window.UseSpool.
 	Spooled *Spooled
 }
 
@@ -31,7 +31,7 @@ type Received struct {
 	Redelivered bool
 	// Remaining is how many messages the queue has left; only Get sets it.
 	Remaining uint32
-	// Unreadable, if not nil, is why a message of another protocol has no Content.
+	// Unreadable, if not nil, says why a message of another protocol could not be converted to Content.
 	Unreadable error
 }
 
@@ -48,18 +48,18 @@ const (
 
 // unconfirmed is a publish whose verdict has not been read.
 type unconfirmed struct {
-	content  Content // of a mandatory publish, by which its return is recognised
+	content  Content // kept for a mandatory publish, to recognise its return
 	headers  uint64  // the headersDigest of content; 0: not computed yet
 	returned bool
 	verdict  Verdict
 }
 
-// Channel is a channel of a Conn. Its methods may be called from any goroutine. Deliveries and verdicts are kept until they are
-// read, so its user bounds them: by a prefetch count and a Window, and by how much it publishes.
+// Channel is a channel of a Conn. Its methods may be called from any goroutine. It buffers deliveries and verdicts until they are read. So
+// its user must limit deliveries with a prefetch count and a Window, and verdicts by how much it publishes.
 type Channel struct {
 	conn    *Conn
 	id      uint16
-	news    chan struct{} // has room for one
+	news    chan struct{} // see News; has a capacity of one
 	done    chan struct{}
 	turn    chan struct{} // holds a token while a call waits for its answer
 	answers chan answer
@@ -126,17 +126,18 @@ func (c *Conn) Channel() (*Channel, error) {
 // Connection returns the connection that the channel belongs to.
 func (ch *Channel) Connection() *Conn { return ch.conn }
 
-// News has a value when there may be a delivery or a verdict to read, or the state of the channel has changed. One goroutine reads it.
+// News returns a channel that is signalled when there may be a delivery or a verdict to read, or the channel's state has changed. Only one
+// goroutine may read it.
 func (ch *Channel) News() <-chan struct{} { return ch.news }
 
-// Err is why the channel has ended, an *Error if the broker closed it; nil while it is open.
+// Err returns why the channel has ended, or nil while it is open. If the broker closed it, the error is a *door.Error.
 func (ch *Channel) Err() error {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
 	return ch.usable()
 }
 
-// Close ends the channel, and returns when the broker has taken back what was not acknowledged.
+// Close ends the channel, and returns when the broker has requeued the unacknowledged deliveries.
 func (ch *Channel) Close() {
 	ch.conn.awaitAcks(&ch.lastAck)
 	if ch.beginClose() {
@@ -219,9 +220,9 @@ func (g *bodyGate) admits(c *Conn, size int64) bool {
 	return <-g.read
 }
 
-// askWithin sends a method and waits for its answer, after any other call of the channel. room is that of GetWithin, and may be
-// nil. If the answer does not come within the timeout, the channel is closed, since a late answer would be taken for that of the
-// next call.
+// askWithin sends a method and waits for its answer, after any other call of the channel has finished. room is the callback of GetWithin,
+// and may be nil. If the answer does not come within the timeout, the channel is closed, because a late answer would be mistaken for that
+// of the next call.
 func (ch *Channel) askWithin(m codec.Method, room func(body int64) error) (answer, error) {
 	ch.turn <- struct{}{}
 	defer func() { <-ch.turn }()
@@ -276,7 +277,7 @@ func (ch *Channel) receive(p codec.Packet) error {
 	}
 	switch m := m.(type) {
 	case *codec.BasicDeliver, *codec.BasicGetOk, *codec.BasicReturn:
-		if ch.arriving != nil { // the next acknowledgement would include the unfinished one
+		if ch.arriving != nil { // otherwise a later multiple acknowledgement would cover the unfinished message
 			return errors.New("the broker has begun a message before the last one has ended")
 		}
 		ch.arriving = &arriving{answer: answer{method: m}}
@@ -291,7 +292,7 @@ func (ch *Channel) receive(p codec.Packet) error {
 		ch.conn.send(ch.id, &codec.ChannelFlowOk{Active: m.Active})
 	case *codec.ChannelClose:
 		ch.conn.send(ch.id, &codec.ChannelCloseOk{})
-		if !ch.closing { // otherwise the number stays in use until the broker has answered the close from here
+		if !ch.closing { // otherwise the number stays in use until the broker has answered this side's close
 			ch.end(codec.RemoteError(m.ReplyCode, m.ReplyText))
 		}
 	case *codec.ChannelCloseOk:
@@ -309,7 +310,7 @@ func (ch *Channel) answer(a answer) {
 	select {
 	case ch.answers <- a:
 		ch.setAwaits(false)
-	default: // nobody has asked
+	default: // no call is waiting
 	}
 }
 
@@ -387,7 +388,7 @@ func (ch *Channel) decide(seq uint64, multiple bool, v Verdict) {
 		first = ch.decided
 	}
 	for i := first; i <= last; i++ {
-		if s := &ch.sent[i]; s.verdict == undecided { // a refusal may overtake a confirm of several
+		if s := &ch.sent[i]; s.verdict == undecided { // a nack may arrive before a multiple ack that spans it
 			s.content, s.verdict = (Content{}), v
 			if s.returned && v == Confirmed {
 				s.verdict = Returned
@@ -412,7 +413,8 @@ func (ch *Channel) NextVerdict() (v Verdict, ok bool) {
 	return v, true
 }
 
-// Deliveries returns what has come for the channel's consumers since the last call. cancelled: the broker has ended one of them.
+// Deliveries returns the messages that have arrived for the channel's consumers since the last call. cancelled reports that the broker has
+// cancelled one of the consumers.
 func (ch *Channel) Deliveries() (all []Received, cancelled bool) {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()

@@ -20,15 +20,15 @@ import (
 )
 
 const (
-	bufferSize = 8 << 10 // of the reader
-	// maxOutboundBuffer is how much may wait to be written before a publish waits.
+	bufferSize = 8 << 10 // the reader's buffer
+	// maxOutboundBuffer is how many bytes may wait to be written before a publish blocks.
 	maxOutboundBuffer = 256 << 10
 )
 
 // ErrClosed is the cause of a channel or connection that its owner has closed.
 var ErrClosed = errors.New("the channel or connection is not open")
 
-// Login is what a node tells a broker when it connects.
+// Login holds the credentials and settings with which a node connects to a broker.
 type Login struct {
 	VHost, User, Password string
 	// Mechanisms are PLAIN, AMQPLAIN or EXTERNAL. The first that the broker offers is used.
@@ -38,9 +38,9 @@ type Login struct {
 	Heartbeat  time.Duration
 	FrameMax   uint32
 	ChannelMax uint16
-	// Local: the broker is this node, which takes content headers of any size from a client with the property Resends.
+	// Local is set if the broker is this node, which accepts content headers of any size from a client with the property door.Resends.
 	Local bool
-	// CallTimeout, if not 0, is how long a channel waits for an answer before it is given up.
+	// CallTimeout, if not 0, is how long a channel waits for an answer before it closes itself.
 	CallTimeout time.Duration
 	// Budget, if not nil, is shared by the connection's windows and those of other connections.
 	Budget *Budget
@@ -48,7 +48,7 @@ type Login struct {
 
 // Conn is a connection to a broker. Its methods may be called from any goroutine.
 type Conn struct {
-	// Server are the broker's properties.
+	// Server holds the properties that the broker has announced.
 	Server door.Table
 
 	nc        net.Conn
@@ -63,14 +63,14 @@ type Conn struct {
 	pending   chan struct{} // signals the writer that out is not empty
 
 	mu       sync.Mutex
-	drained  *sync.Cond // out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
+	drained  *sync.Cond // signalled when out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
 	out      []byte     // encoded frames that the writer has not taken yet
 	methods  int        // how many methods out holds; see maxUnwrittenMethods
 	channels map[uint16]*Channel
 	awaited  int // how many answers are awaited; see expectAnswer
-	// admitting: the reader waits in Window.admit.
+	// admitting is set while the reader waits in Window.admit.
 	admitting bool
-	lastAck   time.Time // of any channel
+	lastAck   time.Time // the time of the last acknowledgement on any channel
 	blocked   string    // the reason of the broker's connection.blocked, or ""
 	err       error
 }
@@ -88,7 +88,7 @@ func Connect(nc net.Conn, l Login) (*Conn, error) {
 		err = nc.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		_ = nc.Close() // the cause is known
+		_ = nc.Close() // err is the error that matters
 		return nil, err
 	}
 	c.workers.Go(func() { c.fail(RecoverPanic(c.read)) })
@@ -172,7 +172,7 @@ func (c *Conn) Blocked() string {
 	return c.blocked
 }
 
-// Close ends the connection. The broker has read all that was sent when it returns, unless that took longer than limit.
+// Close ends the connection. When it returns, the broker has read all output, unless that took longer than limit.
 func (c *Conn) Close(limit time.Duration) {
 	c.awaitAcks(&c.lastAck)
 	defer c.expectAnswer()()
@@ -184,7 +184,7 @@ func (c *Conn) Close(limit time.Duration) {
 	c.workers.Wait()
 }
 
-// fail ends the connection and its channels. The first cause stays.
+// fail ends the connection and its channels. Only the first cause is recorded.
 func (c *Conn) fail(cause error) {
 	c.mu.Lock()
 	if c.err == nil {
@@ -196,13 +196,13 @@ func (c *Conn) fail(cause error) {
 		c.drained.Broadcast()
 	}
 	c.mu.Unlock()
-	_ = c.nc.Close() // the cause is known
+	_ = c.nc.Close() // cause is the error that matters
 }
 
 // send queues a method for the writer, and never waits. It is called with mu held.
 func (c *Conn) send(channel uint16, m codec.Method) {
 	c.out = codec.AppendMethodFrame(c.out, channel, m)
-	if _, binds := m.(*codec.QueueBind); !binds { // a link may send any number of those without waiting
+	if _, binds := m.(*codec.QueueBind); !binds { // a federation link may send any number of bindings without waiting
 		c.methods++
 	}
 	notify(c.pending)

@@ -11,18 +11,18 @@ import (
 // This file protects the node from a faulty broker. Input that nothing else would bound ends the broker's connection.
 
 const (
-	// maxUnwrittenMethods bounds the acknowledgements and answers for a broker that does not read.
+	// maxUnwrittenMethods limits the acknowledgements and other methods that pile up while a broker does not read.
 	maxUnwrittenMethods = 1 << 18
-	// PrefetchSlack is by how many messages a broker may exceed a prefetch, as one does that delivers them again after
-	// a failover. A window alone would take millions of empty ones.
+	// PrefetchSlack is by how many messages a broker may exceed a prefetch count, as happens when it redelivers after a failover. The byte
+	// limit of a Window alone would admit millions of empty messages.
 	PrefetchSlack = 1 << 16
 )
 
-// ErrUnread ends a connection whose answers pile up.
+// ErrUnread ends a connection with more than maxUnwrittenMethods unsent methods.
 var ErrUnread = errors.New("the broker goes on sending, and does not read the answers")
 
-// RecoverPanic runs code that handles a broker's input, and returns its panic as an error. Otherwise the node would end, and
-// then each node that takes the job over.
+// RecoverPanic runs code that handles a broker's input, and returns a panic as an error. Otherwise bad input would crash this node, and
+// then each node that takes over the shovel or link.
 func RecoverPanic(handle func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -40,7 +40,7 @@ type requests struct {
 	largestSent    uint64 // the size of the largest body that was published; no return can be larger
 }
 
-// note records what a method that the channel sends asks for or settles.
+// note records the requests and acknowledgements in a method that the channel sends.
 func (r *requests) note(m codec.Method) {
 	switch m := m.(type) {
 	case *codec.BasicQos:

@@ -2,8 +2,8 @@ package amqpclient
 
 import "sync"
 
-// Mailbox keeps deliveries and verdicts like a Channel, but is filled by the client of another protocol, and sends nothing. So the
-// users of both protocols have the same windows.
+// Mailbox buffers deliveries and verdicts (answers to publishes) like a Channel, but the client of another protocol fills it, and it sends
+// nothing. So the users of both protocols share the memory limits of Window.
 type Mailbox struct {
 	readable
 	ch *Channel
@@ -11,7 +11,7 @@ type Mailbox struct {
 
 // readable are the methods of a Channel that send nothing.
 type readable interface {
-	// Connection is good for Server, Local, Blocked and Budget only.
+	// Connection returns a Conn that supports only Server, Local, Blocked and Budget.
 	Connection() *Conn
 	News() <-chan struct{}
 	Err() error
@@ -45,7 +45,7 @@ func (m *Mailbox) Deliver(d Received) {
 	}
 }
 
-// ExpectAnswer keeps Deliver from waiting until the result is called; see Window.
+// ExpectAnswer keeps Deliver from blocking until answered is called; see Window.
 func (m *Mailbox) ExpectAnswer() (answered func()) { return m.ch.conn.expectAnswer() }
 
 // Decide adds the verdict on the oldest publish that has none.

@@ -101,13 +101,13 @@ func (ch *Channel) Consume(queue, tag string, prefetch int, args door.Table) (st
 	if err != nil {
 		return "", err
 	}
-	if ok.ConsumerTag == "" { // its user would take it for a consumer that has ended
+	if ok.ConsumerTag == "" { // callers use an empty tag for a consumer that has ended
 		return "", errors.New("the broker has given the consumer no tag")
 	}
 	return ok.ConsumerTag, nil
 }
 
-// Cancel ends a consumer. What it was given stays with the channel.
+// Cancel ends a consumer. Its unacknowledged deliveries stay with the channel.
 func (ch *Channel) Cancel(tag string) error {
 	return checkedCall[*codec.BasicCancelOk](ch, &codec.BasicCancel{ConsumerTag: tag}, nil)
 }
@@ -117,8 +117,8 @@ func (ch *Channel) Get(queue string) (d Received, ok bool, err error) {
 	return ch.GetWithin(queue, nil)
 }
 
-// GetWithin is Get, but calls room with the length of the body before it reads that. room may wait. If it fails, the
-// body is thrown away, and the caller closes the channel to give the message back.
+// GetWithin is like Get, but calls room with the length of the body before reading the body. room may block. If it fails, the body is
+// discarded, and the caller must close the channel to requeue the message.
 func (ch *Channel) GetWithin(queue string, room func(body int64) error) (d Received, ok bool, err error) {
 	if err := field.CheckShort(nil, queue); err != nil {
 		return d, false, err
@@ -148,8 +148,8 @@ func (ch *Channel) Confirm() error {
 	return err
 }
 
-// Observe is Confirm for a user that publishes nothing again. The channel keeps no message until its verdict, so one that
-// is returned has the verdict Confirmed, and is counted by TakeReturns.
+// Observe is like Confirm, for a user that never republishes. The channel then keeps no copy of a published message, so a returned message
+// has the verdict Confirmed, and is only counted by TakeReturns.
 func (ch *Channel) Observe() error {
 	err := ch.Confirm()
 	ch.conn.mu.Lock()
@@ -182,7 +182,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 	if m.Properties == nil {
 		m.Properties = []byte{0, 0}
 	}
-	if TakesResends(c.Server) { // it is a Warren, and would close the connection, too
+	if TakesResends(c.Server) { // a Warren broker would close the connection for malformed properties
 		if _, err := property.Scan(m.Properties); err != nil {
 			return fmt.Errorf("%w: %w", field.ErrUnsendable, err)
 		}

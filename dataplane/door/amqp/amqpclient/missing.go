@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/door"
 )
 
-// downReasons begin the texts with which RabbitMQ and Warren answer NOT_FOUND for a queue that exists. Their ends cannot be used,
-// since a long name cuts them off.
+// downReasons are the prefixes of the NOT_FOUND texts with which RabbitMQ and Warren refuse a queue that exists but is down. The ends of
+// the texts cannot be matched, because a long queue name truncates them.
 var downReasons = []string{"home node '", "failed to perform operation on ", "queue '"}
 
 // QueueDown reports whether a broker has refused because a queue does not run at present. The queue may still hold messages.

@@ -10,9 +10,9 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// noteReturn marks the publish that the broker has returned. A return does not name its publish, and comes before the confirm. So
-// every mandatory publish without a verdict is marked that has the same routing key, body and headersDigest. If none has that digest,
-// the routing key and the body decide. At worst, a message is published twice. It is called with conn.mu held.
+// noteReturn marks the publish that the broker has returned. A return does not identify its publish, but comes before the confirm. So
+// noteReturn marks every unconfirmed mandatory publish with the same routing key, body and headersDigest. If none has that digest, the
+// routing key and the body decide. At worst, a message is published twice. It is called with conn.mu held.
 func (ch *Channel) noteReturn(c Content) {
 	if ch.observing {
 		ch.returns++

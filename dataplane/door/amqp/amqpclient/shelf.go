@@ -6,10 +6,10 @@ import (
 	"io"
 )
 
-// Shelf keeps the properties and bodies of messages in temporary files for as long as they have to wait. Unlike a spooled body,
-// a message on a shelf takes no room in a Window. One goroutine uses a shelf, and closes it.
+// Shelf stores the properties and bodies of messages in temporary files for as long as they have to wait. Unlike a Spooled body, a message
+// on a shelf does not count towards the limit of a Window. One goroutine uses a shelf, and must close it.
 type Shelf struct {
-	disk    Spool // nil: the shelf takes nothing
+	disk    Spool // if nil, Put always fails
 	current *spoolFile
 	files   map[*spoolFile]struct{}
 }
@@ -66,8 +66,8 @@ func writeContent(w io.Writer, c Content) error {
 	return err
 }
 
-// Read returns the properties and the body of a message. A large body stays on disk as Content.Spooled, and Window.TakeBack ends
-// a loan of memory for that body. The error is ErrSpool.
+// Read returns the properties and the body of a message. A large body stays on disk as Content.Spooled; if the caller borrows memory for it
+// with Window.Lend, Window.TakeBack returns that memory. The error matches ErrSpool.
 func (m Shelved) Read() (c Content, _ error) {
 	c.Properties = make([]byte, m.properties)
 	if _, err := m.file.ReadAt(c.Properties, m.at); err != nil || crc32.ChecksumIEEE(c.Properties) != m.propertiesSum {

@@ -10,8 +10,11 @@ import (
 	"warren/dataplane/door/amqp/codec"
 )
 
-// A body for which a window has no memory is written to a file as it arrives, and published from there frame by frame.
-// The source still has the message, so the file need not outlast the process.
+// This file spools message bodies. A body for which a Window has no memory is written to a temporary file as it arrives, and published from
+// there frame by frame. The source broker still has the message, so the file need not outlast the process.
+//
+// Publishing a spooled body to this node brings it into memory again. For that time the body is "lent": it is charged to the Budget, or
+// takes a turn, the permission to exceed the budget.
 
 // ErrSpool means that a spooled body cannot be read.
 var ErrSpool = errors.New("a message that waited on this node's disk cannot be read; the source delivers it again")
@@ -26,7 +29,7 @@ type SpoolFile = spool.File
 type spoolFile struct {
 	SpoolFile
 	end    int64
-	bodies int // that are still needed
+	bodies int // how many bodies in the file are still needed
 }
 
 // Spooled is a body in a file.
@@ -37,11 +40,11 @@ type Spooled struct {
 
 	// Guarded by the lock of the window's connection.
 	lent      bool      // it counts as being in memory; see Window.Lend
-	refused   bool      // an earlier loan has ended, so the body lets others take their turns first
-	waitsFrom time.Time // zero unless it waits for a turn
+	refused   bool      // the destination has refused it before, so other bodies get their turns first
+	waitsFrom time.Time // since when it waits for a turn; otherwise zero
 }
 
-// BodySize is the length of the body, wherever that is.
+// BodySize returns the length of the body, whether it is in memory or spooled.
 func (c *Content) BodySize() int {
 	if c.Spooled != nil {
 		return int(c.Spooled.size)
@@ -57,7 +60,7 @@ func (c *Content) BodySum() uint32 {
 	return crc32.ChecksumIEEE(c.Body)
 }
 
-// ReadBody returns the body, wherever that is.
+// ReadBody returns the body, and reads it from disk if it is spooled.
 func (c *Content) ReadBody() ([]byte, error) {
 	s := c.Spooled
 	if s == nil {
@@ -70,7 +73,7 @@ func (c *Content) ReadBody() ([]byte, error) {
 	return body, nil
 }
 
-// UseSpool lets the window put bodies into the budget's Spool. Its user passes each such body to Unspool in the end.
+// UseSpool lets the window put bodies into the budget's Spool. The window's user must eventually pass each such body to Unspool.
 func (w *Window) UseSpool() {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
@@ -90,7 +93,7 @@ func (w *Window) spool(properties, body int64) *Spooled {
 	if w.file == nil || w.file.end >= w.size {
 		f, err := w.budget.Spool.Create()
 		if err != nil {
-			return nil // the message takes its turn in memory
+			return nil // the message has to wait for a turn in memory instead
 		}
 		w.file = &spoolFile{SpoolFile: f}
 	}
@@ -127,7 +130,7 @@ func (w *Window) Lend(s *Spooled) bool {
 	if s.waitsFrom.IsZero() {
 		s.waitsFrom = time.Now()
 	}
-	// Blocked windows may fill the budget for good, so loans have a window's size on top of it.
+	// Blocked windows may fill the budget indefinitely, so loans may exceed it by one window's size.
 	fitsBudget := s.size <= w.size && w.budget.Used()+s.size <= w.budget.Limit()+w.size
 	within := w.lent+s.size <= minWindow || fitsBudget
 	if !within && !w.budget.takeTurn(s, s.refused && time.Since(s.waitsFrom) < longestYield) {
@@ -204,7 +207,7 @@ func (ch *Channel) sendSpooled(s *Spooled, room int) error {
 		}
 		if err != nil {
 			err = fmt.Errorf("%w: %w", ErrSpool, err)
-			c.fail(err) // nothing else takes back a message that has begun
+			c.fail(err) // only closing the connection can abort a partly sent message
 		}
 		c.mu.Lock()
 		if err != nil {

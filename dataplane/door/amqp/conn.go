@@ -51,14 +51,14 @@ type conn struct {
 	channelID uint64        // the last door.ChannelInfo.ID that was given out
 	timeout   time.Duration // how long a read may wait for the client; 0: no limit
 	gathering gathering
-	refused   bool   // its login was refused
+	refused   bool   // the client's login was refused
 	filled    bool   // the last read filled the buffer that it was given
-	unread    []byte // what the small buffer held when it was replaced
+	unread    []byte // the bytes that were left in the small buffer when it was replaced
 
 	mu        sync.Mutex
 	successor door.Conn     // the protocol that has taken the connection over, such as AMQP 1.0
 	passing   bool          // the connection is being passed through; see pass
-	answered  bool          // close-ok is sent, and only the socket is left
+	answered  bool          // close-ok is sent, and only the socket remains to be closed
 	failure   *door.Error   // why the server closes the connection; nil while it does not
 	stopping  chan struct{} // closed when failure is set
 	linger    *time.Timer   // cuts the connection if close-ok does not come
@@ -86,8 +86,8 @@ func newConn(s *Server, client *door.Client) *conn {
 
 var errMissedHeartbeats = errors.New("the client has missed its heartbeats")
 
-// Read is the source of the frame reader's buffer. It fails with errMissedHeartbeats if the client stays silent for c.timeout. The
-// deadline is set anew for each read, so the time in which the server holds the reader back does not count.
+// Read fills the frame reader's buffer. It fails with errMissedHeartbeats if the client stays silent for c.timeout. The deadline is set
+// anew for each read, so time during which the server does not read is not held against the client.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.unread) > 0 {
 		n := copy(b, c.unread)
@@ -127,8 +127,8 @@ func (c *conn) handshakeAside() (err error) {
 	return err
 }
 
-// Fail closes the connection with an exception: the client is told, channels end, and the reader discards what comes until
-// close-ok. The first failure counts. It may be called from any goroutine and does not wait.
+// Fail closes the connection with an exception. The client gets connection.close, the channels end, and the reader discards all frames
+// until close-ok. Only the first call has an effect. It may be called from any goroutine and does not block.
 func (c *conn) Fail(e *door.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,7 +150,7 @@ func (c *conn) Fail(e *door.Error) {
 		return
 	}
 	if c.w == nil { // the handshake is not done
-		_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // only fails if it is closed anyway
+		_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // interrupts the handshake; fails only if the socket is closed
 		return
 	}
 	c.w.send(closeMethod(e), true)
@@ -218,7 +218,7 @@ func (c *conn) Serve() {
 	err := c.read()
 	c.teardown(err)
 	close(c.w.stop)
-	_ = c.nc.SetWriteDeadline(time.Now().Add(c.limits.CloseTimeout)) // only fails if it is closed anyway
+	_ = c.nc.SetWriteDeadline(time.Now().Add(c.limits.CloseTimeout)) // fails only if the socket is closed
 	writing.Wait()
 	c.client.ReturnTicket()
 	if errors.Is(err, errClosed) && c.client.Local == nil {
@@ -226,8 +226,8 @@ func (c *conn) Serve() {
 	}
 }
 
-// awaitHangUp leaves it to the client to close the socket after close-ok. A client that saw the end of the stream
-// before it has dealt with close-ok would report a failure.
+// awaitHangUp waits for the client to close the socket after close-ok. If the server closed it first, a client that had not yet processed
+// close-ok would report a failure.
 func (c *conn) awaitHangUp() {
 	c.mu.Lock()
 	c.answered = true

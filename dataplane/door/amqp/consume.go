@@ -39,7 +39,7 @@ func (ch *channel) qos(ctx context.Context, m *codec.BasicQos) error {
 	}
 	global := m.PrefetchCount
 	if !m.Global {
-		global = 0 // one that is not global takes the bound off the channel (RabbitMQ)
+		global = 0 // as in RabbitMQ, a per-consumer limit removes the channel's limit
 	}
 	if err := ch.backend.Qos(ctx, global); err != nil {
 		return err

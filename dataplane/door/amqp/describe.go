@@ -14,7 +14,7 @@ type channelStats struct {
 	publishes, acks        atomic.Int64
 }
 
-// transaction sets the counters of uncommitted publishes and acknowledgements to what t holds.
+// transaction sets the counters of uncommitted publishes and acknowledgements from t.
 func (s *channelStats) transaction(t *tx) {
 	acks := 0
 	for _, one := range t.settled {

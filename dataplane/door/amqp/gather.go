@@ -6,16 +6,17 @@ import (
 	"warren/dataplane/door/amqp/codec"
 )
 
-// Most client libraries write each publish and each acknowledgement by itself. A node that keeps up with such a stream is woken for every
-// one, and so is every stage behind it, on all nodes of the queue. So the reader lets them gather for a moment, but only while the client
-// plainly does not wait for any of them.
+// This file batches the reads from busy clients. Most client libraries write each publish and each acknowledgement separately. A node that
+// keeps up with such a stream is woken for every one, and so is every later stage, on all nodes of the queue. So the reader pauses for
+// gatherFor to let input accumulate, but only while the client is clearly not waiting for any answer. A message is "open" while it is
+// unconfirmed or unacknowledged.
 const (
 	gatherFor = 500 * time.Microsecond
-	// gatherDepth is how many publishes or deliveries a channel must have open, and gatherAfter how many publishes and acknowledgements
-	// of such channels must have come in a row.
+	// The reader pauses only after gatherAfter consecutive publishes and acknowledgements on channels that have at least gatherDepth open
+	// messages.
 	gatherDepth = 128
 	gatherAfter = 64
-	// leastGathered is how many a pause must bring to be repeated.
+	// leastGathered is how many commands must arrive during a pause for the next pause to be worthwhile.
 	leastGathered = 4
 )
 

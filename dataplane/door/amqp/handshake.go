@@ -88,7 +88,7 @@ func (c *conn) handOver(header []byte) bool {
 func (c *conn) started() error {
 	c.mu.Lock()
 	failure := c.failure
-	c.passing = c.far != nil // heartbeats are then the other broker's matter
+	c.passing = c.far != nil // the old cluster then handles the heartbeats
 	if failure == nil && !c.passing {
 		c.timeout = door.MissedHeartbeats * time.Duration(c.info.HeartbeatSeconds) * time.Second
 		c.w = newWriter(c.client, c.info.FrameMax)
@@ -102,11 +102,11 @@ func (c *conn) started() error {
 	return nil
 }
 
-// closeSession closes what opening the vhost has made: the connection to the old cluster if the client is passed through, and
-// otherwise the backend's session.
+// closeSession undoes openVHost. It closes the connection to the old cluster if the client is passed through, and otherwise the backend's
+// session.
 func (c *conn) closeSession() {
 	if c.far != nil {
-		_ = c.far.Close() // all is said
+		_ = c.far.Close() // nothing is left to send
 		return
 	}
 	c.client.Close()
@@ -156,7 +156,7 @@ func (c *conn) receive(want codec.Method, state string) error {
 	}
 }
 
-// serverProperties is what connection.start tells the client about the broker and its capabilities.
+// serverProperties returns the description of the broker and its capabilities for connection.start.
 func (c *conn) serverProperties() door.Table {
 	caps := door.Table{}
 	for _, name := range append([]string{"publisher_confirms", "exchange_exchange_bindings", "basic.nack",
@@ -267,7 +267,7 @@ func (c *conn) openVHost() error {
 		return err
 	}
 	refusal := c.client.Open(open.VirtualHost, c.openFar)
-	c.login = codec.ConnectionStartOk{} // it has the password
+	c.login = codec.ConnectionStartOk{} // forget the password
 	if refusal != nil {
 		return withMethod(refusal, codec.IDConnectionOpen)
 	}
@@ -284,7 +284,7 @@ func (c *conn) refuse(err error) {
 		err = failure
 	}
 	level := slog.LevelWarn
-	if errors.Is(err, errQuiet) && errors.Is(err, io.EOF) { // not one octet: a health check that only connects, every few seconds
+	if errors.Is(err, errQuiet) && errors.Is(err, io.EOF) { // no input at all: probably a health check that only connects, every few seconds
 		level = slog.LevelDebug
 	}
 	c.log.Log(c.ctx, level, "handshake failed", "error", err)
@@ -293,7 +293,7 @@ func (c *conn) refuse(err error) {
 	}
 	var e *door.Error
 	if !errors.As(err, &e) {
-		if c.refused { // a reset is all that RabbitMQ tells a client that cannot read a refusal
+		if c.refused { // as in RabbitMQ, a client that cannot handle a refusal gets only a reset
 			c.nc.ResetOnClose()
 		}
 		return
@@ -326,7 +326,7 @@ func (c *conn) drain() {
 		}
 		if err != nil {
 			var e *door.Error
-			if errors.As(err, &e) { // no more frames, only octets
+			if errors.As(err, &e) { // the framing is broken, so discard raw octets
 				_, _ = io.Copy(io.Discard, c.fr.In) // how it ends does not matter
 			}
 			return
@@ -338,5 +338,5 @@ func (c *conn) drain() {
 	}
 }
 
-// olderHeader is that of AMQP 0-9, which some clients send although they speak 0-9-1.
+// olderHeader is the protocol header of AMQP 0-9, which some clients send although they speak 0-9-1.
 const olderHeader = "AMQP\x01\x01\x00\x09"

@@ -17,12 +17,12 @@ type command struct {
 	requeue   bool
 	mandatory bool
 	immediate bool
-	msg       message.Message // publish: as it came
+	msg       message.Message // publish: the message as received
 }
 
 const (
 	maxInbox      = 128     // commands
-	maxInboxBytes = 1 << 20 // bodies and properties; one larger message is let in alone
+	maxInboxBytes = 1 << 20 // bytes of bodies and properties; an empty inbox accepts a larger message
 )
 
 // inbox is a channel's bounded queue of commands: one producer, the reader, and one consumer, the channel.
@@ -67,7 +67,7 @@ func (in *inbox) signal(c chan struct{}) {
 	}
 }
 
-// close says that nothing more comes. What is in the inbox can still be taken.
+// close marks the end of the input. Commands that are already in the inbox can still be taken.
 func (in *inbox) close() {
 	in.mu.Lock()
 	in.closed = true

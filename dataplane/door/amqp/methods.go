@@ -138,7 +138,7 @@ func (ch *channel) queueBinding(queue, exchange, key string, args door.Table) (d
 }
 
 func (ch *channel) queueDeclare(ctx context.Context, m *codec.QueueDeclare) error {
-	// A passive declaration without a name means no queue, also not the one declared last.
+	// In a passive declaration, an empty name does not stand for the queue declared last.
 	info, err := ch.backend.QueueDeclare(ctx, door.QueueDeclare{Name: m.Queue, Passive: m.Passive, Durable: m.Durable,
 		Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: m.Arguments})
 	if err != nil {

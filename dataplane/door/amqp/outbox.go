@@ -21,7 +21,7 @@ const (
 type item struct {
 	kind        uint8
 	redelivered bool
-	last        bool   // nothing follows on the channel
+	last        bool   // this is the channel's final item
 	code        uint16 // the reply code of a return
 	count       uint32 // get-ok: the messages that remain in the queue
 	tag         uint64 // the delivery tag
@@ -53,12 +53,12 @@ type consumer struct {
 type outbox struct {
 	w       *writer
 	channel uint16
-	drained func(tag string, messages int, bytes int64) // gives a consumer's window back to the backend
+	drained func(tag string, messages int, bytes int64) // reopens a consumer's window at the backend
 
 	mu        sync.Mutex
 	items     []item
-	arrived   outgoing.Tally // the messages that the connection's account has not been told of yet
-	fetched   int            // octets of gets and returns since the channel last waited for the spool
+	arrived   outgoing.Tally // new messages that are not yet counted in the connection's memory account
+	fetched   int            // octets of gets and returns since the channel last waited for the client to read its spooled output
 	weight    int            // octets, roughly, of replies, gets and returns
 	queued    bool           // the outbox is in the writer's list
 	closed    bool           // the channel has ended, and push drops further items
@@ -66,7 +66,7 @@ type outbox struct {
 	unacked   door.Deliveries // the deliveries that the client has not settled
 	nextTag   uint64          // the last delivery tag that was given out
 	consumers map[string]*consumer
-	calling   bool          // the channel carries out a method that has a reply
+	calling   bool          // the channel is carrying out a method that has a reply
 	cancelled []*consumer   // consumers that the backend cancelled during calling; the client is told after the reply
 	tx        txWait        // in a transactional channel, the commit takes the place of confirms
 	room      chan struct{} // signalled when weight or the number of unconfirmed publishes has fallen
@@ -76,10 +76,10 @@ type outbox struct {
 	serverClosed, clientClosed bool
 }
 
-// maxWeight is how much a client may leave unread before its channel handles no further method.
+// maxWeight is how many octets of replies, gets and returns may wait in an outbox before its channel stops handling methods.
 const maxWeight = 1 << 20
 
-// itemWeight is what an item weighs besides its body and properties.
+// itemWeight is the estimated size of an item without its body and properties.
 const itemWeight = 256
 
 // push appends an item and counts its weight. An item with last closes the outbox. The caller holds mu, and calls ready
@@ -88,7 +88,7 @@ func (o *outbox) push(it item) {
 	if o.closed {
 		return
 	}
-	if it.last { // what was confirmed before the close is still told
+	if it.last { // confirms from before the close must still be sent
 		o.pushConfirms()
 	}
 	o.items = append(o.items, it)
@@ -128,7 +128,7 @@ func (o *outbox) ready() {
 	}
 }
 
-// reply queues a method for the client. With last, the outbox takes nothing after it.
+// reply queues a method for the client. If last is set, the outbox accepts nothing after it.
 func (o *outbox) reply(m codec.Method, last bool) {
 	o.mu.Lock()
 	o.push(item{kind: itemReply, m: m, last: last})
@@ -174,7 +174,7 @@ func (o *outbox) shut() {
 	o.mu.Unlock()
 }
 
-// batch is what the writer takes at one turn.
+// batch holds the items and confirms that the writer takes from an outbox at once.
 type batch struct {
 	items    []item
 	confirms []confirmFrame
@@ -199,7 +199,7 @@ func (o *outbox) take(b *batch) {
 	}
 }
 
-// sent gives c's window back to the backend, after the writer has encoded so many deliveries with so many bytes of bodies.
+// sent reopens c's window at the backend, after the writer has encoded the given number of deliveries and body bytes.
 func (o *outbox) sent(c *consumer, messages int, bytes int64) {
 	o.mu.Lock()
 	c.messages -= messages

@@ -13,10 +13,12 @@ import (
 	"warren/dataplane/door/amqp/codec"
 )
 
-// This file relays the frames of a client to the old cluster, while that still serves the client's virtual host (adoption.md,
-// Passing through). "Far" is the old cluster's end. A withheld queue is one that is being moved, and gives clients no messages.
+// This file relays a client's frames to the old cluster during an adoption, the move of a virtual host from RabbitMQ to Warren, while the
+// old cluster still serves the virtual host (adoption.md, Passing through). "Far" is the old cluster's end. A withheld queue is one that is
+// being moved, and gives clients no messages.
 
-// passGrace is how long a client that is passed through has to answer connection.close. All other clients of its virtual host may be waiting.
+// passGrace is how long a client that is passed through has to answer connection.close. It is short because all other clients of the
+// virtual host may be waiting.
 const passGrace = 500 * time.Millisecond
 
 // Prefixes of the consumer tags in cancellations that stand in for a request to a withheld queue.
@@ -29,7 +31,7 @@ const (
 // declares such a name passively, so that the old cluster closes the channel.
 var absentQueues = map[uint32]string{codec.IDQueueDelete: "amq.warren.no-delete", codec.IDQueuePurge: "amq.warren.no-purge"}
 
-// lane is the sending side of one direction of a passage. After connection.close it carries only close-ok.
+// lane writes the frames of one direction of a passage. After connection.close it lets only close-ok through.
 type lane struct {
 	mu     sync.Mutex
 	w      *bufio.Writer
@@ -55,15 +57,15 @@ func (l *lane) send(p codec.Packet, flush bool) error {
 	return l.w.Flush()
 }
 
-// passage joins a client and the other broker.
+// passage relays frames between a client and the old cluster.
 type passage struct {
 	*conn
 	toClient, toFar lane
 	declared        map[uint16]string // the queue that each channel declared last, which an empty queue name stands for
 }
 
-// pass carries frames both ways until either end closes, or the connection is failed. If the other broker answers, it has carried out all
-// that it was sent when pass returns.
+// pass relays frames in both directions until either end closes, or the connection is failed. Unless the old cluster has stopped answering,
+// it has processed all relayed frames when pass returns.
 func (c *conn) pass() {
 	c.client.Note("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.far.RemoteAddr().String())
 	p := &passage{conn: c, declared: map[uint16]string{}}

@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/door/amqp/codec"
 )
 
-// farTimeout is how long one node of the other broker has to let a client in, before the next one is asked.
+// farTimeout is how long one node of the old cluster has to complete a client's login, before the next node is tried.
 const farTimeout = 3 * time.Second
 
 // far is the connection to the old cluster of an adoption, to which a client is passed through.
@@ -43,7 +43,7 @@ func (c *conn) openFar() (err error) {
 			return err
 		}
 	}
-	answered = c.ctx.Err() != nil // a client that has left says nothing about the other broker
+	answered = c.ctx.Err() != nil // a failure because the client left does not count against the old cluster
 	c.log.Warn("cannot pass a connection through", "vhost", c.info.VHost, "error", err)
 	return door.Errorf(door.ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
 }
@@ -56,7 +56,7 @@ func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
 	if err != nil {
 		return err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // also after a failure, by cancel
+	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // the deferred cancel also triggers this after a failure
 	f := &far{nc, codec.FrameReader{In: bufio.NewReaderSize(nc, readSize), Max: max(c.info.FrameMax, codec.InitialFrameMax)}}
 	if err := f.logIn(c.login, c.info); err != nil {
 		return err

@@ -31,9 +31,9 @@ func (ch *channel) publish(ctx context.Context, c *command) error {
 	return ch.publishNow(ctx, &accepted)
 }
 
-// publishNow gives a message to the backend, with a sequence number if a confirm or a commit will wait for it. Before, it waits
-// for room in the outbox and below MaxUnconfirmed. Afterwards, it waits while the backend asks for back-pressure. The message is
-// published even if the connection has ended meanwhile.
+// publishNow gives a message to the backend, with a sequence number if a confirm or a commit will wait for it. It first waits until the
+// outbox has room and fewer than MaxUnconfirmed publishes are open. Afterwards, it waits while the backend applies back-pressure. The
+// message is published even if the connection has ended meanwhile.
 func (ch *channel) publishNow(ctx context.Context, accepted *door.Accepted) error {
 	limit := ch.conn.limits.MaxUnconfirmed
 	err := ch.wait(ctx, func(o *outbox) bool { return o.weight <= maxWeight && o.confirms.open < limit })

@@ -18,7 +18,7 @@ const (
 	wantMethod uint8 = iota
 	wantHeader
 	wantBody
-	skipBody // too large: it is counted and thrown away
+	skipBody // the body is too large, and is read and discarded
 )
 
 // assembly builds a channel's next command from its frames. A publish has a method frame, a header frame and body frames.
@@ -27,7 +27,7 @@ type assembly struct {
 	cmd       command
 	remaining int64          // bytes of the body that have not come yet
 	props     []byte         // the properties of the publish, until allocate copies them
-	body      *incoming.Body // nil unless the body has begun, and does not come in one ordinary frame
+	body      *incoming.Body // collects a body that does not arrive in one ordinary frame; otherwise nil
 }
 
 // read is the reader's loop. It handles frames until the client closes the connection (errClosed) or the connection breaks. An
@@ -52,7 +52,7 @@ func (c *conn) read() error {
 		c.Fail(e)
 		if e.Code == door.FrameError {
 			c.timeout = 0
-			c.drain() // until the linger timer cuts: frames can no longer be told apart
+			c.drain() // the framing is broken; this ends when the linger timer closes the socket
 			return err
 		}
 	}
@@ -192,7 +192,7 @@ func (c *conn) endedFrame(f codec.Frame, s *slot) error {
 func (c *conn) forget(number uint16, s *slot) {
 	s.asm.body.Free()
 	delete(c.channels, number)
-	s.ch.out.shut() // if our channel.close is not queued yet, it must not meet the number's next user
+	s.ch.out.shut() // a late channel.close must not reach the next channel with this number
 	s.ch.in.close()
 }
 
@@ -282,7 +282,7 @@ func (c *conn) unopened(f codec.Frame, b []byte) error {
 	switch m.ID() {
 	case codec.IDChannelOpen:
 	case codec.IDChannelCloseOk:
-		return nil // ours had crossed the client's channel.close
+		return nil // the server's channel.close crossed the client's
 	default:
 		return withMethod(door.Errorf(door.ChannelError, "expected 'channel.open'"), m.ID())
 	}
@@ -359,7 +359,7 @@ func (c *conn) headerFrame(f codec.Frame, s *slot) error {
 		return nil
 	}
 	a.state, a.remaining = wantBody, int64(size)
-	c.client.AwaitAlarm() // here, because a body that waited in memory could keep the alarm up
+	c.client.AwaitAlarm() // wait before reading the body, which could prolong a memory alarm
 	a.props = append(a.props[:0], b[codec.HeaderFixed:]...)
 	if size == 0 {
 		a.allocate(0)
@@ -407,10 +407,10 @@ func (c *conn) bodyFrame(f codec.Frame, s *slot) error {
 // ordinaryFrame is the size up to which a body in one frame is read without taking room in the pool of incoming bodies.
 const ordinaryFrame = 128 << 10
 
-// bodyPart adds a frame to a body that is gathered in an incoming.Body, and publishes the message when the body is complete.
+// bodyPart adds a frame to a body that is collected in an incoming.Body, and publishes the message when the body is complete.
 //
-// It returns only the errors that end the reading. After any other error of the body the connection is being failed, and frames
-// are discarded until the client has learnt why.
+// It returns only errors that must stop the reader. Any other error of the body has already failed the connection, and the reader discards
+// frames until the client has received the reason.
 func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
 	a, read := &s.asm, false
 	if a.body == nil {

@@ -13,50 +13,52 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Config of a [Server] and of its door. The zero value of a field means its default.
+// Config configures a [Server] and its door, the part that all protocols share. A field that is zero gets its default.
 type Config struct {
-	FrameMax         uint32        // octets; 131072, at least 8192
-	ChannelMax       uint16        // 2047
-	Heartbeat        time.Duration // whole seconds; 60 s; negative: off
-	MaxMessageSize   int64         // octets of a body; 134217728
-	ConsumerTimeout  time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
-	HandshakeTimeout time.Duration // from accept (or the end of TLS's handshake) to connection.open; 10 s
-	TLSTimeout       time.Duration // from accept to the end of TLS's handshake; 5 s
-	CloseTimeout     time.Duration // wait for close-ok and for a backend's Close; 5 s
-	WindowMessages   int           // deliveries under way per consumer; 256
-	WindowBytes      int64         // their bodies; 1 MiB
-	MaxUnconfirmed   int           // publishes of a channel that wait for their confirm; 65536
-	MaxConnections   int           // at once; 0: no limit; negative: none
-	MaxChannels      int           // of all connections together, which the backend counts; 0: no limit
-	MaxConsumers     int           // of a channel; 0: no limit
-	Prefetch         uint16        // of a client's consumers until it sends basic.qos; 0: no limit
+	FrameMax         uint32        // in octets; default 131072, at least 8192
+	ChannelMax       uint16        // default 2047
+	Heartbeat        time.Duration // whole seconds; default 60 s; negative: off
+	MaxMessageSize   int64         // the largest body in octets; default 128 MiB
+	ConsumerTimeout  time.Duration // an unacknowledged delivery closes its channel after this time; 0: never
+	HandshakeTimeout time.Duration // from accept (or the end of the TLS handshake) to connection.open; default 10 s
+	TLSTimeout       time.Duration // from accept to the end of the TLS handshake; default 5 s
+	CloseTimeout     time.Duration // the wait for close-ok and for a backend's Close; default 5 s
+	WindowMessages   int           // deliveries in flight per consumer; default 256
+	WindowBytes      int64         // bytes of those deliveries' bodies; default 1 MiB
+	MaxUnconfirmed   int           // unconfirmed publishes per channel; default 65536
+	MaxConnections   int           // 0: no limit; negative: no connection is allowed
+	MaxChannels      int           // over all connections, enforced by the backend; 0: no limit
+	MaxConsumers     int           // per channel; 0: no limit
+	Prefetch         uint16        // a consumer's prefetch until the client sends basic.qos; 0: no limit
 	GlobalPrefetch   bool          // Prefetch also bounds each channel as a whole
-	MaxHandshakes    int           // connections that have not opened a vhost; 1024
-	EvictAfter       time.Duration // after which a silent client that has not logged in yields to others where places are short; 1 s
+	MaxHandshakes    int           // connections that have not opened a vhost yet; default 1024
+	EvictAfter       time.Duration // a client that is silent for this long before its login may be closed; default 1 s
 	MaxDescriptor    int           // the highest file descriptor that a client may have; 0: no limit
-	RefusalDelay     time.Duration // for which a connection is kept after its login was refused; 3 s
-	Mechanisms       []string      // in the order in which clients are told; PLAIN and AMQPLAIN
-	Version          string        // of Warren; server-properties: platform
+	RefusalDelay     time.Duration // how long a connection stays open after a refused login; default 3 s
+	Mechanisms       []string      // in the order offered to clients; default PLAIN and AMQPLAIN
+	Version          string        // Warren's version, shown in server-properties: platform
 	Product          Product       // server-properties: product and version
 	ClusterName      func() string // server-properties: cluster_name; may be nil
 	Site             func() string // server-properties: door.SiteProperty, unless that equals the cluster's name; may be nil
 	Capabilities     []string      // server-properties: capabilities that the backend adds, such as consumer_priorities
-	Logger           *slog.Logger  // slog.Default()
+	Logger           *slog.Logger  // default slog.Default()
 	Memory           door.MemoryPlan
-	// Clock times the lives of messages, and dates them and the connections; this machine's.
+	// Clock provides the time for message expiry and for the timestamps of messages and connections. The default is this machine's clock.
 	Clock clock.Source
-	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
+	// QueueTimeout, if not nil, returns the consumer timeout of the queue that a delivery's Token.Ref identifies. If ok is true, it
+	// overrides ConsumerTimeout.
 	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
-	// Admit is asked when a client that has logged in opens a vhost, and may make it wait. nil: all get the zero Ticket.
+	// Admit is called when an authenticated client opens a vhost, and may block. If it is nil, all clients get the zero Ticket.
 	Admit func(ctx context.Context, vhost string) (door.Ticket, error)
 	// InitialFrameMax bounds frames before FrameMax is agreed on; at least 8192.
 	InitialFrameMax uint32
-	// HostName, if not nil, returns the name by which an IP address is shown, or "". It is asked after the login.
+	// HostName, if not nil, returns the name to show for an IP address, or "". It is called after the login.
 	HostName func(ctx context.Context, address string) string
-	// CertUser is the user that a client's certificate, which TLS has checked, stands for (mechanism EXTERNAL); nil: nobody.
+	// CertUser returns the user that a verified client certificate identifies (mechanism EXTERNAL). If it is nil, no certificate identifies
+	// a user.
 	CertUser func(*x509.Certificate) (string, error)
-	// TakeOver, if not nil, is offered each connection with another protocol's header, and all that was read of it. It
-	// returns nil if it does not know that protocol either.
+	// TakeOver, if not nil, is offered each connection that begins with another protocol's header, with the bytes read so far. It returns
+	// nil if it does not know that protocol either.
 	TakeOver func(c *door.Client, read []byte) door.Conn
 	// Stamp is door.Config.Stamp.
 	Stamp func(properties []byte, now clock.Real) []byte
@@ -68,12 +70,12 @@ type Config struct {
 	CheckCertificate func(s *tls.ConnectionState, protocol string) error
 }
 
-// Product is what clients are told that they talk to. Several choose by it what they do: kombu (and so Celery) and SimpleAmqpClient ask
-// for a channel-wide prefetch only of RabbitMQ from 3.3 on, NServiceBus refuses RabbitMQ before 3.10, node-amqp knows the default exchange
-// by the product.
+// Product is the broker's name and version as announced to clients. Several clients adapt to it: kombu (and so Celery) and SimpleAmqpClient
+// ask for a channel-wide prefetch only of RabbitMQ from 3.3 on, NServiceBus refuses RabbitMQ before 3.10, and node-amqp chooses the default
+// exchange by the product.
 type Product struct{ Name, Version string }
 
-// DefaultProduct is the last series of RabbitMQ that has what Warren has, mirrored queues above all.
+// DefaultProduct returns the last RabbitMQ series with Warren's features, above all mirrored queues.
 func DefaultProduct() Product { return Product{"RabbitMQ", "3.13.7"} }
 
 func (c Config) withDefaults() Config {
@@ -127,7 +129,7 @@ func ServerAt(d *door.Door, cfg Config) *Server {
 	return &Server{Door: d, cfg: cfg.withDefaults()}
 }
 
-// Product is what clients are told that they talk to.
+// Product returns the name and version that are announced to clients.
 func (s *Server) Product() Product { return s.cfg.Product }
 
 // Attach implements door.Protocol.
@@ -140,7 +142,7 @@ func (s *Server) Serve(l net.Listener) error { return s.Door.Serve(l, s) }
 // mechanism EXTERNAL. Such connections are not listed, and are logged at the level debug only.
 func (s *Server) ServeLocal(nc net.Conn, user door.User) { s.Enter(nc, s, &user) }
 
-// SystemUser is the name of the broker itself where users are named.
+// SystemUser is the user name of the broker's own connections.
 const SystemUser = "none"
 
 // ServeSystem is ServeLocal for the broker itself, which may do everything: shovels, for example.

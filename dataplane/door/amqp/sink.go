@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/message"
 )
 
-// The channel is the front of a door.Channel.
+// The backend reports deliveries, confirms and failures to a channel through door.Front, which this file implements.
 var _ door.Front = (*channel)(nil)
 
 // Deliver implements door.Sink. It queues deliveries in the outbox, holds back those whose consumer has not got consume-ok yet,
@@ -86,7 +86,7 @@ func (ch *channel) ConsumerCancelled(tag string) {
 	}
 	c.gone = true
 	switch {
-	case c.waiting: // told after consume-ok
+	case c.waiting: // consuming tells the client after consume-ok
 	case o.calling:
 		o.cancelled = append(o.cancelled, c)
 	default:
@@ -96,8 +96,8 @@ func (ch *channel) ConsumerCancelled(tag string) {
 	o.ready()
 }
 
-// call carries out a method. Consumers that end meanwhile, such as those of a queue that the method deletes, are cancelled after
-// its reply: clients that wait for a reply take a basic.cancel before it for a failure.
+// call carries out a method. Consumers that end meanwhile, such as those of a queue that the method deletes, are cancelled after its reply,
+// because some clients treat a basic.cancel that arrives before the expected reply as a failure.
 func (ch *channel) call(ctx context.Context, m codec.Method) error {
 	o := &ch.out
 	o.mu.Lock()
@@ -108,7 +108,7 @@ func (ch *channel) call(ctx context.Context, m codec.Method) error {
 	o.calling = false
 	ended := len(o.cancelled) > 0
 	for _, c := range o.cancelled {
-		if o.consumers[c.tag] == c { // else the client has cancelled it by itself
+		if o.consumers[c.tag] == c { // otherwise the client has cancelled it already
 			ch.cancelled(c)
 		}
 	}

@@ -7,9 +7,8 @@ import (
 	"warren/dataplane/door/amqp/codec"
 )
 
-// tx is an open transaction of a channel: as in RabbitMQ, publishes are kept until the commit, and so is the fate of
-// deliveries. The commit is atomic for each publish, not over several queues, and is answered when all publishes are as safe
-// as confirmed ones.
+// tx is an open transaction of a channel. As in RabbitMQ, publishes, acknowledgements and rejections take effect only at the commit. The
+// commit is atomic for each publish, but not across queues. It is answered when all publishes are as safe as confirmed ones.
 type tx struct {
 	publishes door.Postponed
 	size      door.Uncommitted
@@ -26,7 +25,7 @@ type txSettled struct {
 type txWait struct {
 	active bool          // the channel is transactional, so its client gets no confirms
 	nacked bool          // one of the publishes was refused
-	done   chan struct{} // closed when all are answered; nil: no commit waits
+	done   chan struct{} // closed when all publishes are answered; nil while no commit waits
 }
 
 // check wakes a waiting commit once the backend has answered all its publishes, and forgets those answers.
@@ -72,8 +71,8 @@ func (ch *channel) txPublish(accepted door.Accepted) error {
 	return ch.tx.publishes.Add(accepted)
 }
 
-// txCommit handles tx.commit. It publishes the transaction's messages, settles its deliveries, and answers when the queues have
-// confirmed all messages. If a queue has refused one, the channel is closed, and the rest stays done.
+// txCommit handles tx.commit. It publishes the transaction's messages, settles its deliveries, and answers when the queues have confirmed
+// all messages. If a queue has refused one, the channel is closed, but the rest of the transaction is not undone.
 func (ch *channel) txCommit(ctx context.Context) error {
 	t := ch.tx
 	if t == nil {

@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// drainEvery is after how many encoded items the consumers get their windows back. They also do at the end of a batch.
+	// drainEvery is the number of encoded items after which the consumers' windows are reopened, so that the backend delivers more. That
+	// also happens at the end of a batch.
 	drainEvery = 64
 	// maxBacklog is how many outboxes and methods on channel 0 may wait for the writer before the reader is held back.
 	maxBacklog = 1 << 13
 )
 
-// writer owns the sending side of a connection once the handshake is done. Channels that have something to say queue up;
-// the writer serves one outbox after the other, so that none holds up the others for longer than one batch.
+// writer owns the sending side of a connection once the handshake is done. The outboxes of channels with output wait in a list. The writer
+// serves them in turn, so that none delays the others for longer than one batch.
 type writer struct {
 	visible  func(properties []byte) []byte // strips the headers that this client must not see
 	nc       *door.Meter
@@ -33,7 +34,7 @@ type writer struct {
 	wake    chan struct{}
 	room    chan struct{} // signalled when the writer has taken waiting and control
 	broken  func()        // cancels the connection's context after a failed write
-	stop    chan struct{} // closed: write what is there and end
+	stop    chan struct{} // closed to make run write the remaining output and return
 	done    chan struct{} // closed when run has returned
 
 	// Only the goroutine of run uses these fields.
@@ -72,7 +73,7 @@ func (w *writer) enqueue(o *outbox) {
 	w.signal()
 }
 
-// send queues a method on channel 0. After a final one nothing more is taken.
+// send queues a method on channel 0. After a final method, further ones are dropped.
 func (w *writer) send(m codec.Method, final bool) {
 	w.mu.Lock()
 	if !w.final {
@@ -180,7 +181,7 @@ func (w *writer) reuse(waiting []*outbox) {
 	w.mu.Unlock()
 }
 
-// outbox takes what one outbox holds and encodes it: first the items, then the confirms. After the connection's final method it
+// outbox takes the content of one outbox and encodes it: first the items, then the confirms. After the connection's final method it
 // discards them instead.
 func (w *writer) outbox(o *outbox) {
 	o.take(&w.batch)
@@ -204,8 +205,7 @@ func (w *writer) outbox(o *outbox) {
 	}
 }
 
-// report releases encoded items from the connection's account, and gives the consumers their windows back for the deliveries among
-// them.
+// report releases encoded items from the connection's memory account, and reopens the consumers' windows for the deliveries among them.
 func (w *writer) report(o *outbox, items []item) {
 	var written outgoing.Tally
 	for i := range items {

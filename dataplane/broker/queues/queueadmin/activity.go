@@ -10,8 +10,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Activities finds out what the consumers of a virtual host's queues do (info.Consumer.Activity): it asks the masters of the queues with a
-// single active consumer. A queue whose master does not answer has nobody active. complete is false if one did not answer in time.
+// Activities returns a function that gives the activity (info.Consumer.Activity) of a consumer in a virtual host. It asks the masters of
+// the queues with a single active consumer. If a master does not answer, no consumer of its queue counts as active. complete is false if a
+// master did not answer in time.
 func (m *Masters) Activities(ctx context.Context, vhost string) (of func(info.Consumer) string, complete bool) {
 	var queues []*state.Queue
 	m.metadata.View(func(s *state.State) {
@@ -38,8 +39,9 @@ func (m *Masters) Activities(ctx context.Context, vhost string) (of func(info.Co
 	}, complete
 }
 
-// Holdings finds out what the consumers of a queue hold, or with an empty name those of all queues of a virtual host.
-// The answer is nil where the master has not told it. Readers of streams know it themselves.
+// Holdings returns a function that gives the unsettled messages of a consumer, for one queue or, if name is empty, for all queues of a
+// virtual host. The function returns nil if the master has not reported the consumer. Consumers of streams carry that information
+// themselves.
 func (m *Masters) Holdings(ctx context.Context, vhost, name string) (of func(info.Consumer) *info.Holding) {
 	var queues []*state.Queue
 	m.metadata.View(func(s *state.State) { queues = s.VhostQueues(vhost) })
@@ -49,7 +51,7 @@ func (m *Masters) Holdings(ctx context.Context, vhost, name string) (of func(inf
 		consumer info.ConsumerID
 	}
 	all := map[key]*info.Holding{}
-	_, _ = m.gather(ctx, m.copies.Holdings, queues, func(q *state.Queue, f info.Figures) error { // only a row could fail
+	_, _ = m.gather(ctx, m.copies.Holdings, queues, func(q *state.Queue, f info.Figures) error { // only the callback could return an error
 		for i, h := range f.Holdings {
 			all[key{q.Name, h.Consumer}] = &f.Holdings[i]
 		}

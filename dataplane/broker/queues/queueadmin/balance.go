@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// A round of the automatic rebalancing lasts minRound, and roundPerQueue for each queue if that is longer: it asks all of them.
+	// A round of the automatic rebalancing lasts minRound, or roundPerQueue for each queue if that is longer, because each round asks all
+	// queues.
 	minRound      = time.Minute
 	roundPerQueue = 5 * time.Millisecond
 	// stepPause is the time between two moves.
 	stepPause = time.Second
-	// stepTimeout bounds the wait for a copy that is filled. The filling goes on without it.
+	// stepTimeout bounds the wait for a new copy to be synchronised. The synchronisation continues after the timeout.
 	stepTimeout = 10 * time.Minute
 )
 
-// KeepBalanced is the automatic rebalancing, and runs until ctx ends. In each round it measures the queues' rates, plans steps and
-// takes them one at a time. It acts only while this node is in charge, and after all nodes have run unchanged for a whole round.
+// KeepBalanced is the automatic rebalancing, and runs until ctx ends. In each round it measures the queues' rates, plans steps and takes
+// them one at a time. It acts only while inCharge is true for this node, and after all nodes have run unchanged for a whole round.
 func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 	var meter rateMeter
 	for before, round := "", minRound; retry.Sleep(ctx, round); {
@@ -30,10 +31,11 @@ func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 		var queues []*state.Queue
 		calm := ""
 		if inCharge() && len(m.absent()) == 0 {
-			m.metadata.View(func(s *state.State) { calm, nodes, queues = calmness(s.Nodes()), s.Placement(), s.Queues() })
+			m.metadata.View(func(s *state.State) { calm, nodes, queues = stableFingerprint(s.Nodes()), s.Placement(), s.Queues() })
 		}
 		round = max(minRound, time.Duration(len(queues))*roundPerQueue)
-		// The rates take two rounds, and so the cluster has been calm for a whole one: the pauses of a rolling restart are shorter.
+		// Measuring the rates takes two rounds, so the cluster has been stable for a whole round before anything moves. The pauses of a
+		// rolling restart are shorter.
 		if calm == "" || calm != before {
 			meter = rateMeter{}
 		}
@@ -45,7 +47,7 @@ func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 			stays := func(q *state.Queue) bool { return meter.counts[q.ID].endsWithMove }
 			steps := plan(nodes, queues, rates, stays, int(round/stepPause))
 			m.carryOut(ctx, steps, func() (same bool) {
-				m.metadata.View(func(s *state.State) { same = calmness(s.Nodes()) == calm })
+				m.metadata.View(func(s *state.State) { same = stableFingerprint(s.Nodes()) == calm })
 				return same && inCharge()
 			})
 			round = max(round-time.Duration(len(steps))*stepPause, minRound/4)
@@ -53,9 +55,9 @@ func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 	}
 }
 
-// calmness returns "" during maintenance, an outage or an upgrade. Otherwise it returns a fingerprint of the nodes, which changes
+// stableFingerprint returns "" during maintenance, an outage or an upgrade. Otherwise it returns a fingerprint of the nodes, which changes
 // when one of them restarts, joins, leaves or changes its zone.
-func calmness(nodes []*state.Node) (text string) {
+func stableFingerprint(nodes []*state.Node) (text string) {
 	for _, n := range nodes {
 		if n.Status != state.NodeRunning || n.Versions.Software != nodes[0].Versions.Software {
 			return ""
@@ -68,24 +70,24 @@ func calmness(nodes []*state.Node) (text string) {
 // rateMeter remembers how many messages each master had handled.
 type rateMeter struct {
 	at     time.Time
-	counts map[uint64]handled
+	counts map[uint64]queueSample
 }
 
-// handled is what the last measurement found of one queue: its master's epoch and count of messages, the rate, and whether a move
-// would delete the queue.
-type handled struct {
+// queueSample is one queue's last measurement: its master's epoch and count of messages, the rate, and whether a move would delete the queue.
+type queueSample struct {
 	epoch, messages uint64
 	rate            float64
 	endsWithMove    bool
 }
 
-// measure returns the queues' messages per second since the last call. known is false at the first, and if a master does not answer.
+// measure returns the queues' messages per second since the last call. known is false at the first call, and if a master does not answer.
 func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state.Queue) (rates map[uint64]float64, known bool) {
-	now, counts := time.Now(), make(map[uint64]handled, len(queues))
+	now, counts := time.Now(), make(map[uint64]queueSample, len(queues))
 	rates = map[uint64]float64{}
 	complete, _ := m.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
 		was, seen := meter.counts[q.ID]
-		is := handled{q.Epoch, messagesOf(f), was.rate, f.EndsWithMove} // a new master counts anew: the rate under the last one holds for a round
+		// A new master counts from zero, so the previous master's rate is kept for one round.
+		is := queueSample{q.Epoch, messagesOf(f), was.rate, f.EndsWithMove}
 		if seen && f.Known && was.epoch == is.epoch && is.messages >= was.messages {
 			is.rate = float64(is.messages-was.messages) / now.Sub(meter.at).Seconds()
 		}
@@ -100,8 +102,7 @@ func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state
 	return rates, known
 }
 
-// carryOut takes the steps with a pause before each. It stops when the cluster is no longer calm, an operator is rebalancing, or a
-// step fails.
+// carryOut takes the steps with a pause before each. It stops when calm returns false, an operator is rebalancing, or a step fails.
 func (m *Masters) carryOut(ctx context.Context, steps []step, calm func() bool) {
 	for _, s := range steps {
 		if !retry.Sleep(ctx, stepPause) || !calm() || !m.rebalancing.TryLock() {
@@ -116,10 +117,10 @@ func (m *Masters) carryOut(ctx context.Context, steps []step, calm func() bool) 
 	}
 }
 
-// take carries out one step, unless the queue's record has changed since the plan was made.
+// take carries out one step, unless the queue's entry in the metadata has changed since the plan was made.
 func (m *Masters) take(ctx context.Context, s step) error {
 	if now, _ := m.record(s.q.ID); now != s.q {
-		return nil // its record has changed since the plan was made
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -136,7 +137,7 @@ func (m *Masters) take(ctx context.Context, s step) error {
 	return m.moveMirror(ctx, s.q, s.from, s.to)
 }
 
-// messagesOf is how many messages a queue's master has taken and handed out.
+// messagesOf returns how many messages a queue's master has accepted and delivered, added together.
 func messagesOf(f info.Figures) (n uint64) {
 	for _, d := range []info.Deed{info.Published, info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck} {
 		if int(d) < len(f.MessageStats.Counts) {

@@ -31,14 +31,14 @@ import (
 
 const (
 	callTimeout = 2 * time.Second
-	// movePoll and syncPoll are how often the metadata, or the master, are looked at while something is awaited.
+	// movePoll and syncPoll are the intervals at which a wait polls the metadata, or the master.
 	movePoll = 10 * time.Millisecond
 	syncPoll = 50 * time.Millisecond
 	// abandonedPoll is how often a master whose move takes long is asked whether it has given up.
 	abandonedPoll = 500 * time.Millisecond
 )
 
-// What an operator is told about a synchronisation that cannot be begun or ended.
+// The errors that tell an operator why a synchronisation or a move has not taken place.
 var (
 	ErrNotMirrored = errors.New("the queue is not mirrored")
 	ErrNotSyncing  = errors.New("the queue is not being synchronised")
@@ -67,7 +67,8 @@ type Copies interface {
 	Peek(ctx context.Context, node string, q queuehost.PeekRequest) (queuehost.PeekAnswer, error)
 }
 
-// Masters asks the nodes of masters. Its methods may be called from any goroutine.
+// Masters carries out operators' commands on queues, by asking the nodes of their masters and proposing changes to the metadata. Its
+// methods may be called from any goroutine.
 type Masters struct {
 	self     string
 	log      *slog.Logger
@@ -92,8 +93,8 @@ func (m *Masters) record(id uint64) (q *state.Queue, ok bool) {
 
 func nameOf(q *state.Queue) string { return fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.Vhost) }
 
-// Transfer moves the master of a queue to a synchronised mirror, without loss (docs/design/metadata.md, Promotion by hand). It returns
-// when the metadata have it; a move to where the master is already does nothing. The error says in one sentence what stands in the way.
+// Transfer moves the master of a queue to a synchronised mirror, without loss (docs/design/metadata.md, Promotion by hand). It returns when
+// the metadata have recorded the move. A move to the master's own node does nothing. The error says in one sentence what stands in the way.
 func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error {
 	switch {
 	case !m.metadata.Up():
@@ -105,7 +106,7 @@ func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error
 	case !q.Mirrored():
 		return fmt.Errorf("%s is not mirrored", nameOf(q))
 	}
-	// What was seen here, that the target is synchronised above all, must be known to the master's node before it judges.
+	// The master's node must know what this node knows, above all that the target is synchronised, before it judges the request.
 	m.metadata.AwaitEverywhere(ctx)
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	err := m.copies.Move(call, q.Master, q.ID, to)
@@ -157,7 +158,8 @@ func (m *Masters) checkSurvives(ctx context.Context, q *state.Queue) error {
 	return nil
 }
 
-// transferIntact is Transfer for a move that nobody has asked for by the queue's name.
+// transferIntact is Transfer for a move that no operator has requested for this particular queue. It refuses a move that would delete the
+// queue.
 func (m *Masters) transferIntact(ctx context.Context, q *state.Queue, to string) error {
 	if err := m.checkSurvives(ctx, q); err != nil {
 		return err
@@ -195,13 +197,13 @@ func (m *Masters) awaitEpoch(ctx context.Context, q *state.Queue) (*state.Queue,
 	}
 }
 
-// Synchronise synchronises all mirrors of a queue, those included that its policy has just added, and returns when that is done, was
-// cancelled, or the queue is gone. A new master is asked again, and so is one that has new mirrors. Errors: ErrNotMirrored, ErrQueueDown,
-// proposer.ErrNotUp, ctx's.
+// Synchronise synchronises all mirrors of a queue, including those that its policy has just added. It returns when that is done or was
+// cancelled, or the queue is gone. It repeats the request if the queue gets a new master or new mirrors. The errors are ErrNotMirrored,
+// ErrQueueDown, proposer.ErrNotUp, and that of ctx.
 func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 	tick := time.NewTicker(syncPoll)
 	defer tick.Stop()
-	for begun := ""; ; { // the view whose master was asked
+	for begun := ""; ; { // begun identifies the view for which the master was asked.
 		switch {
 		case !m.metadata.Up():
 			return proposer.ErrNotUp
@@ -225,7 +227,7 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 				return nil
 			}
 		}
-		select { // an error: the master is about to change, or to be seen here
+		select { // An error is retried, because the master is about to change, or this node has yet to learn of a change.
 		case <-tick.C:
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
@@ -239,7 +241,7 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 }
 
 // awaitRecorded waits until this node's metadata, which may be behind the master's, show a queue's mirrors as synchronised. It gives up
-// after a second: the synchronisation may have been cancelled.
+// after a second, because the synchronisation may have been cancelled.
 func (m *Masters) awaitRecorded(ctx context.Context, id uint64) {
 	ctx, cancel := context.WithTimeout(ctx, m.peers.Timeout(time.Second))
 	defer cancel()
@@ -276,8 +278,8 @@ func (m *Masters) askSync(ctx context.Context, q *state.Queue, verb queuehost.Sy
 	return a, nil
 }
 
-// CancelSynchronisation ends the synchronisation of a queue's mirrors. Errors: ErrNotSyncing, ErrQueueDown, or that the master's node
-// did not answer.
+// CancelSynchronisation ends the synchronisation of a queue's mirrors. It returns ErrNotSyncing, ErrQueueDown, or an error if the master's
+// node did not answer.
 func (m *Masters) CancelSynchronisation(ctx context.Context, q *state.Queue) error {
 	if q.Status == state.QueueDown {
 		return fmt.Errorf("%s: %w", nameOf(q), ErrQueueDown)
@@ -292,7 +294,8 @@ func (m *Masters) CancelSynchronisation(ctx context.Context, q *state.Queue) err
 	return err
 }
 
-// Watermarks asks the members of a queue's view how far they are, by node. A member that does not answer in time is missing.
+// Watermarks asks the members of a queue's view for their replication progress, and returns it by node. A member that does not answer in
+// time is left out.
 func (m *Masters) Watermarks(ctx context.Context, q *state.Queue) map[string]queuehost.Watermark {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -315,13 +318,13 @@ func (m *Masters) Watermarks(ctx context.Context, q *state.Queue) map[string]que
 	return out
 }
 
-// Figures asks the masters' nodes about queues and calls row for each queue, node by node as the answers arrive, until row
-// fails. A queue whose master cannot be asked is not Known. complete is false if a queue or a node is up but did not answer in time.
+// Figures asks the masters' nodes for the statistics of queues, and calls row for each queue as the answers arrive, until row fails. The
+// figures of a queue whose master cannot be asked are not Known. complete is false if a queue or a node is up but did not answer in time.
 func (m *Masters) Figures(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (complete bool, err error) {
 	return m.gather(ctx, m.copies.Figures, queues, row)
 }
 
-// question asks a node about some of its masters.
+// question is a call that fetches the figures of some masters from their node.
 type question func(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
 
 // gather asks the nodes of the queues' masters with ask, all nodes at once, and calls row for each queue, one call at a time.

@@ -19,23 +19,23 @@ func (m *Masters) AddMember(ctx context.Context, q *state.Queue, node string) er
 	return err
 }
 
-// UnsafeError refuses to remove copies that are needed.
+// UnsafeError is the refusal to remove a copy that its queue still needs.
 type UnsafeError struct{ Text string }
 
 // Error implements error.
 func (e *UnsafeError) Error() string { return e.Text }
 
-// answerTime is kept of a request's time to say what was waited for.
+// answerTime is how long before a request's deadline a wait ends, so that there is time to tell the caller what was awaited.
 const answerTime = time.Second
 
-// DeleteMember takes a node's copy of a quorum queue or stream away. A master there is moved to a synchronised member
-// first. Unless forced, it waits until the members that are catching up are complete, and refuses with an *UnsafeError
-// if the queue would lose its majority.
+// DeleteMember removes a node's copy of a quorum queue or stream. A master on that node is first moved to a synchronised member. Unless
+// force is set, it waits until the members that are catching up are complete, and refuses with an *UnsafeError if the queue would lose its
+// majority. The doubtful nodes count as failed in that check.
 func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string, force bool, doubtful ...string) error {
 	for {
 		now, known := m.record(q.ID)
 		if !known {
-			now = q // Apply refuses
+			now = q // the queue is gone, so the metadata will refuse the command
 		}
 		command := &state.DeleteMember{Queue: q.ID, Node: node}
 		if !force {
@@ -43,7 +43,7 @@ func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string,
 			if now, err = m.awaitSpare(ctx, now, node, doubtful); err != nil {
 				return err
 			}
-			command.View = now.ViewVersion // another operator may be removing another member
+			command.View = now.ViewVersion // The command fails if another operator removes another member meanwhile.
 		}
 		if err := m.moveMasterOff(ctx, now, node); err != nil {
 			return err
@@ -69,8 +69,8 @@ func (m *Masters) moveMasterOff(ctx context.Context, q *state.Queue, node string
 	return m.Transfer(ctx, q, synchronised[0])
 }
 
-// awaitSpare waits until the other members of a queue have caught up, and returns the record if the queue can then do without its
-// member on node. Otherwise, or shortly before ctx's deadline, it returns an *UnsafeError. The doubtful nodes count as failed.
+// awaitSpare waits until the other members of a queue have caught up, and returns the queue's current metadata if it can then do without
+// its member on node. Otherwise, or shortly before ctx's deadline, it returns an *UnsafeError. The doubtful nodes count as failed.
 func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string, doubtful []string) (*state.Queue, error) {
 	if deadline, limited := ctx.Deadline(); limited {
 		var cancel context.CancelFunc
@@ -114,7 +114,7 @@ func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string, d
 	return q, nil
 }
 
-// catchingUp names the members of a queue whose nodes answer and whose copies are not complete, but for those excepted.
+// catchingUp returns the members of a queue whose nodes answer and whose copies are not complete, apart from those in except.
 func (m *Masters) catchingUp(q *state.Queue, except ...string) (nodes []string) {
 	if q.Status != state.QueueRunning {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Peers is what this node knows of the others beside the metadata; see broker.Node.
+// Peers is what this node knows about the other nodes, apart from the metadata; see broker.Node.
 type Peers interface {
 	Voters() []string
 	Silent() []string
@@ -17,7 +17,8 @@ type Peers interface {
 	Uptime() time.Duration
 }
 
-// Outlook returns the state of the cluster from which forecasts about all queues start.
+// Outlook returns the current state of the cluster with all its queues. It is the input for a forecast, which predicts what the loss of a
+// node or a copy would cost.
 func (m *Masters) Outlook() forecast.Cluster { return m.outlook((*state.State).Queues) }
 
 // OutlookOf is Outlook with only the given queues, or with none for a forecast about the nodes alone.
@@ -31,11 +32,11 @@ func (m *Masters) outlook(queues func(*state.State) []*state.Queue) forecast.Clu
 	return c
 }
 
-// Danger is what forbids stopping this node.
+// Danger lists the reasons against stopping this node.
 type Danger struct {
-	// Alone: the cluster has no other node for queues, so the question means nothing.
+	// Alone says that the cluster has no other node for queues, so the check does not apply.
 	Alone bool
-	// Outcome has the queues that forbid the stop; its costs for the whole cluster forbid it, too.
+	// Outcome has the queues that forbid the stop. Any costs that it lists for the whole cluster forbid the stop too.
 	forecast.Outcome
 	// Unmirrored has the queues that are meant to have one copy only. They forbid nothing, since waiting cannot help them.
 	Unmirrored forecast.Outcome
@@ -44,16 +45,16 @@ type Danger struct {
 // Critical returns what a stop of this node would cost the cluster and its mirrored queues.
 func (m *Masters) Critical(outlook forecast.Cluster) Danger {
 	return m.danger(outlook, func(f forecast.Fate) bool {
-		// Whether quorum queues and streams keep their majority is the question of QuorumCritical.
+		// QuorumCritical checks whether quorum queues and streams keep their majority.
 		return f.Harmed() && !(f.Before.Type.ByMajority() && f.Refuses())
 	})
 }
 
-// QuorumCritical is the danger of a stop for the cluster, and for the quorum queues and streams that need this node for
-// their majority or have none although it is a member.
+// QuorumCritical returns what a stop of this node would cost the cluster, and the quorum queues and streams that need this node for their
+// majority. It also lists those that have no majority even with this node as a member.
 func (m *Masters) QuorumCritical(outlook forecast.Cluster) Danger {
 	danger := m.danger(outlook, forecast.Fate.WithoutQuorum)
-	danger.Unmirrored = forecast.Outcome{} // classic queues are the question of Critical
+	danger.Unmirrored = forecast.Outcome{} // Critical checks the classic queues
 	return danger
 }
 
@@ -75,5 +76,5 @@ func (m *Masters) canSpare(q *state.Queue, node string) bool {
 	})
 }
 
-// absent are the nodes that count as up but must not be given anything.
+// absent returns the nodes that count as up but are silent or stopping, and so must not be given masters or copies.
 func (m *Masters) absent() []string { return slices.Concat(m.peers.Silent(), m.peers.Stopping()) }

@@ -14,13 +14,15 @@ import (
 	"warren/metadata/state"
 )
 
-// mostPeekedBytes limits the bodies and properties of one answer.
+// mostPeekedBytes limits the total size of the bodies and properties in one answer.
 const mostPeekedBytes = 32 << 20
 
-// mostHistoryBytes leaves as much room for the properties of a full history as its bodies have.
+// mostHistoryBytes limits the size of an exchange's history when it is read. It leaves as much room for the properties of a full history as
+// for its bodies.
 const mostHistoryBytes = 256 << 20
 
-// historyTerm is for how long a history that is being read keeps others waiting. Its master may be silent.
+// historyTerm is how long the reading of one history may keep other readers waiting for memory. It is limited because the history's master
+// may not answer.
 const historyTerm = 10 * time.Second
 
 // successorTimeout is how long a peek waits for the successor of a master that has met damage.
@@ -29,14 +31,15 @@ const successorTimeout = 20 * time.Second
 // ErrPeekTooLarge means that the messages asked for are too large for one answer.
 var ErrPeekTooLarge = errors.New("the messages have more than 32 MiB, which is the limit; lower count or truncate")
 
-// Peek returns messages of a queue, oldest first, which stay as they are: count of them after the first skip, with truncate bytes of each
-// body at most. Error: ErrQueueDown, or that the master's node did not answer.
+// Peek returns messages of a queue, oldest first, without changing the queue. It skips the first skip messages and returns the next count,
+// with at most truncate bytes of each body. It returns ErrQueueDown, or an error if the master's node did not answer.
 func (m *Masters) Peek(ctx context.Context, q *state.Queue, skip, count, truncate int) ([]queuehost.Peeked, error) {
 	return m.peekWithin(ctx, q, skip, count, truncate, mostPeekedBytes)
 }
 
-// ReadHistory is Peek for the first whole messages, which the caller needs until ctx ends. It waits for room in memory:
-// first for as much as Peek would give, and for more only if the history turns out to be larger.
+// ReadHistory returns the first count messages of the queue that holds an exchange's history, with their whole bodies. The caller may keep
+// them until ctx ends. ReadHistory waits for memory: first for as much as Peek may return, and for more only if the history turns out to be
+// larger.
 func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([]queuehost.Peeked, error) {
 	all, err := m.readHistory(ctx, q, count, mostPeekedBytes)
 	if errors.Is(err, ErrPeekTooLarge) {
@@ -51,7 +54,7 @@ func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([
 // readHistory reads up to mostBytes of an exchange's history, under a lease of that much memory. The bytes that it returns stay
 // counted in the pool until ctx ends.
 func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBytes int) ([]queuehost.Peeked, error) {
-	// A reader finds out only after one more step that it has passed its limit.
+	// Reserve one more step, because a reader notices only after a step that it has passed its limit.
 	release, err := m.histories.Lease(ctx, int64(mostBytes+selection.StepBytes), nameOf(q), historyTerm)
 	if err != nil {
 		return nil, fmt.Errorf("wait for the replays of other histories: %w", err)
@@ -64,7 +67,7 @@ func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBy
 	return all, err
 }
 
-// latest returns the newest record of q, or q itself if the queue was deleted. After a wait, the queue may have another master.
+// latest returns the current metadata of q, or q itself if the queue was deleted. After a wait, the queue may have another master.
 func (m *Masters) latest(q *state.Queue) *state.Queue {
 	if now, exists := m.record(q.ID); exists {
 		return now
@@ -91,7 +94,7 @@ func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, t
 	if q.Type == state.Stream { // its messages are found by their offsets
 		next, skip = stream.Position(int64(skip)), 0
 	}
-	for len(out) < count { // a long queue is walked through in steps, and serves its clients between them
+	for len(out) < count { // A long queue is read in steps, so that it can serve its clients in between.
 		step := queuehost.PeekRequest{Queue: q.ID, From: next, Skip: skip, Count: count - len(out), Truncate: truncate}
 		a, err := m.copies.Peek(ctx, q.Master, step)
 		if err == nil && a.Damaged {
@@ -113,8 +116,8 @@ func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, t
 	return out, nil
 }
 
-// peekAtSuccessor repeats a step at which the master met damage, until a whole copy has taken over. It also returns
-// the queue's new record.
+// peekAtSuccessor repeats a step at which the master met damage, until an intact copy has taken over. It also returns the queue's new
+// metadata.
 func (m *Masters) peekAtSuccessor(
 	ctx context.Context, q *state.Queue, step queuehost.PeekRequest,
 ) (*state.Queue, queuehost.PeekAnswer, error) {

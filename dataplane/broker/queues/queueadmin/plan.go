@@ -10,35 +10,36 @@ import (
 )
 
 const (
-	// Masters move for their load when a node's is a quarter above another's, and by at least minRateGap messages per second.
+	// Masters are moved because of load only when one node's load is a quarter above another's, and higher by at least minRateGap messages
+	// per second.
 	rateTolerance = 1.25
 	minRateGap    = 50
-	// A queue with a lower rate than idleRate counts as idle: it moves to even out the numbers of masters.
+	// A queue with a lower rate than idleRate counts as idle, and may be moved just to even out the numbers of masters.
 	idleRate = 1
 )
 
-// step is one change of the automatic rebalancing. With to alone the master moves there; with from, too, a mirror does; with neither, the
-// queue's zones are repaired.
+// step is one change of the automatic rebalancing. If only to is set, the master moves to that node. If from is set too, the mirror on from
+// moves there. If neither is set, the queue's copies are spread over the zones again.
 type step struct {
 	q        *state.Queue
 	from, to string
 }
 
-// planner chooses steps, and counts each as done. It is pure.
+// planner chooses the steps of a rebalancing, and updates its counts as if each step were done. It does no I/O.
 type planner struct {
 	nodes  []placement.Node
-	queues []*state.Queue     // those that may move and have not
+	queues []*state.Queue     // the queues that may move and have no step yet
 	rates  map[uint64]float64 // messages per second
 
-	load    map[string]float64 // of each node's masters
+	load    map[string]float64 // messages per second of each node's masters
 	masters mastership.Spread
 	copies  map[string]int
 	steps   []step
 	most    int
 }
 
-// plan returns at most that many steps towards an even spread, and at most one for each queue. It repairs zones first, and then
-// evens out the masters' load, the number of masters, and the number of copies. Only complete mirrored queues get a step, the
+// plan returns up to most steps towards an even spread, and at most one for each queue. It repairs zones first, and then evens out the
+// masters' load, the number of masters, and the number of copies. Only mirrored queues whose copies are all synchronised get a step, the
 // busiest first, and none for which stays is true.
 func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float64, stays func(*state.Queue) bool, most int) []step {
 	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: mastership.Spread{}, copies: map[string]int{}, most: most}
@@ -75,7 +76,7 @@ func (p *planner) forZones(q *state.Queue) (step, bool) {
 	return step{q: q}, misplaced || len(mirrors) > 0 && q.CanSpare(mirrors[0])
 }
 
-// forLoad moves a master if that brings two nodes clearly closer to each other, so that it never moves back for the same rates.
+// forLoad moves a master if that brings the loads of two nodes clearly closer together, so that the same rates never move it back.
 func (p *planner) forLoad(q *state.Queue) (step, bool) {
 	nodes := candidates(q)
 	if len(nodes) == 0 {
@@ -139,7 +140,8 @@ func candidates(q *state.Queue) []string {
 	return mastership.Candidates(q, func(node string) bool { return allowsMaster(q, node) })
 }
 
-// allowsMaster says whether the policy of q lets its master be on a node. One that asks for client-local wants it to stay with its client.
+// allowsMaster reports whether the policy of q lets its master be on a node. A client-local policy allows no move, because it wants the
+// master to stay with its client.
 func allowsMaster(q *state.Queue, node string) bool {
 	ha := q.Effective.HA()
 	return ha.Locator != placement.ClientLocal && (ha.Mode != placement.ModeNodes || slices.Contains(ha.Nodes, node))

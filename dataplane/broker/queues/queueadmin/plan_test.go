@@ -67,7 +67,7 @@ func TestPlanGivesANewNodeCopies(t *testing.T) {
 
 func TestCalmness(t *testing.T) {
 	nodes := []*state.Node{{Name: "a", Status: state.NodeRunning}, {Name: "b", Status: state.NodeRunning}}
-	with := func(b state.Node) string { return calmness(append(slices.Clone(nodes[:1]), &b)) }
+	with := func(b state.Node) string { return stableFingerprint(append(slices.Clone(nodes[:1]), &b)) }
 	for name, b := range map[string]state.Node{
 		"maintenance": {Status: state.NodeDraining}, "stopped": {Status: state.NodeStopped}, "down": {Status: state.NodeDown},
 		"upgrade": {Status: state.NodeRunning, Versions: state.Versions{Software: "newer"}},
@@ -76,7 +76,7 @@ func TestCalmness(t *testing.T) {
 			t.Errorf("%s counts as calm", name)
 		}
 	}
-	if calm := calmness(nodes); calm == "" || with(state.Node{Name: "b", Status: state.NodeRunning, Since: 5}) == calm {
+	if calm := stableFingerprint(nodes); calm == "" || with(state.Node{Name: "b", Status: state.NodeRunning, Since: 5}) == calm {
 		t.Errorf("a cluster is %q before and after a restart", calm)
 	}
 }

@@ -14,15 +14,15 @@ type Plan struct {
 	Node        string
 	Incarnation uint64
 	LastMaster  string
-	// Vouched: the member was synchronised when the queue went down: nothing that was confirmed is lost.
+	// Vouched says that the member was synchronised when the queue went down, so its promotion loses no confirmed message.
 	Vouched bool
-	// Messages is how many the member's copy holds; -1: its node did not say.
+	// Messages is how many messages the member's copy holds, or -1 if its node did not answer.
 	Messages int
 }
 
-// PlanPromotion chooses a member of a queue that is down, whose node is up, and says what its promotion would mean; node "" leaves the
-// choice to the rule: one that vouches, then the one that holds most, then the oldest. Nothing is changed. The error says in one
-// sentence why there is no such member.
+// PlanPromotion chooses a member of a queue that is down, and describes what its promotion to master would mean, without changing anything.
+// The member's node must be up. If node is empty, it prefers a member that is known to have all confirmed messages, then the one with most
+// messages, then the oldest. The error says in one sentence why there is no such member.
 func (m *Masters) PlanPromotion(ctx context.Context, q *state.Queue, node string) (Plan, error) {
 	if q.Status != state.QueueDown {
 		return Plan{}, fmt.Errorf("%s is running on %s: use 'transfer' to move its master", nameOf(q), q.Master)
@@ -68,7 +68,7 @@ func (m *Masters) messages(ctx context.Context, node string, queue uint64) int {
 	return held
 }
 
-// Promote carries a plan out. A plan that does not fit any more is refused.
+// Promote carries out a plan. An outdated plan is refused.
 func (m *Masters) Promote(ctx context.Context, p Plan) error {
 	_, err := m.metadata.Propose(ctx, &state.PromoteMirror{Queue: p.Queue, Epoch: p.Epoch, Node: p.Node, Incarnation: p.Incarnation})
 	if err != nil {

@@ -10,20 +10,20 @@ import (
 	"warren/metadata/state"
 )
 
-// A node that has started serves before its links to distant nodes are up, and before its copies are back in their
-// rings. What an operator asks at that moment waits for them. The round trips come on top of the timeouts.
+// A node that has just started serves before its links to distant nodes are up, and before its copies have rejoined their queues. An
+// operator's command at that moment waits for both, with the following timeouts. The links' round trips are added to them.
 const (
 	catchUpTimeout = 500 * time.Millisecond
-	// linkTimeout is for a node that has just started, and so has not measured its round trips. A link with TLS and its
-	// first heartbeats take eight of them. A node that is really silent is declared down sooner, which ends the wait.
+	// linkTimeout applies to a node that has just started, and so has not measured its round trips. Setting up a link with TLS, including
+	// its first heartbeats, takes eight round trips. A node that is really silent is declared down sooner, which ends the wait.
 	linkTimeout = 12 * time.Second
-	// returnTimeout is for the next step of any mirror that returns, and returnLimit for all of them.
+	// returnTimeout is the wait for the next step of any returning mirror, and returnLimit bounds the wait for all of them.
 	returnTimeout = 3 * time.Second
 	returnLimit   = 30 * time.Second
 )
 
-// Refresh brings what this node knows of the others up to date, as far as a short wait does. It catches up with the
-// leader, and gives the nodes that are up the time to link to it.
+// Refresh updates this node's knowledge of the other nodes, as far as a short wait allows. It catches up with the leader of the metadata,
+// and gives the nodes that are up the time to connect to this node.
 func (m *Masters) Refresh(ctx context.Context) {
 	asking, cancel := context.WithTimeout(ctx, m.peers.Timeout(catchUpTimeout))
 	defer cancel()
@@ -61,8 +61,8 @@ func (m *Masters) awaitMirrors(ctx context.Context, match func(*state.Queue) boo
 	}
 }
 
-// unready finds an unsynchronised mirror of q to which the master of q should otherwise move. A temporary
-// stand-in does not count, since nothing synchronises it.
+// unready finds an unsynchronised mirror of q to which the master should move if the mirror were synchronised. A temporary stand-in, which
+// gets only new messages, does not count, since nothing synchronises it.
 func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
 	for _, m := range q.Members {
 		if m.Synchronised || m.StandsInTemporarily() {
@@ -75,8 +75,8 @@ func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
 	return mirror, false
 }
 
-// stayed returns, by node, a sentence on why a node keeps more masters than its share, given the moves that have failed. A node
-// has no sentence if only the policies keep its masters there. The absent nodes are named in the sentence of the first node.
+// stayed returns, by node, a sentence on why a node keeps more masters than the average, given the moves that have failed. A node has no
+// sentence if only the policies keep its masters there. The absent nodes are named in the sentence of the first node.
 func (s spread) stayed(failed map[uint64]error, absent []string) map[string]string {
 	reasons := map[string]string{}
 	for _, q := range s.queues {

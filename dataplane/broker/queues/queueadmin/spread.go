@@ -14,23 +14,25 @@ import (
 	"warren/metadata/state"
 )
 
-// NodeMasters is how many masters of the queues in question a node has.
+// NodeMasters is how many masters of the rebalanced queues a node has.
 type NodeMasters struct {
 	Node    string
 	Masters int
 }
 
-// recount is how often a rebalancing looks at what others have changed.
+// recount is how often a rebalancing counts the masters again, to include changes by others.
 const recount = time.Second
 
-// ErrRebalancing: this node is rebalancing already.
+// ErrRebalancing means that this node is already rebalancing.
 var ErrRebalancing = errors.New("a rebalancing is in progress on this node")
 
-// Rebalance spreads the masters of mirrored queues that match chooses over the nodes that may have masters: from each that has more than
-// the average, smallest queues first, to the synchronised mirror that mastership.Spread chooses. What is left over then goes to nodes without a
-// copy, which get one first (ha-mode exactly): so nodes that were added get their share. Queues that are deleted or change meanwhile are passed
-// over. Before all that, copies are spread over the zones. It returns what the nodes have in the end, by name; nil if no queue is in question.
-// stayed has a sentence for each node that keeps masters which should have moved.
+// Rebalance spreads the masters of the mirrored queues that match over the nodes that may have masters. It first spreads the queues' copies
+// over the zones. It then moves masters away from each node that has more than the average, smallest queues first, to the synchronised
+// mirror that mastership.Spread chooses. Any remaining excess goes to nodes without a copy, which get a copy first (ha-mode exactly), so
+// that newly added nodes get their share. Queues that are deleted or change meanwhile are skipped.
+//
+// It returns each node's final number of masters, by name, or nil if no queue matches. stayed has a sentence for each node that keeps
+// masters which should have moved.
 func (m *Masters) Rebalance(
 	ctx context.Context, match func(*state.Queue) bool,
 ) (counts []NodeMasters, stayed map[string]string, _ error) {
@@ -64,7 +66,7 @@ func (m *Masters) Rebalance(
 			if !known || now.Epoch != q.Epoch {
 				continue
 			}
-			if time.Since(counted) > recount { // a walk over all queues for each of them would take hours in a large cluster
+			if time.Since(counted) > recount { // Counting all queues again for each queue would take hours in a large cluster.
 				s, counted = m.spread(match), time.Now()
 			}
 			err := step(ctx, s, now)
@@ -89,8 +91,8 @@ func (m *Masters) toMirror(ctx context.Context, s spread, q *state.Queue) error 
 	return nil
 }
 
-// toNewNode moves the master of q to a node below its share that has no copy of q. A mirror first gives its place to that node,
-// and stays until the new copy is complete.
+// toNewNode moves the master of q to a node that has fewer masters than the average and no copy of q. That node first replaces one of the
+// mirrors, which stays until the new copy is complete.
 func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error {
 	from, to := s.newHome(q)
 	if to == "" {
@@ -107,7 +109,7 @@ func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error
 	return m.transferIntact(ctx, q, to)
 }
 
-// spread counts the masters of the matching queues on the nodes that are not absent.
+// spread counts the masters of the matching queues on the nodes that are neither silent nor stopping.
 func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {
 	absent := m.absent()
 	m.metadata.View(func(st *state.State) {
@@ -164,8 +166,8 @@ func (s spread) place(q *state.Queue, candidates ...string) string {
 	return to
 }
 
-// newHome is the node without a copy of q where its master should go, and the mirror that gives its place to it; "" if it should stay.
-// A temporary member has no place to give.
+// newHome returns the node without a copy of q to which its master should go (to), and the mirror that this node replaces (from). Both are
+// empty if the master should stay. A temporary member cannot be replaced.
 func (s spread) newHome(q *state.Queue) (from, to string) {
 	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
 		return "", ""

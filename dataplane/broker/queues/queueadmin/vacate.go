@@ -13,13 +13,12 @@ import (
 	"warren/metadata/state"
 )
 
-// vacatedAtOnce is how many queues of a node are copied to their successors at a time.
+// vacatedAtOnce is how many queues of a node are copied to other nodes at a time.
 const vacatedAtOnce = 32
 
-// Vacate prepares the removal of a node that has no masters. Each mirror on it gives its place to a node that stays, if
-// the policy leaves that choice to the cluster and there is one. Vacate returns when the copies on the nodes that stay
-// are complete, and with an *UnsafeError if one cannot be, since its node is away. leaving are all nodes that are being
-// removed.
+// Vacate prepares the removal of a node that has no masters. Each mirror on it is replaced by one on a node that stays, if the policy
+// leaves that choice to the cluster and such a node exists. Vacate returns when the copies on the remaining nodes are complete. It returns
+// an *UnsafeError if a copy cannot be completed because its node is away. leaving lists all nodes that are being removed.
 func (m *Masters) Vacate(ctx context.Context, node string, leaving []string) error {
 	var queues []*state.Queue
 	m.metadata.View(func(s *state.State) { queues = s.Queues() })
@@ -39,7 +38,7 @@ func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []
 	for {
 		q, known := m.record(id)
 		if !known || q.Status != state.QueueRunning {
-			return nil // the forecast of the removal says what that costs
+			return nil // the forecast of the node's removal reports what this queue loses
 		}
 		var err error
 		if len(m.catchingUp(q, leaving...)) > 0 {
@@ -74,7 +73,7 @@ func (m *Masters) checkSuccessors(q *state.Queue, node string, leaving []string)
 	})
 	needed := q.CopiesWanted(left)
 	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
-		needed = min(needed, 2) // nobody takes the copy's place, so the question is only whether a mirror is left
+		needed = min(needed, 2) // No node replaces the copy, so it only matters whether a mirror is left.
 	}
 	if len(complete) >= needed {
 		return nil

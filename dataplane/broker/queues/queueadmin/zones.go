@@ -9,7 +9,7 @@ import (
 	"warren/metadata/state"
 )
 
-// nodes are the nodes as placement sees them. Those that are silent or stopping do not count as up.
+// nodes returns the nodes as package placement needs them. Nodes that are silent or stopping do not count as up.
 func (m *Masters) nodes() (nodes []placement.Node) {
 	m.metadata.View(func(s *state.State) { nodes = s.Placement() })
 	absent := m.absent()
@@ -19,7 +19,7 @@ func (m *Masters) nodes() (nodes []placement.Node) {
 	return nodes
 }
 
-// complete says whether every member of a queue is in its view and synchronised: only then may one of them be disturbed.
+// complete reports whether every member of a queue is up and synchronised. Only then may a member be moved or taken out.
 func complete(q *state.Queue) bool {
 	return q.Status == state.QueueRunning && !slices.ContainsFunc(q.Members, func(m state.Member) bool { return !m.Synchronised || m.Leaving })
 }
@@ -58,7 +58,7 @@ func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 	return nil
 }
 
-// moveMirror has the mirror on from give its place to the node to, and returns when the new copy is synchronised.
+// moveMirror replaces the mirror on the node from by one on the node to, and returns when the new copy is synchronised.
 func (m *Masters) moveMirror(ctx context.Context, q *state.Queue, from, to string) error {
 	if _, err := m.metadata.Propose(ctx, &state.MoveMirror{Queue: q.ID, From: from, To: to}); err != nil {
 		return fmt.Errorf("give %s a copy of %s: %w", to, nameOf(q), err)
@@ -66,7 +66,7 @@ func (m *Masters) moveMirror(ctx context.Context, q *state.Queue, from, to strin
 	return m.synchronise(ctx, q.ID)
 }
 
-// synchronise is Synchronise by the newest record of a queue, which may have been deleted.
+// synchronise calls Synchronise with the current metadata of a queue. It does nothing if the queue was deleted.
 func (m *Masters) synchronise(ctx context.Context, id uint64) error {
 	if q, known := m.record(id); known {
 		return m.Synchronise(ctx, q)

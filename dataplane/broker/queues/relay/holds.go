@@ -9,38 +9,40 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// FrameHold tells the masters on another node which deliveries this one has no room for: one
-// memory.Shortage. A link begins without a hold.
+// FrameHold tells the masters on another node which kinds of deliveries this node has no memory for. Its body is one memory.Shortage. A new
+// link has no hold.
 const FrameHold link.FrameKind = 44
 
-// holds stops deliveries from other nodes while this node's pools for them are full, and the other way round.
+// holds is the back-pressure on deliveries between nodes. While this node's memory pools for deliveries are full, it asks the sending nodes
+// to hold theirs back. It also records the holds that other nodes have asked of this node.
 type holds struct {
 	links   *link.Transport
 	present func() *Local
-	holders atomic.Int64 // the length of by
+	holders atomic.Int64 // the length of by, readable without the lock
 
 	mu   sync.Mutex
 	told map[link.PeerID]memory.Shortage
-	by   map[string]*holder // by node
+	by   map[string]*holder // the holds that other nodes have asked for, by node
 }
 
-// holder is a node that holds deliveries, and the queues that wait for it in the order in which they came.
+// holder is a node that has asked for deliveries to be held back, with the queues that wait for it in order of arrival.
 type holder struct {
 	hold   memory.Shortage
 	queues []backingqueue.ID
 	listed map[backingqueue.ID]bool
 }
 
-// delivered is called after a node has sent deliveries. While it is held, it waits in line like this node's own queues.
+// delivered is called after a node has sent deliveries. If a pool is full, it asks that node to hold back. The node then queues for the
+// pool like this node's own queues, and is released when its turn comes.
 func (h *holds) delivered(from link.PeerID, l *Local) {
-	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.Brake.Pool} { // in the order of their bits
+	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.Brake.Pool} { // in the order of the bits of memory.Shortage
 		if which := memory.NoSmall << i; pool.Full() && h.tell(from, which, true) {
 			pool.Enqueue(0, "queues on "+from.Node, func() { h.tell(from, which, false) })
 		}
 	}
 }
 
-// tell reports whether that was news.
+// tell sets or clears one shortage in the hold that a node is asked for, and sends the new hold. It reports whether anything has changed.
 func (h *holds) tell(to link.PeerID, which memory.Shortage, held bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -52,11 +54,11 @@ func (h *holds) tell(to link.PeerID, which memory.Shortage, held bool) bool {
 	if now == 0 {
 		delete(h.told, to)
 	}
-	_ = h.links.SendTo(to, FrameHold, []byte{byte(now)}) // a link that cannot take it is about to end
+	_ = h.links.SendTo(to, FrameHold, []byte{byte(now)}) // a link that cannot take the frame is about to end
 	return true
 }
 
-// take notes what a node holds, and has its queues look again.
+// take records the hold that a node asks for. If any shortage has ended, it wakes the queues that were waiting for that node.
 func (h *holds) take(node string, now memory.Shortage) {
 	h.mu.Lock()
 	before := h.by[node]
@@ -85,7 +87,8 @@ func (h *holds) linkDown(p link.PeerID) {
 	h.take(p.Node, 0)
 }
 
-// Held is queuehost.Config.Held.
+// Held implements queuehost.Config.Held. It reports whether a node has asked to hold back deliveries because of a shortage. If so, the
+// queue is woken when the hold ends.
 func (r *Relay) Held(node string, queue backingqueue.ID, which memory.Shortage) bool {
 	h := &r.holds
 	if h.holders.Load() == 0 {

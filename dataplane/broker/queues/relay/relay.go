@@ -36,14 +36,14 @@ const (
 	repliesTimeout = 2 * time.Second
 )
 
-// Masters are this node's copies of queues; see queuehost.Host.
+// Masters is this node's copies of queues; see queuehost.Host.
 type Masters interface {
 	Deliver(from protocol.NodeID, queue backingqueue.ID, m protocol.Message)
 	LinkRoom(to protocol.NodeID, queue backingqueue.ID, room int64)
 	SyncRoom(to protocol.NodeID, queue backingqueue.ID)
 }
 
-// Proxies are how this node's clients use queues; see queueproxy.Table.
+// Proxies is the clients' side of queues on this node; see queueproxy.Table.
 type Proxies interface {
 	Receive(from protocol.NodeID, queue backingqueue.ID, m protocol.Message)
 	LinkRoom(to protocol.NodeID, queue backingqueue.ID, room int64)
@@ -55,7 +55,8 @@ type Replies interface {
 	AwaitsReplies(name string) bool
 }
 
-// Local is what one incarnation of this node sends and takes. Its methods may be called from any goroutine.
+// Local is the relay's endpoint for one incarnation (life) of this node. It sends that incarnation's messages, and holds the receivers of
+// incoming ones. Its methods may be called from any goroutine.
 type Local struct {
 	Self    protocol.NodeID
 	Masters Masters
@@ -63,13 +64,14 @@ type Local struct {
 	Replies Replies
 	Relay   *Relay
 
-	// Pools are the node's.
+	// Pools are the node's memory pools.
 	Pools memory.Pools
 	// Resume is queuehost.Host.Resume.
 	Resume func(backingqueue.ID)
 }
 
-// ToMaster sends a message of a proxy here to a queue's master. room is how many bytes may follow before LinkRoom says so.
+// ToMaster sends a message from a proxy on this node to a queue's master. room is how many more bytes may be sent before the sender must
+// wait for LinkRoom.
 func (l *Local) ToMaster(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
 	if to == l.Self {
 		l.Masters.Deliver(l.Self, queue, m)
@@ -78,7 +80,8 @@ func (l *Local) ToMaster(to protocol.NodeID, queue backingqueue.ID, m protocol.M
 	return l.Relay.send(FrameToMaster, laneToMaster, to, queue, m)
 }
 
-// ToProxy sends a message of a master here to the queue's proxy on a node. room is how many bytes may follow before LinkRoom says so.
+// ToProxy sends a message from a master on this node to the queue's proxy on a node. room is how many more bytes may be sent before the
+// sender must wait for LinkRoom.
 func (l *Local) ToProxy(to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
 	if to == l.Self {
 		l.Proxies.Receive(l.Self, queue, m)
@@ -87,7 +90,7 @@ func (l *Local) ToProxy(to protocol.NodeID, queue backingqueue.ID, m protocol.Me
 	return l.Relay.send(FrameToProxy, laneToProxy, to, queue, m)
 }
 
-// Relay uses the links of a node. Its methods may be called from any goroutine.
+// Relay sends and receives the messages over the links of a node. Its methods may be called from any goroutine.
 type Relay struct {
 	log     *slog.Logger
 	links   *link.Transport
@@ -96,8 +99,9 @@ type Relay struct {
 	holds   holds
 }
 
-// New makes a relay, and takes what other nodes send; the links must not have been started yet. present returns the present incarnation,
-// nil while the node takes no part in its cluster: what arrives then is dropped, as both ends begin anew with the next one.
+// New makes a relay, and registers its handlers with the links, which must not have been started yet. present returns the node's current
+// incarnation, or nil while the node takes no part in its cluster. Messages that arrive then are dropped, because both ends begin anew with
+// the next incarnation.
 func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay {
 	r := &Relay{log: log, links: links, present: present, replies: replies{links: links}}
 	r.holds = holds{links: links, present: present, told: map[link.PeerID]memory.Shortage{}, by: map[string]*holder{}}
@@ -133,7 +137,7 @@ func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue 
 	head := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64), uint64(queue))
 	info, _ := r.links.Peer(to.Name)
 	left, err := r.links.Queue(info.ID, link.Flow{Queue: uint64(queue), Lane: lane}, kind, protocol.Parts(head, m)...)
-	if err != nil && !errors.Is(err, link.ErrNotConnected) { // of the link's end both halves are told, and they resume
+	if err != nil && !errors.Is(err, link.ErrNotConnected) { // A lost link is no error here: both ends are told of it, and resume later.
 		r.log.Error("queue frame not sent", "queue", queue, "peer", to.Name, "error", err)
 	}
 	if confirm, ok := m.(*protocol.Confirm); ok && confirm.Lazy() {
@@ -144,7 +148,7 @@ func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue 
 	return int64(left)
 }
 
-// take hands a message of the queue protocol to the present incarnation.
+// take decodes a message of the queue protocol, and hands it to the current incarnation. A malformed frame resets the link.
 func (r *Relay) take(from link.PeerID, body []byte, to func(*Local, protocol.NodeID, backingqueue.ID, protocol.Message)) {
 	queue, size := binary.Uvarint(body)
 	if size <= 0 {
@@ -163,7 +167,7 @@ func (r *Relay) take(from link.PeerID, body []byte, to func(*Local, protocol.Nod
 	}
 }
 
-// LinkRoom tells whoever filled a flow that it has room again; see link.Watcher.
+// LinkRoom tells the sender that has filled a flow of a link that the flow has room again; see link.Watcher.
 func (r *Relay) LinkRoom(p link.PeerID, f link.Flow, room int) {
 	if f.Queue >= replyBit {
 		r.replies.room(p, f)
@@ -184,7 +188,7 @@ func (r *Relay) LinkRoom(p link.PeerID, f link.Flow, room int) {
 	}
 }
 
-// LinkDown lets those continue who wait for a link that has ended; see link.Watcher.
+// LinkDown releases all senders that are waiting for a link that has ended; see link.Watcher.
 func (r *Relay) LinkDown(p link.PeerID) {
 	r.replies.down(p)
 	r.holds.linkDown(p)
@@ -195,7 +199,7 @@ func (r *Relay) SendReply(node string, m *message.Message) (ok bool, wait <-chan
 	return r.replies.send(node, m)
 }
 
-// takeReply takes a reply that was published on another node.
+// takeReply handles a reply that was published on another node.
 func (r *Relay) takeReply(from link.PeerID, body []byte) {
 	m, err := message.Parse(body)
 	if err != nil {
@@ -207,8 +211,7 @@ func (r *Relay) takeReply(from link.PeerID, body []byte) {
 	}
 }
 
-// AwaitsReplies says whether a client of another node awaits replies under that name. A node that does not answer
-// counts as one that does.
+// AwaitsReplies reports whether a client of another node awaits replies under that name. It returns true if the node does not answer.
 func (r *Relay) AwaitsReplies(ctx context.Context, node, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, repliesTimeout)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/message"
 )
 
-// replies sends replies to clients of other nodes, and has their publishers wait where a link is full.
+// replies sends direct replies (direct reply-to) to clients of other nodes, and makes their publishers wait while a link is full.
 type replies struct {
 	links *link.Transport
 
@@ -21,7 +21,7 @@ type replyFlow struct {
 	flow link.Flow
 }
 
-// replyBit marks the flows of replies: each receiver has one, beside those of queues.
+// replyBit distinguishes the link's flows of replies from those of queues. Each receiving client has a flow of its own.
 const replyBit = 1 << 63
 
 // send hands a reply to the link. If wait is not nil, its publisher should publish nothing before wait is closed.
@@ -34,7 +34,7 @@ func (r *replies) send(node string, m *message.Message) (ok bool, wait <-chan st
 	_, _ = receiver.Write([]byte(m.RoutingKey))
 	f := replyFlow{info.ID, link.Flow{Queue: replyBit | receiver.Sum64()}}
 	body := message.Append(make([]byte, 0, message.Size(m)), m)
-	r.mu.Lock() // until it is noted that the flow is full, room must not come
+	r.mu.Lock() // Held until the flow is recorded as full, so that a call of room cannot be missed.
 	defer r.mu.Unlock()
 	room, err := r.links.Queue(f.to, f.flow, FrameReply, body)
 	if err != nil {
@@ -53,7 +53,7 @@ func (r *replies) send(node string, m *message.Message) (ok bool, wait <-chan st
 	return true, r.full[f]
 }
 
-// room lets those go on that wait for a flow.
+// room releases the publishers that are waiting for a flow.
 func (r *replies) room(to link.PeerID, flow link.Flow) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -64,7 +64,7 @@ func (r *replies) room(to link.PeerID, flow link.Flow) {
 	}
 }
 
-// down lets those go on that wait for a link that has ended.
+// down releases the publishers that are waiting for a link that has ended.
 func (r *replies) down(to link.PeerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,8 +8,8 @@ type taps struct {
 	traceBindings, eventBindings int
 }
 
-// listeners are the virtual hosts in which a traced message or an event could reach a queue. It is immutable, so that a publish reads
-// it without a lock.
+// listeners lists the virtual hosts in which a traced message or an event could reach a queue. It is immutable, so that a publish reads it
+// without a lock.
 type listeners struct {
 	traced map[string]bool
 	events []string
@@ -21,7 +21,7 @@ func (t *Table) Traced(vhost string) bool {
 	return l != nil && l.traced[vhost]
 }
 
-// EventVhosts are the virtual hosts in which anything is bound to the event exchange. The caller must not change the list.
+// EventVhosts returns the virtual hosts in which anything is bound to the event exchange. The caller must not change the list.
 func (t *Table) EventVhosts() []string {
 	if l := t.listeners.Load(); l != nil {
 		return l.events
@@ -29,7 +29,7 @@ func (t *Table) EventVhosts() []string {
 	return nil
 }
 
-// countTap counts a binding that comes (1) or goes (-1), if its source is one of the broker's own exchanges.
+// countTap counts a binding that is added (by is 1) or removed (by is -1), if its source is the trace exchange or the event exchange.
 func (t *Table) countTap(b *state.Binding, by int) {
 	switch b.Source {
 	case state.TraceExchange:

@@ -28,7 +28,7 @@ func Reach(s *state.State, to loss.Address) map[string]bool {
 		}
 		for _, b := range s.BindingsFrom(x.Vhost, x.Name) {
 			if x.Type == exchange.Direct && to.HasKey && b.RoutingKey != to.Key {
-				continue // a shared dead letter exchange has thousands of such bindings
+				continue // Skipped for speed, because a shared dead letter exchange has thousands of such bindings.
 			}
 			t.bind(b)
 			if b.Kind == state.KindExchange {

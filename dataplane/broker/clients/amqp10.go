@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/door/amqp10/convert"
 )
 
-// amqp10Config takes the limits of AMQP 0-9-1, whose ports it shares.
+// amqp10Config returns the configuration of AMQP 1.0. That protocol shares its ports with AMQP 0-9-1, and takes over its limits.
 func (s *Server) amqp10Config() *amqp10.Config {
 	node, shared := s.cfg.Listeners.cfg, &s.cfg.AMQP
 	own := node.AMQP10

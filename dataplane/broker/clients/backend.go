@@ -16,14 +16,14 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// backend is what the AMQP server serves.
+// backend implements door.Backend: it authenticates the clients of all protocols and opens their virtual hosts.
 type backend struct{ s *Server }
 
 // Authenticate implements door.Backend.
 func (b backend) Authenticate(ctx context.Context, c door.Credentials) (door.User, error) {
 	sealed := b.s.cfg.Sealed != nil && b.s.cfg.Sealed()
 	user, err := b.authenticate(ctx, c)
-	if err != nil && sealed { // a cluster that is being filled does not have its users yet
+	if err != nil && sealed { // a sealed cluster that is still being filled may not have its users yet
 		return door.User{}, door.ErrSealed
 	}
 	b.s.cfg.Cluster.Logins.count(c, err)
@@ -58,7 +58,7 @@ func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.Use
 	return login, nil
 }
 
-// ipOf is empty for an address that is not one of TCP.
+// ipOf returns the IP address of a TCP address, and "" for any other kind.
 func ipOf(a net.Addr) string {
 	if tcp, ok := a.(*net.TCPAddr); ok {
 		return tcp.IP.String()
@@ -84,7 +84,7 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 		s.Close(ctx)
 		return nil, limitReached(err)
 	}
-	if info.User.Ended() { // from here on it is among those that endLogins closes
+	if info.User.Ended() { // checked after admit, from when endLogins finds the connection itself
 		b.s.open.remove(c)
 		s.Close(ctx)
 		return nil, door.Errorf(door.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
@@ -92,13 +92,13 @@ func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Sessi
 	accounts.OnLoss(info.User, c.permissionLost)
 	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
 	if pass := info.User.Pass; pass != nil {
-		c.ending = time.AfterFunc(math.MaxInt64, c.expire) // expire uses the field
+		c.ending = time.AfterFunc(math.MaxInt64, c.expire) // expire reads c.ending, so the field is set before the timer can fire
 		c.ending.Reset(time.Until(pass.Expires()))
 	}
 	return c, nil
 }
 
-// limitReached marks a refusal of admit for the protocols that have a code for it.
+// limitReached marks an error from admit as door.LimitReached, for the protocols that have a special code for that.
 func limitReached(err error) error {
 	e, _ := door.AsError(err)
 	return e.OfKind(door.LimitReached)
@@ -108,7 +108,7 @@ func limitReached(err error) error {
 type connection struct {
 	*session.Session
 	server *Server
-	ending *time.Timer // nil: the login does not expire
+	ending *time.Timer // fires when the login expires; nil if it never does
 	device atomic.Pointer[mqttsession.Device]
 }
 
@@ -119,20 +119,20 @@ func (c *connection) Device(sink door.DeviceSink) door.Device {
 	return d
 }
 
-// CheckConsumers is that of the session, and includes a device's subscriptions that have no queue.
+// CheckConsumers checks the permissions of the session's consumers again, and those of an MQTT client's subscriptions that have no queue.
 func (c *connection) CheckConsumers() {
 	c.Session.CheckConsumers()
 	c.checkListening()
 }
 
-// permissionLost ends the consumers that needed what a service no longer grants. It does not wait, because the check
-// waits for operations such as the one that has just been refused.
+// permissionLost ends the consumers that needed a permission which an external authorisation service no longer grants. It checks in the
+// background, because the check waits for running operations, such as the one that has just been refused.
 func (c *connection) permissionLost(q door.Question) {
 	if q.Permission != rights.Read {
 		return
 	}
 	c.server.cfg.Go(func() {
-		if q.Kind != door.KindQueue { // exchanges and topics guard some of the broker's own queues
+		if q.Kind != door.KindQueue { // some internal queues depend on the permissions for exchanges and topics
 			c.CheckConsumers()
 			return
 		}

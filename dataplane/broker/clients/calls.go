@@ -6,7 +6,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// What nodes ask each other about clients. The names are never used for anything else.
+// These are the calls by which nodes ask each other about their clients. The names must never be reused for anything else.
 const (
 	callList  = "clients.info"
 	callClose = "clients.close"
@@ -16,7 +16,7 @@ const (
 // listPage is how many connections one call between nodes lists.
 const listPage = 100
 
-// Client is a client's connection and what is on it.
+// Client describes a client's connection with its channels and consumers.
 type Client struct {
 	Connection info.Connection `msgpack:"connection"`
 	Channels   []info.Channel  `msgpack:"channels"`  // without their Connection; nil in lists of connections
@@ -33,15 +33,15 @@ const (
 	Consumers
 )
 
-// listQuestion asks for connections with numbers above After, in their order.
+// listQuestion asks a node for its next page of connections: those whose numbers are above After, in ascending order.
 type listQuestion struct {
 	Detail Detail `msgpack:"d"`
-	Vhost  string `msgpack:"v"` // with Consumers
+	Vhost  string `msgpack:"v"` // used only if Detail is Consumers
 	After  uint64 `msgpack:"a"`
 }
 
-// Selection selects connections: the one of that Number and Incarnation, those of a user, of a virtual host (ByVhost), or all.
-// Limit, if not 0, is how many at most, Delay the pause between two. Reason is what the clients are told.
+// Selection selects connections to close: the one with this Number and Incarnation, those of User, those of Vhost if ByVhost is set, or
+// else all. Limit, unless 0, is the maximum number to close, and Delay is the pause between two. Reason is sent to the clients.
 type Selection struct {
 	Incarnation uint64        `msgpack:"i"`
 	Number      uint64        `msgpack:"n"`
@@ -51,7 +51,8 @@ type Selection struct {
 	Limit       uint64        `msgpack:"l"`
 	Delay       time.Duration `msgpack:"d"`
 	Reason      string        `msgpack:"r"`
-	// asSpelled leaves out the users of a directory who have spelled User in another way. It is not sent to other nodes.
+	// asSpelled requires an exact match of User. Otherwise the users of a directory service also match if they logged in with another
+	// spelling. The field is not sent to other nodes.
 	asSpelled bool
 }
 
@@ -61,6 +62,7 @@ type countQuestion struct {
 	Vhost string `msgpack:"v"`
 }
 
+// counts is the answer to a countQuestion.
 type counts struct {
 	OfVhost  int64 `msgpack:"v"` // connections
 	OfUser   int64 `msgpack:"u"` // connections

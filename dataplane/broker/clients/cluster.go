@@ -11,7 +11,7 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// countTimeout bounds how long a client waits to be let in while other nodes are heard, but do not count.
+// countTimeout limits how long a new client waits for nodes that are reachable but do not return their counts of connections.
 const countTimeout = 2 * time.Second
 
 // Links are the links to the other nodes; see link.Transport.
@@ -25,10 +25,10 @@ type Cluster struct {
 	Self  string
 	Links Links
 	Log   *slog.Logger
-	// Nodes are the nodes that are up, this one included. Reachable says whether another one answers at present.
+	// Nodes returns the nodes that are up, including this one. Reachable reports whether another node answers at present.
 	Nodes     func() []string
 	Reachable func(node string) bool
-	// Silent are those of Nodes that do not answer, so that lists need not wait for them. May be nil.
+	// Silent returns the nodes among Nodes that do not answer, so that lists need not wait for them. It may be nil.
 	Silent func() []string
 	// Server is this node's present server, nil while the node takes no part in its cluster.
 	Server func() *Server
@@ -38,7 +38,7 @@ type Cluster struct {
 	Requests Requests
 }
 
-// Register makes the answers known to the links, which must not have been started yet.
+// Register installs the handlers for the calls of other nodes. It must be called before the links are started.
 func (c *Cluster) Register() {
 	c.Links.HandleCall(callList, link.Answer(func(_ context.Context, q listQuestion) ([]Client, error) { return c.here(q), nil }))
 	c.Links.HandleCall(callClose, link.Answer(func(ctx context.Context, which Selection) (uint64, error) {
@@ -75,8 +75,8 @@ func (c *Cluster) closeHere(ctx context.Context, which Selection) (closed uint64
 	return closed + c.Requests.close(which), err
 }
 
-// List calls row for the connections of all nodes that are up, with Consumers only for those of the virtual host, node by node as they
-// answer, until row fails. It returns how many nodes did not answer.
+// List calls row for each connection on the nodes that are up, as their answers arrive, and stops when row fails. If detail is Consumers,
+// it lists only the connections of vhost. It returns how many nodes did not answer.
 func (c *Cluster) List(ctx context.Context, detail Detail, vhost string, row func(Client) error) (silent int, err error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -121,8 +121,8 @@ func (c *Cluster) list(ctx context.Context, node string, q listQuestion) ([]Clie
 	return link.Ask[[]Client](ctx, c.Links, node, callList, q)
 }
 
-// Close closes connections of the nodes named, or of all that are up, with 320 and the reason. It returns how many it told, and how many
-// nodes did not answer.
+// Close closes the selected connections on the named nodes, or on all nodes that are up, with reply code 320 and the selection's reason. It
+// returns how many connections it closed, and how many nodes did not answer.
 func (c *Cluster) Close(ctx context.Context, which Selection, nodes ...string) (closed uint64, silent int) {
 	if len(nodes) == 0 {
 		nodes = c.Nodes()
@@ -145,7 +145,8 @@ func (c *Cluster) Close(ctx context.Context, which Selection, nodes ...string) (
 	return closed, silent
 }
 
-// closeOn waits for a silent node until that node is declared down, which ends all its connections.
+// closeOn closes connections on one node. If the node does not answer, closeOn waits until the node is declared down, which ends all its
+// connections anyway.
 func (c *Cluster) closeOn(ctx context.Context, node string, which Selection) (uint64, error) {
 	isUp := func() bool { return slices.Contains(c.Nodes(), node) }
 	if node == c.Self || !isUp() {
@@ -160,7 +161,7 @@ func (c *Cluster) closeOn(ctx context.Context, node string, which Selection) (ui
 	return closed, err
 }
 
-// count adds up what all nodes have that can be reached.
+// count adds up the connections and channels on all reachable nodes.
 func (c *Cluster) count(ctx context.Context, q countQuestion) (sum counts) {
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()

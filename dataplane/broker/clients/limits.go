@@ -11,11 +11,11 @@ import (
 	"warren/metadata/state"
 )
 
-// Limits of virtual hosts and users on connections and channels hold for the cluster: a node that lets a client in asks the others what
-// they have. A node that does not answer in time counts as having nothing, as it cannot serve for long either; clients that come through
-// two nodes at the same moment are both counted before either is let in.
+// The limits on the connections and channels of virtual hosts and users apply to the whole cluster, so a node asks the others for their
+// counts before it admits a client. A node that does not answer in time counts as having no clients, since it cannot serve them for long
+// either. Two clients that arrive at different nodes at the same moment are both counted before either is admitted.
 
-// connections are those that have opened a virtual host, or are about to.
+// connections tracks this node's connections that have opened a virtual host, or are about to, with totals by virtual host and user.
 type connections struct {
 	mu      sync.Mutex
 	all     map[*connection]int // how many channels each has
@@ -37,14 +37,14 @@ func addTally[K comparable](to map[K]tally, key K, change tally) {
 	}
 }
 
-// note changes the sums that a connection is part of; mu is held.
+// note adds change to the totals that include c. The caller holds mu.
 func (t *connections) note(c *connection, change tally) {
 	t.total = t.total.plus(change)
 	addTally(t.ofVhost, c.Info().VHost, change)
 	addTally(t.ofUser, accounts.IdentityOf(c.Info().User), change)
 }
 
-// add takes a connection that has no channel yet.
+// add registers a connection, which must not have a channel yet.
 func (t *connections) add(c *connection) {
 	c.CountChannels(func(change int) { t.noteChannels(c, change) })
 	t.mu.Lock()
@@ -86,7 +86,7 @@ func (t *connections) channels() int {
 	return int(t.total.channels)
 }
 
-// count counts those of this node.
+// count counts the connections and channels on this node.
 func (s *Server) count(q countQuestion) (n counts) {
 	t := &s.open
 	t.mu.Lock()
@@ -99,7 +99,8 @@ func (s *Server) count(q countQuestion) (n counts) {
 	return n
 }
 
-// limitsOwner is the name whose limits hold for a user. A user of a directory does not escape them by another spelling.
+// limitsOwner returns the name under which a user's limits are stored. A user of a directory service cannot escape the limits by spelling
+// the name differently.
 func limitsOwner(st *state.State, user door.User) string {
 	if !accounts.OfDirectory(user) || st.UserLimits(user.Name) != nil {
 		return user.Name

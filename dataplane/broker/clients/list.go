@@ -16,7 +16,7 @@ import (
 // list describes this node's connections that have opened a virtual host.
 func (s *Server) list(q listQuestion) (out []Client) {
 	number := func(c *door.Client) uint64 { return c.Session.(*connection).Number() }
-	all := slices.DeleteFunc(s.atDoor(), func(c *door.Client) bool {
+	all := slices.DeleteFunc(s.openClients(), func(c *door.Client) bool {
 		return number(c) <= q.After || q.Detail == Consumers && c.Info.VHost != q.Vhost
 	})
 	slices.SortFunc(all, func(a, b *door.Client) int { return cmp.Compare(number(a), number(b)) })
@@ -26,16 +26,16 @@ func (s *Server) list(q listQuestion) (out []Client) {
 	return out
 }
 
-// Clients describes all of this node's connections that have opened a virtual host, with their channels. That takes
-// kilobytes for each; see Briefs.
+// Clients describes all of this node's connections that have opened a virtual host, with their channels. Each description takes kilobytes;
+// Briefs is cheaper.
 func (s *Server) Clients() (out []Client) {
-	for _, c := range s.atDoor() {
+	for _, c := range s.openClients() {
 		out = append(out, s.client(c.Describe(), Channels))
 	}
 	return out
 }
 
-// Briefs is Clients for who takes only names and figures, and does so often; see door.Door.Briefs.
+// Briefs is like Clients, for frequent callers that need only names and figures; see door.Door.Briefs.
 func (s *Server) Briefs(each func(Client)) {
 	if v := s.current(); v != nil {
 		v.amqp.Briefs(func(d door.Description) { each(s.client(d, Channels)) })
@@ -58,7 +58,7 @@ func (s *Server) SystemChannels() map[[2]string][]info.Channel {
 	return all
 }
 
-func (s *Server) atDoor() []*door.Client {
+func (s *Server) openClients() []*door.Client {
 	if v := s.current(); v != nil {
 		return v.amqp.Clients()
 	}
@@ -68,7 +68,7 @@ func (s *Server) atDoor() []*door.Client {
 // longestName is how many characters of a client's own name are repeated for each of its consumers.
 const longestName = 100
 
-// client completes a connection's description.
+// client builds the Client for the protocol server's description of a connection, in the requested detail.
 func (s *Server) client(d door.Description, detail Detail) Client {
 	c := d.Session.(*connection)
 	out := Client{Connection: d.Info}
@@ -99,7 +99,7 @@ func (s *Server) client(d door.Description, detail Detail) Client {
 	return out
 }
 
-// CloseSelected closes connections of this node with 320 and the reason, and returns how many. The error is ctx's.
+// CloseSelected closes the selected connections of this node with reply code 320, and returns their number. It fails only if ctx ends.
 func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uint64, err error) {
 	if which.User != "" && which.Number == 0 && which.Limit == 0 {
 		defer s.endLogins(which)
@@ -107,7 +107,7 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 			closed = v.amqp.ClosePassed(which.selectsUser, which.Reason)
 		}
 	}
-	for _, c := range s.atDoor() {
+	for _, c := range s.openClients() {
 		pid := s.pid(c.Session.(*connection))
 		if !which.selects(pid, c.Info.User, c.Info.VHost) || which.Limit > 0 && closed >= which.Limit {
 			continue
@@ -126,7 +126,7 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 
 // CloseNumbered is CloseSelected for many connections, by their numbers.
 func (s *Server) CloseNumbered(numbers map[uint64]bool, reason string) (closed uint64) {
-	for _, c := range s.atDoor() {
+	for _, c := range s.openClients() {
 		if v := s.current(); numbers[c.Session.(*connection).Number()] && v != nil && v.amqp.CloseConnection(c.Info.ID, reason) {
 			closed++
 		}

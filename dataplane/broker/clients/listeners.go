@@ -23,8 +23,8 @@ type Listeners struct {
 	machine       machine.Machine
 	plain, secure []config.Listener
 	tcp           config.TCP
-	files         *clienttls.Files // nil: none has TLS
-	// proxied is how long a load balancer may take for its PROXY header; 0: there is none.
+	files         *clienttls.Files // the certificates; nil if no listener uses TLS
+	// proxied is how long a load balancer may take to send its PROXY header. It is 0 if the PROXY protocol is off.
 	proxied time.Duration
 	log     *slog.Logger
 
@@ -34,13 +34,13 @@ type Listeners struct {
 	plugins  atomic.Pointer[[]string]
 }
 
-// webPorts is what the ports of one protocol over WebSockets share.
+// webPorts is the state shared by the WebSocket ports of one protocol.
 type webPorts struct {
-	files *clienttls.Files // nil: none has TLS
+	files *clienttls.Files // the certificates; nil if no port uses TLS
 	open  atomic.Int64     // connections, counted only under a limit
 }
 
-// NewListeners reads the certificates of the listeners that have TLS. A witness serves clients nowhere.
+// NewListeners prepares the configured listeners and reads their TLS certificates. A witness node gets no listeners.
 func NewListeners(cfg *config.Config, on machine.Machine, log *slog.Logger) (*Listeners, error) {
 	l := &Listeners{machine: on, tcp: cfg.TCP, log: log, cfg: cfg}
 	l.web = map[string]*webPorts{info.PluginWebSTOMP: {}, info.PluginWebMQTT: {}}
@@ -66,7 +66,8 @@ func NewListeners(cfg *config.Config, on machine.Machine, log *slog.Logger) (*Li
 	return l, faults
 }
 
-// Addresses are the first of the listeners without and with TLS, as other nodes are told; "" if there is none.
+// Addresses returns the addresses that are advertised to other nodes: the first listener without TLS and the first with TLS, or "" if there
+// is none.
 func (l *Listeners) Addresses() (plain, secure string) {
 	if len(l.plain) > 0 {
 		plain = l.plain[0].Address()
@@ -77,7 +78,7 @@ func (l *Listeners) Addresses() (plain, secure string) {
 	return plain, secure
 }
 
-// Try finds out whether the addresses are free.
+// Try checks that the addresses are free, by opening and closing the listeners.
 func (l *Listeners) Try() error {
 	open, err := l.open()
 	for _, ln := range open {
@@ -86,7 +87,7 @@ func (l *Listeners) Try() error {
 	return err
 }
 
-// network is the network of a listener: one on "::" takes IPv4 as well, unless another one of the same port does.
+// network returns the network to listen on. A listener on "::" also accepts IPv4, unless another listener serves IPv4 on the same port.
 func network(l config.Listener, all []config.Listener) string {
 	for _, other := range all {
 		if l.Host == "::" && other.Host == "0.0.0.0" && other.Port == l.Port {
@@ -96,7 +97,7 @@ func network(l config.Listener, all []config.Listener) string {
 	return "tcp"
 }
 
-// open opens all listeners of AMQP 0-9-1, in their order, or none.
+// open opens all listeners of AMQP 0-9-1, in order. If one fails, it closes the others again.
 func (l *Listeners) open() (open []net.Listener, err error) {
 	all := slices.Concat(l.plain, l.secure)
 	for i, at := range all {
@@ -144,7 +145,7 @@ type tunedListener struct {
 	options config.TCP
 }
 
-// Accept implements net.Listener. A connection whose options cannot be set is gone already: its reader finds that out.
+// Accept implements net.Listener. It ignores errors in setting options: such a connection is already broken, and its reader will notice.
 func (l tunedListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
 	tcp, ok := nc.(*net.TCPConn)

@@ -16,13 +16,13 @@ type LoginCount struct {
 	Failed, Succeeded uint64
 }
 
-// maxSources bounds the sources of logins that are counted apart; those that come when there are more are in the sum alone.
+// maxSources limits how many pairs of address and user are counted separately. Logins from further pairs count only in the total.
 const maxSources = 1000
 
 type source struct{ address, user string }
 
-// Logins counts clients' attempts to log in to a node, since it started or the counts were reset; by source only while an operator wants
-// that. The zero value is ready for use. All methods may be called from any goroutine.
+// Logins counts clients' attempts to log in to a node since it started or the counts were reset. It also counts by address and user while
+// an operator has switched that on with Track. The zero value is ready for use. All methods may be called from any goroutine.
 type Logins struct {
 	mu       sync.Mutex
 	sum      LoginCount
@@ -60,7 +60,7 @@ func (l *Logins) source(c door.Credentials) *LoginCount {
 	return l.bySource[key]
 }
 
-// Counts are the sum, and if sources are tracked those of each, by address and user.
+// Counts returns the total and, if sources are tracked, the count of each source, sorted by address and user.
 func (l *Logins) Counts() (sum LoginCount, sources []LoginCount) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +79,7 @@ func (l *Logins) Reset() {
 	clear(l.bySource)
 }
 
-// Track begins or ends to count logins by address and user.
+// Track switches the counting of logins by address and user on or off.
 func (l *Logins) Track(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

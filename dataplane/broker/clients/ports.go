@@ -23,10 +23,10 @@ import (
 	"warren/metadata/state"
 )
 
-// The ports of other protocols than AMQP 0-9-1 come and go with their plugins. A node serves without one that it cannot
-// have: an earlier release has ignored these settings, and an upgrade must not keep it from starting.
+// The ports of STOMP and MQTT open and close as their plugins are enabled and disabled. A node keeps running if it cannot open one, because
+// earlier releases ignored these settings and an upgrade must not prevent a start.
 
-// Port is such a port, and why it is not open; nil if it is.
+// Port is a port of STOMP or MQTT. Err says why it could not be opened, and is nil if it is open.
 type Port struct {
 	config.Port
 	Err error
@@ -34,10 +34,10 @@ type Port struct {
 	listener net.Listener
 }
 
-// Plugins are those of info.ProtocolPlugins that are enabled now.
+// Plugins returns the plugins among info.ProtocolPlugins that are enabled now.
 func (l *Listeners) Plugins() []string { return *l.plugins.Load() }
 
-// Ports are those that the node wants now.
+// Ports returns the ports that should be open, given the enabled plugins.
 func (l *Listeners) Ports() []config.Port { return l.cfg.Ports(l.Plugins()) }
 
 func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
@@ -73,8 +73,8 @@ func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 	return ln, nil
 }
 
-// Files are those of the listeners of a plugin for WebSockets, or those of ssl_options for any other name. They are nil
-// if none of these listeners has TLS.
+// Files returns the TLS files of a WebSocket plugin's listeners, or those of ssl_options for any other name. It returns nil if none of
+// these listeners uses TLS.
 func (l *Listeners) Files(plugin string) *clienttls.Files {
 	if web, ok := l.web[plugin]; ok {
 		return web.files
@@ -93,7 +93,7 @@ func (l *Listeners) CheckCertificate(s *tls.ConnectionState, protocol string) er
 	return l.files.Check(s)
 }
 
-// protocolAt is what a port speaks.
+// protocolAt returns the protocol to serve on a port, with its connection limit if it has one.
 func (s *Server) protocolAt(p config.Port, v *serving) door.Protocol {
 	l := s.cfg.Listeners
 	var protocol door.Protocol = s.stompConfig(v)
@@ -145,7 +145,8 @@ func (s *Server) mappedVHost(parameter, key string) (vhost string, ok bool) {
 	return vhost, ok
 }
 
-// mappings keeps global parameters decoded: one may name thousands of devices, which all connect at once.
+// mappings caches the decoded global parameters that map MQTT clients to virtual hosts. One parameter may name thousands of devices, which
+// all connect at once.
 type mappings struct {
 	mu     sync.Mutex
 	byName map[string]mapping
@@ -163,7 +164,7 @@ func (m *mappings) of(parameter, value string) map[string]any {
 		return known.decoded
 	}
 	var decoded map[string]any
-	_ = json.Unmarshal([]byte(value), &decoded) // what is no object maps nothing; an earlier release has stored any value
+	_ = json.Unmarshal([]byte(value), &decoded) // an earlier release stored any value; one that is not a JSON object maps nothing
 	if m.byName == nil {
 		m.byName = map[string]mapping{}
 	}
@@ -174,7 +175,7 @@ func (m *mappings) of(parameter, value string) map[string]any {
 // limited is a protocol with a limit of its own on connections.
 type limited struct {
 	door.Protocol
-	key  string // that sets it
+	key  string // the configuration key that sets the limit
 	most int64
 	open *atomic.Int64
 }
@@ -206,7 +207,7 @@ func (c limitedConn) Serve() {
 	c.Conn.Serve()
 }
 
-// setPorts closes the ports that are not wanted, and opens those that are not open yet. It is called by who changes.
+// setPorts closes the ports that are not in wanted, and opens the wanted ones that are not open yet. The caller holds Server.changing.
 func (s *Server) setPorts(v *serving, wanted []config.Port) (faults error) {
 	var now []Port
 	for _, p := range *v.ports.Load() {
@@ -245,7 +246,7 @@ func (s *Server) logPort(p config.Port) {
 	s.cfg.Log.Info("serving "+p.Speaks()+" clients", about...)
 }
 
-// Ports are those of other protocols that the node wants open now.
+// Ports returns the ports of STOMP and MQTT that should be open now, each with its state.
 func (s *Server) Ports() []Port {
 	if v := s.current(); v != nil {
 		return *v.ports.Load()
@@ -253,8 +254,8 @@ func (s *Server) Ports() []Port {
 	return nil
 }
 
-// SetPlugins enables these of info.ProtocolPlugins, and disables the others. The clients of a protocol that has no port
-// any more are closed. The error names the ports that cannot be opened.
+// SetPlugins enables the given plugins of info.ProtocolPlugins and disables the others. It closes the connections of a protocol that has no
+// port left. The error names the ports that cannot be opened.
 func (s *Server) SetPlugins(plugins []string) error {
 	defer s.change()()
 	s.cfg.Listeners.plugins.Store(&plugins)

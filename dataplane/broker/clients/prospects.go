@@ -12,27 +12,27 @@ import (
 // Obstacle is what keeps new clients from being served at a port.
 type Obstacle int
 
-// The obstacles of single ports. Those that all ports share are the door's.
+// These obstacles affect single ports. Package door reports the obstacles that affect all ports.
 const (
 	NoObstacle Obstacle = iota
 	PortClosed
 	HandshakeFails
 	PortFull
-	DefaultMissing // the virtual host or the exchange that the configuration gives to clients
+	DefaultMissing // the clients' configured default virtual host or exchange does not exist
 )
 
-// Prospect is what a client that came to a port now would meet.
+// Prospect predicts whether a client that connected to a port now would be served, and if not, why.
 type Prospect struct {
 	Protocol string // RabbitMQ's name of the listener
 	Port     uint16
 	AMQP     bool
 	Obstacle Obstacle
-	// Text is a clause about the node. It names nothing that needs a login.
+	// Text describes the obstacle in a clause about the node. It reveals nothing that only a logged-in user may see.
 	Text string
-	// Partly: the clients that choose another virtual host are served.
+	// Partly is set if clients that choose another virtual host are still served.
 	Partly bool
 
-	at config.Port // unless it is of AMQP
+	at config.Port // unset for a port of AMQP
 }
 
 // Prospects has one entry for each port of each protocol.
@@ -46,7 +46,7 @@ func (s *Server) Prospects(now time.Time) []Prospect {
 	return all
 }
 
-// Prospects is Server.Prospects for a node that does not run: it tells only what the certificates would do.
+// Prospects is Server.Prospects for a node that is not running. It reports only problems with certificates.
 func (l *Listeners) Prospects(now time.Time) []Prospect {
 	var ports []Port
 	for _, p := range l.Ports() {
@@ -96,12 +96,12 @@ const (
 	certificateMapping = "mqtt_default_vhosts"
 )
 
-// home is where the clients of a port go unless they choose.
+// home is the default virtual host and exchange for the clients of a port.
 type home struct {
-	vhost, key string // key sets vhost
-	exchange   string // "": they need none
-	// avoidable: clients may all be going elsewhere. Operators who name virtual hosts in their clients often delete "/",
-	// while one that is named in the configuration is meant to be used.
+	vhost, key string // key is the setting that names vhost
+	exchange   string // "" if the clients need no exchange
+	// avoidable is set if all clients may be choosing other virtual hosts, so that the default need not exist. Operators who name virtual
+	// hosts in their clients often delete "/", whereas a virtual host named in the configuration is meant to be used.
 	avoidable bool
 }
 
@@ -122,7 +122,7 @@ func (s *Server) homeAt(p config.Port) home {
 	return h
 }
 
-// lacks says what a virtual host lacks to be the home; "" if nothing.
+// lacks returns why vhost cannot serve as the clients' default, or "" if it can.
 func (h home) lacks(st *state.State, vhost string) string {
 	if _, exists := st.Vhost(vhost); !exists {
 		return "the virtual host that " + h.key + " names does not exist"
@@ -145,7 +145,7 @@ func (s *Server) afterLogin(p config.Port) (o Obstacle, text string, partly bool
 	return o, text, partly
 }
 
-// Load is what the user whose limits have this owner has open on this node.
+// Load returns how many connections and channels a user has open on this node. owner is the name under which the user's limits are stored.
 func (s *Server) Load(owner string) (connections, channels int64) {
 	n := s.count(countQuestion{User: owner})
 	return n.OfUser, n.Channels

@@ -14,11 +14,12 @@ import (
 	"warren/dataplane/base/network/connlimit"
 )
 
-// maxHeaders bounds how many connections may owe their PROXY header at once. Silent ones make room for further ones.
+// maxHeaders limits how many connections may be waiting to send their PROXY header. At the limit, silent connections are closed to make
+// room for new ones.
 const maxHeaders = 1024
 
-// proxiedListener takes connections from a load balancer, which says before anything else where the client is (the PROXY protocol,
-// version 1 or 2). The headers are read aside, so that a slow one holds up nobody.
+// proxiedListener accepts connections from a load balancer, which first sends a header with the client's address (the PROXY protocol,
+// version 1 or 2). Each header is read on its own goroutine, so that a slow one delays no other connection.
 type proxiedListener struct {
 	net.Listener
 	timeout time.Duration
@@ -64,7 +65,7 @@ func (l *proxiedListener) run() {
 	}
 }
 
-// greet reads the header of a connection and passes it on.
+// greet reads a connection's PROXY header, and then hands the connection to Accept.
 func (l *proxiedListener) greet(nc net.Conn, place *connlimit.Place) {
 	defer place.Leave()
 	stop := context.AfterFunc(l.ctx, func() { _ = nc.Close() }) // ends the wait for the header
@@ -76,7 +77,7 @@ func (l *proxiedListener) greet(nc net.Conn, place *connlimit.Place) {
 		}
 		l.log.Warn("connection without a PROXY header closed; proxy_protocol is on, so clients must come through the load balancer",
 			"remote", nc.RemoteAddr().String())
-		_ = nc.Close() // nothing was said to it
+		_ = nc.Close() // nothing has been written to it
 		return
 	}
 	place.Keep()
@@ -99,7 +100,7 @@ func (l *proxiedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. It returns when no header is waited for any more.
+// Close implements net.Listener. It returns when all goroutines that read headers have ended.
 func (l *proxiedListener) Close() error {
 	l.close()
 	err := l.Listener.Close()
@@ -113,7 +114,8 @@ type proxiedConn struct {
 	raw net.Conn
 }
 
-// RemoteAddr is where the client is. A header cannot make a client from elsewhere a local one, who may log in as guest.
+// RemoteAddr returns the client's address from the header. A loopback address in the header is ignored, so that a remote client cannot pass
+// as a local one, which may log in as guest.
 func (c *proxiedConn) RemoteAddr() net.Addr {
 	if said := c.Conn.RemoteAddr(); !isLoopback(said) {
 		return said
@@ -121,10 +123,10 @@ func (c *proxiedConn) RemoteAddr() net.Addr {
 	return c.raw.RemoteAddr()
 }
 
-// ProxyAddr is where the header has come from.
+// ProxyAddr returns the address of the load balancer.
 func (c *proxiedConn) ProxyAddr() net.Addr { return c.raw.RemoteAddr() }
 
-// SyscallConn implements syscall.Conn, for the server's look at the socket.
+// SyscallConn implements syscall.Conn, so that the server can inspect the socket.
 func (c *proxiedConn) SyscallConn() (syscall.RawConn, error) {
 	if sc, ok := c.raw.(syscall.Conn); ok {
 		return sc.SyscallConn()

@@ -9,11 +9,12 @@ import (
 	"warren/dataplane/door"
 )
 
-// firstRequest is above the numbers of AMQP connections, after which requests are listed.
+// firstRequest is the base for the numbers of requests. It is above the numbers of all AMQP connections, so requests are listed after
+// those.
 const firstRequest = 1 << 40
 
-// Requests are the requests over HTTP that go on until their clients leave. Operators list and close them like
-// connections. The zero value is ready for use. All methods may be called from any goroutine.
+// Requests tracks the long-lived HTTP requests, which last until their clients disconnect. Operators list and close them like connections.
+// The zero value is ready for use. All methods may be called from any goroutine.
 type Requests struct {
 	mu    sync.Mutex
 	begun uint64
@@ -26,7 +27,8 @@ type request struct {
 	end   func(reason string)
 }
 
-// Follow lists a request until it is closed or done is called. end must not wait.
+// Follow registers a request, which stays listed until it is closed or done is called. end is called to close the request, and must not
+// block.
 func (c *Cluster) Follow(about info.Connection, user door.User, end func(reason string)) (done func()) {
 	about.PID.Node = c.Self
 	if s := c.Server(); s != nil {

@@ -9,13 +9,14 @@ import (
 	"warren/dataplane/door"
 )
 
-// revocations are the closings and checks that changes of the metadata have begun, and that are not finished yet.
+// revocations tracks the unfinished background tasks that close connections or check consumers after the metadata have withdrawn a user, a
+// virtual host or a permission.
 type revocations struct {
 	mu       sync.Mutex
 	underWay map[chan struct{}]bool
 }
 
-// revoke runs f beside the caller, which applies the metadata and must not wait. Settle waits for it.
+// revoke runs f in the background, because the caller applies changes of the metadata and must not block. Settle waits for f.
 func (s *Server) revoke(f func()) {
 	r, done := &s.revocations, make(chan struct{})
 	r.mu.Lock()
@@ -33,7 +34,7 @@ func (s *Server) revoke(f func()) {
 	})
 }
 
-// Settle returns when the rights that the metadata have taken away so far have ended for this node's clients.
+// Settle waits until all rights that have been withdrawn in the metadata so far are enforced on this node's clients.
 func (s *Server) Settle(ctx context.Context) error {
 	r := &s.revocations
 	r.mu.Lock()
@@ -42,7 +43,7 @@ func (s *Server) Settle(ctx context.Context) error {
 	for _, done := range underWay {
 		select {
 		case <-done:
-		case <-s.ctx.Done(): // all connections end
+		case <-s.ctx.Done(): // the server is stopping, which ends all connections
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
@@ -53,17 +54,17 @@ func (s *Server) Settle(ctx context.Context) error {
 
 // UserDeleted closes the connections of a user who is gone; it does not wait.
 func (s *Server) UserDeleted(user string) {
-	s.closeAside(Selection{User: user, asSpelled: true, Reason: "user '" + user + "' is deleted"})
+	s.closeInBackground(Selection{User: user, asSpelled: true, Reason: "user '" + user + "' is deleted"})
 }
 
 // VhostDeleted closes the connections of a virtual host that is gone; it does not wait.
 func (s *Server) VhostDeleted(vhost string) {
 	which := Selection{Vhost: vhost, ByVhost: true, Reason: "vhost '" + vhost + "' is deleted"}
-	s.closeAside(which)
+	s.closeInBackground(which)
 	s.revoke(func() { s.closeUnlisted(which.Reason, func(c door.ConnectionInfo) bool { return c.VHost == vhost }) })
 }
 
-func (s *Server) closeAside(which Selection) {
+func (s *Server) closeInBackground(which Selection) {
 	s.cfg.Cluster.Requests.close(which)
 	s.revoke(func() {
 		if n, err := s.CloseSelected(s.ctx, which); err != nil || n > 0 {
@@ -72,7 +73,7 @@ func (s *Server) closeAside(which Selection) {
 	})
 }
 
-// endLogins ends what no list shows: the user's logins that are in their handshake, and the requests over HTTP.
+// endLogins ends the selected user's logins that no list of connections shows: those still in their handshake, and those of HTTP requests.
 func (s *Server) endLogins(which Selection) {
 	if which.asSpelled {
 		s.cfg.Accounts.EndLoginsSpelled(which.User)
@@ -82,7 +83,7 @@ func (s *Server) endLogins(which Selection) {
 	s.closeUnlisted(which.Reason, func(c door.ConnectionInfo) bool { return which.selectsUser(c.User) && c.User.Ended() })
 }
 
-// closeUnlisted also reaches the connections that CloseSelected does not see, such as those of shovels.
+// closeUnlisted closes the selected connections, including those that CloseSelected does not see, such as the connections of shovels.
 func (s *Server) closeUnlisted(reason string, selects func(door.ConnectionInfo) bool) {
 	v := s.current()
 	for _, c := range s.open.list() {
@@ -95,7 +96,7 @@ func (s *Server) closeUnlisted(reason string, selects func(door.ConnectionInfo) 
 // PermissionsChanged ends the consumers whose users may no longer read their queues; it does not wait.
 func (s *Server) PermissionsChanged() {
 	s.cfg.Accounts.ForgetApprovals()
-	if s.checkDue.Swap(true) { // an import changes thousands of permissions at once
+	if s.checkDue.Swap(true) { // a check is already pending; an import changes thousands of permissions at once
 		return
 	}
 	s.revoke(func() {
@@ -108,7 +109,8 @@ func (s *Server) PermissionsChanged() {
 	})
 }
 
-// BufferBound ends the consumers of a shovel's or link's queue whose users may not read its new source; it does not wait.
+// BufferBound is called when the internal queue of a shovel or federation link is bound to a new source. It ends the queue's consumers
+// whose users may not read that source. It does not wait.
 func (s *Server) BufferBound(vhost, queue string) {
 	s.revoke(func() {
 		for _, c := range s.open.list() {

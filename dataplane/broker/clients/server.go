@@ -33,11 +33,11 @@ type Node interface {
 	Closed() string
 	// Alarm says why publishers are blocked, in RabbitMQ's words; "" if they are not.
 	Alarm() string
-	// Event tells operators who watch the node; fields are names and values in turn.
+	// Event reports an event to the operators who watch the node. fields alternates between names and values.
 	Event(name string, fields ...any)
 }
 
-// Config of a Server. Nothing may be left out.
+// Config configures a Server. Every field is required unless its comment allows nil.
 type Config struct {
 	Self      protocol.NodeID
 	Log       *slog.Logger
@@ -47,7 +47,7 @@ type Config struct {
 	Devices   *mqttsession.Service
 	Cluster   *Cluster
 	Node      Node
-	// Accounts says who logs in.
+	// Accounts authenticates the clients.
 	Accounts *accounts.Checker
 	// LoopbackUsers may only connect from this machine.
 	LoopbackUsers []string
@@ -59,17 +59,17 @@ type Config struct {
 	SpareJobs func() bool
 	// BlockedVHosts, if not nil, is the argument of door.Door.BlockVHosts.
 	BlockedVHosts func() map[string]string
-	// Sealed, if not nil, reports whether the cluster has a seal.
+	// Sealed, if not nil, reports whether the cluster is sealed, which means that it admits no clients.
 	Sealed func() bool
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
-	// Fail ends the node's incarnation: a listener has failed.
+	// Fail is called when a listener has failed. It ends the node's incarnation.
 	Fail func(error)
-	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	// Stalls measures how long the cluster has waited for its disks. It may be nil.
 	Stalls *retry.Stalls
 }
 
-// closeTimeout is how long clients have to answer that their connection is closed.
+// closeTimeout is how long clients have to acknowledge the closing of their connections.
 const closeTimeout = 10 * time.Second
 
 // Server serves a node's clients during one incarnation. All methods may be called from any goroutine.
@@ -77,14 +77,15 @@ type Server struct {
 	ctx  context.Context
 	cfg  Config
 	open connections
-	// checkDue: a look at all consumers' permissions is about to begin.
+	// checkDue is set while a check of all consumers' permissions is scheduled but has not begun.
 	checkDue    atomic.Bool
 	revocations revocations
 
-	// changing is held by who starts, stops or suspends, which may take until clients have closed. Who only looks takes mu.
+	// changing is a lock that is held while serving is started, stopped or suspended, which may take until the clients have closed. Readers
+	// take only mu.
 	changing chan struct{}
 
-	mu      sync.Mutex // to write the following, changing is needed, too
+	mu      sync.Mutex // guards the fields below; a writer must also hold changing
 	started bool
 	serving *serving // nil: no clients are served at present
 }
@@ -93,14 +94,14 @@ type Server struct {
 type serving struct {
 	amqp      *amqp.Server
 	listeners []net.Listener
-	suspended atomic.Bool // an operator had the listeners closed
-	closing   atomic.Bool // nobody is let in any more, but slow clients are still waited for
+	suspended atomic.Bool // an operator has closed the listeners
+	closing   atomic.Bool // no new clients are admitted, but slow ones are still closing
 	accepting sync.WaitGroup
 
-	ports atomic.Pointer[[]Port] // of other protocols
+	ports atomic.Pointer[[]Port] // the ports of STOMP and MQTT
 }
 
-// New makes a server that serves nobody before Start, and nobody new once ctx has ended.
+// New makes a server. It serves no clients before Start, and admits no new ones once ctx has ended.
 func New(ctx context.Context, cfg Config) *Server {
 	if s := cfg.Listeners.cfg.Stamps; s.Time.On || s.Node.On {
 		stamps := property.Stamps{Time: s.Time.On, OverwriteTime: s.Time.Overwrite, OverwriteNode: s.Node.Overwrite}
@@ -114,7 +115,7 @@ func New(ctx context.Context, cfg Config) *Server {
 	return s
 }
 
-// change waits until nobody else changes who is served.
+// change acquires s.changing, and returns the function that releases it.
 func (s *Server) change() (done func()) {
 	s.changing <- struct{}{}
 	return func() { <-s.changing }
@@ -126,7 +127,7 @@ func (s *Server) set(started bool, v *serving) {
 	s.started, s.serving = started, v
 }
 
-// Start begins to serve clients as soon as the node does.
+// Start makes the server accept clients whenever Node.Closed allows it.
 func (s *Server) Start() {
 	done := s.change()
 	s.set(true, s.serving)
@@ -198,8 +199,8 @@ var ErrNotServing = errors.New("the node serves no clients at present")
 // Update is Follow, but does not wait.
 func (s *Server) Update() { s.cfg.Go(s.Follow) }
 
-// Follow has the server do what Node.Closed and Node.Alarm say now. If clients are not served any more, their connections are closed when
-// it returns.
+// Follow brings the server in line with the current Node.Closed and Node.Alarm: it opens or closes the listeners, and blocks or unblocks
+// publishers. If the node no longer serves clients, their connections are closed by the time Follow returns.
 func (s *Server) Follow() {
 	defer s.change()()
 	why := s.cfg.Node.Closed()
@@ -219,7 +220,7 @@ func (s *Server) Follow() {
 	}
 }
 
-// block holds the publishers back that alarms and quotas concern.
+// block blocks or unblocks publishers according to the current alarms and quotas.
 func (s *Server) block(v *serving) {
 	if s.cfg.BlockedVHosts != nil {
 		v.amqp.BlockVHosts(s.cfg.BlockedVHosts())
@@ -234,7 +235,7 @@ func (s *Server) block(v *serving) {
 	}
 }
 
-// begin is called by who changes, as close and accept are.
+// begin makes the protocol server and opens all ports. Its caller holds s.changing, as do the callers of close and accept.
 func (s *Server) begin() error {
 	s.mu.Lock()
 	v := &serving{amqp: amqp.NewServer(s.cfg.AMQP, backend{s})}
@@ -279,7 +280,7 @@ func (s *Server) close(text string) {
 	s.set(s.started, nil)
 }
 
-// Stop closes all connections with 320 and the text, and the listeners.
+// Stop closes the listeners and all connections, the latter with reply code 320 and the text.
 func (s *Server) Stop(text string) {
 	defer s.change()()
 	s.set(false, s.serving)
@@ -301,8 +302,8 @@ func (s *Server) Suspend() {
 	s.cfg.Log.Warn("client listeners suspended by an operator")
 }
 
-// Resume opens them again. The error says which address cannot be had; the listeners stay suspended then, unless
-// it is the port of another protocol.
+// Resume reopens suspended listeners. The error names an address that cannot be opened. The listeners then stay suspended, unless that
+// address is a port of STOMP or MQTT.
 func (s *Server) Resume() error {
 	defer s.change()()
 	if s.serving == nil {
@@ -325,7 +326,7 @@ func (s *Server) Connections() []door.ConnectionInfo {
 	return nil
 }
 
-// AMQPConfig is what a node's configuration says about the AMQP server.
+// AMQPConfig derives the AMQP server's configuration from the node's.
 func AMQPConfig(cfg *config.Config) amqp.Config {
 	c := amqp.Config{
 		FrameMax: cfg.FrameMax, ChannelMax: cfg.ChannelMax, Heartbeat: cfg.Heartbeat, Product: amqp.Product(cfg.Product),

@@ -288,7 +288,7 @@ func TestFollowsTheNode(t *testing.T) {
 		_ = nc.Close()
 		t.Error("the listener is still open")
 	}
-	if r.server.Connections() != nil || r.server.atDoor() != nil {
+	if r.server.Connections() != nil || r.server.openClients() != nil {
 		t.Error("connections after the end")
 	}
 	r.set(&r.closed, "")

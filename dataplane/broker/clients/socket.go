@@ -30,7 +30,7 @@ func tuneListener(ln net.Listener, o config.TCP) error {
 	}
 	err = raw.Control(func(socket uintptr) {
 		fd := int(socket)
-		if o.Backlog > 0 { // Go has asked for the system's maximum; a second call replaces that
+		if o.Backlog > 0 { // Go has called listen with the system's maximum; a second call replaces that
 			try("backlog", syscall.Listen(fd, o.Backlog))
 		}
 		if o.TypeOfService > 0 {
@@ -43,7 +43,7 @@ func tuneListener(ln net.Listener, o config.TCP) error {
 	return errors.Join(append(failures, err)...)
 }
 
-// setTypeOfService sets it for both versions of IP, of which a socket may have one or both.
+// setTypeOfService sets the type of service for IPv4 and IPv6, because a socket may use either or both.
 func setTypeOfService(fd, value int) error {
 	v4 := syscall.SetsockoptInt(fd, syscall.IPPROTO_IP, syscall.IP_TOS, value)
 	v6 := syscall.SetsockoptInt(fd, syscall.IPPROTO_IPV6, syscall.IPV6_TCLASS, value)
@@ -53,7 +53,7 @@ func setTypeOfService(fd, value int) error {
 	return v4
 }
 
-// lookupTimeout is how long a client waits for the name of an address.
+// lookupTimeout limits how long a client waits for the reverse DNS lookup of its address.
 const lookupTimeout = time.Second
 
 // hostName is the name of an IP address, or "" if none is found in time.

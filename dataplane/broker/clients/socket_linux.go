@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setSendTimeout has the system end the connection when what was written has not been taken for that long.
+// setSendTimeout makes the kernel close the connection when written data have stayed unacknowledged for that long.
 func setSendTimeout(fd int, timeout time.Duration) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
 }

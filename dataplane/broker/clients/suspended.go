@@ -2,13 +2,13 @@ package clients
 
 import "warren/dataplane/door"
 
-// Suspended says whether an operator has had the listeners closed.
+// Suspended reports whether an operator has closed the listeners with Suspend.
 func (s *Server) Suspended() bool {
 	serving := s.current()
 	return serving != nil && serving.suspended.Load()
 }
 
-// Shortage says why a client that connected now would find no place.
+// Shortage returns the exhausted resource for which a new client would be refused now, or door.NoShortage.
 func (s *Server) Shortage() door.Shortage {
 	if v := s.current(); v != nil {
 		return v.amqp.Shortage()

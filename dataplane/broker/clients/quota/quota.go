@@ -13,12 +13,14 @@ import (
 )
 
 const (
-	// interval is how often the nodes are asked, and idleInterval how often a cluster without quotas looks for one.
+	// interval is how often the nodes are asked for their sums. idleInterval is how often a cluster without quotas checks whether one has
+	// been set.
 	interval     = 200 * time.Millisecond
 	idleInterval = time.Second
 	askTimeout   = 5 * time.Second
-	// calm is for how long a virtual host must be within its quota again. A master that moves is missed for a moment.
-	calm = time.Second
+	// unblockDelay is how long a virtual host must be within its quota before it is unblocked. The delay is needed because a count can briefly miss
+	// a queue whose master moves.
+	unblockDelay = time.Second
 	// nearShare is the share of a quota from which operators are warned.
 	nearShare = 0.8
 )
@@ -29,7 +31,7 @@ type Bytes = map[string]int64
 // Config of a Watch.
 type Config struct {
 	View func(func(*state.State))
-	// Nodes are those that are up, and Ask says what the masters on one of them hold.
+	// Nodes returns the nodes that are up. Ask returns the bytes in the queues whose masters are on one node, by virtual host.
 	Nodes func() []string
 	Ask   func(ctx context.Context, node string, vhosts []string) (Bytes, error)
 	// Changed is called when Blocked has changed. It must not wait.
@@ -37,22 +39,23 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Watch counts for one node. Its methods may be called from any goroutine.
+// Watch compares the cluster-wide size of each virtual host with its quota, and decides which virtual hosts are blocked on this node. Its
+// methods may be called from any goroutine.
 type Watch struct {
 	cfg      Config
-	recounts chan chan struct{} // each is closed when all nodes have answered anew
+	recounts chan chan struct{} // requests of Recount; each is closed when all nodes have answered again
 
 	mu     sync.Mutex
-	vhosts map[string]standing
+	vhosts map[string]quotaState
 }
 
 // New makes a Watch, which knows of no quota before Run.
 func New(cfg Config) *Watch { return &Watch{cfg: cfg, recounts: make(chan chan struct{})} }
 
-type standing struct {
+type quotaState struct {
 	info.Quota
-	exceeded time.Time // last
-	since    time.Time // it has been blocked
+	exceeded time.Time // when the quota was last found exceeded
+	since    time.Time // when the current block began
 }
 
 type answer struct {
@@ -61,7 +64,7 @@ type answer struct {
 	err  error
 }
 
-// Run counts until ctx ends. A node that is slow to answer holds nothing up, and counts with its last answer.
+// Run polls the nodes until ctx ends. It does not wait for a slow node, but uses that node's last answer.
 func (w *Watch) Run(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -118,8 +121,8 @@ func (w *Watch) Run(ctx context.Context) {
 	}
 }
 
-// Recount returns when Blocked rests on new answers of all nodes. A node that starts calls it before it lets clients in.
-// It does not wait for long, since a node that hangs must not keep the clients of all virtual hosts out.
+// Recount waits until Blocked is based on fresh answers from all nodes. A starting node calls it before it admits clients. It gives up
+// after askTimeout, because a hanging node must not keep the clients of all virtual hosts out.
 func (w *Watch) Recount(ctx context.Context) {
 	timeout := time.NewTimer(askTimeout)
 	defer timeout.Stop()
@@ -159,8 +162,9 @@ func (w *Watch) limits() Bytes {
 	return limits
 }
 
+// judge updates the state of each quota from the nodes' latest answers, and reports changes to the blocked virtual hosts.
 func (w *Watch) judge(limits Bytes, held map[string]Bytes) {
-	before, now, all := w.Blocked(), time.Now(), make(map[string]standing, len(limits))
+	before, now, all := w.Blocked(), time.Now(), make(map[string]quotaState, len(limits))
 	w.mu.Lock()
 	for vhost, limit := range limits {
 		s := w.vhosts[vhost]
@@ -174,7 +178,7 @@ func (w *Watch) judge(limits Bytes, held map[string]Bytes) {
 		if s.Used > limit {
 			s.exceeded = now
 		}
-		s.Blocked = now.Sub(s.exceeded) < calm
+		s.Blocked = now.Sub(s.exceeded) < unblockDelay
 		s.Near = s.Blocked || float64(s.Used) > nearShare*float64(limit)
 		all[vhost] = s
 	}

@@ -19,9 +19,9 @@ type access struct {
 	vhost     string
 }
 
-// enter checks that the user may still use the virtual host at all, which is enough for passive declarations and direct replies.
-// For a user of an external service the answer at the login stands, unless the user has a token, which may have been renewed with
-// fewer scopes.
+// enter checks that the user may still use the virtual host at all, which is enough for passive declarations and direct replies. For a user
+// of an external service, the decision made at login remains valid, unless the user has a token, which may have been renewed with fewer
+// scopes.
 func (a *access) enter() error {
 	decidedAtLogin := !a.principal.Internal() && a.principal.User().Pass == nil
 	if decidedAtLogin || a.principal.MayEnter(a.vhost) {
@@ -90,7 +90,7 @@ func (a *access) publish(m *message.Message) error {
 	return a.topics(m)
 }
 
-// MayPublish refuses a message for which a channel of the principal would lack a right.
+// MayPublish returns a refusal if the principal lacks a permission that publishing m on a channel would need.
 func (s *Service) MayPublish(p *rights.Principal, vhost string, m *message.Message) error {
 	return (&access{service: s, principal: p, vhost: vhost}).publish(m)
 }

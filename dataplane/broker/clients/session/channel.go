@@ -31,7 +31,7 @@ type channel struct {
 	targets []*queueproxy.Proxy // the result of the last route
 	scratch exchange.Scratch
 	ids     []uint64 // a buffer that Settle reuses
-	via     string   // the hash exchange that a mover has declared after its queue
+	via     string   // the hash exchange that an adoption's mover publishes through
 
 	meters  meters
 	streams sync.WaitGroup // the goroutines of the consumers of streams
@@ -42,7 +42,7 @@ type channel struct {
 	// each queue its credit back.
 	unwritten map[string]*deque.Deque[unwritten]
 	global    globalPrefetch
-	selfAcked map[string]bool     // tags of consumers without acknowledgements for which the node acknowledges
+	selfAcked map[string]bool     // tags of no-ack consumers, whose deliveries the node acknowledges for them
 	consumers map[string]consumer // by tag
 }
 
@@ -148,13 +148,13 @@ func (c *channel) Surrender(from *queueproxy.Proxy, tag string) (ids []uint64) {
 	for _, d := range c.global.drop(from, tag) {
 		ids = append(ids, d.Token.Pos)
 		if line := c.unwritten[d.ConsumerTag]; line != nil && line.Len() > 0 {
-			line.PopBack() // what waits is the newest of its consumer
+			line.PopBack() // the dropped deliveries are the consumer's newest
 		}
 	}
 	return ids
 }
 
-// unwrittenOf returns the consumer's line of unwritten deliveries, which it makes if necessary. It is called under mu.
+// unwrittenOf returns the consumer's list of unwritten deliveries, which it makes if necessary. It is called under mu.
 func (c *channel) unwrittenOf(tag string) *deque.Deque[unwritten] {
 	line := c.unwritten[tag]
 	if line == nil {
@@ -164,7 +164,7 @@ func (c *channel) unwrittenOf(tag string) *deque.Deque[unwritten] {
 	return line
 }
 
-// dropIdleLine forgets the line of a consumer that has ended, once it is empty. It is called under mu.
+// dropIdleLine forgets the list of unwritten deliveries of a consumer that has ended, once the list is empty. It is called under mu.
 func (c *channel) dropIdleLine(tag string) {
 	if line := c.unwritten[tag]; line != nil && line.Len() == 0 {
 		if _, consumes := c.consumers[tag]; !consumes {
@@ -173,7 +173,7 @@ func (c *channel) dropIdleLine(tag string) {
 	}
 }
 
-// ended forgets what was kept for the deliveries of a consumer that gets no more.
+// ended drops the delivery state of a consumer that has ended.
 func (c *channel) ended(tag string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -225,8 +225,8 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 	}
 }
 
-// excuseUnwritten is for a channel that closes. The deliveries that the node would have acknowledged after writing them go back
-// to their queues without losing an attempt, since no client has seen them.
+// excuseUnwritten is called when the channel closes. The deliveries that the node would have acknowledged after writing them go back to
+// their queues without counting as an attempt, since no client has seen them.
 func (c *channel) excuseUnwritten() {
 	unseen := map[*queueproxy.Proxy][]uint64{}
 	c.mu.Lock()
@@ -299,7 +299,7 @@ func (c *channel) Flush() { c.queues.Flush() }
 // Publish implements door.ChannelBackend. It routes and counts a message, and hands it to its queues. The publisher is asked to
 // wait if one of the queues or the node's store has no room.
 func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
-	if err := c.replies.name(&p.Message); err != nil && c.into == nil { // a mover's message keeps the name that it has
+	if err := c.replies.name(&p.Message); err != nil && c.into == nil { // a message copied from the old cluster keeps its reply-to address
 		return nil, err
 	}
 	if p.Retain {
@@ -323,12 +323,13 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 	if len(targets) == 0 {
 		return c.unrouted(&p), nil
 	}
-	if p.Mandatory && p.Message.Exchange != "" && len(targets) == len(c.scratch.Remembered()) { // a history is not a destination
+	// the exchange's history queue does not count as a destination
+	if p.Mandatory && p.Message.Exchange != "" && len(targets) == len(c.scratch.Remembered()) {
 		c.meters.unroutable(info.Returned)
 		c.sink.Return(door.NoRoute, "NO_ROUTE", p.Message)
 	}
 	var wait <-chan struct{}
-	// A device's publish does not depend on its subscribers.
+	// An MQTT client's publish does not depend on its subscribers.
 	if p.Mandatory && c.sess.info.User.ClientID == "" {
 		wait = c.queues.PublishMandatory(targets, p.Seq, p.Message)
 	} else {

@@ -66,7 +66,8 @@ func (s *Session) CountUnqueued(deliveries int) {
 	}
 }
 
-// Propose has a command executed for the connection; a refusal is an *door.Error. The caller has asked for the rights.
+// Propose has the cluster execute a metadata command for the connection. A refusal is a *door.Error. The caller must have checked the
+// permissions.
 func (s *Session) Propose(ctx context.Context, cmd state.Command) error {
 	_, err := s.service.cfg.Node.Propose(ctx, cmd)
 	return refusal(err)

@@ -17,12 +17,13 @@ import (
 // queueArgument describes one argument of queue.declare.
 type queueArgument struct {
 	key   string
-	types queueTypes // those that have it; other types refuse a declaration with it
-	// compared: a second declaration must give the same value.
+	types queueTypes // the queue types that accept the argument; other types refuse a declaration with it
+	// compared is set if a redeclaration of the queue must give the same value.
 	compared bool
-	// check says what is wrong with a value, in RabbitMQ's words; "" is nothing. Nil: any value will do.
+	// check returns what is wrong with a value, in RabbitMQ's words, or "" if the value is valid. If check is nil, every value is valid.
 	check func(v any, args door.Table) (fault string)
-	// set and fix carry the meaning over to the queue process: set with the policies taken into account, fix from the argument alone.
+	// set and fix apply the argument to the queue process. set fills in a setting, which also depends on the policies and may change later.
+	// fix fills in an option, which depends on the argument alone.
 	set func(s *Settings, v merged)
 	fix func(o *queue.Options, v any)
 }
@@ -33,7 +34,7 @@ const (
 	maxTimer    = 315360000000 // milliseconds: ten years
 )
 
-// queueArguments stand in the order in which RabbitMQ checks them.
+// queueArguments describes the known arguments of queue.declare, in the order in which RabbitMQ checks them.
 var queueArguments = []queueArgument{
 	{key: "x-dead-letter-exchange", types: classic | quorum, compared: true, // checkQueue checks it first
 		set: func(s *Settings, v merged) { s.DeadLetters.Exchange, s.DeadLetters.On = v.text() }},
@@ -90,19 +91,19 @@ var queueArguments = []queueArgument{
 	}},
 	{key: "x-max-in-memory-bytes", types: quorum, check: number(0, math.MaxInt64)},
 	{key: "x-max-in-memory-length", types: quorum, check: number(0, math.MaxInt64)},
-	{key: targetSize, types: anyType}, // RabbitMQ lets other types have it
+	{key: targetSize, types: anyType}, // RabbitMQ accepts it for all queue types
 	{key: leaderLocator, types: anyType, check: func(v any, _ door.Table) string {
 		return oneOf(v, "invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders", "min-masters")
 	}},
 	{key: maxAge, types: stream, compared: true, check: age},
 	{key: segmentSize, types: stream, compared: true, check: number(0, math.MaxInt64)},
 	{key: "x-initial-cluster-size", types: stream, compared: true, check: number(1, math.MaxInt64)},
-	{key: filterSize, types: anyType, check: number(0, math.MaxInt64)}, // RabbitMQ lets other types have it
+	{key: filterSize, types: anyType, check: number(0, math.MaxInt64)}, // RabbitMQ accepts it for all queue types
 	retryArgument(policy.RetryType), retryArgument(policy.RetryMin), retryArgument(policy.RetryMax),
 	retryArgument(policy.RetryMultiplier),
 }
 
-// Keys that are looked at on their own, too.
+// Keys of arguments that code outside queueArguments also reads.
 const (
 	singleActive  = "x-single-active-consumer"
 	queueType     = state.ArgQueueType
@@ -113,8 +114,8 @@ const (
 
 const atLeastOnce = "at-least-once"
 
-// deliveryLimit allows negative numbers, by which clients of RabbitMQ 4 ask for no limit. Text sets no limit, as in
-// RabbitMQ; Ineffective reports it.
+// deliveryLimit checks x-delivery-limit. It allows negative numbers, by which clients of RabbitMQ 4 ask for no limit. A string is accepted
+// but sets no limit, as in RabbitMQ; Ineffective reports that case.
 func deliveryLimit(v any, _ door.Table) string {
 	_, isText := v.(string)
 	if _, ok := field.Integer(v); !ok && !isText {
@@ -153,37 +154,40 @@ func invalidArgument(key, queue, vhost, fault string) error {
 	return door.Errorf(door.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s': %s", key, queue, vhost, fault)
 }
 
-// Settings are what the arguments of a queue and the policies that apply to it say; they may change while the queue runs.
+// Settings are the settings that result from a queue's arguments and policies. They may change while the queue runs.
 type Settings struct {
 	queue.Settings
 	DeadLetters DeadLetters
 }
 
-// DeadLetters is where the dead letters of a queue go, if On. Without a key of its own (HasKey) a letter keeps its routing keys.
+// DeadLetters says where a queue's dead letters go, if On is set. Unless HasKey is set, a dead letter keeps its original routing keys.
 type DeadLetters struct {
 	On       bool
 	Exchange string
 	HasKey   bool
 	Key      string
-	// Due: the messages were held back by the exchange, and go on through it as they are.
+	// Due is set if the messages are not really dead, but were delayed by the exchange. When their time has come, they are routed through
+	// it unchanged.
 	Due bool
-	// Released comes with Due: they were held in a table, and go on through the exchange that each names.
+	// Released is set together with Due if the messages were held in an MQTT table. Each is then routed through the exchange that it names
+	// itself.
 	Released bool
-	// Keep: a letter waits in its queue while a target refuses it or there is none, instead of being dropped.
+	// Keep is set if a dead letter is not dropped while a target refuses it or no target exists, but waits in its queue.
 	Keep bool
 }
 
-// merged is one setting as an argument (x-max-length) and the policies (max-length) give it.
+// merged looks up one setting both in a queue's arguments (such as x-max-length) and in its policies (max-length).
 type merged struct {
 	key      string
 	args     door.Table
 	policies policy.Definition
-	// policyFirst: for expires and overflow the policy overrides the argument, as in RabbitMQ's quorum queues.
+	// policyFirst is set if the policy overrides the argument for expires and overflow, as in RabbitMQ's quorum queues.
 	policyFirst bool
 }
 
 func (m merged) policyKey() string { return strings.TrimPrefix(m.key, "x-") }
 
+// limit returns the smaller of the argument and the policy's value. Negative values are ignored.
 func (m merged) limit() queue.Limit {
 	n, ok := m.policies.Int(m.policyKey())
 	ok = ok && n >= 0
@@ -193,7 +197,7 @@ func (m merged) limit() queue.Limit {
 	return queue.Limit{Set: ok, Value: n}
 }
 
-// duration shortens a time that only a policy can give, and that would overflow when it is added to the clock.
+// duration caps a time in milliseconds, so that adding it to the clock cannot overflow. Only a policy can give such a long time.
 func duration(l queue.Limit) queue.Limit {
 	l.Value = min(l.Value, policy.LongestTime)
 	return l
@@ -220,8 +224,8 @@ func (deliveryCount) Mark(m message.Message, attempts int) message.Message {
 	return property.WithDeliveryCount(m, attempts)
 }
 
-// appendCompared renders an argument that a second declaration is compared by. A queue of type classic is the same as one that
-// names no type.
+// appendCompared appends the argument key in the form in which a redeclaration is compared with it. The type classic is left out, because
+// it is equivalent to naming no type.
 func appendCompared(out []state.Argument, args door.Table, key string) []state.Argument {
 	v, given := args[key]
 	if !given || key == queueType && v == state.Classic.String() {

@@ -15,8 +15,8 @@ func Consumer(vhost string, r door.Consume, client door.Table) (origin.Consume, 
 	return ConsumerOf(vhost, state.Classic, r, client)
 }
 
-// ConsumerOf translates a basic.consume from a queue of the vhost; client are the properties of the client that sends it. The error is
-// an *door.Error.
+// ConsumerOf validates a basic.consume from a queue of type t, and translates it into the request to the queue. client holds the properties
+// of the sending client. The error is a *door.Error.
 func ConsumerOf(vhost string, t state.QueueType, r door.Consume, client door.Table) (origin.Consume, error) {
 	foreign := []string{"x-stream-offset"}
 	if t == state.Stream {
@@ -45,9 +45,9 @@ func ConsumerOf(vhost string, t state.QueueType, r door.Consume, client door.Tab
 		if !isBool {
 			return origin.Consume{}, invalidArgument("x-cancel-on-ha-failover", r.Queue, vhost, unacceptable(v))
 		}
-		// A client that could not be told of the cancellation is attached again instead.
+		// A client that does not support cancel notifications is not cancelled on a failover; its consumer is attached to the new master.
 		c.CancelOnFailover = on && announces(client, "consumer_cancel_notify")
-		if on && !c.CancelOnFailover { // the master judges by the arguments whether a move cancels the consumer
+		if on && !c.CancelOnFailover { // the master reads the arguments to decide whether a move cancels the consumer
 			r.Arguments = maps.Clone(r.Arguments)
 			r.Arguments["x-cancel-on-ha-failover"] = false
 			return ConsumerOf(vhost, t, r, client)
@@ -70,9 +70,10 @@ func announces(client door.Table, capability string) bool {
 	return on
 }
 
-// ConsumerTimeout is the time in milliseconds to acknowledge a delivery from a queue, if its argument or a policy sets one: the shorter.
+// ConsumerTimeout returns the milliseconds within which a delivery from q must be acknowledged, if the queue's argument or a policy sets a
+// timeout. If both do, the shorter applies.
 func ConsumerTimeout(q *state.Queue) (ms int64, ok bool) {
-	args, _ := Arguments(q.Arguments) // without them, the policy still holds
+	args, _ := Arguments(q.Arguments) // if they cannot be decoded, the policy still applies
 	l := merged{key: "x-consumer-timeout", args: args, policies: q.Effective}.limit()
 	return min(l.Value, maxTimer), l.Set
 }

@@ -15,7 +15,8 @@ import (
 // sessionCopies is how many copies the classic queue of a persistent MQTT session has without a policy.
 const sessionCopies = 2
 
-// SessionArguments are those of a persistent session's queue that is deleted after so many milliseconds without use; 0: never.
+// SessionArguments returns the arguments for the queue of a persistent MQTT session. The queue is deleted after expires milliseconds
+// without use, or never if expires is 0.
 func SessionArguments(t state.QueueType, expires int64) door.Table {
 	args := door.Table{queueType: t.String()}
 	if t == state.Classic {
@@ -27,8 +28,8 @@ func SessionArguments(t state.QueueType, expires int64) door.Table {
 	return args
 }
 
-// SessionExpiry makes the command that gives a session's queue the expiry and the copies of SessionArguments; nil if it has them.
-// A queue that was adopted from RabbitMQ gets its second copy so.
+// SessionExpiry returns the command that gives a session's queue the expiry and the number of copies from SessionArguments, or nil if the
+// queue already has them. This is also how a queue adopted from RabbitMQ gets its second copy.
 func SessionExpiry(q *state.Queue, expires int64) (*state.SetArguments, error) {
 	args, err := Arguments(q.Arguments)
 	if err != nil {
@@ -54,14 +55,15 @@ func SessionExpiry(q *state.Queue, expires int64) (*state.SetArguments, error) {
 	return &state.SetArguments{Queue: q.ID, Arguments: encoded, Compared: compared}, err
 }
 
-// TableDeclaration declares one of the queues for which state.IsTable holds.
+// TableDeclaration returns the declaration of an MQTT table: an internal queue that stores retained messages or sessions by key (see
+// state.IsTable).
 func TableDeclaration(name string) door.QueueDeclare {
 	return door.QueueDeclare{
 		Name: name, Durable: true, Arguments: door.Table{queueType: state.Classic.String(), state.ArgMirrored: true},
 	}
 }
 
-// tableSettings are those of a table, but for its limits, which are the node's.
+// tableSettings returns the settings of an MQTT table, except for its limits, which come from the node.
 func tableSettings() Settings {
 	return Settings{
 		Settings:    queue.Settings{DeadLetter: true, Overflow: queue.RejectPublish},

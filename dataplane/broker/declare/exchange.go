@@ -10,8 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Exchange makes the command that declares an exchange. The arguments of one that exists are not checked: RabbitMQ reports what
-// differs first, and the metadata find that. The error is an *door.Error.
+// Exchange makes the command that declares an exchange. If the exchange already exists, its arguments are not validated here, because
+// RabbitMQ first reports a difference from the existing exchange, and the metadata detect that. The error is a *door.Error.
 func Exchange(vhost string, d door.ExchangeDeclare, exists bool) (*state.DeclareExchange, error) {
 	if d.Type == "" {
 		return nil, door.Errorf(door.PreconditionFailed, "invalid exchange type ''")

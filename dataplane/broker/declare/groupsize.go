@@ -8,10 +8,10 @@ import (
 	"warren/metadata/state"
 )
 
-// The size that a node's configuration gives a quorum queue is among the queue's compared arguments, where the
-// metadata look for it, but not among those that are shown: tools compare these with what they have declared.
+// A quorum queue whose declaration names no group size gets the size from the node's configuration. That size is stored in Queue.Compared,
+// where the metadata look for it. It is not stored in Queue.Arguments, because tools compare those with what they declared.
 
-// withGroupSize names a size in the declaration of a quorum queue that has none. A size of 0 changes nothing.
+// withGroupSize adds a group size to the declaration of a quorum queue that names none. A size of 0 changes nothing.
 func withGroupSize(d door.QueueDeclare, size int) door.QueueDeclare {
 	if _, given := d.Arguments[initialSize]; given || size == 0 || d.Arguments[queueType] != state.Quorum.String() {
 		return d
@@ -21,7 +21,7 @@ func withGroupSize(d door.QueueDeclare, size int) door.QueueDeclare {
 	return d
 }
 
-// configuredSize is the size that a queue has from a node's configuration, or 0.
+// configuredSize returns the group size that q got from a node's configuration, or 0 if it got none.
 func configuredSize(q *state.Queue) (size int) {
 	for _, a := range q.Compared {
 		if a.Key != initialSize {

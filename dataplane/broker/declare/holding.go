@@ -12,7 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// How many messages an x-recent-history exchange remembers. A bind reads them all into memory.
+// These constants set how much an x-recent-history exchange remembers. The amount is limited because a new binding reads all of it into
+// memory.
 const (
 	argHistory     = "x-recent-history-length"
 	usualHistory   = 20
@@ -33,7 +34,8 @@ func historyLength(args door.Table) (int64, error) {
 	return n, nil
 }
 
-// HoldingQueue makes the command that declares an exchange's own queue; see state.OwnQueue.
+// HoldingQueue makes the command that declares the internal queue in which a delayed or x-recent-history exchange keeps its messages; see
+// state.OwnQueue.
 func HoldingQueue(x *state.DeclareExchange, at Node, seed uint64) (*state.DeclareQueue, error) {
 	vhost, name := x.Vhost, x.Name
 	args := door.Table{state.ArgHolding: name}
@@ -57,7 +59,8 @@ func HoldingQueue(x *state.DeclareExchange, at Node, seed uint64) (*state.Declar
 	}, nil
 }
 
-// holdingSettings are those of a holding queue: what is due leaves as a dead letter does.
+// holdingSettings returns the settings of a delayed exchange's internal queue. A message whose delay has passed leaves that queue through
+// the dead-letter mechanism.
 func holdingSettings(exchange string) Settings {
 	return Settings{Settings: queue.Settings{DeadLetter: true}, DeadLetters: DeadLetters{On: true, Exchange: exchange, Due: true}}
 }
@@ -68,7 +71,7 @@ type headerDelay struct{}
 func (headerDelay) Of(m *message.Message) int64 {
 	headers, err := property.HeadersOf(m.Properties)
 	if err != nil {
-		return 0 // it was routed by them, so they can be read
+		return 0 // cannot happen: routing has already read these headers
 	}
 	return exchange.Delay(headers)
 }

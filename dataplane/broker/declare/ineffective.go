@@ -15,8 +15,8 @@ import (
 // Note says why an argument of a queue or an exchange has no effect.
 type Note struct{ Argument, Reason string }
 
-// Ineffective returns a note for each argument that looks like a request, and that Warren does not act on. Other unknown
-// arguments are the application's own.
+// Ineffective returns a note for each queue argument that seems to ask for a feature, but that Warren does not act on. Other unknown
+// arguments are assumed to be the application's own data.
 func Ineffective(args door.Table) (notes []Note) {
 	for _, key := range slices.Sorted(maps.Keys(args)) {
 		meant := usualSpelling(key)
@@ -58,13 +58,14 @@ func IneffectiveOnExchange(exchangeType string, args door.Table) (notes []Note) 
 	return notes
 }
 
+// usualSpelling normalises a key, so that misspelt arguments are recognised: lower case, hyphens for underscores, and the prefix "x-".
 func usualSpelling(key string) string {
 	return "x-" + strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(key, "_", "-")), "x-")
 }
 
 const noDeduplication = "Warren does not deduplicate messages; let the consumers recognise repeats by an id"
 
-// asksToDeduplicate knows the arguments of RabbitMQ's deduplication plugin and of LavinMQ.
+// asksToDeduplicate reports whether an argument requests deduplication from RabbitMQ's deduplication plugin or from LavinMQ.
 func asksToDeduplicate(key string, value any) bool {
 	switch key {
 	case "x-cache-size", "x-cache-ttl", "x-cache-persistence", "x-deduplication-header":

@@ -11,7 +11,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Node is what a declaration needs to know of the node that it arrives at.
+// Node describes the node that receives a declaration.
 type Node struct {
 	Name    string
 	Locator string // the master locator of queues that name none
@@ -20,7 +20,8 @@ type Node struct {
 	QuorumAsMirrored bool
 }
 
-// Queue makes the command that declares a queue. Seed decides where chance does. The error is an *door.Error.
+// Queue validates a queue declaration and makes the command for it. seed is used for the command's random choices. The error is a
+// *door.Error.
 func Queue(vhost string, d door.QueueDeclare, owner state.Owner, at Node, seed uint64) (*state.DeclareQueue, error) {
 	if err := checkQueue(vhost, d, at.Types); err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func checkQueue(vhost string, d door.QueueDeclare, types TypeSettings) error {
 	return checkType(vhost, d, t, types)
 }
 
-// locator is the master locator that arguments name; one that nobody knows is ignored, as with RabbitMQ.
+// locator returns the master locator that the arguments name. An unknown locator is ignored, as in RabbitMQ.
 func locator(args door.Table) (locator string) {
 	for _, key := range []string{"x-queue-master-locator", leaderLocator} {
 		if v, ok := args[key].(string); ok {
@@ -81,7 +82,7 @@ func locator(args door.Table) (locator string) {
 	return locator
 }
 
-// comparedArguments are those that a second declaration is compared by, in the order of their keys.
+// comparedArguments returns the arguments that a redeclaration must repeat, sorted by key.
 func comparedArguments(args door.Table) []state.Argument {
 	var out []state.Argument
 	for _, a := range queueArguments {
@@ -93,8 +94,8 @@ func comparedArguments(args door.Table) []state.Argument {
 	return out
 }
 
-// SameQueue says whether a declaration fits the queue that is there: nil, or a *state.Error with what differs. RabbitMQ reports a
-// difference before it checks whether the arguments are valid.
+// SameQueue checks that a declaration is equivalent to the existing queue q. It returns nil, or a *state.Error that names the difference.
+// RabbitMQ reports a difference before it checks whether the arguments are valid.
 func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	r := state.Redeclare(q, queueCommand(q.Vhost, withGroupSize(d, configuredSize(q)), owner))
 	if r.Err != nil && r.Err.Key != queueType {
@@ -119,7 +120,7 @@ func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	return nil
 }
 
-// sameArgument compares what a queue was declared with, and is declared with now.
+// sameArgument compares one argument of the existing queue (have) with that of a redeclaration (want), and returns the difference or nil.
 func sameArgument(key string, have, want door.Table) *state.Error {
 	h, hasIt := have[key]
 	w, wantsIt := want[key]

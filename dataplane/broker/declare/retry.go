@@ -57,15 +57,15 @@ func (a queueArgument) belongsTo(t state.QueueType, args door.Table) bool {
 	return a.types&typeRules[t].set != 0 || a.key == attemptsKey && t == state.Classic && args[retryType] != nil
 }
 
-// retryOf merges what the arguments and the policies say: the policies' type, and the smaller of two numbers. The notes
-// name what has no effect.
+// retryOf returns a queue's settings for delayed retries, merged from its arguments and policies. The policies' retry type takes
+// precedence, and of two numbers the smaller applies. The notes name the settings that have no effect.
 func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
 	own, ruled := retryArguments(args), q.Effective.Retry()
 	if len(own)+len(ruled) == 0 {
 		return r, nil
 	}
 	for _, key := range policy.RetryKeys {
-		if fault := own.Fault(key, "x-", true); fault != "" { // a release before 0.5 has stored it unchecked
+		if fault := own.Fault(key, "x-", true); fault != "" { // releases before 0.5 stored it without validation
 			own, notes = nil, append(notes, Note{"x-" + key, "it " + fault})
 		}
 	}
@@ -86,7 +86,7 @@ func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
 	case q.DeclaredType() == state.Stream:
 		return r, note("a stream takes no message back", policy.RetryKeys[:]...)
 	case keepsOrder(q.Name):
-		return r, nil // a policy for all queues would else be reported for each device
+		return r, nil // no note, or a policy for all queues would be reported for each MQTT client
 	case kind == nil:
 		return r, note("it needs "+policy.RetryType, policy.RetryKeys[:]...)
 	}
@@ -106,14 +106,14 @@ func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
 	return r, notes
 }
 
-// keepsOrder says whether a queue is one of MQTT, which forbids overtaking, or one that only Warren reads.
+// keepsOrder reports whether a queue is exempt from delayed retries: it belongs to MQTT, which forbids reordering, or only Warren reads it.
 func keepsOrder(name string) bool {
 	return state.IsSessionQueue(name) || strings.HasPrefix(name, state.FanOutPrefix) || state.IsTable(name) ||
 		state.IsHoldingQueue(name) || state.IsBuffer(name)
 }
 
-// classicDeliveryLimit is the limit of a classic queue that counts. One that stands alone in the arguments, where an
-// early version has accepted it, stays without effect.
+// classicDeliveryLimit returns the delivery limit of a classic queue that counts delivery attempts. The argument x-delivery-limit applies
+// only together with the argument for the retry type. An early version accepted it alone, and there it stays without effect.
 func classicDeliveryLimit(args door.Table, policies policy.Definition) queue.Limit {
 	if args[retryType] == nil {
 		args = nil
@@ -121,5 +121,5 @@ func classicDeliveryLimit(args door.Table, policies policy.Definition) queue.Lim
 	return merged{key: attemptsKey, args: args, policies: policies}.limit()
 }
 
-// IneffectiveIn is Ineffective. The result is the same for every cluster.
+// IneffectiveIn returns the same notes as Ineffective; the cluster's state does not affect them.
 func IneffectiveIn(_ *state.State, args door.Table) []Note { return Ineffective(args) }

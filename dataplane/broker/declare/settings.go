@@ -8,8 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// SettingsOf merges the arguments of a queue, which are args, with its policies: of two limits the smaller one, else the argument
-// (RabbitMQ's rabbit_queue_type_util:args_policy_lookup).
+// SettingsOf merges a queue's decoded arguments, args, with its policies. If both give a limit, the smaller applies; for other settings the
+// argument takes precedence (RabbitMQ's rabbit_queue_type_util:args_policy_lookup).
 func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	if q.IsTable() {
 		return tableSettings()
@@ -21,7 +21,7 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 		return Settings{Settings: queue.Settings{Majority: true, Retention: retention(args, q.Effective)}}
 	}
 	policies := q.Effective
-	if strings.HasPrefix(q.Name, state.FanOutPrefix) { // it stands for subscribers that have no queue, and so no policy
+	if strings.HasPrefix(q.Name, state.FanOutPrefix) { // serves MQTT subscribers that have no queue, and therefore no policy
 		policies = nil
 	}
 	for _, a := range queueArguments {
@@ -34,7 +34,7 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 		s.DeliveryLimit = classicDeliveryLimit(args, policies)
 	}
 	s.DeadLetter = s.DeadLetters.On
-	// A queue that drops its head could not be held to its length while it keeps its letters.
+	// Keeping dead letters requires reject-publish: a queue that drops its head could not enforce its length limit while it keeps them.
 	s.KeepLetters = s.KeepLetters && s.DeadLetter && s.Overflow == queue.RejectPublish && q.DeclaredType() == state.Quorum
 	s.DeadLetters.Keep = s.KeepLetters
 	s.Majority = q.Type.ByMajority()
@@ -42,7 +42,7 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	return s
 }
 
-// OptionsOf is what the arguments of a queue, which are args, say and policies cannot change.
+// OptionsOf returns the options that follow from a queue's decoded arguments, args. Policies cannot change them.
 func OptionsOf(q *state.Queue, args door.Table) queue.Options {
 	if q.IsTable() {
 		return tableOptions(q.Name)

@@ -7,8 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// StoredBinding returns b as the metadata hold it, or b itself if they do not. Bindings are compared byte by byte, and earlier
-// releases stored the field type L, which Binding writes as l.
+// StoredBinding returns the stored binding that is equivalent to b, or b itself if there is none. The two can differ because bindings are
+// compared byte by byte, and earlier releases stored the field type L where Binding writes l.
 func StoredBinding(s *state.State, b state.Binding) state.Binding {
 	if !bytes.ContainsRune(b.Arguments, 'l') {
 		return b

@@ -41,7 +41,7 @@ func age(v any, _ door.Table) string {
 	return ""
 }
 
-// checkStream refuses the sizes that RabbitMQ refuses, after all other checks as it does.
+// checkStream refuses the segment and filter sizes that RabbitMQ refuses. As in RabbitMQ, this is the last check of a declaration.
 func checkStream(args door.Table) error {
 	if n, _ := field.Integer(args[segmentSize]); n > maxSegmentSize {
 		return door.Errorf(door.PreconditionFailed, "Exceeded max value for %s", segmentSize)
@@ -86,8 +86,8 @@ func streamNotes(args door.Table, policies policy.Definition) (notes []Note) {
 	return notes
 }
 
-// StreamConsumer checks a basic.consume from a stream, and returns where the consumer starts and what it wants. globalPrefetch: its
-// channel has one. The error is an *door.Error.
+// StreamConsumer checks a basic.consume from a stream, and returns the consumer's start position and filter. globalPrefetch says whether
+// its channel has a global prefetch limit. The error is a *door.Error.
 func StreamConsumer(q *state.Queue, r door.Consume, globalPrefetch bool) (streams.Start, *streams.Filter, error) {
 	start, ok := streamStart(r.Arguments)
 	start.AwaitCopies = r.Arguments[streams.AwaitCopies] == true
@@ -109,7 +109,8 @@ func StreamConsumer(q *state.Queue, r door.Consume, globalPrefetch bool) (stream
 	return start, filter, err
 }
 
-// NotForStreams refuses what would remove messages, or deliver them without a pace, if the queue is a stream; else it returns nil.
+// NotForStreams returns the refusal for the operation what if q is a stream, and nil otherwise. It is for operations that would remove
+// messages or deliver them without flow control.
 func NotForStreams(what string, q *state.Queue) error {
 	if q.Type != state.Stream {
 		return nil
@@ -142,7 +143,8 @@ func streamStart(args door.Table) (start streams.Start, ok bool) {
 	return start, ok
 }
 
-// filterOf refuses values of other types, with which RabbitMQ would deliver what the consumer did not ask for.
+// filterOf returns a stream consumer's filter, or nil if it has none. It refuses values of the wrong type, for which RabbitMQ would deliver
+// messages that the consumer did not ask for.
 func filterOf(q *state.Queue, args door.Table) (*streams.Filter, error) {
 	given, filters := args[streamFilter]
 	if !filters {

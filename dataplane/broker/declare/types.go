@@ -22,11 +22,11 @@ const (
 	anyType = classic | quorum | stream
 )
 
-// typeRule is what declarations of one type of queue may say. Which arguments a type has stands in queueArguments.
+// typeRule holds the rules for declaring one type of queue. The arguments that each type accepts are listed in queueArguments.
 type typeRule struct {
 	set    queueTypes
 	module string // RabbitMQ's name of the type, which its errors use
-	// shared: such a queue is durable, has a name that a client chose, and is neither exclusive nor auto-delete.
+	// shared is set if such a queue must be durable, named by the client, and neither exclusive nor auto-delete.
 	shared bool
 	// alsoCompared are arguments that a second declaration must repeat, beyond those that the metadata compare.
 	alsoCompared []string
@@ -39,11 +39,11 @@ var typeRules = map[state.QueueType]typeRule{
 	state.Stream: {set: stream, module: "rabbit_stream_queue", shared: true, alsoCompared: []string{leaderLocator}},
 }
 
-// TypeSettings is what the configuration of a node and the metadata say about types of queues.
+// TypeSettings holds the settings about queue types, from a node's configuration and from the metadata.
 type TypeSettings struct {
 	// Default is the type of queues that are declared without one.
 	Default state.QueueType
-	// Relaxed: a quorum queue may be declared again as a classic queue.
+	// Relaxed allows an existing quorum queue to be redeclared as a classic queue.
 	Relaxed bool
 	// RefuseQuorum and QuorumAsMirrored are warren.quorum_queues_as_mirrored, set to false and to true. QuorumAsMirrored has no effect.
 	RefuseQuorum, QuorumAsMirrored bool
@@ -51,8 +51,8 @@ type TypeSettings struct {
 	GroupSize int
 }
 
-// Resolve returns a declaration with the type that it gets, and the node with what the metadata say about types. Every way to declare a
-// queue passes here before Queue and SameQueue. The error is a *state.Error.
+// Resolve fills in the queue type that a declaration gets, and updates the type settings of at from the metadata. Every way of declaring a
+// queue calls it before Queue and SameQueue. The error is a *state.Error.
 func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.QueueDeclare, Node, error) {
 	existing, _ := s.Queue(vhost, d.Name)
 	if existing != nil {
@@ -65,12 +65,12 @@ func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.Q
 		d, err = relaxed(existing, d)
 		return d, at, err
 	}
-	return withoutIdleArguments(d, existing), at, nil
+	return withoutUnsupportedArguments(d, existing), at, nil
 }
 
-// withoutIdleArguments leaves out of a second declaration the arguments that RabbitMQ's queues of that type do not
-// have: it compares only the others. One that the queue was declared with still counts.
-func withoutIdleArguments(d door.QueueDeclare, existing *state.Queue) door.QueueDeclare {
+// withoutUnsupportedArguments removes from a redeclaration the arguments that RabbitMQ's queues of that type do not support, because RabbitMQ does
+// not compare them. An argument that the queue was originally declared with is kept.
+func withoutUnsupportedArguments(d door.QueueDeclare, existing *state.Queue) door.QueueDeclare {
 	if existing == nil {
 		return d
 	}
@@ -99,8 +99,8 @@ func DefaultType(s *state.State, vhost string, ofNode state.QueueType) state.Que
 	return ofNode
 }
 
-// withDefaultType names the default type in a declaration that has none. Queues that cannot be of that type are classic ones, and so is a
-// queue that was declared without a type before the default was set: its clients must go on working.
+// withDefaultType sets the default type t in a declaration that names none. A queue that cannot be of that type becomes a classic queue. An
+// existing queue that was declared without a type before the default was set also stays classic, so that its clients keep working.
 func withDefaultType(d door.QueueDeclare, t state.QueueType, existing *state.Queue) door.QueueDeclare {
 	d.Arguments = maps.Clone(d.Arguments)
 	delete(d.Arguments, queueType)
@@ -127,8 +127,8 @@ func WithType(d door.QueueDeclare, t state.QueueType) door.QueueDeclare {
 	return d
 }
 
-// relaxed compares the declaration of a classic queue with the quorum queue of its name by the arguments that both types have, and returns
-// the quorum queue's own declaration.
+// relaxed handles the redeclaration of the quorum queue q as a classic queue. It compares only the arguments that both types have, and
+// returns the quorum queue's own declaration if they match.
 func relaxed(q *state.Queue, d door.QueueDeclare) (door.QueueDeclare, error) {
 	have, err := Arguments(q.Arguments)
 	if err != nil {
@@ -188,7 +188,7 @@ func checkType(vhost string, d door.QueueDeclare, t state.QueueType, settings Ty
 	return nil
 }
 
-// checkForeign refuses arguments that only other types of queues have; it names the first by name.
+// checkForeign refuses arguments that only other types of queues have. The error names the first one in alphabetical order.
 func checkForeign(vhost string, d door.QueueDeclare, t state.QueueType) error {
 	var foreign []string
 	for _, a := range queueArguments {
@@ -208,7 +208,7 @@ func foreignArgument(key, queue, vhost string, t state.QueueType) error {
 
 // SettingsWithoutEffect returns the arguments and policy keys that a queue of its type may have, and that have no effect on this one.
 func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
-	args, _ := Arguments(q.Arguments) // without them, the policies still count
+	args, _ := Arguments(q.Arguments) // if they cannot be decoded, the policies still apply
 	_, notes = retryOf(q, args)
 	if q.DeclaredType() == state.Classic {
 		return notes
@@ -240,7 +240,7 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 
 // WithoutEffect returns the arguments of a declaration that have no effect unless a policy gives them one.
 func WithoutEffect(d door.QueueDeclare) (keys []string) {
-	args, _ := field.AppendTable(nil, d.Arguments) // Queue refuses those that cannot be encoded
+	args, _ := field.AppendTable(nil, d.Arguments) // Queue refuses arguments that cannot be encoded
 	for _, note := range SettingsWithoutEffect(&state.Queue{Arguments: args, Compared: comparedArguments(d.Arguments)}) {
 		keys = append(keys, "x-"+strings.TrimPrefix(note.Argument, "x-"))
 	}

@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Arguments decodes a field table as the metadata keep it.
+// Arguments decodes a field table that is stored in the metadata.
 func Arguments(b []byte) (door.Table, error) {
 	if len(b) == 0 {
 		return nil, nil
@@ -22,7 +22,7 @@ func Arguments(b []byte) (door.Table, error) {
 	return t, nil
 }
 
-// rendered is a value's type by RabbitMQ's name, and the value as its refusals print it.
+// rendered returns RabbitMQ's name for a value's type, and the value as RabbitMQ's errors print it.
 func rendered(v any) (kind, text string) {
 	if v == nil {
 		return "void", "undefined"
@@ -30,7 +30,7 @@ func rendered(v any) (kind, text string) {
 	return field.TypeName(v), fmt.Sprint(v)
 }
 
-// The checks below give RabbitMQ's words for what is wrong with a value; "" is nothing.
+// The checks below validate the value of an argument. Each returns RabbitMQ's words for the fault, or "" if the value is valid.
 
 func number(low, high int64) func(v any, _ door.Table) string {
 	return func(v any, _ door.Table) string {

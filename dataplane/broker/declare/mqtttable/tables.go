@@ -33,10 +33,10 @@ func (Retained) Of(m *message.Message) (string, queue.Change) {
 	return m.RoutingKey, queue.Put
 }
 
-// Sessions implements queue.Keys for the messages of Wrap.
+// Sessions implements queue.Keys for the messages that Wrap makes.
 type Sessions struct{}
 
-// Of implements queue.Keys. A message that is not of Wrap changes nothing.
+// Of implements queue.Keys. A message that Wrap did not make changes nothing.
 func (Sessions) Of(m *message.Message) (string, queue.Change) {
 	mark, _ := property.Header(m.Properties, header).([]byte)
 	if len(mark) < headLength || mark[0] != version {
@@ -58,12 +58,12 @@ func isRetained(mark []byte) bool { return len(mark) >= headLength && mark[2]&fl
 type Change struct {
 	Key  string
 	Kind queue.Change
-	// Retained: when the message is released, it also becomes the retained message of its topic.
+	// Retained is set if the message also becomes the retained message of its topic when it is released from the table.
 	Retained bool
 	Message  message.Message
 }
 
-// Wrap makes the message of a change.
+// Wrap encodes a change as a persistent message for the table of sessions.
 func Wrap(c Change) (message.Message, error) {
 	m := c.Message
 	var p property.List
@@ -87,7 +87,8 @@ func Wrap(c Change) (message.Message, error) {
 	return m, err
 }
 
-// Unwrap returns a message that is released at a time. The life of a will begins then.
+// Unwrap restores the original of a message that the table of sessions releases at the time now. The time to live of an MQTT will starts at
+// that moment.
 func Unwrap(stored *message.Message, now clock.Even) (m message.Message, retained bool, err error) {
 	m = *stored
 	p, err := property.Decode(m.Properties)

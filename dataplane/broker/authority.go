@@ -12,17 +12,19 @@ import (
 	"warren/metadata/state"
 )
 
-// A node that was stalled or cut off runs on for a moment with the users and rights that it knew. This file keeps it
-// from acting on them (docs/operating/security.md, Take rights away).
+// A node that was stalled or cut off briefly keeps running with the users and permissions that it knew, which may have been revoked
+// meanwhile. This file keeps it from acting on them (docs/operating/security.md, Take rights away). An incarnation is one life of the node,
+// which ends when the cluster declares the node down.
 
 const (
-	// electionWait outlasts an election. pausedWait is for a node that knows that it has no majority.
+	// How long RefreshRights waits for the leader. electionWait outlasts an election, and pausedWait applies to a node that knows that it
+	// has no majority.
 	electionWait = 30 * time.Second
 	pausedWait   = time.Second
 )
 
-// RefreshRights returns when the node knows of every right that was taken away before the call, whether or not the node
-// is up. Error: ErrNotUp.
+// RefreshRights returns when the node knows of every permission that was revoked before the call, whether or not the node is up. It returns
+// ErrNotUp if it cannot find out.
 func (n *Node) RefreshRights(ctx context.Context) error {
 	timeout := electionWait
 	if n.Paused() != "" {
@@ -33,29 +35,29 @@ func (n *Node) RefreshRights(ctx context.Context) error {
 	if err := n.meta.CatchUp(ctx); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotUp, err)
 	}
-	if inc := n.current.Load(); inc == nil || !(sessionNode{inc}).Up(inc.self) { // nobody has told it whose logins ended
+	if inc := n.current.Load(); inc == nil || !(sessionNode{inc}).Up(inc.self) { // A node that is down is not told whose logins have ended.
 		n.Accounts.ForgetApprovals()
-		if n.wasUp.Load() && !n.absenceNoted.Swap(true) { // only once, or no request would outlast its own login
+		if n.wasUp.Load() && !n.absenceNoted.Swap(true) { // Only once, or every request would end its own login.
 			n.Accounts.EndAllLogins()
 		}
 	}
 	return nil
 }
 
-// stallGuard holds back what clients have sent to a node that stood still. Meanwhile the node may have been declared
-// down, and then the commands that took rights away have returned without it.
+// stallGuard holds back the clients' input after the node has stalled, until the leader has confirmed that the node is still up. During the
+// stall the node may have been declared down, and commands that revoke permissions have then completed without waiting for it.
 type stallGuard struct {
 	inc      *incarnation
 	question retry.Question
 	checked  atomic.Int64 // when the incarnation was last known to be up, by the detector's clock
-	asking   atomic.Bool  // on behalf of passed
+	asking   atomic.Bool  // a goroutine that passed has started is asking the leader
 }
 
-// askAgain is the pause between two questions to a leader that does not answer.
+// askAgain is the pause between two attempts to ask a leader that does not answer.
 const askAgain = 100 * time.Millisecond
 
-// await returns when the incarnation is known to have outlasted its last stall, or when ctx ends. If it was declared
-// down, its clients are about to be closed.
+// await returns when the incarnation is known to have survived its last stall, or when ctx ends. If it was declared down, its clients are
+// about to be closed.
 func (g *stallGuard) await(ctx context.Context) {
 	n := g.inc.node
 	for woke := n.detector.AwakeSince(); g.checked.Load() < int64(woke) && ctx.Err() == nil; {
@@ -63,7 +65,7 @@ func (g *stallGuard) await(ctx context.Context) {
 	}
 }
 
-// passed reports whether await would return at once. If not, it sees to it that somebody asks.
+// passed reports whether await would return at once. If not, it starts asking the leader in the background.
 func (g *stallGuard) passed() bool {
 	if g.checked.Load() >= int64(g.inc.node.detector.AwakeSince()) {
 		return true
@@ -89,7 +91,7 @@ func (g *stallGuard) ask(ctx context.Context) error {
 	return err
 }
 
-// proposeForUser proposes what this node has authorised. The leader refuses it if the node has been declared down.
+// proposeForUser proposes a command that this node has authorised for a user. The leader refuses it if the node has been declared down.
 func (n *Node) proposeForUser(ctx context.Context, cmd state.Command) (state.Result, error) {
 	r, err := n.Proposer.Propose(raftstore.WhileUp(ctx, n.cfg.Node), cmd)
 	if errors.Is(err, raftstore.ErrDeclaredDown) {

@@ -2,7 +2,8 @@ package broker
 
 import "warren/dataplane/broker/queues/queuehost"
 
-// Backups serves backups and restores from this node's copies of queues. Error: ErrNotUp.
+// Backups returns the service for backups and restores from this node's copies of queues. It returns ErrNotUp while the node takes no part
+// in its cluster.
 func (n *Node) Backups() (queuehost.Backups, error) {
 	host := present{n}.queues()
 	if host == nil {

@@ -13,14 +13,15 @@ import (
 	"warren/metadata/state"
 )
 
-// openStore opens the metadata. Damaged ones are set aside if the data directory knows other members, which send them again.
+// openStore opens the store of the metadata. If it is damaged and the data directory lists other members, it is set aside, and those
+// members send the metadata again.
 func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raftstore.Store, error) {
 	members, merr := data.Members()
 	if merr != nil {
 		log.Warn("cannot read the list of cluster members", "error", merr)
 	}
 	others := slices.DeleteFunc(members, func(m datadir.Member) bool { return m.Node == cfg.Self })
-	for _, m := range others { // a member that has lost its metadata asks them, also if no configuration names them
+	for _, m := range others { // A member that has lost its metadata asks these peers, even if the configuration does not name them.
 		if cfg.Cluster != "" && !slices.ContainsFunc(cfg.Peers, func(p raftstore.Peer) bool { return p.Name == m.Node }) {
 			cfg.Peers = append(cfg.Peers, raftstore.Peer{Name: m.Node, Addr: m.Address})
 		}
@@ -43,8 +44,9 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 	return raftstore.Open(cfg)
 }
 
-// awaitsCopy is session.Config.AwaitsCopy. A copy that is not synchronised has not been searched for lost messages.
-// If there is one, a master that does not answer counts as having lost some.
+// awaitsCopy implements session.Config.AwaitsCopy. It reports whether a queue has lost messages that another copy may still supply. That is
+// possible while a copy is unsynchronised, because such a copy has not been searched for them. In that case a master that does not answer
+// counts as having lost messages.
 func (inc *incarnation) awaitsCopy(ctx context.Context, q *state.Queue) (awaits bool, err error) {
 	node := sessionNode{inc}
 	if err := node.CatchUp(ctx); err != nil {

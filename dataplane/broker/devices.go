@@ -8,7 +8,7 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// deviceNode is what MQTT's devices need of their node.
+// deviceNode implements mqttsession.Node, the services that MQTT clients (devices) need from their node.
 type deviceNode struct{ sessionNode }
 
 // Applied implements mqttsession.Node.
@@ -21,7 +21,7 @@ func (d deviceNode) WaitApplied(ctx context.Context, index uint64) error {
 
 // AwaitReachable implements mqttsession.Node.
 func (d deviceNode) AwaitReachable(ctx context.Context, index uint64) {
-	_ = d.inc.node.Await(ctx, proposer.Reachable, index) // this level does not fail
+	_ = d.inc.node.Await(ctx, proposer.Reachable, index) // waiting at this level cannot fail
 }
 
 // Time implements mqttsession.Node.
@@ -36,7 +36,7 @@ func (inc *incarnation) devicesConfig() mqttsession.Config {
 	}
 }
 
-// Devices is what serves MQTT's clients; nil while the node takes no part in its cluster.
+// Devices returns the service for MQTT clients, or nil while the node takes no part in its cluster.
 func (n *Node) Devices() *mqttsession.Service {
 	if inc := n.current.Load(); inc != nil {
 		return inc.devices

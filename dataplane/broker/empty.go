@@ -10,12 +10,14 @@ import (
 	"warren/metadata/state"
 )
 
-// What a node does that starts empty, and finds that a cluster has had it before (metadata.md, An empty node without peers).
+// This file handles a node that starts with an empty disk, and finds that it was a member of a cluster before (metadata.md, An empty node
+// without peers). Such a node may already have formed a cluster of its own when the old cluster calls it, that is, connects to it.
 
-// callWindow is longer than the pause between two attempts of a node to link to a member that is away.
+// callWindow is how long an empty node waits for a call from an old cluster. It is longer than the pause between two attempts of a node to
+// connect to a member that is away.
 const callWindow = 1500 * time.Millisecond
 
-// listenForCall is membership's Config.Listen.
+// listenForCall returns the value for membership's Config.Listen: how long to wait for a call before forming a new cluster.
 func (c Config) listenForCall() time.Duration {
 	if c.CookieKnown && len(c.Peers) == 0 {
 		return callWindow
@@ -25,15 +27,16 @@ func (c Config) listenForCall() time.Duration {
 
 var errNumberTaken = errors.New("the number of this incarnation is known already, from the node's last disk")
 
-// giveUpNumber is membership's Config.Renew. An incarnation that begins later looks by itself.
+// giveUpNumber implements membership's Config.Renew. It ends the current incarnation (life of the node) if its number was already used with
+// the node's previous disk. An incarnation that begins later checks that by itself.
 func (n *Node) giveUpNumber() {
 	if inc := n.newest.Load(); inc != nil && inc.self.Incarnation <= n.data.Identity().Above {
 		inc.cancel(errNumberTaken)
 	}
 }
 
-// claimChanged sends the clients away from a cluster that should not have been formed, or lets them in again. If they have stored
-// nothing, the node starts again, empty.
+// claimChanged is called when another cluster begins or ceases to count this node as its member. While it does, this node's own cluster
+// should not have been formed, and its clients are sent away. If they have stored nothing, the node starts again, empty.
 func (n *Node) claimChanged(ctx context.Context) {
 	if inc := n.current.Load(); inc != nil {
 		inc.clients.Follow()
@@ -59,7 +62,7 @@ func (n *Node) claimChanged(ctx context.Context) {
 	n.Stop()
 }
 
-// unused says whether the cluster has nothing but what every new one begins with.
+// unused reports whether the cluster has nothing but the definitions that every new cluster begins with.
 func (n *Node) unused() (unused bool) {
 	n.meta.View(func(s *state.State) {
 		unused = s.QueueCount() == 0 && len(s.Users()) <= 1 && len(s.AllParameters()) == 0 &&

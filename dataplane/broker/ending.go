@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	handOverDeadline = 10 * time.Second // for all masters of a node that stops
-	shutDeadline     = 30 * time.Second // for closing all copies, while the disk answers
-	announceTimeout  = 5 * time.Second  // for telling the cluster
+	handOverDeadline = 10 * time.Second // for handing over all masters of a node that stops
+	shutDeadline     = 30 * time.Second // for closing all copies, as long as the disk responds
+	announceTimeout  = 5 * time.Second  // for telling the cluster that the node stops
 	stepDownTimeout  = 3 * time.Second
 )
 
-// end ends the incarnation; running ends when the node is to stop, and reason is nil when it stops in good order. After an error the whole
-// node has to stop. That copies could not be closed because the disk has failed is no error: the node recovers it next.
+// end ends the incarnation, which is one life of the node as a member of its cluster. The context running ends when the node is to stop,
+// and reason is nil for an orderly stop. After an error the whole node has to stop. It is not an error if copies could not be closed
+// because the disk has failed, since the node recovers the disk next.
 func (inc *incarnation) end(running context.Context, reason error) error {
 	failed := diskwatch.IsDisk(reason)
 	text := "broker forced connection closure with reason 'shutdown'"
@@ -31,7 +32,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 		inc.stepDown()
 	}
 	if reason == nil && inc.ctx.Err() == nil {
-		inc.jobs.Close() // while clients are served, so that what is under way is finished
+		inc.jobs.Close() // Jobs stop while clients are still served, so that their messages in flight are finished.
 	}
 	inc.clients.Stop(text)
 	inc.jobs.Close()
@@ -47,7 +48,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 		inc.announceEnd()
 	}
 	if failed {
-		inc.sayFailed()
+		inc.announceDiskFailure()
 	}
 	inc.tasks.Wait()
 	inc.queues.Wait()
@@ -58,23 +59,25 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	return err
 }
 
-// sayFailed tells the cluster that this incarnation is over, so that nobody waits until its silence is noticed.
-func (inc *incarnation) sayFailed() {
+// announceDiskFailure tells the cluster that this incarnation is over because its disk has failed, so that nobody has to wait until its silence is
+// noticed.
+func (inc *incarnation) announceDiskFailure() {
 	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(announceTimeout))
 	defer cancel()
-	if err := inc.sayOver(ctx, state.ReasonFailure); err != nil {
+	if err := inc.recordDown(ctx, state.ReasonFailure); err != nil {
 		inc.log.Warn("could not tell the cluster that this node's disk failed; it will notice", "error", err)
 	}
 }
 
-// sayOver closes this incarnation, whose copies do nothing any more.
-func (inc *incarnation) sayOver(ctx context.Context, reason state.Reason) error {
+// recordDown records in the metadata that this incarnation is down. Its copies must have stopped, because the node is recorded as fenced
+// (certainly dead).
+func (inc *incarnation) recordDown(ctx context.Context, reason state.Reason) error {
 	return inc.node.meta.NodesDown(ctx, []state.DownNode{{
 		Node: inc.self.Name, Incarnation: inc.self.Incarnation, Reason: reason, Fenced: true,
 	}})
 }
 
-// stepDown tells the others that this node stops, and transfers Raft leadership to one of them.
+// stepDown tells the other nodes that this node stops, and transfers Raft leadership to one of them.
 func (inc *incarnation) stepDown() {
 	inc.node.members.TellLeaving()
 	staying := inc.node.members.Staying()
@@ -99,7 +102,7 @@ func (inc *incarnation) handOverMasters(ctx context.Context, move func(context.C
 	}
 }
 
-// leaveMetadata ends following the metadata.
+// leaveMetadata stops applying changes of the metadata to this incarnation.
 func (inc *incarnation) leaveMetadata() {
 	n := inc.node
 	n.applyMu.Lock()
@@ -110,14 +113,14 @@ func (inc *incarnation) leaveMetadata() {
 	}
 }
 
-// announceEnd tells the cluster that this incarnation is over, as long as a majority is there to hear it; its copies are
-// closed, so nobody has to wait for leases. Then the node gives up its vote where the others would lose their majority by its end.
+// announceEnd tells the cluster that this incarnation is over, as long as a majority is there to hear it. Its copies are closed, so nobody
+// has to wait for leases. The node then gives up its vote if the other nodes would otherwise lose their majority.
 func (inc *incarnation) announceEnd() {
 	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(announceTimeout))
 	defer cancel()
 	staying := inc.node.members.Staying()
 	err := inc.node.members.WhileMajority(ctx, func(ctx context.Context) error {
-		err := inc.sayOver(ctx, state.ReasonShutdown)
+		err := inc.recordDown(ctx, state.ReasonShutdown)
 		if err == nil && len(staying) > 0 {
 			err = inc.node.meta.Yield(ctx, staying)
 		}
@@ -131,5 +134,5 @@ func (inc *incarnation) announceEnd() {
 	}
 }
 
-// ErrStopped: the node is stopping.
+// ErrStopped means that the node is stopping.
 var ErrStopped = errors.New("node is stopping")

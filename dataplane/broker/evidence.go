@@ -9,7 +9,7 @@ import (
 	"warren/metadata/state"
 )
 
-// judgedLinks implements detector.Links.
+// judgedLinks implements detector.Links. It gives the failure detector the evidence about this node's links to other nodes.
 type judgedLinks struct{ n *Node }
 
 // Work implements detector.Links.
@@ -27,8 +27,9 @@ func (l judgedLinks) Awaited(lossy []string) []string {
 // Quality implements detector.Links.
 func (l judgedLinks) Quality(node string) (sound, lossy bool) { return l.n.links.Quality(node) }
 
-// BetterWithout implements detector.Links. No unsynchronised mirror is promoted for a node that still answers. One that a
-// queue needs returns at once, so it is taken out only to free the masters that it has.
+// BetterWithout implements detector.Links. It reports whether the cluster would serve better if these nodes were declared down. That is
+// never so if it would promote an unsynchronised mirror, because the nodes still answer. A node that a queue needs would return at once, so
+// it is taken out only if that moves masters away from it.
 func (l judgedLinks) BetterWithout(nodes []string) bool {
 	c := forecast.Cluster{Voters: l.n.meta.Voters()}
 	l.n.meta.View(func(s *state.State) {
@@ -48,7 +49,7 @@ func (l judgedLinks) BetterWithout(nodes []string) bool {
 	return frees || !needs(c.Nodes, after, nodes...)
 }
 
-// judgedDisk implements detector.Disk.
+// judgedDisk implements detector.Disk. It gives the failure detector the evidence about this node's disk.
 type judgedDisk struct{ n *Node }
 
 // Failure implements detector.Disk.
@@ -57,7 +58,8 @@ func (d judgedDisk) Failure() string { return d.n.storage.Failure() }
 // Stalled implements detector.Disk.
 func (d judgedDisk) Stalled() time.Duration { return d.n.meta.Stalled() }
 
-// Answers implements detector.Disk. A full disk answers, too, but one on which another call hangs does not.
+// Answers implements detector.Disk. It makes a test write. A full disk counts as answering, but a disk on which another call hangs does
+// not.
 func (d judgedDisk) Answers(ctx context.Context) bool {
 	err := d.n.storage.Prove(ctx)
 	return (err == nil || d.n.storage.NoRoom() != nil) && d.Stalled() < time.Second

@@ -14,10 +14,11 @@ import (
 	"warren/metadata/state"
 )
 
-// callAwaited asks whether a client of the node waits for the master of a queue.
+// callAwaited asks a node whether any of its clients is waiting for the master of a queue. An unused queue (x-expires) must not expire
+// while one is.
 const callAwaited = "queue.awaited"
 
-// awaitedTimeout is how long a node has to answer it, beyond the round trip.
+// awaitedTimeout is how long a node has to answer that call, in addition to the round trip.
 const awaitedTimeout = 2 * time.Second
 
 // DeleteUnused implements queuehost.Clients.
@@ -36,8 +37,8 @@ func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
 	return err
 }
 
-// mayBeAwaited says whether a declaration, a get or a consumer may be on its way to a master here. A queue is not
-// unused while the cluster keeps its client waiting, so a node that is up and does not answer holds it, too.
+// mayBeAwaited reports whether a declaration, a get or a consumer may be on its way to a master on this node. A queue is not unused while
+// the cluster keeps its client waiting. So the result is also true if a node is up and does not answer.
 func (n *Node) mayBeAwaited(ctx context.Context, q *state.Queue) bool {
 	var others []string
 	n.meta.View(func(s *state.State) {

@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	// floorPoll is how often a node looks at its cluster while the metadata are below the floor.
+	// The floor is the set of feature flags that this release needs. A cluster's metadata are below the floor until those flags are
+	// enabled, which is called converting the cluster. floorPoll is how often a node checks its cluster until then.
 	floorPoll = 250 * time.Millisecond
-	// conversionDelay is for how long the leader must have heard no older member before it converts the cluster. Links to a running member are tried
-	// at least once a second.
+	// conversionDelay is how long the leader must have heard from no older member before it converts the cluster. Links to a running member
+	// are tried at least once a second.
 	conversionDelay = 2 * time.Second
 	// conversionTimeout bounds one attempt, in which the leader may have to match all queues against the policies.
 	conversionTimeout = time.Minute
 )
 
-// floorWait is what a node remembers while it waits for the floor.
+// floorWait is the state of a node while it waits for its cluster to reach the floor.
 type floorWait struct {
 	below  atomic.Bool // the node has caught up, and the metadata are below the floor
 	logged string      // the missing step that was logged last; only the starting incarnation uses it
@@ -59,7 +60,8 @@ func (inc *incarnation) reachFloor(ctx context.Context) error {
 	}
 }
 
-// yieldLeadership lets one of the members lead that still serve by the rules below the floor, which this node does not follow.
+// yieldLeadership hands the Raft leadership to one of the given members. They run the previous release, and still serve by the rules below
+// the floor, which this node does not follow.
 func (n *Node) yieldLeadership(ctx context.Context, to []string) {
 	if len(to) == 0 {
 		return
@@ -97,7 +99,7 @@ func (n *Node) convert(ctx context.Context) {
 	}
 }
 
-// memberReleases says which release each member runs, as far as this node hears it.
+// memberReleases returns which release each member runs, as far as this node's links show.
 func (n *Node) memberReleases() (all floor.Members) {
 	members, _ := n.meta.Members() // without members, nothing is converted
 	for _, m := range members {
@@ -120,7 +122,7 @@ func (n *Node) memberReleases() (all floor.Members) {
 	return all
 }
 
-// releaseWith tells the release of a node that is not too old from the flags that it supports.
+// releaseWith derives the release of a node from the flags that it supports. The node must not be too old to link.
 func releaseWith(features []string) floor.Release {
 	if slices.Contains(features, state.FeatureRelease8) {
 		return floor.Current
@@ -128,7 +130,7 @@ func releaseWith(features []string) floor.Release {
 	return floor.Previous
 }
 
-// UpgradeStep says which step of an upgrade this node waits for; "" if it waits for none.
+// UpgradeStep returns the step of an upgrade that this node is waiting for, or "" if there is none.
 func (n *Node) UpgradeStep() string {
 	if n.caughtUp.Load() {
 		return ""

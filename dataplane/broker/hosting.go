@@ -27,13 +27,15 @@ import (
 	"warren/metadata/state"
 )
 
-// consumerWindow is what may be under way to one consumer that its client has not read.
+// consumerWindow returns how much may be in flight to one consumer without its client having read it.
 func (n *Node) consumerWindow() protocol.Credit {
 	limits := n.cfg.Flow.Queue.WithDefaults()
 	return limits.ConsumerWindow()
 }
 
-// hostConfig is what this node's copies of queues work with.
+// hostConfig returns the configuration of the queuehost.Host, which runs this node's copies of queues. This file has the configurations and
+// adapters that connect the parts of an incarnation (one life of the node) with each other. again says that an earlier incarnation has run
+// in this process.
 func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 	n := inc.node
 	return queuehost.Config{
@@ -64,7 +66,8 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 	}
 }
 
-// block says why the publishers of a virtual host wait, and since when; "" if they do not. The older reason counts.
+// block returns why the publishers of a virtual host are blocked, and since when. The reason is empty if they are not. If both a quota and
+// an alarm block them, the older one is reported.
 func (n *Node) block(vhost string) (reason string, since time.Time) {
 	reason, since = n.Quotas.Block(vhost)
 	if alarm, raised := n.Alarms.Block(); alarm != "" && (reason == "" || raised.Before(since)) {
@@ -134,7 +137,7 @@ func (c clientSide) Forget(target backingqueue.ID, letter backingqueue.OriginID)
 	c.inc.proxies.ForgetLetter(target, letter)
 }
 
-// proxyNode is what the proxies of queues need of their node.
+// proxyNode implements queueproxy.Node, the services that the proxies of queues need from their node.
 type proxyNode struct{ inc *incarnation }
 
 var _ queueproxy.Node = proxyNode{}
@@ -160,7 +163,7 @@ func (p proxyNode) LetterAnswered(target backingqueue.ID, letter backingqueue.Or
 	p.inc.queues.LetterAnswered(target, letter, code)
 }
 
-// sessionConfig is what clients' sessions work with.
+// sessionConfig returns the configuration of the service for clients' sessions.
 func (inc *incarnation) sessionConfig() session.Config {
 	cfg := inc.node.cfg
 	return session.Config{
@@ -175,11 +178,11 @@ func (inc *incarnation) readStream(ctx context.Context, q *state.Queue, start st
 	return inc.queues.ReadStream(ctx, q.ID, start, filter)
 }
 
-// peek reads whole messages of a queue as if they were published now.
+// peek reads the first messages of a queue that holds an exchange's history, and returns them as if they were published now.
 func (inc *incarnation) peek(ctx context.Context, q *state.Queue, count int) (out []message.Message, err error) {
 	all, err := inc.node.Masters.ReadHistory(ctx, q, count)
 	for _, p := range all {
-		scan, _ := property.Scan(p.Properties) // they were checked when the message was published
+		scan, _ := property.Scan(p.Properties) // the properties were checked when the message was published
 		m := message.Message{
 			Exchange: p.Exchange, RoutingKey: p.RoutingKey, Properties: p.Properties, Body: p.Body, Persistent: scan.DeliveryMode == 2, Priority: scan.Priority,
 		}
@@ -191,7 +194,7 @@ func (inc *incarnation) peek(ctx context.Context, q *state.Queue, count int) (ou
 	return out, err
 }
 
-// sessionNode is what clients' sessions need of their node.
+// sessionNode implements session.Node, the services that clients' sessions need from their node.
 type sessionNode struct{ inc *incarnation }
 
 var _ session.Node = sessionNode{}
@@ -223,7 +226,8 @@ func (s sessionNode) AwaitRoute(ctx context.Context, route state.Route) error {
 	return forClient(s.inc.node.AwaitRoute(ctx, route))
 }
 
-// forClient closes a client whose change has not reached all nodes in a way after which its library connects again.
+// forClient converts the error that a change has not reached all nodes to CONNECTION_FORCED, after which client libraries reconnect. Other
+// errors stay as they are.
 func forClient(err error) error {
 	if lagging, ok := errors.AsType[*proposer.LaggingError](err); ok {
 		return door.Errorf(door.ConnectionForced, "%s", lagging)
@@ -249,7 +253,7 @@ func (s sessionNode) AwaitsReplies(ctx context.Context, node protocol.NodeID, na
 	return s.inc.node.relay.AwaitsReplies(ctx, node.Name, name)
 }
 
-// clientsConfig is what the server of this node's clients works with.
+// clientsConfig returns the configuration of the server for this node's clients.
 func (inc *incarnation) clientsConfig() clients.Config {
 	n := inc.node
 	server := clients.AMQPConfig(n.cfg.Config)
@@ -282,7 +286,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	}
 }
 
-// newClients makes what asks all nodes about their clients.
+// newClients returns the service that asks all nodes about their clients.
 func newClients(n *Node) *clients.Cluster {
 	return &clients.Cluster{
 		Self: n.cfg.Node, Links: n.links, Log: n.log, Nodes: present{n}.upNodes,
@@ -297,7 +301,7 @@ func newClients(n *Node) *clients.Cluster {
 	}
 }
 
-// upNodes are the names of the nodes that are up.
+// upNodes returns the names of the nodes that are up.
 func (p present) upNodes() (names []string) {
 	p.meta.View(func(s *state.State) {
 		for _, node := range s.Nodes() {
@@ -309,13 +313,13 @@ func (p present) upNodes() (names []string) {
 	return names
 }
 
-// Why a node has no listener for clients. The first is RabbitMQ's text.
+// The reasons why a node has no listener for clients. The first is RabbitMQ's text.
 const (
 	maintenanceText = "Node was put into maintenance mode"
 	witnessText     = "this node is a witness: it votes, carries no queues, and serves no clients"
 )
 
-// clientNode is what the server of clients needs of its node.
+// clientNode implements clients.Node, the services that the server for clients needs from its node.
 type clientNode struct{ inc *incarnation }
 
 var _ clients.Node = clientNode{}

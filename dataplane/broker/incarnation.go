@@ -33,43 +33,45 @@ import (
 	"warren/metadata/state"
 )
 
-// incarnation is what a node does and holds from the time when it joins its cluster until it stops, or learns that the cluster has declared it
-// down.
+// incarnation is one life of a node: its state and its work from the time when it joins its cluster until it stops, or learns that the
+// cluster has declared it down.
 //
-// Lock order: Node.applyMu, then those of queueproxy, then those of session.
+// Lock order: Node.applyMu, then the locks of queueproxy, then those of session.
 type incarnation struct {
 	node     *Node
 	self     protocol.NodeID
 	log      *slog.Logger
-	queueLog *slog.Logger // for lines that come once for each queue
+	queueLog *slog.Logger // for log lines that would repeat for each queue
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	tasks    tasks.Group
 	stall    *stallGuard
 
-	queues   *queuehost.Host   // this node's copies
-	proxies  *queueproxy.Table // of all queues, for this node's clients and dead letters
+	queues   *queuehost.Host   // this node's copies of queues
+	proxies  *queueproxy.Table // proxies of all queues, for this node's clients and dead letters
 	routes   *routing.Table
-	sessions *session.Service // what this node's clients ask for
+	sessions *session.Service // serves the requests of this node's clients
 	devices  *mqttsession.Service
 	clients  *clients.Server
 	gate     *cutover.Gate
 	tap      *firehose.Publisher
-	relay    relay.Local // to and from other nodes
+	relay    relay.Local // carries the queues' messages to and from other nodes
 
 	jobs      *bridge.Runner
 	assigning sync.Mutex // held by assignJobs
 
-	loaded atomic.Uint64 // changes up to this index are known from the state itself
-	// reopened: an operator has resumed the listeners during the present maintenance.
+	loaded atomic.Uint64 // Changes up to this log index are already part of the state that load has read.
+	// reopened says that an operator has resumed the listeners during the current maintenance.
 	reopened atomic.Bool
-	// voteless: the node may serve clients, but is not ready, because whoever sees it ready may stop the next one.
+	// voteless says that the node has no vote in Raft yet. It may serve clients, but does not report itself ready, because an operator who
+	// sees it ready may stop the next node.
 	voteless atomic.Bool
 }
 
-var errLeapt = errors.New("this node was so far behind that it was given a snapshot of the metadata")
+var errSnapshotInstalled = errors.New("this node was so far behind that it was given a snapshot of the metadata")
 
-// newIncarnation makes the next incarnation. again: the one before it ended by itself, and what it noted last of deliveries may be missing.
+// newIncarnation makes the next incarnation. again says that the previous one ended by itself, so its last records of deliveries may be
+// missing.
 func newIncarnation(n *Node, again bool) *incarnation {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	inc := &incarnation{
@@ -104,7 +106,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	return inc
 }
 
-// run takes part in the cluster until ctx ends (nil) or the incarnation must end (the reason).
+// run takes part in the cluster. It returns nil when ctx ends, or the reason why the incarnation must end.
 func (inc *incarnation) run(ctx context.Context) error {
 	if err := inc.begin(ctx); err != nil || ctx.Err() != nil {
 		return err
@@ -149,7 +151,8 @@ func (inc *incarnation) storeBeginning() error {
 	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
 	var index uint64
 	n.meta.View(func(s *state.State) { index = s.Index() })
-	// With NodeUp comes a vote. A node that may lead after a power failure of all must know by then how wrong its clock is.
+	// NodeUp gives the node a vote. A node that may become leader after a power failure of all nodes must have stored its clock's offset by
+	// then.
 	err := errors.Join(n.data.SetTime(n.detector.SharedTime()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()),
 		n.data.SetCaughtUp(index))
 	if err != nil {
@@ -158,7 +161,8 @@ func (inc *incarnation) storeBeginning() error {
 	return nil
 }
 
-// begin follows the metadata and proposes NodeUp once all that was committed before is applied here (metadata.md, NodeUp).
+// begin starts following the metadata, and proposes NodeUp once this node has applied everything that was committed before (metadata.md,
+// NodeUp).
 func (inc *incarnation) begin(ctx context.Context) error {
 	starting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -196,7 +200,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	if err := inc.storeBeginning(); err != nil {
 		return err
 	}
-	for _, id := range inc.load() { // this waits for the disk, which the metadata must not
+	for _, id := range inc.load() { // Done outside load, because it waits for the disk, and the metadata must not be blocked that long.
 		inc.setAside(id)
 	}
 	amqp, amqps := n.listeners.Addresses()
@@ -226,11 +230,12 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	}
 	n.wasUp.Store(true)
 	n.absenceNoted.Store(false)
-	n.updateCalendar(starting) // before a message needs its era
+	n.updateCalendar(starting) // must precede the first message whose time needs the calendar
 	return n.data.SetMember()
 }
 
-// askBeforeVoting lets the node take part in the metadata group once another member has been asked about its disk.
+// askBeforeVoting lets the node take part in the metadata group, after it has asked another member whether its disk is the one that the
+// cluster knows.
 func (inc *incarnation) askBeforeVoting() {
 	if err := inc.node.members.AskWhenCalled(inc.ctx); err != nil {
 		inc.cancel(err)
@@ -239,7 +244,7 @@ func (inc *incarnation) askBeforeVoting() {
 	inc.node.meta.Release()
 }
 
-// interrupted is why a start was given up: nil because the node stops, else because the incarnation has ended.
+// interrupted returns the reason why a start was given up: nil if the node is stopping, and otherwise the cause of the incarnation's end.
 func interrupted(node, incarnation context.Context) error {
 	if node.Err() != nil {
 		return nil
@@ -247,13 +252,14 @@ func interrupted(node, incarnation context.Context) error {
 	return context.Cause(incarnation)
 }
 
-// catchUpAttempt is for how long a leader is waited for before the other members are asked whether they know this node.
+// catchUpAttempt is how long the node waits for a leader before it asks the other members whether they know this node.
 const catchUpAttempt = 3 * time.Second
 
-// quietAttempts is for how many attempts it is ordinary that the other members have not started.
+// quietAttempts is the number of attempts after which the node logs an error. Until then it is normal that the other members have not
+// started.
 const quietAttempts = 5
 
-// catchUp waits until all that was committed is applied here, and finds out whether the cluster wants this node as it is.
+// catchUp waits until this node has applied everything that was committed. It then checks that the cluster accepts this node and its disk.
 func (inc *incarnation) catchUp(ctx context.Context) error {
 	n := inc.node
 	last := ""
@@ -282,8 +288,8 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 	}
 }
 
-// askWhyLeaderless asks the other members whether they have their data, and know this node. A machine that is off leaves
-// such questions open for many seconds, so they end when a leader answers.
+// askWhyLeaderless asks the other members whether they have their data, and know this node. A call to a machine that is off hangs for many
+// seconds, so the calls are cancelled as soon as a leader answers.
 func (inc *incarnation) askWhyLeaderless(ctx context.Context, complain bool) error {
 	n := inc.node
 	ctx, cancel := context.WithCancel(ctx)
@@ -300,7 +306,8 @@ func (inc *incarnation) askWhyLeaderless(ctx context.Context, complain bool) err
 	return n.members.Disowned(ctx)
 }
 
-// load takes the whole state and follows its changes from there on. unknown are the queues on disk that the state lacks.
+// load reads the whole state of the metadata, and follows its changes from then on. It returns the queues that are on disk but not in the
+// state.
 func (inc *incarnation) load() (unknown []backingqueue.ID) {
 	n := inc.node
 	n.applyMu.Lock()
@@ -315,7 +322,7 @@ func (inc *incarnation) load() (unknown []backingqueue.ID) {
 	return unknown
 }
 
-// takeOver takes the state with which the incarnation begins.
+// takeOver passes the state with which the incarnation begins to its parts. It returns the queues that are on disk but not in the state.
 func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 	inc.loaded.Store(s.Index())
 	inc.routes.Reload(s)
@@ -337,19 +344,20 @@ func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 	return unknown
 }
 
-// apply takes the changes of one command; called in log order under Node.applyMu.
+// apply handles the changes of one command. It is called in log order, under Node.applyMu.
 func (inc *incarnation) apply(index uint64, changes []state.Change) {
 	if index > inc.loaded.Load() {
 		changes = inc.queues.BusyFirst(changes)
-		defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes) // a failover does not wait for it
+		// deferred, so that logging does not delay a failover
+		defer events.LogChanges(inc.queueLog, inc.self.Name, inc.node.meta.IsLeader, changes)
 		defer events.LogPromotions(inc.queueLog, inc.self.Name, inc.whyHandedOver, changes)
 		defer events.LogNodes(inc.log, inc.self.Name, changes)
 	}
 	for _, c := range changes {
 		if c.Kind == state.Reset {
-			// A snapshot came from the leader: views may lie in it that the rings here never saw, and a member that leaps
-			// over views cannot close the senders that only those had. A new incarnation joins anew.
-			inc.cancel(errLeapt)
+			// The leader has sent a snapshot, which may skip views that this node's rings never saw. A member that skips views cannot agree
+			// with the others on the last messages of the senders that only those views had. So a new incarnation joins anew.
+			inc.cancel(errSnapshotInstalled)
 			return
 		}
 		if index <= inc.loaded.Load() {
@@ -402,7 +410,7 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 	}
 }
 
-// whyHandedOver says why a node that is up gives masters away, if the cause lies with the node.
+// whyHandedOver returns why a node that is up hands its masters over, or "" if the cause does not lie with the node.
 func (inc *incarnation) whyHandedOver(node string) (why string) {
 	inc.node.meta.View(func(s *state.State) {
 		switch n, known := s.Node(node); {
@@ -425,7 +433,7 @@ func (inc *incarnation) nodeChanged(n *state.Node) {
 	}
 }
 
-// queueChanged brings this node's part in a queue in line with its record.
+// queueChanged brings this node's copy and proxy of a queue in line with the queue's metadata.
 func (inc *incarnation) queueChanged(q *state.Queue) {
 	inc.queues.QueueChanged(q)
 	inc.proxies.QueueChanged(q)
@@ -436,7 +444,7 @@ func (inc *incarnation) queueDeleted(id backingqueue.ID) {
 	inc.queues.QueueDeleted(id)
 }
 
-// linkUp and linkDown are told of each peer link, in order.
+// linkUp and linkDown are called, in order, when a link to another node begins and ends.
 func (inc *incarnation) linkUp(id protocol.NodeID) {
 	inc.proxies.LinkUp(id)
 	inc.queues.LinkUp(id)

@@ -9,10 +9,11 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// ErrNotUp: the node takes no part in its cluster at present.
+// ErrNotUp means that the node takes no part in its cluster at present.
 var ErrNotUp = proposer.ErrNotUp
 
-// Sessions is what clients ask of the node; operators ask the same of queues. Error: ErrNotUp.
+// Sessions returns the service that carries out clients' requests, which operators' commands on queues use too. It returns ErrNotUp while
+// the node takes no part in its cluster.
 func (n *Node) Sessions() (*session.Service, error) {
 	if inc := n.current.Load(); inc != nil {
 		return inc.sessions, nil
@@ -20,7 +21,7 @@ func (n *Node) Sessions() (*session.Service, error) {
 	return nil, ErrNotUp
 }
 
-// Leader is the leader of the metadata group, "" if this node knows none.
+// Leader returns the leader of the metadata group, or "" if this node knows none.
 func (n *Node) Leader() string {
 	leader, _ := n.meta.Leader()
 	return leader
@@ -29,26 +30,27 @@ func (n *Node) Leader() string {
 // Members are the servers of the metadata group.
 func (n *Node) Members() ([]raftstore.Member, error) { return n.meta.Members() }
 
-// Reachable says whether a node was heard just now.
+// Reachable reports whether this node has heard from a node just now.
 func (n *Node) Reachable(node string) bool { return n.detector.Reachable(node) }
 
 // Uptime is the time since Start.
 func (n *Node) Uptime() time.Duration { return time.Since(n.began) }
 
-// ClusterOfData is the id of the cluster that the data directory belongs to; "" if it belongs to none yet.
+// ClusterOfData returns the ID of the cluster that the data directory belongs to, or "" if it belongs to none yet.
 func (n *Node) ClusterOfData() string { return n.data.Identity().Cluster }
 
 // CaughtUp says whether this node has had the cluster's current metadata since Start. Until then View may show an old state, or none.
 func (n *Node) CaughtUp() bool { return n.caughtUp.Load() }
 
-// Serving says whether this node serves clients at present. The server follows a pause or the end of an incarnation a moment
-// later, and this answer does not wait for it.
+// Serving reports whether this node serves clients at present. It turns false as soon as the node pauses or its incarnation ends, although
+// the server closes its clients a moment later.
 func (n *Node) Serving() bool {
 	inc := n.current.Load()
 	return inc != nil && inc.ctx.Err() == nil && n.Paused() == "" && inc.clients.Serving()
 }
 
-// Ready says whether this node does what it is there for: it serves clients or, a witness, is up and not paused.
+// Ready reports whether this node fulfils its role. An ordinary node must serve clients, and a witness must be up and not paused. Both must
+// also have their vote in Raft.
 func (n *Node) Ready() bool {
 	inc := n.current.Load()
 	if inc == nil {
@@ -66,7 +68,7 @@ func (n *Node) BeganEmpty() bool { return n.members.BeganEmpty() }
 // AbsentPeers is membership.Members.AbsentPeers.
 func (n *Node) AbsentPeers(ctx context.Context) []string { return n.members.AbsentPeers(ctx) }
 
-// Waiting says what keeps a node that starts from being up, if it knows: the text is for operators. "" otherwise.
+// Waiting returns a text for operators that says what keeps a starting node from being up, or "" if no reason is known.
 func (n *Node) Waiting() string {
 	if what := n.UpgradeStep(); what != "" {
 		return what

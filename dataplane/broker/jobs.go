@@ -19,10 +19,11 @@ import (
 	"warren/metadata/state"
 )
 
-// endOfJobs is how long jobs may go on after their node has learnt that it is to stop; see bridge.Flow.
+// Jobs are the shovels, federation links and adoptions (moves of a virtual host from an old cluster) that the metadata assign to a node.
+// endOfJobs is how long jobs may go on after their node has learnt that it must stop; see bridge.Flow.
 const endOfJobs = 6 * time.Second
 
-// Jobs are the shovels and the links of federation that run on this node; nil while it takes no part in its cluster.
+// Jobs returns the runner of this node's shovels and federation links, or nil while the node takes no part in its cluster.
 func (n *Node) Jobs() *bridge.Runner {
 	if inc := n.current.Load(); inc != nil {
 		return inc.jobs
@@ -30,8 +31,8 @@ func (n *Node) Jobs() *bridge.Runner {
 	return nil
 }
 
-// assignJobs has this node do what the metadata give to its incarnation, and nothing while it is cut off from the majority: others do it
-// then.
+// assignJobs runs the jobs that the metadata assign to this incarnation of the node. While the node is cut off from the majority it runs
+// none, because other nodes take them over.
 func (inc *incarnation) assignJobs() {
 	inc.assigning.Lock()
 	defer inc.assigning.Unlock()
@@ -43,7 +44,7 @@ func (inc *incarnation) assignJobs() {
 	inc.jobs.Set(all)
 }
 
-// assigned also returns the earlier jobs that this node has to clean up after.
+// assigned returns the jobs that this node should run, and the ended jobs that it has to clean up after.
 func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
@@ -83,7 +84,8 @@ func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 		if p.Component != state.ComponentAdoption {
 			continue
 		}
-		if a, err := parameter.ParseAdoption(p.Value); err != nil || !a.Here || a.Split() { // shovels and federation run at home only
+		// Shovels and federation links run only in the cluster that is the virtual host's home.
+		if a, err := parameter.ParseAdoption(p.Value); err != nil || !a.Here || a.Split() {
 			away := func(j bridge.Job) bool { return j.Key.VHost == p.Vhost }
 			all, ended = slices.DeleteFunc(all, away), slices.DeleteFunc(ended, away)
 		}
@@ -107,7 +109,8 @@ func (inc *incarnation) shovel(vhost, name string) (p *state.Parameter) {
 	return p
 }
 
-// Outgoing are this node's connections to the old clusters of adoptions: the kind of each by its local address.
+// Outgoing returns this node's connections to the old clusters of adoptions, as a map from each local address to the kind of the
+// connection.
 func (n *Node) Outgoing() map[string]string {
 	if inc := n.current.Load(); inc != nil {
 		return inc.gate.Outgoing()
@@ -133,13 +136,13 @@ func (n *Node) MoverDialer() bridge.Dialer {
 	return d
 }
 
-// Obeys says whether all of this node's clients of a virtual host follow a version of the record of its adoption.
+// Obeys reports whether all of this node's clients of a virtual host follow the given version of its adoption's record.
 func (n *Node) Obeys(vhost string, version uint64) bool {
 	inc := n.current.Load()
 	return inc != nil && inc.gate.Obeys(vhost, version)
 }
 
-// Dialer connects to other brokers, and to this node.
+// Dialer returns a dialer that connects to other brokers, and to this node.
 func (n *Node) Dialer() bridge.Dialer {
 	local := func(ctx context.Context, user, password string) (net.Conn, error) {
 		if inc := n.current.Load(); inc != nil {
@@ -150,8 +153,8 @@ func (n *Node) Dialer() bridge.Dialer {
 	return bridge.Dialer{Product: "Warren", Version: n.cfg.Version, Local: local, Network: n.machine.Dial, Budget: n.transfers, CatchUp: n.CatchUp}
 }
 
-// dialerAfter connects to this node once all nodes know the metadata up to index. A master that has not heard of the death of a job's last
-// node has not taken back what that one held, and would deliver newer messages first.
+// dialerAfter returns a dialer that connects to this node only once all nodes have applied the metadata up to index. A master that has not
+// heard of the death of a job's previous node has not requeued the messages that this node held, and would deliver newer messages first.
 func dialerAfter(n *Node, index uint64) bridge.Dialer {
 	d := n.Dialer()
 	dial := d.Local
@@ -165,7 +168,7 @@ func dialerAfter(n *Node, index uint64) bridge.Dialer {
 	return d
 }
 
-// dialLocal connects to this node, which may be about to serve clients.
+// dialLocal connects to this node. If the node does not serve clients yet, it waits until it does.
 func (inc *incarnation) dialLocal(ctx context.Context, user, password string) (net.Conn, error) {
 	look := time.NewTicker(50 * time.Millisecond)
 	defer look.Stop()
@@ -188,7 +191,8 @@ func (inc *incarnation) dialLocal(ctx context.Context, user, password string) (n
 	}
 }
 
-// removeParameter takes what is done out of the metadata, unless it was changed meanwhile, or is another node's.
+// removeParameter removes the parameter of a finished job from the metadata, unless the parameter was changed or assigned to another node
+// meanwhile.
 func (inc *incarnation) removeParameter(ctx context.Context, p *state.Parameter) error {
 	_, err := inc.node.Propose(ctx, &state.ClearParameter{
 		Vhost: p.Vhost, Component: p.Component, Name: p.Name, Version: p.Version, Term: p.Term,
@@ -199,7 +203,7 @@ func (inc *incarnation) removeParameter(ctx context.Context, p *state.Parameter)
 	return err
 }
 
-// noteProgress has nothing to do for a parameter that was cleared meanwhile.
+// noteProgress records a job's progress in the metadata. It is not an error if the job's parameter was cleared meanwhile.
 func (inc *incarnation) noteProgress(ctx context.Context, note *state.NoteProgress) error {
 	_, err := inc.node.Propose(ctx, note)
 	if errors.Is(err, state.ErrNotFound) {
@@ -210,7 +214,7 @@ func (inc *incarnation) noteProgress(ctx context.Context, note *state.NoteProgre
 
 func (n *Node) shortOfMemory() bool { return n.Alarms.Own()&alarms.Memory != 0 }
 
-// changesJobs says whether a node may have other jobs after a change.
+// changesJobs reports whether a change of the metadata may change a node's jobs.
 func changesJobs(c state.Change) bool {
 	federated := func(d policy.Definition) bool { _, ok := d.Upstreams(); return ok }
 	switch c.Kind {

@@ -16,10 +16,10 @@ import (
 	"warren/metadata/state"
 )
 
-// The metadata say what a majority has decided. Without one they stand still, and go on naming dead nodes as up. So
-// what a node tells operators is the metadata together with whom it hears.
+// This file tells operators what a node knows about its cluster. The metadata record what a majority has decided. Without a majority they
+// do not change, and go on listing dead nodes as up. So the answers combine the metadata with which nodes this node currently hears.
 
-// hears says whether a node is linked and answers. The limit lies above the jitter of a busy machine's heartbeats, and
+// hears reports whether a node is linked and answers. The limit, HearingLimit, lies above the jitter of a busy machine's heartbeats, and
 // below the time after which a leader declares the node down.
 func (n *Node) hears(node string) (incarnation uint64, ok bool) {
 	peer, linked := n.links.Peer(node)
@@ -35,7 +35,7 @@ func (n *Node) Hears(node string) bool {
 	return ok
 }
 
-// Quiet is for how long another node has not answered, at most since this node started.
+// Quiet returns how long another node has not answered, at most the time since this node started.
 func (n *Node) Quiet(node string) time.Duration { return n.detector.Quiet(node) }
 
 func (n *Node) upByRecord() (up []*state.Node) {
@@ -49,7 +49,7 @@ func (n *Node) upByRecord() (up []*state.Node) {
 	return up
 }
 
-// Silent are the nodes that the metadata count as up, although that incarnation does not answer this node.
+// Silent returns the nodes that the metadata count as up, although they do not answer this node or have restarted since.
 func (n *Node) Silent() (names []string) {
 	for _, node := range n.upByRecord() {
 		if node.Name == n.cfg.Node {
@@ -62,7 +62,7 @@ func (n *Node) Silent() (names []string) {
 	return names
 }
 
-// Stopping are the other nodes that are up and have announced their stop.
+// Stopping returns the other nodes that are up and have announced their stop.
 func (n *Node) Stopping() (names []string) {
 	for _, node := range n.upByRecord() {
 		if n.members.Leaving(node.Name, node.Incarnation) {
@@ -84,15 +84,15 @@ func (n *Node) Votes() forecast.Votes {
 	return votes
 }
 
-// Unheard are the members that a node does not hear although they run.
+// Unheard lists the members that are running, although this node does not hear them.
 type Unheard struct {
-	Empty []string // they say that they have no metadata
-	Apart []string // they have formed another cluster
-	// Unlinked are the others, each with the failure of the handshake; nil if it answers a question.
+	Empty []string // members that say that they have no metadata
+	Apart []string // members that have formed another cluster
+	// Unlinked has the remaining members, each with the error of the handshake, or nil if the member does answer a direct question.
 	Unlinked map[string]error
 }
 
-// Rivals are the nodes of other clusters that count this node as a member of theirs. A node that has paused for them has none.
+// Rivals returns the nodes of other clusters that count this node as their member. It returns none if this node has paused because of them.
 func (n *Node) Rivals() []string {
 	if n.members.Claimed() != "" {
 		return nil
@@ -100,7 +100,7 @@ func (n *Node) Rivals() []string {
 	return n.members.Rivals()
 }
 
-// UnheardMembers asks the members that this node does not hear.
+// UnheardMembers asks the members that this node does not hear, to find out why.
 func (n *Node) UnheardMembers(ctx context.Context) (found Unheard) {
 	members, err := n.Members()
 	if err != nil {
@@ -163,7 +163,7 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 			continue
 		}
 		dialling.Go(func() {
-			// The address that a member has told wins over that of the Raft group, also in an election.
+			// The address that a member has announced wins over that in the Raft group, as it does in an election.
 			conn, err := n.links.DialNode(ctx, m.Name, cmp.Or(n.members.Address(m.Name), m.Addr), link.ProtoMembers)
 			if err == nil {
 				_ = conn.Close() // the handshake was the test
@@ -174,7 +174,7 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 	dialling.Wait()
 	faults := map[string]error{}
 	for i, m := range members {
-		// A node that has gone meanwhile is Silent.
+		// A node that has gone meanwhile is reported by Silent instead.
 		if err := failures[i]; err != nil && n.Hears(m.Name) {
 			faults[m.Name] = err
 		}
@@ -185,7 +185,7 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 // RoundTrip is the measured round trip to a node.
 func (n *Node) RoundTrip(node string) time.Duration { return n.links.RoundTrip(node) }
 
-// Timeout adds a few of the longest round trips to the timeout of work that asks other nodes several times.
+// Timeout returns the timeout for work that asks other nodes several times. It adds a few of the longest round trips to work.
 func (n *Node) Timeout(work time.Duration) time.Duration { return n.links.Timeout(work) }
 
 // DialLimit is how long TryLinks waits for a connection.
@@ -193,7 +193,7 @@ func (n *Node) DialLimit() time.Duration {
 	return n.links.Timeout(max(n.HearingLimit(), 2*time.Second))
 }
 
-// DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.
+// DiskTrouble returns why this node's disk keeps it from working, or "" if the disk is fine.
 func (n *Node) DiskTrouble() string {
 	if n.meta.Stalled() > diskwatch.Timeout {
 		return cmp.Or(n.storage.Failure(), detector.DiskStalls)
@@ -201,14 +201,14 @@ func (n *Node) DiskTrouble() string {
 	return n.storage.Failure()
 }
 
-// Unwritable is why this node's disk took no write when it was last tried; nil if it did.
+// Unwritable returns the error of the last test write to this node's disk, or nil if that succeeded.
 func (n *Node) Unwritable() error { return n.storage.Unwritable() }
 
 // ProveDisk is Unwritable after a new test write.
 func (n *Node) ProveDisk(ctx context.Context) error { return n.storage.Prove(ctx) }
 
-// Stale says whether this node is out of touch with a majority, so that its metadata may be out of date. age is for how
-// long; it is negative if they are from before the node's start.
+// Stale reports whether this node is out of touch with a majority, so that its metadata may be out of date. age says for how long, and is
+// negative if the metadata are from before the node's start.
 func (n *Node) Stale() (age time.Duration, stale bool) {
 	since, ever := n.meta.SinceLeader()
 	switch {
@@ -222,7 +222,7 @@ func (n *Node) Stale() (age time.Duration, stale bool) {
 	return since, true
 }
 
-// logCostOfStop says what the stop that begins will cost. A stop is never refused.
+// logCostOfStop logs what the node's stop will cost the cluster. A stop is never refused.
 func (inc *incarnation) logCostOfStop() {
 	outlook := inc.node.Masters.Outlook()
 	if len(outlook.Nodes) < 2 {
@@ -233,7 +233,7 @@ func (inc *incarnation) logCostOfStop() {
 	}
 }
 
-// peerProgress is what heartbeats and the answers of the metadata's leader say of other nodes.
+// peerProgress reports how far other nodes have applied the metadata, from their heartbeats and from the answers of the metadata's leader.
 type peerProgress struct {
 	*detector.Detector
 	meta *raftstore.Store

@@ -13,11 +13,11 @@ import (
 	"warren/dataplane/broker/clients"
 )
 
-// ErrStaysClosed: an operator cannot have the listeners opened. The wrapping error says why.
+// ErrStaysClosed means that the listeners cannot be opened at an operator's request. The wrapping error says why.
 var ErrStaysClosed = errors.New("the node accepts no client connections")
 
-// ResumeListeners lets clients connect again after Suspend or a drain; a drained node stays in maintenance, as in RabbitMQ.
-// It returns nil only if the listeners are open. Errors: ErrNotUp, ErrStaysClosed, or that of an address.
+// ResumeListeners lets clients connect again after Suspend or a drain. A drained node stays in maintenance, as in RabbitMQ. It returns nil
+// only if the listeners are open, and otherwise ErrNotUp, ErrStaysClosed, or the error of listening on an address.
 func (n *Node) ResumeListeners() error {
 	inc := n.current.Load()
 	if inc == nil {
@@ -42,7 +42,8 @@ func (n *Node) ResumeListeners() error {
 	return nil
 }
 
-// Plugins are those of info.ProtocolPlugins whose protocols the node serves, by a plugin's default port or by its configuration.
+// Plugins returns the plugins of info.ProtocolPlugins whose protocols the node serves, either on a plugin's default port or on a configured
+// one.
 func (n *Node) Plugins() (on []string) {
 	on = slices.Clone(n.listeners.Plugins())
 	for _, p := range n.listeners.Ports() {
@@ -54,7 +55,7 @@ func (n *Node) Plugins() (on []string) {
 // ClientFiles is clients.Listeners.Files.
 func (n *Node) ClientFiles(plugin string) *clienttls.Files { return n.listeners.Files(plugin) }
 
-// CheckFiles is Check for the next start of this node. It logs nothing.
+// CheckFiles runs Check on this node's configuration, to find out whether its next start would succeed. It logs nothing.
 func (n *Node) CheckFiles() error {
 	cfg := n.cfg
 	cfg.Log = slog.New(slog.DiscardHandler)
@@ -64,19 +65,20 @@ func (n *Node) CheckFiles() error {
 // InternodeAddress is where other nodes reach this one.
 func (n *Node) InternodeAddress() string { return n.cfg.InternodeAddress() }
 
-// LinkCertificates are those that the node shows to other nodes and to tools.
+// LinkCertificates returns the certificates that the node shows to other nodes and to tools.
 func (n *Node) LinkCertificates() clienttls.InUse { return clienttls.InUse{Chain: n.linkChain} }
 
-// LinkAuthorities are those by which the node judges other nodes; nil without TLS between them.
+// LinkAuthorities returns the certificate authorities against which the node verifies other nodes, or nil without TLS between nodes.
 func (n *Node) LinkAuthorities() *x509.CertPool { return n.linkAuthorities }
 
-// ListenerProspects has each port for clients that the node is configured for, whether or not it is in service.
+// ListenerProspects describes each port for clients that the node is configured for, whether or not it is in service.
 func (n *Node) ListenerProspects() []clients.Prospect { return n.listeners.Prospects(time.Now()) }
 
-// EnabledPlugins are those of info.ProtocolPlugins that were enabled by name, at the start or since.
+// EnabledPlugins returns the plugins of info.ProtocolPlugins that were enabled by name, at the start or since.
 func (n *Node) EnabledPlugins() []string { return n.listeners.Plugins() }
 
-// SwitchPlugins enables and disables some of info.ProtocolPlugins until the node stops. Errors: ErrNotUp, or that of a port.
+// SwitchPlugins enables and disables some of info.ProtocolPlugins until the node stops. It returns ErrNotUp, or the error of listening on a
+// port.
 func (n *Node) SwitchPlugins(enable, disable []string) error {
 	inc := n.current.Load()
 	if inc == nil {

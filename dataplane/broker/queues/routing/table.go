@@ -19,8 +19,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Table holds what routing needs of the metadata. All methods may be called from any goroutine; Reload and Apply in the order of the
-// metadata's log.
+// Table holds the exchanges, bindings and queues of all virtual hosts, as routing needs them. All methods may be called from any goroutine,
+// but Reload and Apply must be called in the order of the metadata's log.
 type Table struct {
 	// Node is the name of the node that routes. It is set before the first use.
 	Node string
@@ -42,7 +42,7 @@ type vhost struct {
 	queues    map[string]*state.Queue
 	taps
 
-	times          map[string]queueTimes // of the queues that were declared or bound since the table was loaded
+	times          map[string]queueTimes // for the queues that were declared or bound since the table was loaded
 	exchangesBound clock.Even
 }
 
@@ -58,8 +58,8 @@ func New(log *slog.Logger) *Table {
 	return &Table{log: log, vhosts: map[string]*vhost{}, ownGone: make(chan struct{}, 1)}
 }
 
-// OwnQueueGone returns a channel that is signalled when a delayed or history exchange may have lost its own queue. It is meant for
-// one reader.
+// OwnQueueGone returns a channel that is signalled when a delayed or history exchange may have lost its own queue, in which it keeps its
+// messages. It is meant for one reader.
 func (t *Table) OwnQueueGone() <-chan struct{} { return t.ownGone }
 
 // tellOwnQueueGone signals OwnQueueGone without blocking.
@@ -70,7 +70,7 @@ func (t *Table) tellOwnQueueGone() {
 	}
 }
 
-// Reload replaces everything by what the metadata hold.
+// Reload replaces the table's content with that of the metadata.
 func (t *Table) Reload(s *state.State) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,7 +100,7 @@ func (t *Table) Apply(c state.Change) {
 	case state.QueueCreated, state.QueueChanged:
 		t.vhost(c.Queue.Vhost).queues[c.Queue.Name] = c.Queue
 	case state.QueueDeleted:
-		// A queue of the same name may have been created after it in the same batch.
+		// A queue of the same name may have been created after the deleted one, in the same batch.
 		queues := t.vhost(c.OldQueue.Vhost).queues
 		if now := queues[c.OldQueue.Name]; now != nil && now.ID == c.OldQueue.ID {
 			delete(queues, c.OldQueue.Name)
@@ -183,8 +183,8 @@ func (t *Table) bind(b *state.Binding) {
 	}
 }
 
-// binding converts a binding of the metadata for package exchange. It returns false for a binding that routes nothing: its
-// arguments cannot be read, or it is only a mark of an MQTT session.
+// binding converts a binding of the metadata for package exchange. It returns false for a binding that routes nothing, because its
+// arguments cannot be read or it only records state of an MQTT session.
 func (t *Table) binding(b *state.Binding) (exchange.Binding, bool) {
 	args, err := declare.Arguments(b.Arguments)
 	if err != nil {
@@ -224,9 +224,9 @@ func (t *Table) Exchange(vhost, name string) (Exchange, bool) {
 	return x, ok
 }
 
-// Route calls each for every queue that a message published in a virtual host goes to, once per queue. The table does not change
-// meanwhile: each must not wait, nor use the table. Errors: *exchange.UnknownExchangeError, or an *door.Error for a message whose headers cannot be read,
-// or that cannot be delayed.
+// Route calls each once for every queue to which a message published in a virtual host is routed. The table is locked meanwhile, so each
+// must neither wait nor use the table. It returns an *exchange.UnknownExchangeError, or a *door.Error for a message whose headers cannot be
+// read or that cannot be delayed.
 func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -248,20 +248,21 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 		return nil
 	}
 	more := append(cc, bcc...)
-	if m.Exchange == "" { // a shovel passes these headers on, and would feed its own queue without end
+	if m.Exchange == "" { // A shovel passes the headers CC and BCC on, and would feed its own queue without end.
 		more = slices.DeleteFunc(more, IsBridgeQueue)
 	}
 	return v.route(t.Node, m, more, s, each)
 }
 
-// leadsTo reports whether a message that was published to exchange may be routed to queue by a binding or by name. A holding queue
-// takes messages only from its own exchange. MQTT's fan-out queue takes none from the default exchange, because its subscribers go
-// by the routing key, for which the default exchange checks no topic permission.
+// leadsTo reports whether a message that was published to exchange may be routed to queue by a binding or by name. A holding queue, the own
+// queue of a delayed or history exchange, takes messages only from that exchange. MQTT's fan-out queue takes none from the default
+// exchange, because its subscribers go by the routing key, for which the default exchange checks no topic permission.
 func leadsTo(exchange, queue string) bool {
 	return !state.IsHoldingQueue(queue) && (exchange != "" || !strings.HasPrefix(queue, state.FanOutPrefix))
 }
 
-// IsBridgeQueue says whether a name has the form of a shovel's or link's queue. A long one may be cut before its arrow.
+// IsBridgeQueue reports whether a name has the form of the internal queue of a shovel or a federation link. Such a name contains " -> ",
+// unless it was so long that it was truncated before the arrow.
 func IsBridgeQueue(name string) bool {
 	const shortestCut = 230
 	return state.IsBuffer(name) && (strings.Contains(name, " -> ") || len(name) > shortestCut)

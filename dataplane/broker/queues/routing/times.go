@@ -5,8 +5,8 @@ import (
 	"warren/metadata/state"
 )
 
-// BindingTimes say when the routes to a queue were made, so that a caller can tell whether an earlier message has taken them. A time is 0
-// if it lies before the table was loaded.
+// BindingTimes say when the routes to a queue were created, so that a caller can tell whether an earlier message could have taken them. A
+// time is 0 if it lies before the table was loaded.
 type BindingTimes struct {
 	// First is when the queue got its first binding, and Last when the queue was last declared or bound.
 	First, Last clock.Even
@@ -14,7 +14,7 @@ type BindingTimes struct {
 	Exchanges clock.Even
 }
 
-// queueTimes are the BindingTimes of one queue. unbound: the queue is new, and has not had a binding yet.
+// queueTimes are the BindingTimes of one queue. unbound says that the queue is new, and has not had a binding yet.
 type queueTimes struct {
 	first, last clock.Even
 	unbound     bool

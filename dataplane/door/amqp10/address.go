@@ -10,10 +10,12 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// address is where a link leads. A queue is the default exchange with the queue's name as the key.
+// address is the parsed source or target of a link. A queue is represented as the default exchange with the queue's name as the key.
+// RabbitMQ has two address formats: the first (v1) has forms such as /queue/NAME and /exchange/NAME/KEY, and the second (v2) has
+// /queues/NAME and /exchanges/NAME/KEY.
 type address struct {
 	exchange, key string
-	// These occur only in RabbitMQ's first format.
+	// first is set for an address in the first format. Only that format uses the next two fields.
 	first     bool
 	bySubject bool // each message's subject is its routing key
 	declares  bool // a missing queue is declared
@@ -88,7 +90,7 @@ func parseFirstFormat(text string) (a address, ok bool) {
 	return a, true
 }
 
-// nameDynamic tells the client the queue that it has asked for.
+// nameDynamic fills in a dynamic terminus with the address of the temporary queue that the broker has created for it.
 func nameDynamic(t *amqp10wire.Terminus, queue string) {
 	t.Address, t.Durable, t.ExpiryPolicy = convert.QueueAddress(queue), 0, expiresWithLink
 	t.NodeProperties = amqp10wire.Map{{Key: amqp10wire.Symbol("lifetime-policy"), Value: amqp10wire.KindDeleteOnClose.With()}}

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
+// bind handles POST /bindings on the management link. It binds a queue or an exchange, as the request's body describes.
 func (m management) bind(body any) error {
 	var b door.Binding
 	var exchange string
@@ -32,14 +33,16 @@ func (m management) bind(body any) error {
 	return m.channel.ExchangeBind(m.ctx, b)
 }
 
-// bindingQuery names the bindings that differ only in their arguments.
+// bindingQuery selects the bindings with one source, destination and routing key, which differ only in their arguments. hash, if given,
+// identifies one of them; see argumentsHash.
 type bindingQuery struct {
 	door.Binding
 	toExchange bool
 	hash       string
-	arguments  []door.Table // of each of them
+	arguments  []door.Table // the arguments of each matching binding
 }
 
+// findBindings parses the query string of a request, and looks up the bindings that match it.
 func (m management) findBindings(query string) (q bindingQuery, err error) {
 	v, err := url.ParseQuery(query)
 	if err != nil || !v.Has("src") || !v.Has("key") || v.Has("dstq") == v.Has("dste") {
@@ -53,7 +56,7 @@ func (m management) findBindings(query string) (q bindingQuery, err error) {
 	return q, err
 }
 
-// argumentsHash stands for a binding's arguments in its path.
+// argumentsHash returns a digest that identifies a binding's arguments in its management path.
 func argumentsHash(args door.Table) string {
 	if len(args) == 0 {
 		return ""
@@ -62,6 +65,7 @@ func argumentsHash(args door.Table) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 
+// listBindings handles GET /bindings. The location of each binding in the answer is the path for deleting it.
 func (m management) listBindings(query string) (response, error) {
 	q, err := m.findBindings(query)
 	kind, list := "queue", []any{}
@@ -79,8 +83,10 @@ func (m management) listBindings(query string) (response, error) {
 	return response{"200", list}, err
 }
 
+// segmentAsQuery turns a path segment of the form a=1;b=2 into a query string.
 var segmentAsQuery = strings.NewReplacer(";", "&", "&", "%26", "+", "%2B")
 
+// unbind handles DELETE /bindings/SEGMENT. Deleting a missing binding is not an error.
 func (m management) unbind(segment string) error {
 	q, err := m.findBindings(segmentAsQuery.Replace(segment))
 	for _, args := range q.arguments {

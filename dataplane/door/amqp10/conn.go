@@ -14,24 +14,24 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// Config is how a node serves AMQP 1.0.
+// Config holds a node's settings for AMQP 1.0.
 type Config struct {
 	Node, Platform string
 	ClusterName    func() string
-	// Mechanisms are those of auth_mechanisms. PLAIN and EXTERNAL count here.
+	// Mechanisms lists the configured auth_mechanisms. Only PLAIN and EXTERNAL apply to AMQP 1.0.
 	Mechanisms []string
-	// Anonymous is the login of a client that names no user; without a Username such clients are refused.
+	// Anonymous holds the credentials for a client that names no user. If its Username is empty, such clients are refused.
 	Anonymous    door.Credentials
 	DefaultVHost string
 	FrameMax     uint32
 	ChannelMax   uint16
-	// Heartbeat is how often clients are asked to send something; 0 or less: never.
+	// Heartbeat is the idle timeout that is announced to clients; 0 or less turns it off.
 	Heartbeat time.Duration
 	Convert   convert.Options
 }
 
-// TakeOver serves a connection on another protocol's port, of which that one has read the first bytes. It returns nil
-// unless they begin with a header of AMQP 1.0.
+// TakeOver serves a connection on another protocol's port. read holds the bytes that the other protocol has already read. TakeOver returns
+// nil unless they begin with a header of AMQP 1.0.
 func (cfg *Config) TakeOver(client *door.Client, read []byte) door.Conn {
 	if header := string(read[:len(amqp10wire.HeaderSASL)]); header != amqp10wire.HeaderSASL && header != amqp10wire.HeaderAMQP {
 		return nil
@@ -42,18 +42,18 @@ func (cfg *Config) TakeOver(client *door.Client, read []byte) door.Conn {
 	return c
 }
 
-// conn is one connection.
+// conn is one client connection of AMQP 1.0. The goroutine of Serve reads its frames, and hands them to the sessions.
 type conn struct {
 	cfg    *Config
 	client *door.Client
 	in     *reader
 	out    *writer
-	// room is signalled when something has shrunk for which the reader may wait.
+	// room wakes the reader when a session's inbox, the writer's queue or a link's backlog has shrunk.
 	room chan struct{}
-	// maxPayload is how much of a message the client takes in one frame. It does not change after the login.
+	// maxPayload is how many bytes of a message fit into one frame to the client. It does not change after the login.
 	maxPayload int
 
-	// Of Serve's goroutine.
+	// Only the goroutine of Serve uses sessions, and begun, which counts the sessions so far.
 	sessions map[uint16]*session
 	begun    uint64
 
@@ -79,7 +79,7 @@ func (c *conn) Serve() {
 	}
 	c.release(err)
 	c.hangUp(nil, nil)
-	// Unread bytes would reset the connection, and that could destroy what was sent last.
+	// Closing a socket with unread input would reset the connection, which could destroy the last frames sent.
 	_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
 	writing.Wait()
 	c.linger.Stop()
@@ -106,6 +106,7 @@ func (c *conn) read() error {
 	}
 }
 
+// begin starts a session and its goroutine on a channel number. If an earlier session on that number is still ending, begin waits for it.
 func (c *conn) begin(number uint16, b *amqp10wire.Begin) error {
 	old := c.sessions[number]
 	switch {
@@ -123,7 +124,7 @@ func (c *conn) begin(number uint16, b *amqp10wire.Begin) error {
 	return nil
 }
 
-// release ends the sessions, which first carry out what the client has sent, and logs why.
+// release ends the sessions, which first process the frames that they have received, and logs why the connection ended.
 func (c *conn) release(cause error) {
 	late := time.AfterFunc(c.client.Limits().CloseTimeout, c.client.Cancel)
 	defer late.Stop()
@@ -162,7 +163,8 @@ func (c *conn) fail(err error) {
 	c.client.Cancel()
 }
 
-// hangUp has the writer end with a close. Only the first call counts.
+// hangUp queues a close frame as the writer's last output, and cuts the connection after CloseTimeout. logged is the error for the log, and
+// told the one for the client. Only the first call has an effect.
 func (c *conn) hangUp(logged *door.Error, told *amqp10wire.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -186,7 +188,7 @@ func (c *conn) failed() *door.Error {
 // Closing implements door.Conn.
 func (c *conn) Closing() bool { return c.failed() != nil }
 
-// Blocked implements door.Conn. A client of AMQP 1.0 only sees that it gets no more credit.
+// Blocked implements door.Conn. It does nothing, because a blocked client of AMQP 1.0 merely gets no more credit.
 func (c *conn) Blocked(string) {}
 
 func signal(c chan<- struct{}) {

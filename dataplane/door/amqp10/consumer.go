@@ -14,38 +14,41 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// consumer is a link on which the client receives. It passes the client's credit on to the queue, so that it takes no
-// message which another consumer could have.
+// consumer is a link on which the client receives messages. It passes the client's credit on to the queue, so that it does not take
+// messages that another consumer could process. A delivery that cannot be sent at once is parked: handed to the pager (package outgoing),
+// which may move it to the spool on disk.
 type consumer struct {
 	linkState
-	tag     string // "" unless it consumes from the broker
-	convert convert.Options
-	maxSize uint64 // 0: no limit
-	settled bool   // the client wants no say in the outcome
-	takes   bool   // its messages leave a queue, and can go back there
-	counts  bool   // its queue counts deliveries, and keeps annotations
-	durable bool   // its queue is that of a durable subscription
+	tag              string // the consumer tag at the broker; "" for a management link
+	convert          convert.Options
+	maxSize          uint64 // the link's max-message-size; 0: no limit
+	settled          bool   // deliveries are sent pre-settled
+	removesMessages  bool   // the source is a queue from which messages are removed, not a stream
+	countsDeliveries bool   // the source is a quorum queue, which counts deliveries and keeps annotations
+	durable          bool   // the queue belongs to a durable subscription
 
 	pending deque.Deque[delivery]
-	parked  int  // the first so many of pending are with the pager
-	begun   bool // the first of pending has been sent in part
-	busy    bool // it is in delivering.busy
-	// used counts the deliveries that were begun or given back, and allowed is the total that the queue was last told.
+	parked  int  // how many deliveries at the front of pending are parked
+	begun   bool // the first delivery of pending is partly sent
+	busy    bool // the link is in delivering.busy
+	// used counts the deliveries that were started or returned to the queue. allowed is the total that the queue was last permitted to
+	// deliver.
 	used, allowed uint64
 	echo          bool
 
 	draining  atomic.Bool
-	unwritten atomic.Int64 // messages that the writer has
+	unwritten atomic.Int64 // messages that wait in the writer
 }
 
 // delivery is a message that waits for credit or for the session's window.
 type delivery struct {
 	receipt
 	redelivered bool
-	message     message.Message  // unless it is parked
-	parked      *outgoing.Parked // may be nil
+	message     message.Message  // empty while the delivery is parked
+	parked      *outgoing.Parked // nil unless the delivery is parked
 	id          uint32
-	// Once it has begun, the message is only a body: the encoded rest, of which sent bytes have followed since.
+	// Once a delivery is partly sent, its encoded remainder is parked as a body. sent counts the bytes of that remainder that have been
+	// sent since.
 	sent int64
 }
 
@@ -62,7 +65,8 @@ func (l *consumer) flow(f *amqp10wire.Flow) {
 	l.session.delivering.activate(l)
 }
 
-// written is called by the writer.
+// written is called by the writer when it has written messages of the link. It reopens the consumer's window, and wakes a drain that waited
+// for them.
 func (l *consumer) written(messages int) {
 	if l.tag != "" {
 		l.session.channel.Drained(l.tag, messages, 0)
@@ -72,9 +76,10 @@ func (l *consumer) written(messages int) {
 	}
 }
 
-// work does all that the link can do now, and reports whether that was all.
+// work passes the credit on to the queue, sends pending deliveries, and answers drain and echo requests. It reports whether the link has
+// nothing left to do.
 func (l *consumer) work() (idle bool) {
-	if l.allow(l.credit) && l.takes && l.giveBack(int(l.credit)) {
+	if l.allow(l.credit) && l.removesMessages && l.giveBack(int(l.credit)) {
 		l.allow(l.credit)
 	}
 	if l.echo && l.tag != "" {
@@ -92,8 +97,8 @@ func (l *consumer) work() (idle bool) {
 	return l.ended || l.pending.Len() == 0 && !l.draining.Load()
 }
 
-// allow lets the queue deliver so many messages beyond those that were sent. It reports whether that is fewer than
-// before, and then waits for those that are under way.
+// allow permits the queue to deliver more messages beyond those already used. If that lowers the earlier limit, it waits for the deliveries
+// in flight, and returns true.
 func (l *consumer) allow(more uint32) (fewer bool) {
 	total, before := l.used+uint64(more), l.allowed
 	if total == before || l.tag == "" {
@@ -107,8 +112,8 @@ func (l *consumer) allow(more uint32) (fewer bool) {
 	return total < before
 }
 
-// giveBack keeps so many of the deliveries that have not begun, and reports whether there were more. The oldest goes
-// first, since the queue may hand each to another consumer at once.
+// giveBack returns the unsent deliveries beyond the first keep to the queue, and reports whether there were any. It returns the oldest
+// first, because the queue may hand each to another consumer at once.
 func (l *consumer) giveBack(keep int) (some bool) {
 	if l.begun {
 		keep++
@@ -122,7 +127,7 @@ func (l *consumer) giveBack(keep int) (some bool) {
 	return some
 }
 
-// sync waits until all has arrived that the queue has for the link now. It returns door.Backlog.Due.
+// sync waits until all deliveries that the queue can make to the link now have arrived. It returns door.Backlog.Due.
 func (l *consumer) sync() (due bool) {
 	s := l.session
 	s.flush()
@@ -130,11 +135,12 @@ func (l *consumer) sync() (due bool) {
 	if left.Known {
 		l.available.Value = uint32(min(left.Ready, math.MaxUint32))
 	}
-	s.hear()
+	s.handleEvents()
 	return left.Due
 }
 
-// drain uses up the credit once the queue has nothing more for it.
+// drain serves the client's drain request: once the queue has no more messages for the link, it uses up the remaining credit and tells the
+// client.
 func (l *consumer) drain() {
 	if l.begun || l.credit > 0 && (l.pending.Len() > 0 || l.unwritten.Load() > 0) {
 		return
@@ -144,7 +150,7 @@ func (l *consumer) drain() {
 		return
 	}
 	if due && l.credit > 0 && l.pending.Len() == 0 {
-		l.session.recheck = time.After(recheckInterval) // others may take them
+		l.session.recheck = time.After(recheckInterval) // poll, because other consumers may take the ready messages
 		return
 	}
 	if l.credit > 0 {
@@ -167,7 +173,7 @@ func (l *consumer) send() {
 	for l.pending.Len() > 0 && (l.credit > 0 || l.begun) && s.remoteWindow > 0 && s.ctx.Err() == nil {
 		m, at, err := l.load()
 		if err != nil {
-			s.inbox.fail(err) // the queue delivers it again
+			s.inbox.fail(err) // the queue will redeliver the message
 			return
 		}
 		s.out.held.Add(&m)
@@ -189,8 +195,9 @@ func (l *consumer) send() {
 	}
 }
 
-// load returns the message of the first delivery, and counts it once more in the connection's account, for the writer
-// to release. Of one that has begun, it may return only what the window takes, from the position at.
+// load returns the message of the first pending delivery, and charges it to the connection's memory account a second time; the writer
+// releases that charge. For a partly sent delivery, it may return only the part that fits into the session's window, starting at the offset
+// at.
 func (l *consumer) load() (m message.Message, at int64, err error) {
 	s, parked, sent := l.session, l.pending.At(0).parked, l.pending.At(0).sent
 	m = l.pending.At(0).message
@@ -208,6 +215,7 @@ func (l *consumer) load() (m message.Message, at int64, err error) {
 	return m, at, nil
 }
 
+// readSpool reads a parked delivery back from disk, and may wait for memory to do so.
 func (l *consumer) readSpool(parked *outgoing.Parked, sent int64) (shared *outgoing.Shared, at int64, err error) {
 	s, who := l.session, "connection "+l.session.client.Info.Name()
 	s.delivering.parkDuring(func() {
@@ -234,7 +242,7 @@ func (l *consumer) render(m *message.Message, redelivered bool) convert.Rendered
 	return l.convert.Render(m, redelivered)
 }
 
-// begin sends a delivery as far as the session's window allows, and parks the rest.
+// begin starts to send a delivery. It sends as much as the session's window allows, and parks the rest.
 func (l *consumer) begin(d *delivery, m *message.Message) (complete bool) {
 	s, r := l.session, l.render(m, d.redelivered)
 	if l.maxSize > 0 && uint64(r.Size) > l.maxSize {
@@ -258,14 +266,15 @@ func (l *consumer) begin(d *delivery, m *message.Message) (complete bool) {
 	return false
 }
 
-// resume goes on where the session's window has ended last time.
+// resume continues a delivery that was interrupted because the session's window was used up.
 func (l *consumer) resume(d *delivery, part []byte) (complete bool) {
 	_, left := l.sendFrames(d, [][]byte{part}, int(d.parked.Bytes()-d.sent))
 	d.sent = d.parked.Bytes() - int64(left)
 	return left == 0
 }
 
-// sendFrames sends parts of a delivery of which so many bytes are left, and returns what the window has not taken.
+// sendFrames sends transfer frames for a delivery with left unsent bytes, as far as the session's window allows. It returns the remaining
+// parts and their size.
 func (l *consumer) sendFrames(d *delivery, parts [][]byte, left int) ([][]byte, int) {
 	s := l.session
 	for ; left > 0 && s.remoteWindow > 0; s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1 {
@@ -291,15 +300,15 @@ func moveBytes(to, from [][]byte, n int) (_, rest [][]byte) {
 	return to, from
 }
 
-// end gives back all that the client has not settled. The link first loses its credit and last its place, so that
-// these messages neither come here again nor are overtaken at the next single active consumer.
+// end requeues all deliveries that the client has not settled. It withdraws the credit first, so that they are not delivered to this link
+// again. It cancels the consumer last, so that newer messages do not overtake them at the next single active consumer.
 func (l *consumer) end() {
 	s := l.session
 	l.credit = 0
 	l.allow(0)
 	s.delivering.requeueAll(l)
 	if l.begun && !l.settled {
-		l.pending.At(0).receipt = receipt{} // it was among the unsettled ones
+		l.pending.At(0).receipt = receipt{} // requeueAll has already returned it
 	}
 	l.begun = false
 	l.giveBack(0)

@@ -13,31 +13,34 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// delivering is what the consumers of a session share: the memory, the numbers and the outcomes of their deliveries.
+// delivering is the state that the consumer links of a session share: their schedule, the delivery IDs, and the unsettled deliveries. To
+// park a delivery is to hand it to the pager (package outgoing), which may move it to disk while it waits.
 type delivering struct {
 	session   *session
 	attached  uint64
 	byTag     map[string]*consumer
-	busy      []*consumer // those that have something to do
+	busy      []*consumer // the links that have work to do
 	nextID    uint32
 	unsettled map[uint32]receipt
 }
 
-// receipt is what it takes to settle a delivery.
+// receipt holds the data that are needed to settle a delivery.
 type receipt struct {
 	link     *consumer
 	token    door.Token // zero if no queue waits for the outcome
-	watched  uint64     // see inbox.watch; 0 if it is not
+	watched  uint64     // the tag from inbox.watch; 0 if the consumer timeout does not apply
 	releases int64      // see property.Releases
 }
 
+// activate schedules a link for the next sendAll.
 func (d *delivering) activate(l *consumer) {
 	if !l.busy {
 		l.busy, d.busy = true, append(d.busy, l)
 	}
 }
 
-// arrive takes a message that the connection's account holds already.
+// arrive queues a delivery from the broker at its link, or returns it to its queue if the link is gone. The connection's memory account
+// already counts the message.
 func (d *delivering) arrive(from *door.Delivery) {
 	l := d.byTag[from.ConsumerTag]
 	next := delivery{receipt: receipt{link: l, token: from.Token}, redelivered: from.Redelivered, message: from.Message}
@@ -45,17 +48,17 @@ func (d *delivering) arrive(from *door.Delivery) {
 		d.giveBack(from.ConsumerTag, &next)
 		return
 	}
-	if l.takes {
+	if l.removesMessages {
 		next.watched = d.session.inbox.watch(from.Token)
 	}
 	l.pending.Push(next)
 	d.activate(l)
 }
 
-// sendAll gives each busy link a turn. The one that uses up the session's window comes last next time.
+// sendAll lets each busy link work once. Links that had none of the session's window go first in the next round.
 func (d *delivering) sendAll() {
 	var starved, served []*consumer
-	for i := 0; i < len(d.busy); i++ { // it may grow meanwhile
+	for i := 0; i < len(d.busy); i++ { // the list may grow during the loop
 		l, hadWindow := d.busy[i], d.session.remoteWindow > 0
 		switch {
 		case l.ended || l.work():
@@ -70,22 +73,22 @@ func (d *delivering) sendAll() {
 	d.busy = append(append(d.busy[:0], starved...), served...)
 }
 
-// park hands what has to wait of a delivery to the pager, in place of its message.
+// park hands m, the unsent part of a delivery, to the pager, and releases the delivery's previous message.
 func (d *delivering) park(of *delivery, m message.Message) {
 	parked := d.session.client.Limits().Memory.Pager.Park(m)
 	d.release(of)
 	of.parked = parked
 }
 
-// parkDuring runs a wait for room. All that the session holds or gets meanwhile is parked, or sessions would wait for
-// the room that they hold themselves.
+// parkDuring runs wait, which waits for memory. Meanwhile it parks all deliveries that the session holds or receives, because otherwise
+// sessions could wait for memory that they hold themselves.
 func (d *delivering) parkDuring(wait func()) {
 	s, done := d.session, make(chan struct{})
 	go func() {
 		defer close(done)
 		wait()
 	}()
-	defer signal(s.inbox.wake) // for whatever else has woken it
+	defer signal(s.inbox.wake) // restores a wake-up that the loop may have consumed
 	for {
 		for _, from := range s.inbox.takeDeliveries() {
 			d.arrive(&from)
@@ -102,13 +105,14 @@ func (d *delivering) parkDuring(wait func()) {
 	}
 }
 
+// hold charges a message to the connection's memory account.
 func (d *delivering) hold(m *message.Message) {
 	var t outgoing.Tally
 	t.Add(m)
 	d.session.client.Held.Hold(&t)
 }
 
-// release lets go of a delivery's message.
+// release frees the memory that is charged for a delivery's message.
 func (d *delivering) release(of *delivery) {
 	if of.parked != nil {
 		of.parked.Release()
@@ -120,7 +124,7 @@ func (d *delivering) release(of *delivery) {
 	of.message = message.Message{}
 }
 
-// giveBack returns a message that the client has not got.
+// giveBack returns a message that never reached the client to its queue.
 func (d *delivering) giveBack(tag string, of *delivery) {
 	d.release(of)
 	d.conclude(door.Unseen, of.receipt)
@@ -129,7 +133,7 @@ func (d *delivering) giveBack(tag string, of *delivery) {
 	}
 }
 
-// begin numbers a delivery.
+// begin assigns the next delivery ID, and records the delivery as unsettled unless the link sends pre-settled.
 func (d *delivering) begin(r receipt) (id uint32) {
 	id, d.nextID = d.nextID, d.nextID+1
 	if !r.link.settled {
@@ -138,6 +142,7 @@ func (d *delivering) begin(r receipt) (id uint32) {
 	return id
 }
 
+// conclude stops a delivery's consumer timeout, and reports its outcome to the queue.
 func (d *delivering) conclude(o door.Outcome, r receipt) {
 	if r.watched != 0 {
 		d.session.inbox.unwatch(r.watched)
@@ -147,7 +152,7 @@ func (d *delivering) conclude(o door.Outcome, r receipt) {
 	}
 }
 
-// find returns the IDs of some unsettled deliveries, the oldest first.
+// find returns the IDs of the unsettled deliveries that wanted selects, the oldest first.
 func (d *delivering) find(wanted func(id uint32, r receipt) bool) (ids []uint32) {
 	for id, r := range d.unsettled {
 		if wanted(id, r) {
@@ -158,7 +163,7 @@ func (d *delivering) find(wanted func(id uint32, r receipt) bool) (ids []uint32)
 	return ids
 }
 
-// requeueAll counts a failed attempt if the whole session ends, as RabbitMQ does.
+// requeueAll requeues a link's unsettled deliveries. As in RabbitMQ, that counts as a failed attempt if the whole session ends.
 func (d *delivering) requeueAll(l *consumer) {
 	d.session.channel.WaivePenaltyIfLeaving()
 	o := amqp10wire.Outcome{State: amqp10wire.KindModified, Failed: d.session.last != nil || d.session.ctx.Err() != nil}
@@ -213,7 +218,7 @@ func (d *delivering) settleOne(id uint32, o *amqp10wire.Outcome) {
 	} else if o.Failed {
 		outcome = door.Abandoned
 	}
-	if r.link.counts && outcome != door.Acked {
+	if r.link.countsDeliveries && outcome != door.Acked {
 		if err := d.annotate(r, o.Annotations, outcome == door.Released); err != nil {
 			d.session.inbox.fail(err)
 			return
@@ -223,14 +228,15 @@ func (d *delivering) settleOne(id uint32, o *amqp10wire.Outcome) {
 	d.conclude(outcome, r)
 }
 
-// annotate tells a quorum queue what it is to keep of an outcome. released: the return is no failed attempt.
+// annotate passes the annotations of an outcome to a quorum queue, which keeps them with the message. released means that the requeue does
+// not count as a failed attempt.
 func (d *delivering) annotate(r receipt, annotations amqp10wire.Map, released bool) error {
 	headers, links := door.Table{}, d.session.channel.Links()
 	convert.AddAnnotations(headers, annotations)
 	if released {
 		headers[property.Releases] = r.releases + 1
 	}
-	delete(headers, "CC") // a consumer has no right to route
+	delete(headers, "CC") // a consumer must not add routing keys
 	if len(annotations) > 0 {
 		typed := maps.Clone(headers)
 		convert.KeepTypes(typed, annotations)
@@ -238,5 +244,5 @@ func (d *delivering) annotate(r receipt, annotations amqp10wire.Map, released bo
 			return nil
 		}
 	}
-	return links.Annotate(r.token, headers) // the values may fit without their types
+	return links.Annotate(r.token, headers) // without their types, the values may be small enough
 }

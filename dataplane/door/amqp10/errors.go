@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
+// conditions maps the reply codes of AMQP 0-9-1, which the broker uses internally, to the error conditions of AMQP 1.0.
 var conditions = map[uint16]amqp10wire.Symbol{
 	door.AccessRefused: amqp10wire.UnauthorizedAccess, door.NotFound: amqp10wire.NotFound, door.ResourceLocked: amqp10wire.ResourceLocked,
 	door.PreconditionFailed: amqp10wire.PreconditionFailed, door.NotAllowed: amqp10wire.NotAllowed,
@@ -14,7 +15,7 @@ var conditions = map[uint16]amqp10wire.Symbol{
 	door.SyntaxError: amqp10wire.InvalidField, door.CommandInvalid: amqp10wire.InvalidField,
 }
 
-// errorOf is what a client is told of an error.
+// errorOf converts an error into the AMQP 1.0 error that the client receives.
 func errorOf(err error) *amqp10wire.Error {
 	if own, ok := errors.AsType[*amqp10wire.Error](err); ok {
 		return own
@@ -26,7 +27,7 @@ func errorOf(err error) *amqp10wire.Error {
 		return amqp10wire.Errorf(amqp10wire.ConnectionForced, "Connection forced: %s", e.Text)
 	case e.Kind == door.LimitReached || e.Kind == door.Overloaded:
 		condition = amqp10wire.ResourceLimitExceeded
-	case e.Kind == door.QueueDown: // as in RabbitMQ, whose clients take not-found as final
+	case e.Kind == door.QueueDown: // as in RabbitMQ, whose clients do not retry after not-found
 		return amqp10wire.Errorf(amqp10wire.InternalError, "%s", e.Text)
 	case !known:
 		return amqp10wire.Errorf(amqp10wire.InternalError, "%v; the node's log has the cause", e)
@@ -34,7 +35,7 @@ func errorOf(err error) *amqp10wire.Error {
 	return amqp10wire.Errorf(condition, "%v", e)
 }
 
-// isRefusal tells the errors that a client can be told from those of its socket.
+// isRefusal reports whether err can be reported to the client, unlike a failure of the socket.
 func isRefusal(err error) bool {
 	_, own := errors.AsType[*amqp10wire.Error](err)
 	_, common := errors.AsType[*door.Error](err)
@@ -57,7 +58,7 @@ func endsConnection(err error) bool {
 	return told == amqp10wire.ConnectionForced || told == amqp10wire.InternalError && !hasKind(err, door.QueueDown)
 }
 
-// endsSession reports whether an error of one link reaches beyond it. A refused right does, as in RabbitMQ.
+// endsSession reports whether an error of one link also ends its session. As in RabbitMQ, a missing permission does.
 func endsSession(err error) bool {
 	e, ok := errors.AsType[*door.Error](err)
 	return ok && e.Code == door.AccessRefused && e.Kind != door.ReservedName || endsConnection(err)

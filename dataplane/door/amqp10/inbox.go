@@ -12,11 +12,11 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// maxInbox is how many bytes of frames may wait for a session before the reader does.
+// maxInbox is how many bytes of frames may wait for a session before the reader blocks.
 const maxInbox = 128 << 10
 
-// inbox is all that a session shares with other goroutines: the reader's frames, the broker's news, and the figures
-// for operators. It is the channel's door.Front, so nothing here blocks.
+// inbox holds all state that a session shares with other goroutines: the frames from the reader, the events from the broker, and the
+// statistics for operators. It is the channel's door.Front, so none of its methods blocks.
 type inbox struct {
 	wake chan struct{}
 	room chan<- struct{}
@@ -30,21 +30,22 @@ type inbox struct {
 	weight int64
 	news   news
 	last   bool // the client has ended the session
-	closed bool // the session takes nothing more
+	closed bool // the session accepts no more frames or deliveries
 	// waiting are the deliveries that the consumer timeout applies to.
 	waiting door.Deliveries
 	tags    uint64
 	shown   info.Channel
 }
 
-// news is what the broker has told a session.
+// news collects the broker's events for a session: deliveries, the sequence numbers of confirmed (taken) and refused publishes, and
+// consumers that have ended.
 type news struct {
 	deliveries      []door.Delivery
 	taken, refused  []uint64
-	cancelled, down []string // tags of consumers
+	cancelled, down []string // the tags of consumers whose queues were deleted or are down
 }
 
-// push reports false if the session has failed, and so drops the frame.
+// push queues a frame for the session. If the session is closed, it drops the frame and returns false.
 func (in *inbox) push(f frame) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -173,6 +174,7 @@ func (in *inbox) Waiting(now time.Time) door.Ages {
 	return in.waiting.Look(now, nil)
 }
 
+// show stores the statistics that Describe returns.
 func (in *inbox) show(c info.Channel) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 // link is a publisher or a consumer. Its methods are called on its session's goroutine.
 type link interface {
 	state() *linkState
-	// attach completes the broker's answer to the client's attach.
+	// attach sets the link up for the client's request, and fills in the broker's answer.
 	attach(request, answer *amqp10wire.Attach) error
 	transfer(*frame)
 	flow(*amqp10wire.Flow)
@@ -21,7 +21,7 @@ type link interface {
 	end()
 }
 
-// linkState is what links of both directions have.
+// linkState is the state that publisher and consumer links have in common.
 type linkState struct {
 	session *session
 	name    string
@@ -29,8 +29,8 @@ type linkState struct {
 	// count and credit are the standard's delivery-count and link-credit.
 	count, credit uint32
 	available     amqp10wire.Optional[uint32] // messages that a consumer's queue had ready when it was last asked
-	queue         string                      // "" if its address names none
-	temporary     bool                        // the queue ends with the link
+	queue         string                      // "" if the link's address names no queue
+	temporary     bool                        // the queue is deleted when the link ends
 	management    bool
 	// ended is set when either side has detached.
 	ended bool
@@ -38,7 +38,7 @@ type linkState struct {
 
 func (l *linkState) state() *linkState { return l }
 
-// shortName is for the log.
+// shortName returns the link's name, truncated for the log.
 func (l *linkState) shortName() string { return fmt.Sprintf("%.200s", l.name) }
 
 func (l *linkState) sendFlow(drain bool) {
@@ -48,15 +48,15 @@ func (l *linkState) sendFlow(drain bool) {
 	})
 }
 
-// declareTemporary gives the link a queue of its own.
+// declareTemporary declares an exclusive queue that is deleted with the link.
 func (l *linkState) declareTemporary() error {
 	q, err := l.session.channel.QueueDeclare(l.session.ctx, door.QueueDeclare{Exclusive: true})
 	l.queue, l.temporary = q.Name, err == nil
 	return err
 }
 
-// provideQueue finds the queue of an address, and declares a missing one if the address asks for that. That queue is durable
-// whatever the terminus says: libraries leave the terminus transient, and yet send durable messages, which a restart must not delete.
+// provideQueue finds the queue of an address, and declares a missing one if the address asks for that. The new queue is always durable,
+// because client libraries leave the terminus transient even when they send durable messages, which a restart must not delete.
 func (l *linkState) provideQueue(to address) (door.QueueDetails, error) {
 	s := l.session
 	l.queue = to.key
@@ -70,7 +70,7 @@ func (l *linkState) provideQueue(to address) (door.QueueDetails, error) {
 	return s.channel.Links().FindQueue(s.ctx, to.key, false)
 }
 
-// handles is a set. A refused link takes only this one bit, since the node has not agreed to spare it any memory.
+// handles is a bit set of link handles. A refused link occupies only one bit in it, because the node has not granted it any memory.
 type handles [maxHandle/8 + 1]uint8
 
 func (h *handles) has(handle uint32) bool {
@@ -85,7 +85,7 @@ func (h *handles) remove(handle uint32) {
 	}
 }
 
-// link is nil for a handle that the broker has detached. An unknown one fails the session.
+// link returns the link with a handle, or nil if the broker has detached it. An unknown handle fails the session.
 func (s *session) link(handle uint32) link {
 	l := s.links[handle]
 	if l == nil && !s.detached.has(handle) {
@@ -94,9 +94,10 @@ func (s *session) link(handle uint32) link {
 	return l
 }
 
-// maxLinkName bounds what a session remembers of a link.
+// maxLinkName limits the length of a link's name, which the session has to store.
 const maxLinkName = 2048
 
+// attach handles a client's attach frame. A refused link is answered with an attach without source and target, followed by a detach.
 func (s *session) attach(a *amqp10wire.Attach) {
 	if a.Handle > maxHandle || s.links[a.Handle] != nil || s.detached.has(a.Handle) {
 		s.inbox.fail(amqp10wire.Errorf(amqp10wire.HandleInUse, "the handle %d is in use, or above %d", a.Handle, maxHandle))
@@ -148,7 +149,7 @@ func checkAttach(a *amqp10wire.Attach) error {
 	return nil
 }
 
-// refuse ends a link for an error, or the whole session if the error reaches that far.
+// refuse detaches a link with an error, or fails the whole session if the error requires that; see endsSession.
 func (s *session) refuse(l link, err error) {
 	switch told := errorOf(err); {
 	case endsSession(err) || s.ctx.Err() != nil:
@@ -168,12 +169,13 @@ func (s *session) detach(l link, d *amqp10wire.Detach) {
 
 func (s *session) endLinks() {
 	for _, handle := range slices.Sorted(maps.Keys(s.links)) {
-		if l := s.links[handle]; l != nil { // the end of one may bring news that detaches another
+		if l := s.links[handle]; l != nil { // ending one link may process events that detach another
 			s.endLink(l)
 		}
 	}
 }
 
+// endLink ends a link once, and deletes its temporary queue.
 func (s *session) endLink(l link) {
 	state := l.state()
 	if state.ended {

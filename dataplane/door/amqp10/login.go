@@ -14,13 +14,13 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// announcedVersion is the release of RabbitMQ that these connections behave like. Its clients choose features by it.
+// announcedVersion is the RabbitMQ release that these connections behave like. RabbitMQ's clients choose their features by it.
 const announcedVersion = "4.2.5"
 
 // shortestIdleTimeout keeps a client from having the node send empty frames without pause.
 const shortestIdleTimeout = 100 * time.Millisecond
 
-// logIn runs from the first protocol header to the broker's open, within the deadline that the socket has.
+// logIn runs the handshake from the first protocol header to the broker's open frame, under the socket's existing deadline.
 func (c *conn) logIn() error {
 	header, err := c.in.header()
 	switch {
@@ -52,6 +52,7 @@ func (c *conn) logIn() error {
 	return err
 }
 
+// expect reads the next frame, which must be a P.
 func expect[P amqp10wire.Performative](c *conn) (P, error) {
 	f, err := c.in.next()
 	p, ok := f.Performative.(P)
@@ -73,7 +74,7 @@ func (c *conn) mechanisms() (offered []amqp10wire.Symbol) {
 	return offered
 }
 
-// negotiate is the exchange of SASL.
+// negotiate runs the SASL exchange, and logs the client in.
 func (c *conn) negotiate() error {
 	c.out.sendHeader(amqp10wire.HeaderSASL)
 	c.out.send(amqp10wire.KindSASLMechanisms.With(amqp10wire.ArrayOf(c.mechanisms()...)))
@@ -120,6 +121,7 @@ func (c *conn) credentials(init *amqp10wire.SASLInit) (cred door.Credentials, er
 	return cred, err
 }
 
+// open handles the client's open frame: it negotiates the limits, and opens the virtual host.
 func (c *conn) open(o *amqp10wire.Open) error {
 	idle := time.Duration(o.IdleTimeout) * time.Millisecond
 	switch {
@@ -132,7 +134,7 @@ func (c *conn) open(o *amqp10wire.Open) error {
 	if err != nil {
 		return amqp10wire.Errorf(amqp10wire.InvalidField, "the properties of the connection: %v", err)
 	}
-	delete(properties, door.Resends) // it changes what refusals mean, and only the node's own client obeys that
+	delete(properties, door.Resends) // it changes the meaning of refusals, which only the node's own client understands
 	about := &c.client.Info
 	about.ClientProperties, about.Details = properties, door.Table{"container_id": o.ContainerID}
 	about.FrameMax = min(o.MaxFrameSize, c.cfg.FrameMax)
@@ -152,8 +154,8 @@ func (c *conn) open(o *amqp10wire.Open) error {
 	return c.client.Socket.SetDeadline(time.Time{})
 }
 
-// sendOpen is only for a client that is let in. The standard would have it precede the close of a refusal, too, but
-// RabbitMQ's clients take any open for success, and would connect again for ever.
+// sendOpen sends the broker's open frame, but only to a client that is admitted. The standard also requires an open before the close of a
+// refusal, but RabbitMQ's clients treat any open as success, and would reconnect for ever.
 func (c *conn) sendOpen() {
 	properties := door.Table{
 		"product": "RabbitMQ", "version": announcedVersion, "platform": c.cfg.Platform, "node": c.cfg.Node,

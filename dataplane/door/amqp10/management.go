@@ -12,18 +12,18 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// managementAddress is that of a pair of links with one name, on which RabbitMQ's clients make requests in the manner
-// of HTTP: the property subject is the method or the status, and the property to is the path.
+// managementAddress is the address of a pair of links with the same name, over which RabbitMQ's clients declare queues, exchanges and
+// bindings. The requests resemble HTTP: the property subject carries the method or the status, and the property to carries the path.
 const managementAddress = "/management"
 
 const (
-	// maxUnreadAnswers is how many answers may wait for their client.
+	// maxUnreadAnswers limits the answers that wait for the client to read them.
 	maxUnreadAnswers = 1024
 	// maxRequest bounds the body of a request, in bytes.
 	maxRequest = 128 << 10
 )
 
-// management answers the requests of a session.
+// management handles the management requests of a session.
 type management struct{ *session }
 
 type response struct {
@@ -37,7 +37,7 @@ func badRequest(format string, args ...any) error {
 	return amqp10wire.Errorf(amqp10wire.InvalidField, format, args...)
 }
 
-// serve answers a request on the link that is paired with the named one.
+// serve carries out a request, and queues the answer on the receiving link with the name pair.
 func (m management) serve(pair string, request *amqp10wire.Message) error {
 	var to *consumer
 	for _, l := range m.links {
@@ -67,7 +67,8 @@ func (m management) serve(pair string, request *amqp10wire.Message) error {
 	return nil
 }
 
-// withLongBools encodes an answer as RabbitMQ does. Its JavaScript client reads the short form of true as false.
+// withLongBools makes an answer use the long encoding of booleans, as RabbitMQ does. RabbitMQ's JavaScript client reads the short form of
+// true as false.
 func withLongBools(v any) any {
 	switch v := v.(type) {
 	case bool:
@@ -84,7 +85,7 @@ func withLongBools(v any) any {
 	return v
 }
 
-// refusal is RabbitMQ's answer to a request that has failed, or the error if that ends the session.
+// refusal converts the error of a request into the response that RabbitMQ gives. An error that ends the session is returned instead.
 func refusal(method string, err error) (response, error) {
 	told := errorOf(err)
 	r := response{"400", told.Description}
@@ -105,6 +106,7 @@ func refusal(method string, err error) (response, error) {
 	return r, nil
 }
 
+// carryOut dispatches a request by its method and path. section is the encoded body.
 func (m management) carryOut(method, target string, section []byte) (response, error) {
 	body, err := bodyOf(section)
 	if err != nil {
@@ -160,7 +162,7 @@ func bodyOf(section []byte) (any, error) {
 	return v.(amqp10wire.Described).Value, nil
 }
 
-// readFields stores the entries of a request's map in the *bool, *string or *door.Table of their names.
+// readFields stores each entry of a request's map in the *bool, *string or *door.Table that fields has under its name.
 func readFields(body any, fields map[string]any) (err error) {
 	entries, ok := body.(amqp10wire.Map)
 	if !ok {
@@ -188,6 +190,7 @@ func readFields(body any, fields map[string]any) (err error) {
 	return nil
 }
 
+// counted builds the response that reports how many messages were deleted.
 func counted(messages uint32, err error) (response, error) {
 	return response{"200", amqp10wire.Map{{Key: "message_count", Value: uint64(messages)}}}, err
 }
@@ -232,7 +235,7 @@ func (m management) declareExchange(name string, body any) error {
 	return m.channel.ExchangeDeclare(m.ctx, d)
 }
 
-// renewToken closes the connection if the token is refused, as RabbitMQ does.
+// renewToken replaces the connection's access token. If the token is refused, it closes the connection, as RabbitMQ does.
 func (m management) renewToken(body any) error {
 	token, ok := body.([]byte)
 	if !ok {

@@ -15,8 +15,8 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// A sender's credit is what fits into creditBytes by the size of its last message, since the node has to keep that much
-// when the link is blocked.
+// These constants size a sender's credit. It is the number of messages of the last one's size that fit into creditBytes, because the node
+// has to buffer that many if the link becomes blocked.
 const (
 	firstCredit = 128
 	minCredit   = 4
@@ -27,13 +27,13 @@ const (
 // rejectionLogEvery is how often a session logs that queues refuse its messages.
 const rejectionLogEvery = time.Minute
 
-// publishing is what the publishers of a session share: the confirms that are to come, and who is blocked.
+// publishing is the state that the publisher links of a session share: the publishes that await a confirm, and the links that are blocked.
 type publishing struct {
 	session     *session
 	sequence    uint64
 	unconfirmed map[uint64]unconfirmed
 	blocked     []*publisher
-	logged      time.Time // the last rejection
+	logged      time.Time // when a rejection was last logged
 }
 
 type unconfirmed struct {
@@ -41,7 +41,7 @@ type unconfirmed struct {
 	id   uint32
 }
 
-// answer settles publishes, with one frame for each run of one link.
+// answer settles publishes with an outcome, using one frame for each consecutive range of one link.
 func (p *publishing) answer(sequences []uint64, o amqp10wire.Outcome) {
 	var run unconfirmed
 	var length uint32
@@ -60,7 +60,8 @@ func (p *publishing) answer(sequences []uint64, o amqp10wire.Outcome) {
 	run.link.answer(run.id, length, o)
 }
 
-// reject gives the cause only to the log, because RabbitMQ's shovel does not know a rejection that has one.
+// reject settles publishes that a queue has refused. The cause goes only to the log, because RabbitMQ's shovel does not recognise a
+// rejection that carries an error.
 func (p *publishing) reject(sequences []uint64) {
 	for _, seq := range sequences {
 		if l := p.unconfirmed[seq].link; l != nil && time.Since(p.logged) >= rejectionLogEvery {
@@ -72,7 +73,7 @@ func (p *publishing) reject(sequences []uint64) {
 	p.answer(sequences, amqp10wire.Outcome{State: amqp10wire.KindRejected})
 }
 
-// resume has the blocked links go on as far as they can.
+// resume publishes as much of the blocked links' backlogs as is possible now.
 func (p *publishing) resume() {
 	p.blocked = slices.DeleteFunc(p.blocked, func(l *publisher) bool {
 		for l.backlog.Len() > 0 && p.session.ctx.Err() == nil && l.ready(l.backlog.At(0)) {
@@ -85,7 +86,8 @@ func (p *publishing) resume() {
 	})
 }
 
-// parkBacklog is repeated while the link is blocked, since the pool may fill or the disk get room meanwhile.
+// parkBacklog moves the backlog's bodies to disk if memory is short. It is repeated while the link is blocked, because the memory pool may
+// fill up, or disk space may become free.
 func (l *publisher) parkBacklog() {
 	if l.backlog.Len() > 0 {
 		l.session.recheck = time.After(recheckInterval)
@@ -97,14 +99,15 @@ func (l *publisher) parkBacklog() {
 	}
 }
 
-// publisher is a link on which the client sends.
+// publisher is a link on which the client sends messages. While an alarm or a queue's back-pressure blocks the link, its messages wait in
+// backlog.
 type publisher struct {
 	linkState
 	to        address
-	anonymous bool   // each message has its own address
-	window    uint32 // the credit that it is granted at a time
+	anonymous bool   // the link has no target, and each message has its own address
+	window    uint32 // the credit that the link is granted at a time
 	backlog   deque.Deque[frame]
-	waiting   atomic.Bool // for a queue or for the end of an alarm
+	waiting   atomic.Bool // the link waits for a queue or for the end of an alarm
 }
 
 func (l *publisher) attach(a, answer *amqp10wire.Attach) (err error) {
@@ -137,7 +140,7 @@ func (l *publisher) attach(a, answer *amqp10wire.Attach) (err error) {
 	return err
 }
 
-// end leaves the backlog to be published: a sender that settles in advance may detach right after its last message.
+// end does nothing, so the backlog is still published. A sender of pre-settled messages may detach right after its last message.
 func (l *publisher) end() {}
 
 func (l *publisher) flow(f *amqp10wire.Flow) {
@@ -150,6 +153,7 @@ func (l *publisher) flow(f *amqp10wire.Flow) {
 	}
 }
 
+// grant renews the link's credit once half of it is used, unless the link has a backlog.
 func (l *publisher) grant() {
 	if !l.ended && l.backlog.Len() == 0 && l.credit <= l.window/2 {
 		l.credit = l.window
@@ -227,7 +231,8 @@ func (l *publisher) dropBacklog() {
 	}
 }
 
-// ready puts a message into its frame's payload, unless the link is blocked. Its session is then woken when that ends.
+// ready reports whether a message can be published now, and if so loads its body into f.payload. Otherwise the link is blocked, and its
+// session is woken when that ends.
 func (l *publisher) ready(f *frame) bool {
 	s := l.session
 	var err error
@@ -247,6 +252,7 @@ func (l *publisher) ready(f *frame) bool {
 	return err == nil
 }
 
+// waitFor blocks the link until wait, which runs on another goroutine, has returned.
 func (l *publisher) waitFor(wait func()) {
 	l.waiting.Store(true)
 	l.session.waits.Go(func() {
@@ -256,7 +262,7 @@ func (l *publisher) waitFor(wait func()) {
 	})
 }
 
-// publish hands a message to the broker. A fault ends the link, except that an anonymous one only rejects the message.
+// publish hands a message to the broker. An error detaches the link, except that an anonymous link only rejects the message.
 func (l *publisher) publish(f *frame) {
 	s, t := l.session, f.Performative.(*amqp10wire.Transfer)
 	m, err := l.parse(f)
@@ -307,7 +313,7 @@ func (l *publisher) checkSize(size int64) error {
 	return nil
 }
 
-// addressed gives a message its exchange and its routing key.
+// addressed sets a message's exchange and routing key, from the link's target or the message's own address.
 func (l *publisher) addressed(m *message.Message, p *amqp10wire.Properties) (err error) {
 	to := l.to
 	if l.anonymous {
@@ -324,6 +330,8 @@ func (l *publisher) addressed(m *message.Message, p *amqp10wire.Properties) (err
 	return nil
 }
 
+// route converts a message to its stored form and publishes it. An unsettled message that reaches no queue is released, or ends the link if
+// the link's own queue was deleted.
 func (l *publisher) route(t *amqp10wire.Transfer, m *amqp10wire.Message) error {
 	s, p := l.session, &l.session.publishing
 	stored, claims, err := s.conn.cfg.Convert.Store(m)
@@ -331,7 +339,7 @@ func (l *publisher) route(t *amqp10wire.Transfer, m *amqp10wire.Message) error {
 		return err
 	}
 	accepted, err := s.channel.Accept(door.Publish{Mandatory: !t.Settled, Message: stored}, claims)
-	if hasCode(err, door.PreconditionFailed) { // size and time to live are right, so it is the user
+	if hasCode(err, door.PreconditionFailed) { // size and time to live are valid here, so the user-id was refused
 		return amqp10wire.Errorf(amqp10wire.UnauthorizedAccess, "%v", err)
 	} else if err != nil {
 		return err
@@ -363,7 +371,7 @@ func (l *publisher) route(t *amqp10wire.Transfer, m *amqp10wire.Message) error {
 	return err
 }
 
-// answer settles a run of deliveries. l may be nil if that is empty.
+// answer settles length consecutive deliveries. l may be nil if length is 0.
 func (l *publisher) answer(first, length uint32, o amqp10wire.Outcome) {
 	if length > 0 && !l.ended {
 		l.session.send(&amqp10wire.Disposition{Receiver: true, First: first, Last: first + length - 1, Settled: true, Outcome: o})

@@ -15,23 +15,23 @@ import (
 
 const (
 	readSize = 8 << 10
-	// maxLoginFrame leaves room for an access token.
+	// maxLoginFrame is the largest frame during the login. It leaves room for an access token.
 	maxLoginFrame = 64 << 10
-	// firstRead is how much memory a frame gets before it has come.
+	// firstRead is the most memory that is allocated for a frame before its bytes have arrived.
 	firstRead = 128 << 10
-	// frameWeight is what the node keeps about a frame besides its bytes.
+	// frameWeight is the estimated memory overhead of a frame, in bytes.
 	frameWeight = 256
 )
 
-// frame is what a client has sent. A transfer reaches its session only as a whole message.
+// frame is one frame from the client. The transfer frames of a message are joined, and reach their session as one frame.
 type frame struct {
 	amqp10wire.Performative
 	channel uint16
-	// A message is in payload or in body, unless it was too large to keep.
+	// A message is in payload or in body. Both are empty if it was too large to keep.
 	payload []byte
 	body    *incoming.Body
-	size    int64 // of the message, or else of the frame
-	// admitted: there was no alarm when the first of its several frames came.
+	size    int64 // the size of the message, or of the frame if it is no transfer
+	// admitted is set if the message spans several frames, and no alarm was on when the first one arrived.
 	admitted bool
 }
 
@@ -40,11 +40,11 @@ type linkID struct {
 	handle  uint32
 }
 
-// reader cuts a connection's frames, joins the parts of its messages, and stops while the node holds too many of them.
+// reader splits a connection's input into frames, and reassembles its messages. It blocks while too many of them wait in the node.
 type reader struct {
 	conn       *conn
 	buffer     *bufio.Reader
-	unread     []byte // what another protocol has read
+	unread     []byte // bytes that another protocol read before handing the connection over
 	maxFrame   uint32
 	timeout    time.Duration     // for one read; 0 or less: none
 	unfinished map[linkID]*frame // messages whose last frames have not come
@@ -58,7 +58,7 @@ func newReader(c *conn, read []byte) *reader {
 	return r
 }
 
-// Read feeds the buffer. It limits the wait for the client, but not the time in which the reader is held back.
+// Read fills the buffer. Its timeout covers only the wait for the client, not the time in which the reader is blocked.
 func (r *reader) Read(b []byte) (int, error) {
 	if n := copy(b, r.unread); n > 0 {
 		r.unread = r.unread[n:]
@@ -81,10 +81,11 @@ func (r *reader) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// take reads n bytes into a new buffer.
 func (r *reader) take(n int) ([]byte, error) {
 	b := make([]byte, min(n, firstRead))
 	_, err := io.ReadFull(r.buffer, b)
-	for have := len(b); err == nil && have < n; have = len(b) { // an announcement alone takes no memory
+	for have := len(b); err == nil && have < n; have = len(b) { // grow as the bytes arrive, so that announcing a large frame costs no memory
 		b = append(b, make([]byte, min(n-have, have))...)
 		_, err = io.ReadFull(r.buffer, b[have:])
 	}
@@ -96,7 +97,7 @@ func (r *reader) header() (string, error) {
 	return string(b), err
 }
 
-// next passes over empty frames. The result has memory of its own.
+// next reads the next frame, and skips empty ones. The result shares no memory with the reader.
 func (r *reader) next() (frame, error) {
 	for {
 		b, err := r.take(amqp10wire.FrameHeadSize)
@@ -121,7 +122,7 @@ func (r *reader) next() (frame, error) {
 	}
 }
 
-// route hands a frame to its session, which may be nil, and waits until the next one may be read.
+// route hands a frame to its session, and then waits until there is room to read the next one. A nil session is a protocol error.
 func (r *reader) route(s *session, f frame) error {
 	if s == nil || s.inbox.ended() {
 		return amqp10wire.Errorf(amqp10wire.IllegalState, "%s on channel %d, which has no session", amqp10wire.Name(f.Performative), f.channel)
@@ -160,7 +161,7 @@ func (r *reader) route(s *session, f frame) error {
 	return nil
 }
 
-// join adds a transfer to its message, and puts that into f once it is complete.
+// join adds a transfer frame to its message. Once the message is complete, it replaces *f.
 func (r *reader) join(f *frame, t *amqp10wire.Transfer) (complete bool, _ error) {
 	id, client := linkID{f.channel, t.Handle}, r.conn.client
 	u := r.unfinished[id]

@@ -14,35 +14,36 @@ import (
 )
 
 const (
-	// maxHandle bounds the links of a session.
+	// maxHandle is the highest link handle, and so limits the links of a session.
 	maxHandle = 4095
-	// window is a session's incoming window, in frames. It never closes, since that would stop all links at once.
+	// window is a session's incoming window, in frames. It never closes, because that would stop all links at once.
 	window = math.MaxInt32
 )
 
-// session carries out the frames of one channel, and owns its links.
+// session is one AMQP 1.0 session. Its goroutine processes the frames of one channel, and owns the session's links.
 type session struct {
 	conn   *conn
 	client *door.Client
 	number uint16
-	ctx    context.Context // its cause is why the session fails
+	ctx    context.Context // cancelled with the reason when the session fails
 	inbox  inbox
 	done   chan struct{}
-	// nextIncoming is counted by the reader.
+	// nextIncoming is the next incoming transfer ID. The reader advances it.
 	nextIncoming atomic.Uint32
-	// recheck wakes the session for a drain or a backlog; it may be nil.
+	// recheck is a timer that wakes the session to retry a drain or a blocked link. It may be nil.
 	recheck <-chan time.Time
 
 	channel      *door.Channel
 	links        map[uint32]link // by the client's handle, which is also the broker's
-	detached     handles         // of the links that the broker has detached, and the client has not
+	detached     handles         // the links that the broker has detached, and the client has not yet
 	publishing   publishing
 	delivering   delivering
 	out          batch
 	nextOutgoing uint32
-	remoteWindow uint32 // frames that the client still takes
+	remoteWindow uint32 // how many more transfer frames the client accepts
 	waits        sync.WaitGroup
-	// last is the client's end or close. Blocked links then get a moment to hand over their messages.
+	// last is the client's end or close frame, once it has arrived. Blocked links then get a short time to publish their remaining
+	// messages.
 	last amqp10wire.Performative
 }
 
@@ -58,7 +59,7 @@ func newSession(c *conn, number uint16, b *amqp10wire.Begin) *session {
 	return s
 }
 
-// run is the session's life.
+// run is the session's goroutine. It opens the broker's channel, serves the session, and then tells the client how it ended.
 func (s *session) run(about door.ChannelInfo) {
 	defer close(s.done)
 	defer s.inbox.fail(nil)
@@ -91,6 +92,7 @@ const recheckInterval = 500 * time.Millisecond
 var errStillBlocked = amqp10wire.Errorf(amqp10wire.ResourceLimitExceeded,
 	"the last messages were not published, because an alarm or a slow queue still blocks their link")
 
+// serve is the session's event loop. It returns nil when the client has ended the session and no link is blocked.
 func (s *session) serve() error {
 	var late <-chan time.Time
 	for s.ctx.Err() == nil {
@@ -115,14 +117,14 @@ func (s *session) serve() error {
 			}
 			frames[i].body.Free()
 		}
-		s.hear()
+		s.handleEvents()
 		s.publishing.resume()
 		s.delivering.sendAll()
 	}
 	return context.Cause(s.ctx)
 }
 
-// flush precedes every wait: what the session has gathered leaves for the queues and for the client.
+// flush sends the session's batched work to the queues and to the client, and updates its statistics. It is called before every wait.
 func (s *session) flush() {
 	s.channel.Flush()
 	s.inbox.show(info.Channel{
@@ -132,8 +134,8 @@ func (s *session) flush() {
 	s.conn.out.push(&s.out)
 }
 
-// hear takes the broker's news.
-func (s *session) hear() {
+// handleEvents processes the broker's events: confirms, deliveries, and consumers whose queues were deleted or are down.
+func (s *session) handleEvents() {
 	n := s.inbox.takeNews()
 	s.publishing.answer(n.taken, amqp10wire.Outcome{State: amqp10wire.KindAccepted})
 	s.publishing.reject(n.refused)
@@ -159,7 +161,7 @@ func (s *session) handle(f *frame) {
 			l.transfer(f)
 		}
 	case *amqp10wire.Disposition:
-		if p.Receiver { // a sender's tells nothing, because the broker settles first
+		if p.Receiver { // a sender's disposition is irrelevant, because the broker settles first
 			s.delivering.settle(p)
 		}
 	case *amqp10wire.Flow:
@@ -194,10 +196,10 @@ func (s *session) sendFlow(f *amqp10wire.Flow) {
 	s.send(f)
 }
 
-// errEnded is the cause of a session that has ended in order.
+// errEnded is the cancellation cause of a session that has ended normally.
 var errEnded = errors.New("the session has ended")
 
-// close gives back all that the session holds.
+// close ends the links and the broker's channel, and frees all messages that the session holds.
 func (s *session) close() {
 	s.inbox.fail(errEnded)
 	if s.channel != nil {

@@ -10,16 +10,16 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Capabilities of a source.
+// The capabilities that a client can set on the source of a receiving link.
 const (
-	// volatileQueue makes a dynamic one direct reply-to.
+	// volatileQueue turns a dynamic source into direct reply-to.
 	volatileQueue amqp10wire.Symbol = "rabbitmq:volatile-queue"
-	// With these, JMS says that it subscribes, and does not browse.
+	// JMS clients set these to mark a subscription, as opposed to browsing a queue.
 	topic          amqp10wire.Symbol = "topic"
 	temporaryTopic amqp10wire.Symbol = "temporary-topic"
 )
 
-// streamFilters are the arguments of a consumer that RabbitMQ's filters stand for.
+// streamFilters maps RabbitMQ's stream filters to the equivalent consumer arguments.
 var streamFilters = map[string]string{
 	"rabbitmq:stream-offset-spec": "x-stream-offset", "rabbitmq:stream-filter": "x-stream-filter",
 	"rabbitmq:stream-match-unfiltered": "x-stream-match-unfiltered",
@@ -30,6 +30,7 @@ var errFilters = unsupported("Filters on queues are", "read a stream instead")
 var outcomes = amqp10wire.ArrayOf[amqp10wire.Symbol](
 	"amqp:accepted:list", "amqp:rejected:list", "amqp:released:list", "amqp:modified:list")
 
+// attach sets up a receiving link: it resolves the source to a queue, and starts a consumer on it.
 func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 	if a.Source == nil {
 		if a.Source, err = l.recallSource(); err != nil {
@@ -61,7 +62,7 @@ func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 		return err
 	}
 	request.Queue, l.tag = l.queue, request.Tag
-	request.Exclusive = source.Has(temporaryTopic) // it is a queue, so subscribers would split its messages
+	request.Exclusive = source.Has(temporaryTopic) // a temporary topic is one queue, so several subscribers would split its messages
 	others := len(d.byTag)
 	d.byTag[l.tag] = l
 	if err := s.channel.Consume(s.ctx, request, others); request.Exclusive && hasKind(err, door.InExclusiveUse) {
@@ -78,7 +79,7 @@ func (l *consumer) attach(a, answer *amqp10wire.Attach) (err error) {
 	return nil
 }
 
-// findQueue finds or makes the queue of a source, and fits the request to its type.
+// findQueue finds or creates the queue of a source, and adapts the consume request to the queue's type.
 func (l *consumer) findQueue(source *amqp10wire.Terminus, request *door.Consume) error {
 	var q door.QueueDetails
 	from, err := parseAddress(source.Address)
@@ -102,10 +103,10 @@ func (l *consumer) findQueue(source *amqp10wire.Terminus, request *door.Consume)
 	default:
 		q, err = l.subscribe(source, from)
 	}
-	l.takes, l.counts = q.Type != "stream", q.Type == "quorum"
+	l.removesMessages, l.countsDeliveries = q.Type != "stream", q.Type == "quorum"
 	switch {
 	case err != nil:
-	case !l.takes:
+	case !l.removesMessages:
 		request.Prefetch = math.MaxUint16
 	case source.DistributionMode == "copy" && !l.temporary && !l.durable && !source.Has(topic) && !source.Has(temporaryTopic):
 		return unsupported("Browsing a queue is", "read a stream instead")
@@ -115,6 +116,7 @@ func (l *consumer) findQueue(source *amqp10wire.Terminus, request *door.Consume)
 	return err
 }
 
+// consumerArguments converts a link's priority and filters into consumer arguments.
 func consumerArguments(a *amqp10wire.Attach) (door.Table, error) {
 	var args amqp10wire.Map
 	if priority := a.Properties.Get("rabbitmq:priority"); priority != nil {
@@ -137,7 +139,7 @@ func consumerArguments(a *amqp10wire.Attach) (door.Table, error) {
 	return argumentsOf(args)
 }
 
-// argumentsOf refuses what AMQP 0-9-1 would refuse in a method.
+// argumentsOf converts a map into a field table. It refuses a map that AMQP 0-9-1 would refuse as the arguments of a method.
 func argumentsOf(m amqp10wire.Map) (door.Table, error) {
 	t := convert.Table(m)
 	if len(t) < len(m) {

@@ -10,31 +10,32 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// A receiver whose address names an exchange gets a bound queue. That of a durable subscription is found again by the
-// names of container and link, and lasts until the client closes the link.
+// This file implements subscriptions. A receiver whose address names an exchange gets a queue that is bound to it. The queue of a durable
+// subscription is named after the client's container and link, and lasts until the client closes the link.
 
 const (
 	subscriptionPrefix = "amqp10-subscription-"
-	// argumentAddress is the address with which the queue of a durable subscription was made.
+	// argumentAddress is the queue argument that records the address of a durable subscription.
 	argumentAddress = "x-amqp10-address"
 
 	expiresNever    amqp10wire.Symbol = "never"
 	expiresWithLink amqp10wire.Symbol = "link-detach"
 )
 
-// subscriptionQueue shows operators the beginnings of both names. The hash tells apart what those do not.
+// subscriptionQueue returns the queue name of a durable subscription. It contains the beginnings of the container's and the link's names
+// for operators, and a hash that makes it unique.
 func (l *consumer) subscriptionQueue() string {
 	container, _ := l.session.client.Info.Details["container_id"].(string)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", container, l.name))
 	return fmt.Sprintf("%s%.64s-%.64s-%x", subscriptionPrefix, url.PathEscape(container), url.PathEscape(l.name), sum[:8])
 }
 
-// subscribe binds a queue, and notes in the source how long that lasts.
+// subscribe binds a durable or a temporary queue for the link, and updates the source to say how long the subscription lasts.
 func (l *consumer) subscribe(source *amqp10wire.Terminus, from address) (q door.QueueDetails, err error) {
 	reason := "only a durable source with the expiry policy 'never' outlasts its link"
 	if source.Durable > 0 && source.ExpiryPolicy == expiresNever {
 		q, err = l.subscribeDurably(source.Address, from)
-		if !hasCode(err, door.AccessRefused) { // otherwise the user's rights may suffice for a temporary queue
+		if !hasCode(err, door.AccessRefused) { // after a refusal, the user's permissions may still allow a temporary queue
 			return q, err
 		}
 		reason = err.Error()
@@ -57,7 +58,8 @@ func (l *consumer) bindingTo(from address) door.Binding {
 	return door.Binding{Destination: l.queue, Source: from.exchange, RoutingKey: from.key}
 }
 
-// makeWayFor ends the subscription, after a binding has shown that the new address exists and may be read.
+// makeWayFor deletes the subscription so that one with a new address can replace it. It first binds the old queue to that address, to check
+// that the address exists and may be read.
 func (l *consumer) makeWayFor(from address) error {
 	if err := l.bind(from); err != nil {
 		return err
@@ -69,13 +71,14 @@ func (l *consumer) makeWayFor(from address) error {
 	return nil
 }
 
-// subscribeDurably resumes the subscription, or begins it. As JMS wants it, one with another address is replaced.
+// subscribeDurably resumes a durable subscription, or creates it. As JMS requires, an existing subscription with another address is
+// replaced.
 func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetails, error) {
 	s := l.session
 	l.queue = l.subscriptionQueue()
 	q, err := s.channel.Links().FindQueue(s.ctx, l.queue, false)
 	stored, _ := q.Arguments[argumentAddress].(string)
-	before, _ := parseAddress(stored) // one that cannot be read is another one
+	before, _ := parseAddress(stored) // an unreadable address counts as a different one
 	switch {
 	case err == nil && before == from:
 		err = l.bind(from)
@@ -93,14 +96,15 @@ func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetail
 		return q, err
 	}
 	if err := l.bind(from); err != nil {
-		_ = l.unsubscribe() // a queue that stays has no binding, and so does not grow
+		_ = l.unsubscribe() // if this fails, the leftover queue has no binding and does not grow
 		return q, err
 	}
 	l.durable = true
 	return s.channel.Links().FindQueue(s.ctx, l.queue, false)
 }
 
-// recallSource answers an attach without a source. JMS sends one to find the subscription that it wants to end.
+// recallSource returns the source of an existing durable subscription, for an attach without a source. JMS sends such an attach to find the
+// subscription that it wants to end.
 func (l *consumer) recallSource() (*amqp10wire.Terminus, error) {
 	q, err := l.session.channel.Links().FindQueue(l.session.ctx, l.subscriptionQueue(), false)
 	if hasCode(err, door.NotFound) {
@@ -117,7 +121,7 @@ func (l *consumer) unsubscribe() error {
 	return err
 }
 
-// answerDetach ends a link at its client's wish. Closing it ends a durable subscription, too.
+// answerDetach handles a client's detach. A detach that closes the link also deletes its durable subscription.
 func (s *session) answerDetach(l link, request *amqp10wire.Detach) {
 	answer := &amqp10wire.Detach{Handle: request.Handle, Closed: request.Closed}
 	if c, receives := l.(*consumer); receives && c.durable && request.Closed && request.Error == nil {

@@ -10,17 +10,17 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// maxUnread is how much of other frames than transfers a client may leave unread before its own frames wait.
+// maxUnread is how many bytes of control frames may wait for a client before the reader stops reading from it.
 const maxUnread = 256 << 10
 
-// batch is a run of frames, and what follows once they are written.
+// batch is a sequence of encoded frames, with the memory and consumer windows to release once they are written.
 type batch struct {
 	parts    [][]byte
 	payload  int   // bytes of messages
-	weight   int64 // of the frames that no consumer's window bounds
+	weight   int64 // the size of the control frames, which no consumer's window limits
 	held     outgoing.Tally
 	finished []finished
-	last     bool // of the connection
+	last     bool // the connection's final batch
 }
 
 // finished counts the messages of a link whose last frames are in a batch.
@@ -29,16 +29,19 @@ type finished struct {
 	messages int
 }
 
+// frame adds the head of a frame. The caller appends its payload bytes to parts.
 func (b *batch) frame(channel uint16, p amqp10wire.Performative, payload int) {
 	b.parts = append(b.parts, amqp10wire.AppendFrame(make([]byte, 0, amqp10wire.MaxTransferHead), channel, p, payload))
 	b.payload += payload
 }
 
+// control adds a frame without a payload.
 func (b *batch) control(channel uint16, p amqp10wire.Performative) {
 	b.frame(channel, p, 0)
 	b.weight += frameWeight + int64(len(b.parts[len(b.parts)-1]))
 }
 
+// finish records that the batch completes one more message of a link.
 func (b *batch) finish(l *consumer) {
 	if n := len(b.finished); n == 0 || b.finished[n-1].link != l {
 		b.finished = append(b.finished, finished{link: l})
@@ -46,7 +49,8 @@ func (b *batch) finish(l *consumer) {
 	b.finished[len(b.finished)-1].messages++
 }
 
-// writer owns the sending side of a connection. Only its own goroutine waits for the client.
+// writer owns the sending side of a connection. Other goroutines queue batches without blocking, and only the writer's goroutine waits for
+// the client.
 type writer struct {
 	client *door.Client
 	wake   chan struct{}
@@ -56,14 +60,14 @@ type writer struct {
 	mu      sync.Mutex
 	batches []batch
 	closed  bool
-	idle    time.Duration // after which it sends an empty frame; 0: never
+	idle    time.Duration // an empty frame is sent after this time without output; 0: never
 }
 
 func newWriter(c *door.Client, room chan<- struct{}) *writer {
 	return &writer{client: c, wake: make(chan struct{}, 1), room: room}
 }
 
-// push takes what a batch has, and empties it.
+// push queues the content of b for writing, and empties b.
 func (w *writer) push(b *batch) {
 	if len(b.parts) == 0 && !b.last {
 		return

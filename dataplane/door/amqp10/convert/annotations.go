@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// Annotations that RabbitMQ gives a meaning.
+// The message annotations of AMQP 1.0 that have a special meaning in RabbitMQ.
 const (
 	basicType    = "x-basic-type"
 	exchangeName = "x-exchange"
@@ -23,8 +23,8 @@ const (
 	deaths       = "x-opt-deaths"
 )
 
-// AddAnnotations sets the headers that stand for message annotations. It passes over those that tell of one delivery,
-// so that a client may send on what it has received.
+// AddAnnotations stores message annotations as headers. It skips those that describe a single delivery, so that a client can republish a
+// message that it has received.
 func AddAnnotations(headers door.Table, annotations amqp10wire.Map) {
 	for _, e := range annotations {
 		name, _ := amqp10wire.Text(e.Key)
@@ -43,7 +43,7 @@ func AddAnnotations(headers door.Table, annotations amqp10wire.Map) {
 	}
 }
 
-// isOrdinary reports whether an annotation is the header of the same name.
+// isOrdinary reports whether an annotation maps directly to the header of the same name.
 func isOrdinary(name string) bool {
 	switch name {
 	case exchangeName, routingKey, deaths, "x-death", deliveryCount, extraKeys, receivedTime:
@@ -53,7 +53,8 @@ func isOrdinary(name string) bool {
 		!property.IsInternal(name)
 }
 
-// KeepTypes follows AddAnnotations where no section keeps the annotations; see [property.AnnotationPrefix].
+// KeepTypes adds headers that preserve the AMQP 1.0 types of annotations. Call it after AddAnnotations if the original section is not
+// stored; see [property.AnnotationPrefix].
 func KeepTypes(headers door.Table, annotations amqp10wire.Map) {
 	for _, e := range annotations {
 		name, _ := amqp10wire.Text(e.Key)
@@ -66,7 +67,7 @@ func KeepTypes(headers door.Table, annotations amqp10wire.Map) {
 	}
 }
 
-// restoreTypes sets the annotations of KeepTypes, except those whose headers have changed since.
+// restoreTypes adds the typed annotations that KeepTypes has stored to set, except those whose headers have changed since.
 func restoreTypes(headers door.Table, set map[string]any) {
 	for key, kept := range headers {
 		name, typed := strings.CutPrefix(key, property.AnnotationPrefix)
@@ -79,8 +80,8 @@ func restoreTypes(headers door.Table, set map[string]any) {
 	}
 }
 
-// annotate adds to a message's own annotations the headers that differ from them, and so have come or changed since it
-// was published. The others keep their types.
+// annotate returns the annotations for a delivery: the message's own, overridden by set and by the headers that were added or changed since
+// the publish. Unchanged annotations keep their original types.
 func annotate(own, applicationProperties amqp10wire.Map, headers door.Table, set map[string]any) amqp10wire.Map {
 	var published door.Table
 	if len(own)+len(applicationProperties) > 0 {
@@ -114,7 +115,8 @@ func annotate(own, applicationProperties amqp10wire.Map, headers door.Table, set
 	return all
 }
 
-// deathsOf converts the header x-death. That knows only the first time of each kind of death.
+// deathsOf converts the header x-death to the annotation x-opt-deaths. The header records only the first time of each kind of death, so
+// that also serves as the last time.
 func deathsOf(header any) amqp10wire.Array {
 	var all []amqp10wire.Map
 	for _, item := range amqp10wire.Items(header) {

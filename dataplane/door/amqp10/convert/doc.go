@@ -13,7 +13,7 @@ package convert
 
 import "warren/dataplane/message/amqp10text"
 
-// Options are the keys amqp1_0.convert_… of RabbitMQ 3.13. The zero value converts as RabbitMQ 4 does.
+// Options correspond to the configuration keys amqp1_0.convert_… of RabbitMQ 3.13. The zero value converts as RabbitMQ 4 does.
 type Options struct {
 	// NoHeaders keeps application properties from becoming headers, and NoApplicationProperties the reverse.
 	NoHeaders, NoApplicationProperties bool
@@ -21,9 +21,10 @@ type Options struct {
 	ShowSections bool
 	// KeyAsSubject gives a message of another protocol its routing key as its subject.
 	KeyAsSubject bool
-	// PlainReplyTo leaves its reply_to as it is, for another broker, which may not know the addresses of queues.
+	// PlainReplyTo leaves such a message's reply_to unchanged. It is for sending to another broker, which may not understand Warren's queue
+	// addresses.
 	PlainReplyTo bool
-	// TopicExchange is that of MQTT, through which replies reach its clients.
+	// TopicExchange is the exchange of MQTT, through which replies reach MQTT clients.
 	TopicExchange string
 }
 

@@ -14,7 +14,9 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// A stored message has its headers and properties twice, and an operator edits only the form that people can read.
+// This file applies an operator's edits to a message that was published with AMQP 1.0. Such a message stores its properties and headers
+// twice: in the readable form of AMQP 0-9-1, and as the original encoded sections, which are "kept" in special headers. An operator edits
+// only the readable form, so the kept sections have to be updated.
 
 // sharedProperties are the positions of the properties that both protocols have, by their names in AMQP 0-9-1.
 var sharedProperties = map[string]int{
@@ -22,19 +24,19 @@ var sharedProperties = map[string]int{
 	"content_encoding": amqp10wire.ContentEncoding, "app_id": amqp10wire.GroupID, "timestamp": amqp10wire.CreationTime, "user_id": amqp10wire.UserID,
 }
 
-// headerPrefix tells the name of a header from that of a property.
+// headerPrefix distinguishes the name of a header from that of a property in a list of differences.
 const headerPrefix = "header:"
 
-// edits brings the kept sections of a message in line with its other headers and its properties.
+// edits updates the kept sections of a message to match its other headers and its properties.
 type edits struct {
 	stored property.List
-	// follows is asked about each difference.
+	// follows is called for each difference, and reports whether the section should be updated.
 	follows func(name string) bool
 	out     *property.Editor
 }
 
-// Differences names the properties and headers of a message in which its kept sections differ. The broker makes some, as
-// under Options.NoHeaders.
+// Differences lists the properties and headers of a message that differ from its kept sections. The broker itself causes some differences,
+// for example under Options.NoHeaders.
 func Differences(properties []byte) (names []string) {
 	_, _ = edit(properties, func(name string) bool { // nothing is changed
 		names = append(names, name)
@@ -44,7 +46,7 @@ func Differences(properties []byte) (names []string) {
 	return slices.Compact(names)
 }
 
-// Headerless names the application properties of a message, if no header stands for any of them.
+// Headerless lists the application properties of a message if none of them has a corresponding header, and returns nil otherwise.
 func Headerless(properties []byte) (names []string) {
 	p, _ := withSections(properties)
 	for name := range Table(kept(&p, amqp10wire.KindApplicationProperties).ApplicationProperties) {
@@ -56,13 +58,14 @@ func Headerless(properties []byte) (names []string) {
 	return names
 }
 
-// ApplyEdits gives receivers of AMQP 1.0 what others get, except in the Differences that the message had before it was edited.
-// A section without an edit keeps its bytes.
+// ApplyEdits updates the kept sections, so that receivers of AMQP 1.0 see the edits too. before lists the Differences from before the edit,
+// which are preserved. A section without an edit keeps its bytes.
 func ApplyEdits(properties []byte, before []string) ([]byte, error) {
 	return edit(properties, func(name string) bool { return !slices.Contains(before, name) })
 }
 
-// EditedBody makes a string value of a text that stands in the place of encoded sections.
+// EditedBody re-encodes the body as an AMQP 1.0 string value, if an edit has replaced its encoded sections with plain text. Any other body
+// is returned unchanged.
 func EditedBody(properties, body []byte) []byte {
 	p, _ := withSections(properties)
 	if p.Headers[property.FormatTag] == nil || p.Type != encodedBody || len(body) == 0 || body[0] == 0 || !utf8.Valid(body) {
@@ -95,6 +98,7 @@ func Unshared(properties []byte) map[string]string {
 	return all
 }
 
+// withSections decodes the properties, and reports whether they may contain kept sections.
 func withSections(properties []byte) (p property.List, ok bool) {
 	if !bytes.Contains(properties, []byte(property.FormatTag)) && !bytes.Contains(properties, []byte(property.SectionPrefix)) {
 		return p, false
@@ -109,7 +113,7 @@ func edit(properties []byte, follows func(string) bool) ([]byte, error) {
 		return properties, nil
 	}
 	e := edits{stored: p, follows: follows, out: property.Edit(properties)}
-	// As in Render, a message without the tag has only those sections of its own that it keeps.
+	// As in Render, a message without the format tag has only the sections that its headers keep.
 	tag, _ := p.Headers[property.FormatTag].(string)
 	if m := kept(&p, amqp10wire.KindProperties); tag != "" || m != noSections {
 		e.properties(m.Properties)
@@ -142,7 +146,8 @@ func (e *edits) properties(section amqp10wire.Properties) {
 	}
 }
 
-// withOddIDs names the properties, with the ids that became headers when the message was published.
+// withOddIDs returns the properties of p by name, including the IDs that were stored as headers at the publish because they are no short
+// strings.
 func withOddIDs(p, published *property.List) field.Table {
 	named := p.Named()
 	for name, header := range map[string]string{"message_id": "x-message-id", "correlation_id": "x-correlation-id"} {
@@ -153,6 +158,7 @@ func withOddIDs(p, published *property.List) field.Table {
 	return named
 }
 
+// editedProperty converts an edited value to the AMQP 1.0 type of the property at a position.
 func editedProperty(position int, was, now any) any {
 	s, isText := now.(string)
 	address, _ := was.(string)
@@ -174,7 +180,7 @@ func (e *edits) applicationProperties(section, annotations amqp10wire.Map) {
 		return name != "CC" && name != "BCC" && !property.IsInternal(name) && len(name) <= maxShort && !hidden
 	}
 	now, changed := e.entries(section, shared)
-	had := map[any]bool{property.HeaderTimestamp: true} // that one is an annotation
+	had := map[any]bool{property.HeaderTimestamp: true} // this header maps to an annotation
 	for _, entry := range section {
 		name, _ := amqp10wire.Text(entry.Key)
 		had[name] = true
@@ -189,7 +195,7 @@ func (e *edits) applicationProperties(section, annotations amqp10wire.Map) {
 	}
 }
 
-// entries changes and removes those of a section's entries that headers stand for.
+// entries updates or removes the entries of a section whose headers were changed or removed. shared selects the entries that have headers.
 func (e *edits) entries(section amqp10wire.Map, shared func(name string) bool) (now amqp10wire.Map, changed bool) {
 	now = amqp10wire.Map{}
 	for _, entry := range section {
@@ -210,12 +216,12 @@ func (e *edits) entries(section amqp10wire.Map, shared func(name string) bool) (
 }
 
 func sameField(a, b any) bool {
-	x, _ := field.AppendValue(nil, a) // both have a form in a table
+	x, _ := field.AppendValue(nil, a) // both values are valid in a field table
 	y, _ := field.AppendValue(nil, b)
 	return bytes.Equal(x, y)
 }
 
-// retyped gives a new value the type of the old one, where a header cannot express that.
+// retyped converts a new value to the type of the old one, if that is a type that headers cannot express.
 func retyped(was, now any) any {
 	s, isText := now.(string)
 	switch was.(type) {

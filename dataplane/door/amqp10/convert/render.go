@@ -11,10 +11,10 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// deliveryCount is the header in which a quorum queue tells how often a message has come back.
+// deliveryCount is the header in which a quorum queue reports how often a message was requeued.
 const deliveryCount = "x-delivery-count"
 
-// Rendered is a stored message as a receiver of AMQP 1.0 gets it.
+// Rendered is a stored message, encoded for a receiver of AMQP 1.0.
 type Rendered struct {
 	// Parts are the encoded message. They alias the stored body.
 	Parts [][]byte
@@ -31,10 +31,10 @@ func (r *Rendered) add(parts ...[]byte) {
 	}
 }
 
-// Render is the opposite of Store, for any stored message. It gives the same bytes each time. A publisher of another
-// protocol may have written any header, so a kept section counts only if it is well formed.
+// Render is the inverse of Store, and works for any stored message. Its result is deterministic. A publisher of another protocol can set
+// any header, so a section that is kept in a header is used only if it is well formed.
 func (o Options) Render(m *message.Message, redelivered bool) Rendered {
-	p, _ := property.Decode(m.Properties) // they were checked when the message was published
+	p, _ := property.Decode(m.Properties) // validated when the message was published
 	tag, _ := p.Headers[property.FormatTag].(string)
 	r := Rendered{Parts: make([][]byte, 0, 4)}
 	r.Releases, _ = field.Integer(p.Headers[property.Releases])
@@ -42,7 +42,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	properties, application := kept(&p, amqp10wire.KindProperties), kept(&p, amqp10wire.KindApplicationProperties)
 	native := tag != "" || properties != noSections
 	set := map[string]any{exchangeName: text(m.Exchange), routingKey: text(m.RoutingKey)}
-	delete(p.Headers, "x-mqtt") // only that protocol can read it
+	delete(p.Headers, "x-mqtt") // only MQTT can read this header
 	if native {
 		delete(p.Headers, "x-message-id")
 		delete(p.Headers, "x-correlation-id")
@@ -56,7 +56,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	switch user := userOf(&properties.Properties); {
 	case !native:
 		b = o.appendProperties(b, &p, m.RoutingKey)
-	case user != "" && user != p.UserID: // the broker has checked only the stored name
+	case user != "" && user != p.UserID: // the broker has verified only the stored user name
 		properties.Properties[amqp10wire.UserID] = nil
 		b = amqp10wire.Append(b, amqp10wire.KindProperties.With(properties.Properties[:]...))
 	default:
@@ -75,7 +75,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 
 var noSections = &amqp10wire.Message{}
 
-// kept parses the header that keeps a section.
+// kept parses the original section of a kind from the header that stores it. It returns noSections if the header is missing or malformed.
 func kept(p *property.List, kind amqp10wire.Kind) *amqp10wire.Message {
 	if section, _ := p.Headers[keptSections[kind]].(string); section != "" {
 		if m, err := amqp10wire.ParseMessage([]byte(section)); err == nil {
@@ -85,6 +85,7 @@ func kept(p *property.List, kind amqp10wire.Kind) *amqp10wire.Message {
 	return noSections
 }
 
+// headerOf builds the header section of a delivery.
 func headerOf(p *property.List, redelivered bool, releases int64) amqp10wire.Header {
 	h := amqp10wire.Header{Durable: p.DeliveryMode == 2, FirstAcquirer: !redelivered && p.Headers["x-death"] == nil}
 	if p.Present&property.Priority != 0 {
@@ -138,7 +139,7 @@ func (o Options) appendProperties(b []byte, p *property.List, key string) []byte
 	return amqp10wire.Append(b, amqp10wire.KindProperties.With(to[:]...))
 }
 
-// simpleHeaders are those that become application properties.
+// simpleHeaders returns the headers that become application properties: those with scalar values and without the prefix x-.
 func simpleHeaders(headers door.Table) door.Table {
 	simple := door.Table{}
 	for name, v := range headers {
@@ -161,6 +162,7 @@ func appendApplicationProperties(b []byte, headers door.Table) []byte {
 	return amqp10wire.Append(b, amqp10wire.KindApplicationProperties.Of(Map[string](simple)))
 }
 
+// addBody adds the body sections. kind is the stored type property, and tag the format tag, which records the original data sections.
 func (r *Rendered) addBody(body []byte, kind, tag string) {
 	if kind == encodedBody {
 		m, err := amqp10wire.ParseMessage(body)

@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// keptSections are the headers that keep sections as they were sent. Their names are those of RabbitMQ 3.13.
+// keptSections names the headers in which the original sections are stored. The names are those of RabbitMQ 3.13.
 var keptSections = map[amqp10wire.Kind]string{
 	amqp10wire.KindMessageAnnotations:    property.SectionPrefix + "message-annotations",
 	amqp10wire.KindProperties:            property.SectionPrefix + "properties",
@@ -26,7 +26,7 @@ func (o Options) Store(m *amqp10wire.Message) (message.Message, door.Claims, err
 	if !o.NoHeaders && len(m.ApplicationProperties) > 0 {
 		p.Headers = Table(m.ApplicationProperties)
 		for name := range p.Headers {
-			if name == "CC" || name == "BCC" || property.IsInternal(name) { // only the annotation x-cc routes
+			if name == "CC" || name == "BCC" || property.IsInternal(name) { // only the annotation x-cc may add routing keys
 				delete(p.Headers, name)
 			}
 		}
@@ -95,7 +95,7 @@ func userOf(p *amqp10wire.Properties) string {
 	return p.Text(amqp10wire.UserID)
 }
 
-// storeID returns an ID as a short string. One that has no such form becomes a header.
+// storeID returns an ID as a short string. If it has no such form, storeID puts it into the given header and returns "".
 func storeID(p *property.List, header string, id any) string {
 	switch id := id.(type) {
 	case amqp10wire.UUID:
@@ -113,7 +113,8 @@ func storeID(p *property.List, header string, id any) string {
 	return ""
 }
 
-// storeBody also sets the format tag, which tells how data was cut into sections unless that is the usual way.
+// storeBody returns the stored body. It also sets the format tag, which records how the data was split into sections, unless it was a
+// single section in the usual encoding.
 func (o Options) storeBody(p *property.List, m *amqp10wire.Message) (body []byte) {
 	tag := []byte{property.SectionsHidden}
 	if o.ShowSections {

@@ -14,10 +14,10 @@ import (
 	"warren/dataplane/message/amqp10wire"
 )
 
-// maxShort is the length of AMQP 0-9-1's names and of most of its properties.
+// maxShort is the maximum length of a short string of AMQP 0-9-1, the type of names and of most properties.
 const maxShort = math.MaxUint8
 
-// Field returns a value as one of a field table. It reports false for a type that has no form there.
+// Field converts a value of AMQP 1.0 to a value of a field table. It reports false for a type that a table cannot hold.
 func Field(v any) (any, bool) {
 	switch v := v.(type) {
 	case amqp10wire.Symbol:
@@ -48,10 +48,10 @@ func Field(v any) (any, bool) {
 	return v, true
 }
 
-// isFinite is false for the numbers at which pika closes its connection. RabbitMQ leaves them out, too.
+// isFinite is false for NaN and infinities, which make the Python client pika close its connection. RabbitMQ omits them too.
 func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 
-// Table leaves out the entries that have no form in a field table.
+// Table converts a map to a field table, and omits the entries that a table cannot hold.
 func Table(m amqp10wire.Map) door.Table {
 	t := make(door.Table, len(m))
 	for _, e := range m {
@@ -63,7 +63,7 @@ func Table(m amqp10wire.Map) door.Table {
 	return t
 }
 
-// Value is the opposite of Field.
+// Value converts a value of a field table to one of AMQP 1.0. It is the inverse of Field.
 func Value(field any) any {
 	switch v := field.(type) {
 	case string:
@@ -86,7 +86,7 @@ func Value(field any) any {
 	return field
 }
 
-// Map is the opposite of Table, with sorted keys of a type.
+// Map converts a field table to a map with sorted keys of the type Key. It is the inverse of Table.
 func Map[Key string | amqp10wire.Symbol](t door.Table) amqp10wire.Map {
 	m := make(amqp10wire.Map, 0, len(t))
 	for _, name := range slices.Sorted(maps.Keys(t)) {
@@ -95,7 +95,7 @@ func Map[Key string | amqp10wire.Symbol](t door.Table) amqp10wire.Map {
 	return m
 }
 
-// text makes a string of other protocols valid in AMQP 1.0, whose clients fail on anything but UTF-8.
+// text replaces invalid UTF-8 in a string from another protocol, because clients of AMQP 1.0 fail on it.
 func text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 const urnPrefix = "urn:uuid:"
@@ -104,10 +104,10 @@ func urn(u amqp10wire.UUID) string {
 	return fmt.Sprintf("%s%x-%x-%x-%x-%x", urnPrefix, u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }
 
-// identifier is a message's or a correlation's ID in AMQP 1.0.
+// identifier converts a message ID or correlation ID to AMQP 1.0. A UUID URN becomes a UUID.
 func identifier(id string) any {
 	if digits, isURN := strings.CutPrefix(id, urnPrefix); isURN {
-		b, _ := hex.DecodeString(strings.ReplaceAll(digits, "-", "")) // the comparison finds any fault
+		b, _ := hex.DecodeString(strings.ReplaceAll(digits, "-", "")) // the comparison below catches invalid digits
 		if len(b) == len(amqp10wire.UUID{}) && strings.EqualFold(urn(amqp10wire.UUID(b)), id) {
 			return amqp10wire.UUID(b)
 		}
@@ -121,7 +121,7 @@ func Escape(name string) string { return strings.ReplaceAll(url.QueryEscape(name
 // QueueAddress is the address of a queue.
 func QueueAddress(name string) string { return "/queues/" + Escape(name) }
 
-// replyQueue is the name in a queue's address. Any other address stays as it is.
+// replyQueue extracts the queue's name from a queue address. Any other address is returned unchanged.
 func replyQueue(address string) string {
 	if escaped, ok := strings.CutPrefix(address, "/queues/"); ok {
 		if name, err := url.PathUnescape(escaped); err == nil {

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// allowance is how much memory a connection has even while the pool is full, and allowanceWithoutDisk how much if
-	// the spool takes nothing either. So ordinary messages pass whatever large ones do.
+	// allowance is how much memory a connection may use even while the pool is full. allowanceWithoutDisk applies if the spool on disk
+	// cannot be written either. So large messages never hold up ordinary ones.
 	allowance            = 32 << 10
 	allowanceWithoutDisk = 256 << 10
 	// diskRetry is how often a connection that waits for room tries the spool again.
@@ -28,17 +28,17 @@ type Config struct {
 	Spool *spool.Spool
 	// Largest is the size of the largest message, in bytes.
 	Largest int64
-	// Measure, if not nil, raises the memory alarm now if it is due.
+	// Measure, if not nil, checks the node's memory at once, and raises the memory alarm if necessary.
 	Measure func()
 }
 
-// Intake is what the publishers of a node share.
+// Intake limits the memory of the unfinished message bodies of all publishers on a node.
 type Intake struct {
 	cfg Config
 	// loading is held while a body is read from the spool.
 	loading chan struct{}
-	// exemption is held by the connection that goes on beyond the pool while the spool takes nothing. Without it,
-	// unfinished bodies would wait for each other for ever.
+	// exemption is a token that lets one connection exceed the pool while the spool cannot be written. Without it, unfinished bodies would
+	// wait for each other for ever.
 	exemption chan struct{}
 }
 
@@ -51,22 +51,22 @@ func New(cfg Config) *Intake {
 type Publisher interface {
 	// Name is shown to operators.
 	Name() string
-	// Alarmed reports whether an alarm blocks it, and AwaitAlarm waits until that or the connection has ended.
+	// Alarmed reports whether an alarm blocks the connection. AwaitAlarm waits until the alarm or the connection has ended.
 	Alarmed() bool
 	AwaitAlarm()
-	// Waits says that it begins or ceases to wait for room.
+	// Waits is called with true when the connection starts to wait for memory, and with false when it stops.
 	Waits(bool)
-	// Refuse ends it, and tells its client why.
+	// Refuse closes the connection, and tells its client why.
 	Refuse(why error)
 }
 
-// Account counts the bodies of one connection. They may belong to different goroutines.
+// Account counts the unfinished bodies of one connection. Different goroutines may own those bodies.
 type Account struct {
 	intake *Intake
 	ctx    context.Context
 	from   Publisher
 
-	shelved atomic.Int64 // bytes that its shelves have in memory
+	shelved atomic.Int64 // bytes that the connection's transactions hold in memory
 
 	mu         sync.Mutex
 	bodies     map[*Body]struct{}
@@ -87,9 +87,8 @@ func (a *Account) Close() {
 	}
 }
 
-// charge adds to the connection's unfinished bytes, or subtracts from them. It returns an error if they exceed the pool's limit
-// plus the largest message; the bytes are counted all the same. An eighth of that message is added for what protocols wrap around
-// it.
+// charge adds to the connection's unfinished bytes, or subtracts from them. It returns an error if they exceed the pool's limit plus the
+// largest message; the bytes are counted all the same. An eighth of the largest message is added for protocol overhead.
 func (a *Account) charge(bytes int64) error {
 	cfg := &a.intake.cfg
 	most := cfg.Pool.Limit() + cfg.Largest + cfg.Largest/8
@@ -102,8 +101,8 @@ func (a *Account) charge(bytes int64) error {
 	return nil
 }
 
-// take counts so many bytes of memory in the pool, and reports whether it has. It succeeds if the pool has room, if the connection
-// is exempt, or if the connection then holds at most allowed. It never waits.
+// take reserves bytes in the pool without waiting, and reports success. It succeeds if the pool has room, if the connection has the
+// exemption, or if the connection then holds at most allowed bytes.
 func (a *Account) take(bytes, allowed int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -128,9 +127,8 @@ func (a *Account) give(bytes int64) {
 	a.intake.cfg.Pool.Give(bytes)
 }
 
-// await waits until the pool has room for so many bytes or the connection gets the exemption, and then counts them. Meanwhile it
-// calls spooled once per diskRetry, which tries the disk again. It returns false, having counted nothing, if spooled succeeds or
-// the connection ends.
+// await waits until the pool has room for the bytes or the connection gets the exemption, and then reserves them. Meanwhile it calls
+// spooled once per diskRetry, to try the disk again. It returns false, and reserves nothing, if spooled succeeds or the connection ends.
 func (a *Account) await(bytes int64, spooled func() bool) (taken bool) {
 	granted := make(chan struct{})
 	ticket := a.intake.cfg.Pool.Enqueue(bytes, "connection "+a.from.Name(), func() { close(granted) })

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// overhead is what a body counts for besides its bytes, and the least that a piece in the spool counts for.
+	// overhead is the memory that is charged for a body in addition to its bytes. It is also the minimum charge for a piece in the spool.
 	overhead = 512
 	// Read reads at least leastRead bytes at a time, and at most mostRead unless their memory is counted already.
 	leastRead = 2 << 10
@@ -24,17 +24,18 @@ const Unknown = -1
 // ErrAlarm says that a body stays in the spool, because an alarm blocks its publisher.
 var ErrAlarm = errors.New("an alarm blocks the publisher")
 
-// Body is the body of a message that has not been published yet. Its beginning may be in the spool. It takes memory
-// for at most eight times what has come, so an announcement alone costs little. One goroutine at a time uses it.
+// Body collects the body of a message while it arrives. If the memory pool is full, its beginning is moved to the spool on disk. It
+// allocates at most eight times the bytes received, so announcing a large body costs little. One goroutine at a time uses it.
 //
-// An error of its methods is that of the reader, or ErrAlarm, or else the connection is ending and its client knows why.
+// Its methods return the error of the caller's reader, or ErrAlarm. Any other error means that the connection is ending, and its client has
+// been told why.
 type Body struct {
 	account *Account
-	size    int64          // or Unknown
+	size    int64          // the announced size, or Unknown
 	spooled []spool.Extent // the beginning of the body
 	onDisk  int64          // the bytes of spooled
 	tail    []byte         // the rest of the body, in memory; the account counts its capacity
-	charged int64          // see Account.charge
+	charged int64          // the bytes that count as unfinished; see Account.charge
 }
 
 // Begin starts a body whose announced size is given in bytes, or is Unknown. The body ends with Take, TryTake or Free, or with the
@@ -183,12 +184,12 @@ func (b *Body) unspool(keep int) {
 // End says that the body is complete, although it may not be taken yet. It stops counting towards the connection's unfinished
 // bytes, so the caller has to bound the number of such bodies.
 func (b *Body) End() {
-	_ = b.account.charge(-b.charged) // an excess is that of other bodies
+	_ = b.account.charge(-b.charged) // an error here is caused by other bodies
 	b.charged = 0
 }
 
-// Park moves the body to the spool before a long wait, because in memory it could keep up the alarm for whose end it waits. It
-// does nothing and returns false if the pool has room, or the disk has none.
+// Park moves the body to the spool before a long wait, because in memory it could prolong the very alarm that it waits for. It does nothing
+// and returns false if the pool has room, or the disk has none.
 func (b *Body) Park() bool { return b.account.intake.cfg.Pool.Full() && b.spool(nil) }
 
 // Take returns the whole body and frees what the Body has held. If a part is in the spool, Take waits while an alarm blocks the
@@ -204,12 +205,12 @@ func (b *Body) Take() ([]byte, error) {
 	}
 }
 
-// TryTake is Take, but returns ErrAlarm instead of waiting. After any error the body has not ended.
+// TryTake is like Take, but returns ErrAlarm instead of waiting. After any error, the body still has to be freed.
 func (b *Body) TryTake() (whole []byte, err error) {
 	whole = b.tail
 	if b.onDisk > 0 {
 		whole, err = b.load()
-	} else if cap(whole) > len(whole)+len(whole)/8 { // queues count only the length
+	} else if cap(whole) > len(whole)+len(whole)/8 { // drop spare capacity, because queues account only for the length
 		whole = bigcopy.Append(nil, whole)
 	}
 	if err == nil {
@@ -218,8 +219,9 @@ func (b *Body) TryTake() (whole []byte, err error) {
 	return whole, err
 }
 
-// load reads the spooled part back, and returns it joined with the tail. The node loads one body at a time, and measures its
-// memory first, because the disk is quicker than any client and than the periodic alarms. load returns ErrAlarm during an alarm.
+// load reads the spooled part back, and returns it joined with the tail. The node loads one body at a time and checks its memory first,
+// because reading from disk can fill memory faster than any client, and before the periodic alarm check notices. load returns ErrAlarm
+// during an alarm.
 func (b *Body) load() ([]byte, error) {
 	in, ctx := b.account.intake, b.account.ctx
 	select {

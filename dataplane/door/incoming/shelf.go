@@ -3,15 +3,16 @@ package incoming
 import "warren/dataplane/base/files/spool"
 
 const (
-	// A shelf keeps shelfAllowance bytes in memory in any case, as long as all those of its connection have no more than
-	// allowanceWithoutDisk. So small transactions never meet the disk.
+	// A shelf may always keep shelfAllowance bytes in memory, as long as all shelves of its connection together stay within
+	// allowanceWithoutDisk. So small transactions never go to disk.
 	shelfAllowance = 16 << 10
-	// overdraft is how many times its limit the pool may hold for shelves while the spool takes nothing.
+	// overdraft is the factor by which transactions may push the pool over its limit while the spool cannot be written.
 	overdraft = 3
 )
 
-// Shelf counts the complete messages that wait for a commit, and keeps in the spool those that its owner puts there. It
-// never waits for room, since only commits give that back. One goroutine at a time uses it, and ends it with Free.
+// Shelf accounts for the messages of one open transaction. It charges the memory pool for those that its owner keeps in memory, and stores
+// the others as records in the spool on disk. It never waits for room, because only commits free that room. One goroutine at a time uses
+// it, and ends it with Free.
 type Shelf struct {
 	account *Account
 	memory  int64
@@ -33,15 +34,15 @@ func (s *Shelf) Count(bytes int64) {
 	}
 }
 
-// Crowded reports whether the owner should put its messages into the spool. A transaction may stay open for ever, so
-// shelves leave half of the pool to the bodies that are still coming.
+// Crowded reports whether the owner should move its messages to the spool. A transaction may stay open for ever, so shelves leave half of
+// the pool to the bodies that are still arriving.
 func (s *Shelf) Crowded() bool {
 	pool := s.account.intake.cfg.Pool
 	return pool.Used() > pool.Limit()/2 && (s.memory > shelfAllowance || s.account.shelved.Load() > allowanceWithoutDisk)
 }
 
-// Overdrawn reports whether the pool is so far beyond its limit, and this connection holds so much, that the transaction has to be
-// refused if the spool takes nothing.
+// Overdrawn reports whether the pool is so far beyond its limit, and this connection holds so much, that the transaction must be refused if
+// it cannot be spooled.
 func (s *Shelf) Overdrawn() bool {
 	pool := s.account.intake.cfg.Pool
 	return pool.Used()/overdraft > pool.Limit() && s.account.shelved.Load() > allowanceWithoutDisk
@@ -50,7 +51,7 @@ func (s *Shelf) Overdrawn() bool {
 // HasDisk reports whether a Put of so many bytes is worth trying.
 func (s *Shelf) HasDisk(bytes int64) bool { return s.account.intake.cfg.Spool.HasRoom(bytes) }
 
-// Put writes a record of several parts to the spool, and reports whether that has taken it.
+// Put writes a record of several parts to the spool, and reports success.
 func (s *Shelf) Put(parts ...[]byte) bool {
 	record := make([]spool.Extent, 0, len(parts))
 	for _, part := range parts {

@@ -6,26 +6,27 @@ import (
 	"warren/dataplane/base/memory"
 )
 
-// A prefetch count bounds how many deliveries a Channel holds, and says nothing of their size. A window bounds
-// their bytes: the connection is not read while the window is full, so the rest waits at the broker.
+// This file limits the memory of deliveries. A prefetch count limits how many deliveries a Channel holds, but not their size. A Window
+// limits their bytes: the connection is not read while the window is full, so the rest waits at the broker. All windows of a node share a
+// Budget. Bodies that exceed it go to the spool on disk, or wait for a turn, the permission to be in memory beyond the budget.
 
 const (
 	// MaxWindow is the size of a window, unless that is more than a quarter of the Budget.
 	MaxWindow = 32 << 20
 	// minWindow is what a window may always hold, so that stuck windows which fill the budget do not stop the others.
 	minWindow = 256 << 10
-	// localCredit is how much this node may deliver beyond PrefetchBytes, apart from one message.
+	// localCredit is how many bytes this node may deliver beyond door.PrefetchBytes, apart from one message.
 	localCredit = 4 << 20
-	// LookAgain is how often a window that waits for other windows, or for memory, looks whether it may go on.
+	// LookAgain is the polling interval of a window that waits for other windows or for memory.
 	LookAgain = 20 * time.Millisecond
 )
 
-// Window counts the bytes of a channel's deliveries until its user releases them. An empty window takes one message of
-// any size: into the spool, or else when it is its turn.
+// Window counts the bytes of a channel's deliveries until its user releases them. An empty window accepts one message of any size: into the
+// spool, or else into memory when it gets a turn.
 //
-// An answer comes behind the deliveries that the broker has sent before. So while one is awaited, the window takes
-// twice its size, and beyond that overflows: this and all later deliveries are thrown away unacknowledged, and the
-// broker gets them back when the channel is closed.
+// The answer to a request arrives behind the deliveries that the broker has sent earlier. So while an answer is awaited, the window accepts
+// twice its size. Beyond that it overflows: this and all later deliveries are discarded unacknowledged, and the broker requeues them when
+// the channel is closed.
 type Window struct {
 	ch     *Channel
 	budget *Budget
@@ -34,17 +35,17 @@ type Window struct {
 	// Guarded by ch.conn.mu.
 	held       int64                 // bytes in memory
 	onDisk     int64                 // bytes in the spool
-	lent       int64                 // the part of onDisk that is lent; see Lend
+	lent       int64                 // the part of onDisk that is also charged to memory; see Lend
 	spooled    map[*Spooled]struct{} // nil: the window does not spool
 	file       *spoolFile            // for the next body
 	overflowed bool                  // all further deliveries are thrown away
 	starved    bool                  // a delivery waits for the end of a memory alarm
 }
 
-// Size is what a message takes of a Window's memory. A spooled body takes none.
+// Size returns the bytes that a message occupies in a Window's memory. A spooled body does not count.
 func (c *Content) Size() int64 { return int64(len(c.Properties) + len(c.Body)) }
 
-// OpenWindow bounds what the channel's consumers are given from now on. The caller closes the window.
+// OpenWindow limits the bytes of the channel's future deliveries. The caller must close the window.
 func (ch *Channel) OpenWindow() *Window {
 	w := &Window{ch: ch, budget: ch.conn.budget}
 	if w.budget == nil {
@@ -57,7 +58,8 @@ func (ch *Channel) OpenWindow() *Window {
 	return w
 }
 
-// DiscardDeliveries is for a consumer that only keeps messages from others: the channel stores none of them.
+// DiscardDeliveries makes the channel drop all deliveries without acknowledging them. It is for a consumer whose only purpose is to keep
+// messages from other consumers.
 func (ch *Channel) DiscardDeliveries() {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
@@ -67,7 +69,7 @@ func (ch *Channel) DiscardDeliveries() {
 // Size is how many bytes the window holds when it is full.
 func (w *Window) Size() int64 { return w.size }
 
-// Release says that deliveries of so many bytes are not needed any more.
+// Release frees the given bytes of deliveries that the user no longer needs.
 func (w *Window) Release(bytes int64) {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
@@ -141,7 +143,7 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 		}
 		used := w.held + w.onDisk
 		full := used >= factor*w.size
-		if c.local && w.spooled != nil { // what is not read stays in this node's memory
+		if c.local && w.spooled != nil { // a local source holds unread deliveries in this node's memory anyway
 			full = used >= factor*w.size+localCredit
 		}
 		w.starved = !full && c.awaited == 0 && !c.local && w.budget.Short != nil && w.budget.Short()
@@ -176,7 +178,7 @@ func (w *Window) place(properties, body, factor int64) (s *Spooled, found bool) 
 			return s, true
 		}
 	}
-	// An answer cannot wait for a turn, and throwing away the only message would cost it an attempt each time.
+	// A pending answer cannot wait for a turn, and discarding the only message would use up one of its delivery attempts each time.
 	alone, awaited := w.held+w.onDisk == 0, factor > 1
 	mayExceed := func() bool {
 		return awaited || w.budget.Used()+bytes <= w.budget.Limit() || w.budget.takeTurn(w, false)
@@ -207,8 +209,8 @@ func (c *Conn) expectAnswer() (answered func()) {
 	return func() { count(-1) }
 }
 
-// expectAnswer is like Conn.expectAnswer, but its effect also ends as soon as the reader has taken the answer. Deliveries that
-// follow the answer could otherwise overflow the window before the caller wakes.
+// expectAnswer is like Conn.expectAnswer, but its effect also ends as soon as the reader has received the answer. Otherwise deliveries that
+// follow the answer could overflow the window before the caller wakes up.
 func (ch *Channel) expectAnswer() (answered func()) {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()

@@ -60,7 +60,7 @@ func (r *FrameReader) Next() (Frame, error) {
 	return f, nil
 }
 
-// Payload reads f's payload into a buffer that is good until the next call.
+// Payload reads f's payload into a buffer that is valid until the next call.
 func (r *FrameReader) Payload(f Frame) ([]byte, error) {
 	if uint32(cap(r.buf)) < f.Size {
 		r.buf = make([]byte, f.Size)
@@ -72,7 +72,7 @@ func (r *FrameReader) Payload(f Frame) ([]byte, error) {
 	return b, nil
 }
 
-// Into reads f's payload into b, which has its size, and the end octet.
+// Into reads f's payload into b, which must have the payload's size, and then checks the end octet.
 func (r *FrameReader) Into(f Frame, b []byte) error {
 	if _, err := io.ReadFull(r.In, b); err != nil {
 		return noEOF(err)
@@ -132,7 +132,7 @@ func AppendHeaderFrame(b []byte, channel uint16, size int, properties []byte) []
 	return CloseFrame(b, start)
 }
 
-// Method is one AMQP method; spec_gen.go has them all.
+// Method is one AMQP method. All implementations are generated into spec_gen.go.
 type Method interface {
 	ID() uint32
 	Name() string

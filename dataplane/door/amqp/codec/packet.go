@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Packet is a frame with its payload, which is good until the next one is read.
+// Packet is a frame with its payload, which is valid until the next frame is read.
 type Packet struct {
 	Frame
 	Body []byte
@@ -24,12 +24,12 @@ func ReadPacket(r *FrameReader) (p Packet, err error) {
 	return p, err
 }
 
-// PacketOf encodes a method as a packet. The packet's Size stays 0; the length of Body counts.
+// PacketOf encodes a method as a packet. The packet's Size stays 0, so callers must use the length of Body.
 func PacketOf(channel uint16, m Method) Packet {
 	return Packet{Frame{Type: FrameMethod, Channel: channel}, m.Append(nil)}
 }
 
-// Method is the number of the packet's method; 0 if it has none.
+// Method returns the ID of the packet's method, or 0 if it is no method frame.
 func (p Packet) Method() uint32 {
 	if p.Type != FrameMethod || len(p.Body) < 4 {
 		return 0

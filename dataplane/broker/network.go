@@ -14,7 +14,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Kinds of frames on the links between nodes. The rings have those up to 31.
+// The kinds of frames on the links between nodes, listed here to show which numbers are taken. The numbers up to 31 belong to the queues'
+// rings.
 const (
 	_ = liveness.FrameHeartbeat // 32
 	_ = liveness.FrameReport    // 33
@@ -29,10 +30,10 @@ const (
 	_ = queuehost.FrameEcho     // 49
 )
 
-// Calls between nodes that the parts do not answer themselves.
+// The calls between nodes that the node answers itself. Its parts register all others.
 const (
 	callPropose  = "metadata.forward"
-	callOperator = "operator.request" // one of package admin, in a call of its own
+	callOperator = "operator.request" // carries a request of package admin
 )
 
 func (n *Node) hello() link.Hello {
@@ -42,7 +43,8 @@ func (n *Node) hello() link.Hello {
 	}
 }
 
-// enterCluster is raftstore's Config.SetCluster. Links to nodes of other clusters, which were made while this one was in none, end.
+// enterCluster implements raftstore's Config.SetCluster. It records the cluster's ID, and closes any links to nodes of other clusters,
+// which were made while this node belonged to none.
 func (n *Node) enterCluster(id string) error {
 	if err := n.data.SetCluster(id); err != nil {
 		return err
@@ -56,7 +58,7 @@ func (n *Node) enterCluster(id string) error {
 	return nil
 }
 
-// register says what this node does with what arrives; the links are not started yet.
+// register installs the node's handlers for calls and connections from other nodes. The links must not be started yet.
 func register(n *Node) {
 	n.links.SetEncryption(map[string]link.Encryption{"always": link.EncryptAlways, "off": link.EncryptNever}[n.cfg.Internode.Encryption])
 	n.links.Watch(watcher{n})
@@ -74,25 +76,25 @@ func register(n *Node) {
 	}
 }
 
-// AskPeer sends an operator's request to another node, whose Config.Answer answers it. Errors: those of link.Transport.Call.
+// AskPeer sends an operator's request to another node, whose Config.Answer answers it. It returns the errors of link.Transport.Call.
 func (n *Node) AskPeer(ctx context.Context, node string, request []byte) ([]byte, error) {
 	return n.links.Call(ctx, node, callOperator, request)
 }
 
-// rerouted is link's Config.Rerouted. One end of a link tells operators.
+// rerouted implements link's Config.Rerouted. Only one end of the link publishes the event, so that operators see it once.
 func (n *Node) rerouted(peer, via string) {
 	if n.cfg.Node < peer {
 		n.Events.Publish("node.link.rerouted", "node", n.cfg.Node, "peer", peer, "via", via)
 	}
 }
 
-// DetourTo names the nodes that carry the link to another; "": it is direct, or there is none.
+// DetourTo names the nodes through which the link to a peer is routed. It returns "" if the link is direct, or there is none.
 func (n *Node) DetourTo(peer string) string {
 	info, _ := n.links.Peer(peer)
 	return info.Via
 }
 
-// peerUp says whether the metadata count on an incarnation.
+// peerUp reports whether the metadata list this incarnation (life) of a node as up.
 func (n *Node) peerUp(p link.PeerID) (up bool) {
 	n.meta.View(func(s *state.State) {
 		other, known := s.Node(p.Node)
@@ -101,7 +103,7 @@ func (n *Node) peerUp(p link.PeerID) (up bool) {
 	return up
 }
 
-// watcher is told of the peer links.
+// watcher passes the events of the links to other nodes on to the node's parts.
 type watcher struct{ n *Node }
 
 // LinkUp implements link.Watcher.
@@ -128,7 +130,7 @@ func (w watcher) LinkDown(p link.PeerID, cause link.Cause) {
 // LinkRoom implements link.Watcher.
 func (w watcher) LinkRoom(p link.PeerID, f link.Flow, room int) { w.n.relay.LinkRoom(p, f, room) }
 
-// replaceLeader is queuehost's Config.ReplaceLeader.
+// replaceLeader returns the function for queuehost's Config.ReplaceLeader.
 func (n *Node) replaceLeader() func(node string) {
 	return func(node string) { n.meta.ElectNow(node) }
 }

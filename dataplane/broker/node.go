@@ -40,25 +40,27 @@ import (
 	"warren/metadata/state"
 )
 
-// Next is what the end of a node's Run is to be followed by.
+// Next says what the process should do after a node's Run has returned.
 type Next uint8
 
-// Nothing, the same node with its application stopped (see package offline), or the node again.
+// NextNothing starts nothing. NextStopped continues as the same node with its application stopped (see package offline). NextNode starts
+// the node again.
 const (
 	NextNothing Next = iota
 	NextStopped
 	NextNode
 )
 
-// Node is one node. Start makes it, Run serves until it is told to stop.
+// Node is one node of a cluster, with the parts that live as long as its process. Start makes it, and Run serves until it is told to stop.
+// The node takes part in its cluster through a series of incarnations: a new one begins whenever the cluster has declared the node down.
 type Node struct {
 	// Proposer reads and changes the metadata for clients and operators.
 	*proposer.Proposer
 	// Maintenance takes nodes out of service.
 	Maintenance *maintenance.Maintenance
-	// Masters directs the masters of queues for operators.
+	// Masters carries out operators' commands on queues, such as moving their masters.
 	Masters *queueadmin.Masters
-	// Salvage publishes again what copies of queues here had to set aside.
+	// Salvage republishes the messages that this node's copies of queues had to quarantine.
 	Salvage *quarantine.Salvager
 	// Triage searches, moves and deletes messages for operators.
 	Triage *messageadmin.Service
@@ -68,13 +70,13 @@ type Node struct {
 	DroppedQoS0 atomic.Uint64
 	// LastDroppedQoS0 is when the last of them was lost, in Unix milliseconds.
 	LastDroppedQoS0 atomic.Int64
-	// Accounts says who logs in.
+	// Accounts authenticates users.
 	Accounts *accounts.Checker
-	// Alarms knows which nodes are short of memory or disk space.
+	// Alarms tracks which nodes are short of memory or disk space.
 	Alarms *alarms.Alarms
-	// Quotas knows which virtual hosts hold more than they may.
+	// Quotas tracks which virtual hosts exceed their quotas.
 	Quotas *quota.Watch
-	// Events tells those who watch what happens on this node.
+	// Events publishes this node's events to operators who watch them.
 	Events *events.Stream
 	// Traffic counts what this node's clients do with messages.
 	Traffic *traffic.Register
@@ -82,17 +84,17 @@ type Node struct {
 	cfg     Config
 	machine machine.Machine
 	log     *slog.Logger
-	// wasUp: an incarnation of this process has been up. absenceNoted: the logins of the last one have been ended.
+	// wasUp says that an incarnation of this process has been up. absenceNoted says that the logins of the last one have been ended.
 	wasUp, absenceNoted atomic.Bool
 
-	files  *vfs.Watched  // of the machine
-	anchor *vfs.Anchored // beneath files; it holds the data directory that was opened
+	files  *vfs.Watched  // the machine's file system
+	anchor *vfs.Anchored // the layer beneath files, which keeps hold of the data directory that was opened
 	data   *datadir.Dir
 	began  time.Time
-	// transfers is the memory for messages that shovels, links, adoptions and traces hold.
+	// transfers is the memory for the messages that shovels, federation links, adoptions and traces hold.
 	transfers *amqpclient.Budget
 
-	// linkChain is the certificate that links show. It is read only at the start, as linkAuthorities are.
+	// linkChain is the certificate chain for links to other nodes. Like linkAuthorities, it is read only at the start.
 	linkChain       [][]byte
 	linkAuthorities *x509.CertPool
 
@@ -118,19 +120,19 @@ type Node struct {
 	stopAsked chan struct{} // closed by Stop
 	stopOnce  sync.Once
 
-	// applyMu orders the metadata's changes and the beginning and end of incarnations.
+	// applyMu orders the changes of the metadata with the beginning and the end of incarnations.
 	applyMu   sync.Mutex
-	following *incarnation                // takes the changes
-	current   atomic.Pointer[incarnation] // the same, for readers that do not wait
-	newest    atomic.Pointer[incarnation] // also while it starts
+	following *incarnation                // the incarnation that receives the changes of the metadata
+	current   atomic.Pointer[incarnation] // the same as following, for readers that take no lock
+	newest    atomic.Pointer[incarnation] // the newest incarnation, even while it is still starting
 
-	pauseEnded atomic.Int64 // by the cluster's time
+	pauseEnded atomic.Int64 // when the last pause ended, by the cluster's time
 
 	pauseMu sync.Mutex
 	paused  string // why this node serves no clients
 }
 
-// Stop asks the node to stop in good order; Run returns when it has. It may be called from any goroutine, repeatedly.
+// Stop asks the node to stop in good order, after which Run returns. It may be called from any goroutine, repeatedly.
 func (n *Node) Stop() { n.stopOnce.Do(func() { close(n.stopAsked) }) }
 
 // StopApp is Stop, after which Next is NextStopped.
@@ -150,7 +152,7 @@ func (n *Node) stopReason() error {
 	return errors.New("it was told to stop")
 }
 
-// Next is what Run's end is to be followed by.
+// Next returns what the process should do after Run has returned.
 func (n *Node) Next() Next { return Next(n.next.Load()) }
 
 // Run serves until ctx ends or Stop is called, and then stops in good order: masters are handed over, clients closed. It
@@ -188,8 +190,8 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 }
 
-// incarnate runs one incarnation after the other. One that ended by itself is followed by the next after a pause that grows, so that a fault
-// that comes back does not keep the cluster busy with this node.
+// incarnate runs one incarnation after the other. If one ends by itself, the next begins after a growing pause, so that a recurring fault
+// does not keep the cluster busy with this node.
 func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error {
 	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: 10 * time.Second}
 	for again := false; ; again = true {
@@ -240,7 +242,7 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 	}
 }
 
-// renewAfter takes a new incarnation as soon as the disk lets it, unless ctx ends. err has ended the last one.
+// renewAfter prepares a new incarnation as soon as the disk works, unless ctx ends first. err is the reason why the last incarnation ended.
 func (n *Node) renewAfter(ctx context.Context, err error) {
 	if !diskwatch.IsDisk(err) {
 		err = n.renew()
@@ -250,7 +252,7 @@ func (n *Node) renewAfter(ctx context.Context, err error) {
 	}
 }
 
-// renew takes a new incarnation.
+// renew stores the number of the next incarnation, and passes it to the node's parts.
 func (n *Node) renew() error {
 	if err := n.anchor.Check(); err != nil {
 		return err
@@ -297,12 +299,12 @@ func (n *Node) closeAll() error {
 	return errors.Join(errs...)
 }
 
-// applied follows the metadata: it is called in the order of the Raft log and must not block.
+// applied receives the changes of the metadata. It is called in the order of the Raft log and must not block.
 func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 	n.applyMu.Lock()
 	defer n.applyMu.Unlock()
 	if n.cfg.Observe != nil {
-		defer n.cfg.Observe(index, at, changes) // a failover does not wait for it
+		defer n.cfg.Observe(index, at, changes) // deferred, so that the observer does not delay a failover
 	}
 	reset := false
 	for _, c := range changes {
@@ -316,7 +318,7 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 		}
 	})
 	if n.following == nil {
-		// Between incarnations, and after announceEnd, it is no news to this node that its incarnation is down.
+		// Between incarnations, and after announceEnd, this node already knows that its incarnation is down, so the detector is not told.
 		changes = slices.DeleteFunc(slices.Clone(changes), func(c state.Change) bool {
 			return c.Kind == state.NodeChanged && c.Node.Name == n.cfg.Node && !c.Node.Status.Up()
 		})
@@ -330,8 +332,8 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 
 // Deposed implements detector.Events.
 func (n *Node) Deposed(incarnation uint64) {
-	// The detector calls while applyMu is held by applied, or from its own goroutines; the incarnation's end is asked for in
-	// either case without waiting.
+	// The detector calls this either from applied, which holds applyMu, or from its own goroutines. So it only requests the end of the
+	// incarnation, without waiting.
 	if inc := n.current.Load(); inc != nil && inc.self.Incarnation == incarnation {
 		inc.cancel(errDeposed)
 	}
@@ -339,7 +341,8 @@ func (n *Node) Deposed(incarnation uint64) {
 
 var errDeposed error = deposedError{}
 
-// deposedError is a case of ErrNotUp, so that a call which it cuts short gets the same code as the node's other clients.
+// deposedError says that the cluster has declared this incarnation down. It wraps ErrNotUp, so that a call which it interrupts gets the
+// same error code as the node's other clients.
 type deposedError struct{}
 
 func (deposedError) Error() string { return "this incarnation was declared down by the cluster" }
@@ -362,7 +365,7 @@ func (n *Node) Pause(paused bool, why string) {
 	}
 }
 
-// Paused says why this node serves no clients at present, or is empty.
+// Paused returns why this node serves no clients at present, or "" if it is not paused.
 func (n *Node) Paused() string {
 	if why := n.members.Claimed(); why != "" {
 		return why

@@ -8,7 +8,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Propose is proposer.Proposer's, and tells observers what the command has done.
+// Propose is like proposer.Proposer.Propose, but also publishes the events of a successful command.
 func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	if rights.FromContext(ctx) != nil {
 		return n.proposeForUser(ctx, cmd)
@@ -33,7 +33,7 @@ func (inc *incarnation) runTap() {
 	inc.tap.Run(inc.ctx)
 }
 
-// AdmitClients ends the hold that Config.HoldClients has put on the node's listeners.
+// AdmitClients opens the listeners for clients, which Config.HoldClients has kept closed.
 func (n *Node) AdmitClients() {
 	n.admitted.Store(true)
 	present{n}.updateClients()

@@ -124,7 +124,8 @@ func (n *Node) openStorage(messages string) error {
 	return nil
 }
 
-// takeIdentity begins the first incarnation of the process.
+// takeIdentity checks that the store of messages is not older than the data directory's identity says, and takes the number of the
+// process's first incarnation.
 func (n *Node) takeIdentity(messages string) error {
 	id := n.data.Identity()
 	if id.StoreSetBack(store.LastBegun(n.files, messages)) {
@@ -140,7 +141,7 @@ func (n *Node) takeIdentity(messages string) error {
 	return err
 }
 
-// wake makes a function that has the alarms look at once, and does not wait.
+// wake returns a function that makes the alarms check at once, without blocking.
 func wake(alarms chan<- struct{}) func() {
 	return func() {
 		select {
@@ -157,7 +158,7 @@ func (n *Node) openMetadata() (err error) {
 		Self: n.cfg.Node, Incarnation: func() uint64 { return n.data.Identity().Incarnation }, Log: n.log, Links: n.links, Address: n.members.Address,
 		Leaving: n.members.Leaving,
 	})
-	group := new(struct{ *raftstore.Store }) // the metadata, once they are open
+	group := new(struct{ *raftstore.Store }) // a forward reference to the metadata, which are opened below
 	n.detector = detector.New(detector.Config{
 		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
 		Wall: func() clock.Real { return clock.RealOf(n.machine.Now()) }, TimeAhead: id.TimeAhead, TimeReached: id.TimeReached,
@@ -194,7 +195,7 @@ func (n *Node) openMetadata() (err error) {
 			return raftstore.Retrying(disk, func() bool { return n.storage.Store().MakeRoom() }, n.log), nil
 		},
 		Stalled: n.storage.Stalled, StalledAlone: n.detector.StalledAlone,
-		Damaged: func(error) { // the next start finds the damage and mends it
+		Damaged: func(error) { // Restart the node: the next start finds the damage and repairs it.
 			n.next.CompareAndSwap(uint32(NextNothing), uint32(NextNode))
 			n.Stop()
 		},
@@ -203,7 +204,7 @@ func (n *Node) openMetadata() (err error) {
 		cfg.HeartbeatTimeout = fastElection
 	}
 	if after := n.cfg.SnapshotAfter; after > 0 {
-		// Looked at as often as the default is for the default number, which is what is measured.
+		// The interval of the check scales with the threshold, in the same proportion as the defaults that are measured.
 		cfg.SnapshotThreshold, cfg.TrailingLogs, cfg.SnapshotInterval = after, after/2, max(time.Second, time.Duration(after)*4*time.Millisecond)
 	}
 	if n.meta, err = openStore(cfg, n.data, n.log); err != nil {
@@ -215,7 +216,7 @@ func (n *Node) openMetadata() (err error) {
 	return nil
 }
 
-// openParts makes what works on the links, the metadata and the messages.
+// openParts makes the parts that build on the links, the metadata and the store of messages.
 func (n *Node) openParts() {
 	here := present{n}
 	n.relay = relay.New(n.log, n.links, here.relay)
@@ -247,8 +248,8 @@ func (n *Node) openParts() {
 	mqttsession.Register(n.links.HandleCall, n.Devices)
 }
 
-// Start opens everything that a node needs and begins to take part in its cluster. An error is one line that says what
-// could not be had; nothing is left running then. After membership.ErrOutdated the node has to be started again.
+// Start opens everything that a node needs, and begins to take part in its cluster. An error is one line that says what could not be
+// opened, and nothing is left running then. After membership.ErrOutdated the node has to be started again.
 func Start(cfg Config) (*Node, error) {
 	anchor := vfs.Anchor(cfg.machine().Files(), cfg.DataDir)
 	n := &Node{
@@ -259,7 +260,7 @@ func Start(cfg Config) (*Node, error) {
 	if err := n.readCertificates(); err != nil {
 		return nil, err
 	}
-	// Found out early, so that a node whose addresses are taken does not first join its cluster.
+	// The addresses are tested early, so that a node whose ports are taken does not join its cluster first.
 	if err := n.listeners.Try(); err != nil {
 		return nil, err
 	}

@@ -10,7 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// present is the present incarnation, as the parts see it that live as long as the node.
+// present gives the parts that live as long as the node access to its current incarnation. An incarnation is one life of the node as a
+// member of its cluster, and there is none while the node takes no part.
 type present struct{ *Node }
 
 // queues returns the host of this node's copies, nil while the node takes no part in its cluster.
@@ -21,7 +22,7 @@ func (p present) queues() *queuehost.Host {
 	return nil
 }
 
-// context is proposer's Config.Up.
+// context implements proposer's Config.Up. It returns the current incarnation's context, or nil.
 func (p present) context() context.Context {
 	if inc := p.current.Load(); inc != nil {
 		return inc.ctx
@@ -29,7 +30,7 @@ func (p present) context() context.Context {
 	return nil
 }
 
-// relay is relay.New's present.
+// relay returns the current incarnation's endpoint of the relay, or nil. It is the argument present of relay.New.
 func (p present) relay() *relay.Local {
 	if inc := p.current.Load(); inc != nil {
 		return &inc.relay
@@ -52,14 +53,14 @@ func (p present) HandOverMasters(ctx context.Context) {
 	}
 }
 
-// updateClients has the listeners and the clients follow what is true of the node: alarms, pauses.
+// updateClients makes the listeners and the clients follow the node's current alarms and pauses.
 func (p present) updateClients() {
 	if inc := p.current.Load(); inc != nil {
 		inc.clients.Update()
 	}
 }
 
-// salvage is quarantine.Config's Present.
+// salvage implements quarantine.Config.Present.
 func (p present) salvage() (quarantine.Incarnation, bool) {
 	inc := p.current.Load()
 	if inc == nil {
@@ -72,7 +73,7 @@ func (p present) salvage() (quarantine.Incarnation, bool) {
 	return up, true
 }
 
-// queue is salvage's Config.Queue.
+// queue returns a queue's metadata. It implements quarantine.Config.Queue.
 func (p present) queue(id backingqueue.ID) (found *state.Queue, ok bool) {
 	p.meta.View(func(s *state.State) { found, ok = s.QueueByID(uint64(id)) })
 	return found, ok

@@ -11,8 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// A node that is declared down again soon after its return would interrupt its clients and its queues at each flap of
-// its links. So it returns only when they have worked for a while (docs/design/network.md). It keeps its vote meanwhile.
+// A node that is declared down again soon after its return would interrupt its clients and its queues at each flap of its links. So it is
+// on probation: it returns only when its links have worked for a while (docs/design/network.md). It keeps its vote meanwhile. The probation
+// doubles, from probationMin to probationMax, each time that the node is declared down within relapseWithin of its return.
 const (
 	relapseWithin = time.Minute
 	probationMin  = 5 * time.Second
@@ -20,14 +21,14 @@ const (
 	probationPoll = 250 * time.Millisecond
 )
 
-// probation belongs to the goroutine that runs the incarnations.
+// probation is the state of the node's probation. It belongs to the goroutine that runs the node's incarnations (lives).
 type probation struct {
 	deposed  bool          // the last incarnation that was up was declared down
-	returned time.Time     // when the one after it was up
-	length   time.Duration // 0: one trial of its links is enough
+	returned time.Time     // when the last probation ended
+	length   time.Duration // how long the links must be steady; if 0, one test of them is enough
 }
 
-// noteDeposed takes the end of an incarnation that was declared down while it ran.
+// noteDeposed records that a running incarnation was declared down, and sets the length of the probation.
 func (p *probation) noteDeposed() {
 	p.deposed = true
 	if time.Since(p.returned) > relapseWithin {
@@ -37,8 +38,8 @@ func (p *probation) noteDeposed() {
 	}
 }
 
-// serveProbation returns when this node has heard the leader without a gap for long enough and its links lose no
-// packets, or when it is needed, or ctx ends.
+// serveProbation waits until this node has heard the leader without a gap for long enough and its links lose no packets. It returns earlier
+// if the cluster needs the node, or ctx ends.
 func (n *Node) serveProbation(ctx context.Context) {
 	p := &n.probation
 	if !p.deposed {
@@ -58,7 +59,7 @@ func (n *Node) serveProbation(ctx context.Context) {
 	p.deposed, p.returned = false, time.Now()
 }
 
-// linksAreSteady says whether this node and those whose links pass a trial are a majority without some nodes.
+// linksAreSteady reports whether this node and the nodes whose links pass the trial form a majority. The nodes in without do not count.
 func (n *Node) linksAreSteady(ctx context.Context, trial func(ctx context.Context, node string) bool, without ...string) bool {
 	var nodes []*state.Node
 	n.meta.View(func(s *state.State) { nodes = s.Nodes() })
@@ -85,13 +86,14 @@ func (n *Node) soundWithout(ctx context.Context, lossy string) bool {
 	return eligible && n.linksAreSteady(ctx, n.links.SteadyUnderLoad, append(distrusted, lossy)...)
 }
 
-// needed says whether this node leads, or the cluster needs it.
+// needed reports whether this node leads the metadata, or the cluster needs it.
 func (n *Node) needed() (needed bool) {
 	n.meta.View(func(s *state.State) { needed = needs(s.Nodes(), s.Queues(), n.cfg.Node) })
 	return needed || n.meta.IsLeader()
 }
 
-// needs says whether half of the nodes are missing without some, or one of their queues cannot confirm without them.
+// needs reports whether the cluster needs the nodes in without. It does if at least half of all nodes would be missing without them, or if
+// a queue of which they are members is down or cannot confirm without them.
 func needs(nodes []*state.Node, queues []*state.Queue, without ...string) bool {
 	missing := slices.DeleteFunc(slices.Clone(nodes), func(o *state.Node) bool { return o.Status.Up() && !slices.Contains(without, o.Name) })
 	absent := func(m state.Member) bool {

@@ -7,8 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// quotaGuard refuses commands beyond the configured numbers of objects, whichever way they come in. A node creates limited objects one at
-// a time; nodes that do so at the same moment can each pass the limit by one command.
+// quotaGuard refuses commands that would exceed the configured numbers of objects, whichever interface they come from. Each node creates
+// limited objects one at a time. Nodes that do so at the same moment can each exceed the limit by one command.
 type quotaGuard struct {
 	proposer.Metadata
 	quotas state.Quotas
@@ -36,7 +36,7 @@ func (g quotaGuard) Propose(ctx context.Context, cmd state.Command) (r state.Res
 		return state.Result{Err: refused}, nil
 	}
 	if r, err = g.Metadata.Propose(ctx, cmd); err == nil {
-		err = g.WaitApplied(ctx, r.Index) // the next one must count this one
+		err = g.WaitApplied(ctx, r.Index) // the next command's check must count this one
 	}
 	return r, err
 }

@@ -8,8 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Rehearse does to the metadata of a node that does not run what its start would do, and returns them as they would be once it
-// is up. stored are those on its disk; nil stands for a new cluster. The error is one with which the start would end.
+// Rehearse simulates the start of a node that is not running, and returns its metadata as they would be once it is up. stored are the
+// metadata on its disk, or nil for a new cluster. The error is one with which the real start would fail.
 func Rehearse(cfg Config, stored *state.State) (*state.State, error) {
 	s := stored
 	var steps []state.Command

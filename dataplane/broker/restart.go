@@ -11,7 +11,8 @@ import (
 )
 
 // endMaintenance ends the maintenance of a node that was restarted. It comes before NodeUp, so that the node is never seen up and drained,
-// and before operators can drain it anew. A new incarnation after a partition or a disk's failure is no restart.
+// and before operators can drain it anew. A new incarnation within the same process, after a partition or a disk failure, does not count as
+// a restart.
 func (inc *incarnation) endMaintenance(ctx context.Context) error {
 	n := inc.node
 	if n.CaughtUp() || n.cfg.Resumed {
@@ -23,7 +24,7 @@ func (inc *incarnation) endMaintenance(ctx context.Context) error {
 		drained = known && self.Draining
 	})
 	if !drained {
-		if err := n.data.SetRetiring(false); err != nil { // left by a crash in the middle of revive
+		if err := n.data.SetRetiring(false); err != nil { // a crash during revive may have left the mark
 			return &diskwatch.DiskError{Err: err}
 		}
 		return nil

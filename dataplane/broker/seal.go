@@ -2,20 +2,22 @@ package broker
 
 import "warren/metadata/state"
 
-// Sealed reports whether the cluster has a seal, as far as this node knows.
+// Sealed reports whether the cluster is sealed, as far as this node knows. A sealed cluster admits no clients, so that only one site serves
+// during and after a switch to the standby.
 func (n *Node) Sealed() (sealed bool) {
 	n.meta.View(func(s *state.State) { sealed = s.Seal().Set() })
 	return sealed
 }
 
-// ObeysSeal reports whether this node knows of a seal, and has no client left, nor an operator who changes messages. The gate knows
-// the shovels and links as clients, but not the mover of an adoption.
+// ObeysSeal reports whether this node knows of a seal, and has neither clients left nor an operator who changes messages. The gate counts
+// shovels and federation links as clients, but not the job that moves an adopted virtual host's messages, so that is checked separately.
 func (n *Node) ObeysSeal() bool {
 	inc := n.current.Load()
 	return inc != nil && inc.gate.Empty() && n.Triage.Idle() && inc.jobs.AllHeld(state.ComponentAdoption)
 }
 
-// obeySeal closes the clients once the masters know why: an auto-delete queue would end with its last consumer.
+// obeySeal closes the clients if the cluster is sealed. It first waits until all masters know of the seal, because an auto-delete queue
+// would otherwise be deleted with its last consumer.
 func (inc *incarnation) obeySeal() {
 	if inc.node.Sealed() {
 		inc.node.AwaitEverywhere(inc.ctx)

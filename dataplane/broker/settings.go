@@ -24,39 +24,41 @@ import (
 	"warren/metadata/state"
 )
 
-// Config is what a node is started with.
+// Config holds the settings with which a node is started.
 type Config struct {
 	*config.Config
 	Node    string // full name, name@host
 	DataDir string
 	Cookie  []byte
-	// Cookies, if not nil, returns the secrets that count now instead of Cookie; see link.Config.
+	// Cookies, if not nil, returns the currently valid secrets, which replace Cookie; see link.Config.
 	Cookies func() [][]byte
 	Version string
 	Log     *slog.Logger
-	// RecoverCommand is what an operator runs to recover this node without others that are lost; "--lost NODE" follows for each.
+	// RecoverCommand is the command that an operator runs to recover this node when other nodes are lost. "--lost NODE" is appended for
+	// each of them.
 	RecoverCommand string
 	// Admin serves a connection of an operator's tool to the node; it returns when the connection is done.
 	Admin func(*Node, net.Conn)
-	// Answer answers what another node's AskPeer sent.
+	// Answer answers a request that another node has sent with AskPeer.
 	Answer func(ctx context.Context, n *Node, request []byte) ([]byte, error)
-	// Adopt, if not nil, makes the job for the record of an adoption. It must not block, nor read the metadata.
+	// Adopt, if not nil, makes the job that carries out an adoption, the move of a virtual host from an old cluster. It must not block, nor
+	// read the metadata.
 	Adopt func(*Node, *state.Parameter) bridge.Job
-	// Observe, if not nil, is told of all changes of the metadata in their order, also of those that the node finds in its log when it
-	// starts. It must not block, nor ask the Node.
+	// Observe, if not nil, receives all changes of the metadata in order, including those that the node finds in its log when it starts. It
+	// must not block, nor call the Node.
 	Observe raftstore.Subscriber
-	// CookieKnown: the cookie is older than this start, so a cluster may have it and call this node.
+	// CookieKnown says that the cookie is older than this start, so an existing cluster may have it and connect to this node.
 	CookieKnown bool
-	// Resumed: the node starts again by its own decision, which does not end its maintenance.
+	// Resumed says that the node is starting again by its own decision, which does not end its maintenance.
 	Resumed bool
 	// HoldClients keeps the listeners for clients closed until Node.AdmitClients.
 	HoldClients bool
 	// Machine is what the node runs on. Default: machine.Real.
 	Machine machine.Machine
-	// Features are the feature flags that the node says it supports, sorted. With fewer than all, which is the default, it stands for an older
-	// version.
+	// Features are the feature flags that the node announces as supported, sorted. The default is all flags. With fewer, the node simulates
+	// an older version.
 	Features []string
-	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
+	// JournalFileSize bounds the files of messages, in bytes. If it is 0, it follows from the size of the disk.
 	JournalFileSize int64
 	// Flow has the windows, caps and batch sizes of queues. Only tests set it.
 	Flow flowlimits.Limits
@@ -90,7 +92,7 @@ func (c Config) raftPeers() []raftstore.Peer {
 	return peers
 }
 
-// initCluster is what the first leader of a new cluster proposes.
+// initCluster returns the command that the first leader of a new cluster proposes.
 func (c Config) initCluster() (*state.InitCluster, error) {
 	var b [20]byte
 	if _, err := rand.Read(b[:]); err != nil {
@@ -107,7 +109,7 @@ func (c Config) initCluster() (*state.InitCluster, error) {
 	}, nil
 }
 
-// initialData is nil for what a new cluster begins with by itself.
+// initialData returns the definitions with which a new cluster begins, or nil if they are the defaults.
 func initialData(c *config.Config) *state.InitialData {
 	usual := config.Default()
 	p := c.DefaultPermissions
@@ -122,19 +124,19 @@ func initialData(c *config.Config) *state.InitialData {
 	}
 }
 
-// fastElection is Raft's timeout with warren.fast_failover. A silent leader is replaced within three of them, which
-// is before its silence counts as a failure.
+// fastElection is Raft's timeout with warren.fast_failover. A silent leader is replaced within three such timeouts, which is before its
+// silence counts as a failure.
 const fastElection = 250 * time.Millisecond
 
-// detectorTiming is what the configuration says of failure detection.
+// detectorTiming returns the configured timing of failure detection.
 func (c Config) detectorTiming() detector.Timing {
 	t := detector.DefaultTiming()
 	t.Interval, t.Unreachable, t.Grant = c.Timing.HeartbeatInterval, c.Timing.UnreachableAfter, c.Timing.Lease
-	t.Lease = c.Timing.Lease * 9 / 10 // the holder's count ends first (metadata.md, never two masters)
+	t.Lease = c.Timing.Lease * 9 / 10 // A lease must end for its holder before it ends for its giver (metadata.md, never two masters).
 	return t
 }
 
-// Offline is what package offline needs to know of the node. The error is that of the files for TLS between nodes.
+// Offline returns the node's configuration for package offline. It fails if the files for TLS between nodes cannot be read.
 func (c Config) Offline() (offline.Config, error) {
 	links, err := c.links()
 	return offline.Config{
@@ -157,12 +159,12 @@ func (c Config) links() (out link.Config, err error) {
 	return out, err
 }
 
-// DeclareNode is what declarations need to know of the node.
+// DeclareNode returns the node's settings that declarations of queues depend on.
 func (c Config) DeclareNode() declare.Node {
 	return declare.Node{Name: c.Node, Locator: c.QueueMasterLocator, Types: typeSettings(c.QueueTypes)}
 }
 
-// typeSettings is what the configuration says about types of queues.
+// typeSettings converts the configuration of queue types for package declare.
 func typeSettings(types config.QueueTypes) declare.TypeSettings {
 	usual, _ := state.ParseQueueType(types.Default)
 	return declare.TypeSettings{

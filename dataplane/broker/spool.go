@@ -13,11 +13,11 @@ import (
 // spoolMargin is how much free disk space above the limit of the disk alarm the spool leaves to the queues.
 const spoolMargin = 256 << 20
 
-// spool is the disk space for messages that shovels, links and slow clients have no memory for. Its files have no
-// names, so none outlasts the process.
+// spool provides disk space for messages that shovels, federation links and slow clients have no memory for. Its files are unlinked at
+// once, so none outlasts the process.
 type spool struct {
 	node *Node
-	mu   vfs.DiskLock // for the one name that each file has at first
+	mu   vfs.DiskLock // guards the one name under which each file is created
 }
 
 // HasRoom implements amqpclient.Spool.
@@ -32,7 +32,7 @@ func (s *spool) Create() (amqpclient.SpoolFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	files, name := s.node.machine.Files(), path.Join(s.node.cfg.DataDir, "spool")
-	_ = files.Remove(name) // a crash may have left it; if it stays, Create fails
+	_ = files.Remove(name) // A crash may have left the file. If it stays, Create fails.
 	f, err := files.Create(name)
 	if err != nil {
 		return nil, fmt.Errorf("create a spool file: %w", err)

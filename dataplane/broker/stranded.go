@@ -9,11 +9,12 @@ import (
 	"warren/metadata/state"
 )
 
-// strandedAfter is how much longer than a failover the search for a detour may keep clients waiting.
+// strandedAfter is how much longer than a failover clients may be kept waiting while their node searches for a detour, a route to a peer
+// through another node.
 const strandedAfter = 12 * time.Second
 
-// closeStranded closes the connections that use the queues of a node which stays up, and which no route reaches.
-// Another node may be able to serve them (docs/design/network.md).
+// closeStranded closes the clients' connections that use queues on a node which is up, but which this node cannot reach by any route.
+// Another node may be able to serve those clients (docs/design/network.md). It runs until the node's incarnation ends.
 func (inc *incarnation) closeStranded() {
 	limit := inc.node.cfg.Timing.UnreachableAfter + strandedAfter
 	var since map[protocol.NodeID]time.Time

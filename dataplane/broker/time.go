@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// calendarPoll is how often the leader looks whether the clocks were set.
+	// calendarPoll is how often the leader checks whether the machines' clocks were set.
 	calendarPoll = 500 * time.Millisecond
 	eraTimeout   = 2 * time.Second
 )
 
-// Time is the even time that all nodes of the cluster share.
+// Time returns the even time that all nodes of the cluster share. It advances steadily, and does not jump when a clock is set.
 func (n *Node) Time() clock.Even { return n.detector.Time() }
 
 // Calendar translates between Time and real time.
@@ -24,7 +24,7 @@ func (n *Node) Calendar() clock.Calendar { return n.detector.Calendar() }
 // Now is the real time by the median of the nodes' clocks.
 func (n *Node) Now() time.Time { return clock.Read(n).Real.Time() }
 
-// RealTime is the instant at which this process got t from time.Now, whatever its machine's clock showed.
+// RealTime converts t, which this process got from time.Now, to the real instant, whatever the machine's clock showed.
 func (n *Node) RealTime(t time.Time) time.Time { return n.detector.RealTime(t) }
 
 func (n *Node) keepCalendar(ctx context.Context) {
@@ -35,7 +35,8 @@ func (n *Node) keepCalendar(ctx context.Context) {
 	}
 }
 
-// updateCalendar begins another era if this node leads and the clocks were set.
+// updateCalendar begins a new era if this node leads and the clocks were set. An era is a period with one offset between the even time and
+// real time.
 func (n *Node) updateCalendar(ctx context.Context) {
 	if !n.meta.IsLeader() {
 		return

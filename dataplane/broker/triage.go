@@ -5,6 +5,7 @@ import (
 	"warren/dataplane/broker/queues/queuehost"
 )
 
+// newTriage returns the service with which operators search, move and delete single messages.
 func newTriage(n *Node) *messageadmin.Service {
 	return messageadmin.New(messageadmin.Config{
 		Self: n.cfg.Node, Log: n.log, View: n.meta.View, Masters: queuehost.Remote{Caller: n.links}, Clock: n,

@@ -11,9 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// setAside moves what an unknown queue left on disk out of the way: the metadata say that it does not exist, but a lost
-// metadata store must not delete messages (storage.md, recovery).
-// The start does not wait while a backlog is copied, unless a new queue might get the same ID. It never waits for room on the disk.
+// setAside quarantines the messages of a queue that is on disk but not in the metadata. They are not deleted, because a lost metadata store
+// must not destroy messages (storage.md, recovery). The node's start does not wait while a backlog is copied, unless a new queue might get
+// the same ID. It never waits for room on the disk.
 func (inc *incarnation) setAside(id backingqueue.ID) {
 	messages := inc.node.storage.Store()
 	mayBeReused := uint64(id) > inc.loaded.Load()
@@ -26,7 +26,7 @@ func (inc *incarnation) setAside(id backingqueue.ID) {
 	inc.tasks.Go(func() { inc.keepSettingAside(id) })
 }
 
-// keepSettingAside tries until the queue is set aside, or the incarnation ends.
+// keepSettingAside retries until the queue is quarantined or appears in the metadata, or the node's incarnation ends.
 func (inc *incarnation) keepSettingAside(id backingqueue.ID) {
 	backoff := retry.Backoff{First: time.Second, Max: time.Minute}
 	for inc.ctx.Err() == nil && !inc.knowsQueue(id) {
@@ -43,12 +43,12 @@ func (inc *incarnation) knowsQueue(id backingqueue.ID) (known bool) {
 	return known
 }
 
-// logSetAside logs how an attempt has ended, and reports whether it was the last one.
+// logSetAside logs the result of an attempt, and reports whether no further attempt is needed.
 func (inc *incarnation) logSetAside(id backingqueue.ID, path string, err error) (done bool) {
 	switch {
 	case err == nil:
 		inc.queueLog.Warn("messages of a deleted queue set aside for seven days", "queue", id, "path", path)
-	case errors.Is(err, backingqueue.ErrNotFound), inc.ctx.Err() != nil: // nothing is left, or the next incarnation goes on
+	case errors.Is(err, backingqueue.ErrNotFound), inc.ctx.Err() != nil: // Nothing is left to set aside, or the next incarnation continues.
 	default:
 		inc.log.Error("could not set the messages of an unknown queue aside; trying again", "queue", id, "error", err)
 		return false

@@ -9,7 +9,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Totals are the times that this node has measured since Start.
+// Totals returns the latencies and other vital signs that this node has measured since Start.
 func (n *Node) Totals() vitals.Totals {
 	t := n.vitals.Totals()
 	t.ClockAhead = n.detector.ClockAhead()
@@ -21,7 +21,7 @@ func (n *Node) Totals() vitals.Totals {
 	return t
 }
 
-// Readings are the times that this node has measured recently.
+// Readings returns the latencies and other vital signs that this node has measured recently.
 func (n *Node) Readings() vitals.Readings {
 	r := n.vitals.Readings()
 	r.ClockAhead = n.detector.ClockAhead()
@@ -31,7 +31,7 @@ func (n *Node) Readings() vitals.Readings {
 	return r
 }
 
-// tendMeters samples the processor, and drops the meters of what is gone, until ctx ends.
+// tendMeters samples the processor's use, and drops the meters of deleted nodes, exchanges and streams, until ctx ends.
 func (n *Node) tendMeters(ctx context.Context) {
 	const periodsPerSweep = 4
 	for period := 0; retry.Sleep(ctx, vitals.Period); period++ {
@@ -44,7 +44,8 @@ func (n *Node) tendMeters(ctx context.Context) {
 	}
 }
 
-// sweepMeters catches what was deleted between two incarnations, or while a client was opening its meter.
+// sweepMeters drops the meters of objects that no longer exist. It catches the deletions that happened between two incarnations of the
+// node, or while a client was opening a meter.
 func (n *Node) sweepMeters(s *state.State) {
 	members := map[string]bool{}
 	for _, node := range s.Nodes() {

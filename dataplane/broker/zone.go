@@ -12,7 +12,7 @@ import (
 // zonePause is how long a node waits before it tries again to record its zone.
 const zonePause = 5 * time.Second
 
-// recordZone has the metadata name the zone that this node's configuration names.
+// recordZone records this node's configured availability zone in the metadata, unless it is there already.
 func (inc *incarnation) recordZone(ctx context.Context) error {
 	n, recorded := inc.node, ""
 	n.meta.View(func(s *state.State) {
@@ -29,7 +29,8 @@ func (inc *incarnation) recordZone(ctx context.Context) error {
 	return errors.Join(err, r.Refusal())
 }
 
-// startPlacement records this node's zone, at once if that is possible, and begins to spread queues if the configuration asks for it.
+// startPlacement records this node's zone, and retries in the background if that fails. It also starts the automatic rebalancing of queues
+// if the configuration asks for it.
 func (inc *incarnation) startPlacement(ctx context.Context) {
 	n := inc.node
 	if n.cfg.Replication.AutoRebalance {

@@ -7,7 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// queueDeed is how a change of the metadata counts on the node called self: for queues that have or had their master there.
+// queueDeed returns the counter that a change of the metadata increments on the node self. ok is true only if a queue with its master on
+// that node was created, deleted or promoted.
 func queueDeed(c state.Change, self string) (d info.Deed, ok bool) {
 	if q := cmp.Or(c.Queue, c.OldQueue); q == nil || q.Master != self {
 		return 0, false

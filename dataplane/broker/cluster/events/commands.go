@@ -6,8 +6,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Executed publishes the events of a command that this node has proposed with success. The changes of the metadata do not say which
-// user, permission, policy or parameter is meant. Passwords and the values of parameters, which may hold some, are left out.
+// Executed publishes the events of a command that this node has proposed successfully. They are derived from the command, because the
+// resulting changes of the metadata do not say which user, permission, policy or parameter is meant. Passwords are left out, and so are the
+// values of parameters, which may contain passwords.
 func (s *Stream) Executed(cmd state.Command) {
 	if !s.wanted(false) {
 		return

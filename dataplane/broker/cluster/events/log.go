@@ -9,9 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
-// LogChanges logs what the changes of one command mean to the operators of queues. Every node calls it, and one logs each line: the leader
-// of the metadata (leads) what concerns queues without a master, the master's node what concerns its mirrors. The copies of a queue log
-// its promotions themselves.
+// LogChanges logs what the changes of one metadata command mean for queues. Every node calls it, but only one logs each line. The leader of
+// the metadata (leads) logs about queues without a master, and a master's node about its mirrors. The copies of a queue log its promotions
+// themselves.
 func LogChanges(log *slog.Logger, self string, leads func() bool, changes []state.Change) {
 	forgotten := slices.IndexFunc(changes, func(c state.Change) bool { return c.Kind == state.NodeForgotten })
 	for _, c := range changes {
@@ -27,7 +27,7 @@ func LogChanges(log *slog.Logger, self string, leads func() bool, changes []stat
 	}
 }
 
-// logWithoutEffect names settings that have no effect on a queue, except those that were named before.
+// logWithoutEffect warns of a queue's settings that have no effect, except those in before, which were already logged.
 func logWithoutEffect(log *slog.Logger, before []declare.Note, q *state.Queue) {
 	for _, note := range declare.SettingsWithoutEffect(q) {
 		if !slices.Contains(before, note) {
@@ -37,7 +37,7 @@ func logWithoutEffect(log *slog.Logger, before []declare.Note, q *state.Queue) {
 	}
 }
 
-// logMajority says when a queue begins to hold publishers back for lack of copies, and when that ends.
+// logMajority logs when a queue begins to block publishers for lack of copies, and when that ends.
 func logMajority(about func() *slog.Logger, old, now *state.Queue) {
 	switch had, has := old.HasMinCopies(), now.HasMinCopies(); {
 	case had && !has:
@@ -48,7 +48,7 @@ func logMajority(about func() *slog.Logger, old, now *state.Queue) {
 }
 
 func logQueue(log *slog.Logger, self string, leads func() bool, old, now *state.Queue) {
-	// Made only for a line: a failover waits while this is called for every queue.
+	// The logger is made only when a line is logged, because a failover waits while this runs for every queue.
 	about := func() *slog.Logger {
 		return log.With("queue", now.Name, "vhost", now.Vhost, "epoch", now.Epoch, "view", now.ViewVersion)
 	}

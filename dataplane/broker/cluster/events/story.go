@@ -6,8 +6,8 @@ import (
 	"warren/metadata/state"
 )
 
-// LogNodes logs what the changes of one command mean for the members of the cluster. Every node logs it: the one that is asked afterwards
-// may be any.
+// LogNodes logs what the changes of one metadata command mean for the members of the cluster. Every node logs this, because an operator may
+// later look at any node's log.
 func LogNodes(log *slog.Logger, self string, changes []state.Change) {
 	for _, c := range changes {
 		if c.Kind == state.NodeForgotten {
@@ -37,8 +37,8 @@ func LogNodes(log *slog.Logger, self string, changes []state.Change) {
 	}
 }
 
-// LogPromotions logs why queues have got their master on this node. handsOver says what has a node give its masters away, such as
-// "is stopping", or is empty.
+// LogPromotions logs why queues have got their master on this node. handsOver returns the reason why a node hands its masters over, such as
+// "is stopping", or "".
 func LogPromotions(log *slog.Logger, self string, handsOver func(node string) string, changes []state.Change) {
 	ended := map[string]state.NodeStatus{}
 	for _, c := range changes {

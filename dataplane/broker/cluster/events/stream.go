@@ -1,6 +1,6 @@
-// Package events tells operators what happens in a cluster: live, to those who watch a node (consume_event_stream), and in the log.
+// Package events tells operators what happens in a cluster, both live (consume_event_stream) and in the log.
 //
-// Names and fields of events are RabbitMQ's where it has the event. Nothing is kept for those who come later.
+// Events that RabbitMQ has too keep its names and fields. Events are not stored, so a watcher sees only those after it began.
 package events
 
 import (
@@ -20,7 +20,7 @@ type Event struct {
 	Name   string
 	At     time.Time
 	Fields []Field
-	Missed int // events before this one that the watcher was too slow for
+	Missed int // how many events before this one the watcher missed because it was too slow
 }
 
 // Field is one property of an Event.
@@ -29,7 +29,7 @@ type Field struct {
 	Value any
 }
 
-// Stream is the events of one node. Its methods may be called from any goroutine; none but Watch waits.
+// Stream publishes the events of one node. Its methods may be called from any goroutine, and only Watch blocks.
 type Stream struct {
 	self    string
 	traffic *traffic.Register
@@ -38,14 +38,15 @@ type Stream struct {
 	exchange atomic.Pointer[Exchange]
 }
 
-// Exchange hands events to AMQP clients. No method waits.
+// Exchange passes events on to AMQP clients. Its methods must not block.
 type Exchange interface {
-	// WantsEvents says whether PublishEvent is to be called. shared: every node sees the event, and one is to publish it.
+	// WantsEvents reports whether PublishEvent should be called. shared says that every node sees the event, so that only one node should
+	// publish it.
 	WantsEvents(shared bool) bool
 	PublishEvent(Event)
 }
 
-// Connect gives events to x as well, until disconnect is called.
+// Connect passes events to x as well, until disconnect is called.
 func (s *Stream) Connect(x Exchange) (disconnect func()) {
 	s.exchange.Store(&x)
 	return func() { s.exchange.CompareAndSwap(&x, nil) }
@@ -56,12 +57,12 @@ func (s *Stream) wanted(shared bool) bool {
 	return s.feed.Followed() || x != nil && (*x).WantsEvents(shared)
 }
 
-// New makes the stream of the node called self, which counts in traffic what clients and queues do.
+// New makes the stream of the node called self. It also counts the events of connections and queues in traffic.
 func New(self string, traffic *traffic.Register) *Stream {
 	return &Stream{self: self, traffic: traffic}
 }
 
-// Watch calls row for each event from now on, until ctx ends (nil) or row fails.
+// Watch calls row for each event from now on. It returns nil when ctx ends, or the error of row.
 func (s *Stream) Watch(ctx context.Context, row func(Event) error) error {
 	w := s.feed.Follow()
 	defer w.Close()
@@ -71,7 +72,7 @@ func (s *Stream) Watch(ctx context.Context, row func(Event) error) error {
 	})
 }
 
-// Publish hands an event to those who watch. fields are names and values in turn.
+// Publish hands an event to the watchers. fields alternates names and values.
 func (s *Stream) Publish(name string, fields ...any) { s.publish(false, name, fields) }
 
 // PublishShared is Publish for an event that every node sees.
@@ -102,12 +103,13 @@ func (s *Stream) ClientEvent(name string, fields ...any) {
 	s.Publish(name, fields...)
 }
 
-// Apply publishes what a change of the metadata means, and counts what became of the queues whose master is or was here.
+// Apply publishes the events of a change of the metadata. It also counts the creation, deletion and promotion of queues whose master is or
+// was on this node.
 func (s *Stream) Apply(c state.Change) {
 	if d, ok := queueDeed(c, s.self); ok {
 		s.traffic.Node.Count(d, 1)
 	}
-	if s.wanted(true) { // a node's death may delete thousands of queues, and a failover waits for this
+	if s.wanted(true) { // Skipped if nobody listens, because a node's death may delete thousands of queues, and a failover waits for this.
 		describe(c, s.PublishShared)
 	}
 }

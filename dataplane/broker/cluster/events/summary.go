@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Of the lines with one message, summaryLines are written in each summaryPeriod. The others are counted.
+// At most summaryLines log lines with the same message are written in each summaryPeriod. Further lines are only counted.
 const (
 	summaryLines  = 100
 	summaryPeriod = 10 * time.Second
 )
 
-// Summarised returns a logger for lines that come once for each queue. When a message repeats too often, its further lines become one
-// that says how many they were. Loggers made from it by With share the counts, and cost little memory.
+// Summarised returns a logger for lines that would repeat for each queue. When a message repeats too often, its further lines are replaced
+// by one line with their count. Loggers derived from it by With share the counts, and cost little memory.
 func Summarised(log *slog.Logger) *slog.Logger {
 	return slog.New(summaryHandler{summary: &summary{next: log.Handler(), counts: map[string]*repeats{}}})
 }
@@ -24,7 +24,7 @@ type summary struct {
 	next slog.Handler
 
 	mu     sync.Mutex
-	counts map[string]*repeats // by message; messages are constants of the code
+	counts map[string]*repeats // by message; bounded, because messages are constants
 }
 
 type repeats struct {

@@ -1,5 +1,6 @@
-// Package floor decides what a starting node does about members of older releases, and about metadata that lack a feature flag of the previous
-// release: it converts the cluster, or it tells the operator which step is missing (docs/design/upgrades.md, The floor).
+// Package floor decides what a starting node does about members of older releases, and about metadata that are below the floor, which means
+// that they lack a feature flag of the previous release. The node either converts the cluster by enabling those flags, or tells the
+// operator which step is missing (docs/design/upgrades.md, The floor).
 package floor
 
 import (
@@ -9,7 +10,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Release is what a member runs, as far as this node hears it.
+// Release is the release that a member runs, as far as this node can tell.
 type Release uint8
 
 const (
@@ -28,7 +29,7 @@ type Member struct {
 	Name    string
 	Voter   bool
 	Release Release
-	// BlocksFlags is set if the member was last up with a release before state.FloorRelease. The flags cannot be enabled by hand then.
+	// BlocksFlags is set if the member was last up with a release before state.FloorRelease. An operator cannot enable the flags then.
 	BlocksFlags bool
 }
 

@@ -1,5 +1,6 @@
-// Package liveness connects the failure detector (metadata/detector) with the other nodes: heartbeats, reports of links that ended, questions
-// whether a node can be reached or has ended, and the connections that prove the end of a process (dataplane/link/exitwatch).
+// Package liveness connects the failure detector (metadata/detector) with the other nodes. It carries heartbeats, reports of links that
+// have ended, and questions whether a node can be reached or has ended. It also keeps the connections whose closing proves the end of a
+// process (dataplane/link/exitwatch).
 package liveness
 
 import (
@@ -19,7 +20,7 @@ import (
 // Kinds of frames on the links between nodes. Numbers are never reused.
 const (
 	FrameHeartbeat link.FrameKind = 32 // the detector's payload
-	FrameReport    link.FrameKind = 33 // a place: "my link to it ended"
+	FrameReport    link.FrameKind = 33 // a state.Place (node and incarnation) to which the sender's link has ended
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 	callEnded = "detector.ended"
 )
 
-// Detector is what takes the other nodes' messages; see detector.Detector.
+// Detector receives the other nodes' messages; see detector.Detector.
 type Detector interface {
 	HandleHeartbeat(from string, payload []byte)
 	HandleReport(of state.Place)
@@ -37,19 +38,19 @@ type Detector interface {
 	ProcessEnded(node string, incarnation uint64)
 }
 
-// Config of Peers.
+// Config configures Peers.
 type Config struct {
 	Self        string
-	Incarnation func() uint64 // the present one
+	Incarnation func() uint64 // returns the number of the node's current incarnation (life)
 	Log         *slog.Logger
 	Links       *link.Transport
 	// Leaving, if not nil, says whether an incarnation has announced that it stops.
 	Leaving func(node string, incarnation uint64) bool
-	// Address is where a node's inter-node listener is, "" if nobody knows.
+	// Address returns the address of a node's inter-node listener, or "" if it is unknown.
 	Address func(node string) string
 }
 
-// Peers are the other nodes, for the failure detector. Its methods may be called from any goroutine.
+// Peers implements detector.Network, the failure detector's access to the other nodes. Its methods may be called from any goroutine.
 type Peers struct {
 	cfg       Config
 	detector  Detector
@@ -58,10 +59,10 @@ type Peers struct {
 
 var _ detector.Network = (*Peers)(nil)
 
-// New makes the Peers that a detector is made with; Serve has to follow.
+// New makes the Peers with which a detector is then made. The caller must call Serve afterwards.
 func New(cfg Config) *Peers { return &Peers{cfg: cfg} }
 
-// Serve hands to the detector what the other nodes send. The links must not have been started yet.
+// Serve passes the other nodes' messages to the detector. The links must not have been started yet.
 func (p *Peers) Serve(d Detector) {
 	p.detector = d
 	p.lifelines = exitwatch.New(exitwatch.Config{
@@ -70,7 +71,7 @@ func (p *Peers) Serve(d Detector) {
 			return p.cfg.Links.DialNode(ctx, node, addr, link.ProtoLife)
 		},
 		Ended: func(node string, incarnation uint64) {
-			level := slog.LevelWarn // without a majority, no other line tells of this death
+			level := slog.LevelWarn // Without a majority, no other log line reports this death.
 			if p.cfg.Leaving != nil && p.cfg.Leaving(node, incarnation) {
 				level = slog.LevelInfo
 			}
@@ -103,7 +104,7 @@ func (p *Peers) Serve(d Detector) {
 	})
 }
 
-// A place crosses the links as its incarnation (uvarint) and the node's name.
+// appendPlace encodes a place as its incarnation (uvarint) followed by the node's name.
 func appendPlace(of state.Place) []byte {
 	return append(binary.AppendUvarint(nil, of.Incarnation), of.Node...)
 }
@@ -120,12 +121,12 @@ func readPlace(body []byte) (state.Place, error) {
 func (p *Peers) LinkUp(peer link.PeerID) {
 	addr := p.cfg.Address(peer.Node)
 	if info, ok := p.cfg.Links.Peer(peer.Node); ok && info.Hello.Addr != "" {
-		addr = info.Hello.Addr // as the peer itself says
+		addr = info.Hello.Addr // prefer the address that the peer itself has announced
 	}
 	p.lifelines.Connect(peer.Node, addr, peer.Incarnation)
 }
 
-// LinkDown tells the detector of a link whose end may be the peer's; see link.Watcher.
+// LinkDown tells the detector that a link has ended, if the cause may be the peer's death or stop; see link.Watcher.
 func (p *Peers) LinkDown(peer link.PeerID, cause link.Cause) {
 	p.lifelines.Disconnect(peer.Node)
 	if cause.Kind == link.CauseLost || cause.Kind == link.CauseGoodbye {
@@ -133,19 +134,19 @@ func (p *Peers) LinkDown(peer link.PeerID, cause link.Cause) {
 	}
 }
 
-// Renew tells the peers that this node's present incarnation is another.
+// Renew tells the peers that this node has a new incarnation.
 func (p *Peers) Renew() { p.lifelines.Renew() }
 
-// Close ends the connections that prove the end of this process, which tells the peers so.
+// Close closes the connections that the peers watch, which tells them that this process has ended.
 func (p *Peers) Close() { p.lifelines.Close() }
 
-// SendHeartbeat implements detector.Network; where there is no link, the silence is what the other node is to notice.
+// SendHeartbeat implements detector.Network. It ignores errors, because without a link the other node is meant to notice the silence.
 func (p *Peers) SendHeartbeat(node string, payload []byte) {
 	_ = p.cfg.Links.Send(node, FrameHeartbeat, payload)
 	p.cfg.Links.Measure(node)
 }
 
-// Report implements detector.Network; a report that cannot be sent is replaced by the silence that the leader notices.
+// Report implements detector.Network. It ignores errors, because without the report the leader still notices the node's silence.
 func (p *Peers) Report(to string, of state.Place) {
 	_ = p.cfg.Links.Send(to, FrameReport, appendPlace(of))
 }
@@ -166,7 +167,8 @@ func (p *Peers) Dial(ctx context.Context, node string) detector.DialResult {
 	return detector.NoAnswer
 }
 
-// Greet implements detector.Network. Raft's listener takes a connection that ends before its first message in silence.
+// Greet implements detector.Network. It connects to the node's Raft listener, which logs nothing for a connection that ends before its
+// first message.
 func (p *Peers) Greet(ctx context.Context, node string) bool {
 	conn, err := p.cfg.Links.DialNode(ctx, node, p.cfg.Address(node), link.ProtoRaft)
 	if err != nil {

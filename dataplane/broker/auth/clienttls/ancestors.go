@@ -12,9 +12,9 @@ import (
 // mostAncestors bounds the work that a client's chain can cause.
 const mostAncestors = 16
 
-// checkAncestors refuses a client whose trusted certificate descends from a revoked authority. A verified chain ends at
-// the first certificate that is trusted, and the client chooses what it sends, so the way up is also sought among the
-// configured certificates.
+// checkAncestors refuses a client whose trusted certificate descends from a revoked authority. A verified chain ends at the first trusted
+// certificate, and the client chooses which certificates it sends. The higher issuers are therefore also searched for among the configured
+// certificates.
 func (r *revocation) checkAncestors(chains [][]*x509.Certificate, presented, configured []*x509.Certificate) error {
 	if r == nil || r.mode == config.RevocationPeer || len(chains) == 0 {
 		return nil
@@ -30,7 +30,7 @@ func (r *revocation) checkAncestors(chains [][]*x509.Certificate, presented, con
 				continue
 			}
 			found = append(found, issuer)
-			if r.isNamed(issuer, r.stored()) { // nobody may have vouched for the addresses in it
+			if r.isNamed(issuer, r.stored()) { // stored lists only: the download addresses in this certificate may be unverified
 				return fmt.Errorf("the certificate of %s %w", nameOrRaw(issuer.RawSubject), errRevoked)
 			}
 		}
@@ -41,7 +41,7 @@ func (r *revocation) checkAncestors(chains [][]*x509.Certificate, presented, con
 	return nil
 }
 
-// issuersOf is empty for a certificate that signs itself.
+// issuersOf returns the candidates that have signed cert, other than cert itself.
 func issuersOf(cert *x509.Certificate, candidates []*x509.Certificate) (issuers []*x509.Certificate) {
 	for _, c := range candidates {
 		if bytes.Equal(c.RawSubject, cert.RawIssuer) && !c.Equal(cert) &&
@@ -52,8 +52,8 @@ func issuersOf(cert *x509.Certificate, candidates []*x509.Certificate) (issuers 
 	return issuers
 }
 
-// checkUnknownIssuer is for a stored certificate without a way to an authority. Lists name an authority by its number,
-// which only its certificate tells, so without that nobody knows whether it is revoked.
+// checkUnknownIssuer handles a certificate of the trust store whose issuer's certificate is not available. Revocation lists name an
+// authority by its serial number, which only its certificate has, so the node cannot know whether the issuer is revoked.
 func (r *revocation) checkUnknownIssuer(cert *x509.Certificate, configured []*x509.Certificate) error {
 	if bytes.Equal(cert.RawIssuer, cert.RawSubject) || len(issuersOf(cert, configured)) > 0 {
 		return nil
@@ -71,14 +71,14 @@ func (r *revocation) checkUnknownIssuer(cert *x509.Certificate, configured []*x5
 	return nil
 }
 
-// withShownIssuers adds to a stored client's certificates the authorities that it has shown before.
+// withShownIssuers adds to the chain of a client in the trust store the authorities that clients have presented for its issuer before.
 func (f *Files) withShownIssuers(presented []*x509.Certificate) []*x509.Certificate {
 	shown, _ := f.shown.Load(string(presented[0].RawIssuer))
 	issuers, _ := shown.([]*x509.Certificate)
 	return slices.Concat(presented, issuers)
 }
 
-// noteShownIssuers remembers the way from a stored certificate to an authority.
+// noteShownIssuers remembers the intermediate authorities in the chain of a certificate from the trust store.
 func (f *Files) noteShownIssuers(chain []*x509.Certificate) {
 	if len(chain) > 2 {
 		f.shown.Store(string(chain[0].RawIssuer), chain[1:len(chain)-1])

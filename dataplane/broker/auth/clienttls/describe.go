@@ -20,7 +20,8 @@ func Describe(s *tls.ConnectionState) *info.TLS {
 	return f
 }
 
-// nameOrRaw is a name of a certificate that was accepted already: it can be read.
+// nameOrRaw formats a distinguished name of a certificate that was already accepted, so parsing should not fail. If it does, the result is
+// the error's text.
 func nameOrRaw(der []byte) string {
 	name, err := distinguishedName(der)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"warren/dataplane/base/watchdog"
 )
 
-// directory holds what the files of a directory say, and reads them again when they change.
+// directory caches the parsed contents of a directory's files, which are certificates or revocation lists. It reads the files again when
+// they change.
 type directory[T any] struct {
 	path  string
 	parse func(content []byte) ([]T, error)
@@ -32,12 +33,12 @@ type directory[T any] struct {
 // fault is why a file cannot be used.
 type fault struct {
 	err error
-	// bridged: the file was whole earlier, and what it held then stays in effect.
+	// bridged is set if the file was readable earlier, and its earlier contents stay in effect.
 	bridged bool
 }
 
-// onFault says what becomes of the content of a file or directory that can no longer be read. The safe choice is to
-// drop what lets clients in, and to keep what shuts them out.
+// onFault says what happens to the contents of a file or directory that can no longer be read. The safe choice is to drop trusted
+// certificates, which admit clients, and to keep revocation lists, which refuse them.
 type onFault bool
 
 const (
@@ -50,11 +51,11 @@ func openDirectory[T any](path string, parse func([]byte) ([]T, error), keep onF
 	return d, d.reload(atStart)
 }
 
-// current looks at the directory at most once in lookInterval.
+// current returns the items of all files. It checks the directory for changes at most once per recheckInterval.
 func (d *directory[T]) current() []T {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if time.Since(d.looked) >= lookInterval {
+	if time.Since(d.looked) >= recheckInterval {
 		d.looked = time.Now()
 		if err := d.reload(inService); err != nil && d.seen != nil {
 			d.log.Error("cannot read a directory of certificates or revocation lists", "error", err)
@@ -67,7 +68,7 @@ func (d *directory[T]) current() []T {
 	return d.items
 }
 
-// currentFaults are those that current has found.
+// currentFaults returns the unusable files that the last reload found.
 func (d *directory[T]) currentFaults() map[string]fault {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -87,7 +88,7 @@ func (d *directory[T]) reload(from disk) error {
 		} else if err != nil { // a link that leads nowhere is reported below
 			seen[name] = stamp{}
 		} else if info.IsDir() && d.keep == keepLast && !strings.HasPrefix(e.Name(), ".") { // Kubernetes has ..data
-			seen[name] = stamp{} // reported, too: lists in it would be passed over
+			seen[name] = stamp{} // a subdirectory is reported too, because lists in it would be ignored
 		}
 	}
 	if d.seen != nil && maps.Equal(seen, d.seen) {
@@ -99,7 +100,7 @@ func (d *directory[T]) reload(from disk) error {
 	for name := range seen {
 		var items []T
 		content, err := from.readFile(name)
-		if errors.Is(err, watchdog.ErrNoAnswer) { // the file may be good, and need not change again
+		if errors.Is(err, watchdog.ErrNoAnswer) { // force a retry: the file may be good, and may not change again
 			seen[name] = stamp{}
 		}
 		if err == nil {

@@ -13,19 +13,21 @@ import (
 	"warren/dataplane/base/watchdog"
 )
 
-// disk reads certificates and lists, and waits that long for each answer; 0: without end.
+// disk reads files of certificates and revocation lists with a timeout, in case their file system hangs. Its value is the timeout for each
+// operation; 0 means none.
 type disk time.Duration
 
 const (
-	// atStart waits, since a node cannot do without its files, and does not count as healthy yet.
+	// atStart has no timeout, because a starting node cannot run without its files, and does not count as healthy yet.
 	atStart disk = 0
-	// inService gives up before a handshake or a health check does.
+	// inService is the timeout of a running node. It is shorter than those of handshakes and health checks.
 	inService = disk(2 * time.Second)
 )
 
-// hanging has the directories that do not answer. Like file systems, it belongs to the process.
+// hanging tracks the directories that do not answer. It is global because file systems are shared by the whole process.
 var hanging watchdog.Guard
 
+// ask runs call(name) with the timeout d, under the watchdog of the directory.
 func ask[T any](d disk, directory, name string, call func(string) (T, error)) (T, error) {
 	if d == atStart {
 		return call(name)
@@ -50,14 +52,15 @@ func (d disk) readDir(name string) ([]fs.DirEntry, error) { return ask(d, name, 
 // ReadConfigured reads a file that the configuration names, and gives up if its file system hangs.
 func ReadConfigured(name string) ([]byte, error) { return inService.readFile(name) }
 
-// stamp tells one content of a file from the next. Tools can set the time of modification, but not that of the change.
+// stamp identifies a version of a file's contents. It includes the change time (ctime), which tools cannot set as they can the modification
+// time.
 type stamp struct {
 	modified, changed unix.Timespec
 	size              int64
 	inode             uint64
 }
 
-// stampOf is zero for a file that is not there; what is wrong with it is found when it is read.
+// stampOf returns a file's stamp, or zero if the file cannot be examined. The error then surfaces when the file is read.
 func (d disk) stampOf(name string) stamp {
 	found, _ := ask(d, filepath.Dir(name), name, func(name string) (stamp, error) {
 		var s unix.Stat_t

@@ -15,22 +15,24 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// Files are the certificates of the TLS listeners. Its methods may be called from any goroutine.
+// Files holds the certificates of the TLS listeners, and reloads them when their files change. Its methods may be called from any
+// goroutine.
 type Files struct {
 	reloading
 	keys    keyGroups
 	trusted *directory[*x509.Certificate] // nil: there is no trust store
 	revoked *revocation
-	shown   sync.Map // by the name of a stored certificate's issuer: the authorities that clients have sent with it
+	shown   sync.Map // the intermediate authorities that clients of the trust store have sent, by issuer name
 	// proven is the last configuration with which a handshake in memory has succeeded.
 	proven atomic.Pointer[tls.Config]
-	inPool []*x509.Certificate // the authorities of current, under mu
+	inPool []*x509.Certificate // the authorities of the current configuration; guarded by mu
 }
 
-// keyGroups begin the keys that errors name: those of the certificate with its key, and all others.
+// keyGroups are the prefixes of the configuration keys that errors name: pair for the certificate and its private key, and rest for all
+// other settings.
 type keyGroups struct{ pair, rest string }
 
-// nodeGroup has the keys of the listeners that have no group of their own.
+// nodeGroup is the prefix of the configuration keys for listeners that have no TLS settings of their own.
 const nodeGroup = "ssl_options"
 
 // Open reads the files that ssl_options name. The error says which of them cannot be used, and why.
@@ -38,8 +40,8 @@ func Open(o config.ClientTLS, log *slog.Logger) (*Files, error) {
 	return open(keyGroups{nodeGroup, nodeGroup}, o, log)
 }
 
-// OpenGroup is Open for a listener with a group of its own, such as management.ssl. It may have inherited its
-// certificate from node, which is what ssl_options say.
+// OpenGroup is Open for a listener with its own group of settings, such as management.ssl. node holds the ssl_options, from which the
+// listener may have inherited its certificate.
 func OpenGroup(group string, o, node config.ClientTLS, log *slog.Logger) (*Files, error) {
 	if o.CertFile == node.CertFile && o.KeyFile == node.KeyFile {
 		return open(keyGroups{nodeGroup, group}, o, log)
@@ -64,7 +66,7 @@ func open(keys keyGroups, o config.ClientTLS, log *slog.Logger) (*Files, error) 
 	return f, nil
 }
 
-// ServerConfig is what a listener is to use.
+// ServerConfig returns the TLS configuration for a listener. Each handshake uses the newest files.
 func (f *Files) ServerConfig() *tls.Config {
 	return &tls.Config{
 		SessionTicketsDisabled: true, // a session must not outlive the certificates that it was begun with
@@ -72,13 +74,13 @@ func (f *Files) ServerConfig() *tls.Config {
 	}
 }
 
-// Check repeats the checks of a finished handshake with the files and lists of now.
+// Check repeats the checks of a finished handshake with the current certificates and revocation lists.
 func (f *Files) Check(s *tls.ConnectionState) error { return f.newest(time.Now()).VerifyConnection(*s) }
 
-// InUse is what a listener works with, as DER. It is not what the files hold while those cannot be used.
+// InUse holds the certificates that a listener currently uses, as DER. They differ from the files' contents while the files are unusable.
 type InUse struct{ Chain, Authorities [][]byte }
 
-// InUse is empty for nil, which stands for a listener without TLS.
+// InUse returns the certificates in use. The result is empty if f is nil, which stands for a listener without TLS.
 func (f *Files) InUse() (u InUse) {
 	if f == nil {
 		return u
@@ -110,7 +112,7 @@ func (f *Files) load(from disk) (*tls.Config, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case f.trusted != nil: // naming authorities would keep clients from offering a certificate that signs itself
+	case f.trusted != nil: // naming authorities would keep clients from offering a self-signed certificate
 		c.ClientAuth = tls.RequireAnyClientCert
 	case pool == nil:
 		return nil, errors.New(f.keys.rest + ".cacertfile is not set")
@@ -151,7 +153,7 @@ func (f *Files) verify(s tls.ConnectionState, pool *x509.CertPool, inPool []*x50
 	return f.revoked.checkAncestors(chains, presented, configured)
 }
 
-// authorityCertificates are those that authorities has put into its pool, which does not give them back.
+// authorityCertificates parses the certificates that authorities puts into its pool, because an x509.CertPool cannot list them.
 func authorityCertificates(text []byte) (all []*x509.Certificate) {
 	for _, der := range derBlocks(text, "CERTIFICATE") {
 		if cert, err := x509.ParseCertificate(der); err == nil {
@@ -204,7 +206,7 @@ func (d disk) keyPair(group string, o config.ClientTLS) (own tls.Certificate, er
 	return own, nil
 }
 
-// checkDepth: between the certificate and the authority that is trusted there are at most depth others.
+// checkDepth checks that one of the chains has at most depth intermediate certificates.
 func checkDepth(group string, chains [][]*x509.Certificate, depth int) error {
 	for _, chain := range chains {
 		if len(chain)-2 <= depth {

@@ -54,11 +54,11 @@ func TestFilesAreReadAgain(t *testing.T) {
 	}
 	renew(first, first)
 	must(t, os.Chtimes(o.CertFile, now.Add(-time.Hour), now.Add(-time.Hour)))
-	now = now.Add(lookInterval / 2)
+	now = now.Add(recheckInterval / 2)
 	if !uses(second) {
 		t.Error("the files are read for each connection")
 	}
-	now = now.Add(lookInterval)
+	now = now.Add(recheckInterval)
 	if !uses(first) {
 		t.Error("a certificate that is older than the last one is not used")
 	}
@@ -175,7 +175,7 @@ func TestRenewedCertificateIsServed(t *testing.T) {
 		write(t, dir, "key.pem", second.keyPEM(t))
 		later := time.Now().Add(time.Minute)
 		must(t, errors.Join(os.Chtimes(o.CertFile, later, later), os.Chtimes(o.KeyFile, later, later)))
-		time.Sleep(lookInterval)
+		time.Sleep(recheckInterval)
 		if !bytes.Equal(connect(), second.Raw) {
 			t.Error("a renewed certificate is not served")
 		}

@@ -17,7 +17,7 @@ import (
 	"hash"
 )
 
-// maxIterations bounds the work that a file may ask for.
+// maxIterations limits the PBKDF2 iterations that a key file may demand.
 const maxIterations = 10_000_000
 
 var errPassword = errors.New("the key cannot be decrypted: ssl_options.password is wrong or missing")
@@ -29,7 +29,7 @@ func decipher(text, password []byte) ([]byte, error) {
 		var block *pem.Block
 		block, rest = pem.Decode(rest)
 		if block == nil {
-			return text, nil // nothing is encrypted; what else may be wrong is found by the reader
+			return text, nil // nothing is encrypted; the caller's parser reports any other fault
 		}
 		switch {
 		case block.Type == "ENCRYPTED PRIVATE KEY":

@@ -9,7 +9,8 @@ import (
 	"syscall"
 )
 
-// MaxFileSize is the limit of a file of certificates or keys that a URI names. All public authorities take 250 kB.
+// MaxFileSize is the size limit for a file of certificates or keys that a URI names. For comparison, the certificates of all public
+// authorities take 250 kB.
 const MaxFileSize = 4 << 20
 
 // LoadKeyPair reads a certificate and its key, which may be encrypted with password.
@@ -42,7 +43,7 @@ func readRegular(name string) ([]byte, error) {
 	if !about.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	}
-	if about.Size() == 0 { // so are those of /proc, of which some never end
+	if about.Size() == 0 { // files in /proc also have size 0, and some of them never end
 		return nil, fmt.Errorf("%s is empty", name)
 	}
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may have been replaced by a FIFO since

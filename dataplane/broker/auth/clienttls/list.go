@@ -22,14 +22,15 @@ const (
 	clockSkew = time.Hour
 )
 
-// understood are the extensions that may be critical (RFC 5280, section 5.2): the authority's key and other names, the
-// list's number, and where its delta lists are.
+// understood lists the extensions of a revocation list that may be marked critical (RFC 5280, section 5.2): the authority's key and other
+// names, the list's number, and the location of its delta lists.
 var understood = []string{"2.5.29.35", "2.5.29.18", "2.5.29.20", oidDeltaPoints}
 
-// understoodInEntries are the reason, the instruction for a hold, and the date of invalidity (section 5.3).
+// understoodInEntries lists the extensions of an entry that may be marked critical: the reason, the hold instruction, and the invalidity
+// date (section 5.3).
 var understoodInEntries = []string{"2.5.29.21", "2.5.29.23", "2.5.29.24"}
 
-// entry is a certificate as lists name it.
+// entry identifies a certificate as revocation lists do: by issuer and serial number.
 type entry struct{ issuer, number string }
 
 func entryOf(cert *x509.Certificate) entry {
@@ -41,12 +42,12 @@ type revocationList struct {
 	*x509.RevocationList
 	issuer, issuerKey string          // as text, and as its nameKey
 	revoked           map[string]bool // the issuer's own certificates, by serial number
-	foreign           map[entry]bool  // those of the entries that name their authority
+	foreign           map[entry]bool  // the entries that explicitly name their issuer
 	scope             scope
 	delta             bool     // it has only the changes since another list
-	defect            string   // what is not understood of it
-	told              sync.Map // what the log has said of it
-	// signers caches the signature by an authority's certificate: hashing a long list takes milliseconds.
+	defect            string   // why the list is not fully understood; "" if it is
+	told              sync.Map // the warnings that were already logged
+	// signers caches the result of the signature check for each authority's certificate, because hashing a long list takes milliseconds.
 	signers sync.Map
 }
 
@@ -126,7 +127,7 @@ func (l *revocationList) readEntries() {
 		for _, x := range e.Extensions {
 			var names asn1.RawValue
 			if id := x.Id.String(); id == oidEntryIssuer {
-				_, _ = asn1.Unmarshal(x.Value, &names) // what is malformed names nobody
+				_, _ = asn1.Unmarshal(x.Value, &names) // a malformed value names no authority
 				owners = generalNames(names.Bytes)
 				if owners == nil || !l.scope.Indirect {
 					l.defect = "an entry names its authority in a way that is not valid"
@@ -163,12 +164,12 @@ func (l *revocationList) readExtensions() {
 	}
 }
 
-// names reports whether the list has a certificate, by the nameKey of its issuer and its number.
+// names reports whether the list revokes the certificate e.
 func (l *revocationList) names(e entry) bool {
 	return l.foreign[e] || l.issuerKey == e.issuer && l.revoked[e.number]
 }
 
-// unusable says why the list shows of no certificate that it is not revoked; "" if it does.
+// unusable returns why the list cannot prove that a certificate is not revoked, or "" if it can.
 func (l *revocationList) unusable(now time.Time) string {
 	switch {
 	case l.defect != "":
@@ -189,7 +190,7 @@ func (l *revocationList) tell(log *slog.Logger, reason string) {
 	}
 }
 
-// signedByOneOf logs, once, why none of the authorities has signed the list.
+// signedByOneOf reports whether one of the authorities has signed the list. If none has, it logs the reason once.
 func (l *revocationList) signedByOneOf(authorities []*x509.Certificate, log *slog.Logger) bool {
 	err := errors.New("its signer's certificate is not in cacertfile, or is revoked")
 	for _, authority := range authorities {
@@ -218,7 +219,8 @@ func (l *revocationList) checkSignature(issuer *x509.Certificate) error {
 	return err
 }
 
-// signedWithPSS accepts a salt of any length. OpenSSL takes the longest, and package x509 knows only that of the hash.
+// signedWithPSS verifies an RSA-PSS signature with a salt of any length. OpenSSL uses the longest possible salt, whereas package x509
+// accepts only a salt as long as the hash.
 func (l *revocationList) signedWithPSS(issuer *x509.Certificate) bool {
 	key, isRSA := issuer.PublicKey.(*rsa.PublicKey)
 	return isRSA && slices.ContainsFunc([]crypto.Hash{crypto.SHA256, crypto.SHA384, crypto.SHA512}, func(hash crypto.Hash) bool {

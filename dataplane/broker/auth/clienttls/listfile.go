@@ -14,15 +14,15 @@ import (
 
 const (
 	pemBegin, pemEnd, pemDashes = "-----BEGIN ", "-----END ", "-----"
-	// dumpTitle and dumpSerial are in what `openssl crl -text` prints before a list.
+	// dumpTitle and dumpSerial occur in the text that `openssl crl -text` prints before a list.
 	dumpTitle, dumpSerial = "Certificate Revocation List (CRL):", "Serial Number: "
 	base64Alphabet        = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
-	// shortestList is less than the length of any list, in bytes.
+	// shortestList is a lower bound for the length of a revocation list, in bytes.
 	shortestList = 64
 	derSequence  = 0x30
 )
 
-// damage is the error of a file of which some part could be a list and cannot be read.
+// damage is the error for a file with unreadable parts that could be certificate revocation lists.
 type damage struct {
 	first   error
 	remains [][]byte // those parts, as DER as far as they can be decoded
@@ -31,7 +31,7 @@ type damage struct {
 func (d *damage) Error() string { return "read a revocation list: " + d.first.Error() }
 func (d *damage) Unwrap() error { return d.first }
 
-// concerns says whether a damaged list has the name of a certificate's issuer, and whether it still names the certificate.
+// concerns reports whether the remains of a damaged list contain the name of cert's issuer, and whether they still list cert as revoked.
 func (d *damage) concerns(cert *x509.Certificate) (ofIssuer, named bool) {
 	serial, _ := asn1.Marshal(cert.SerialNumber) // never fails for a parsed certificate
 	for _, der := range d.remains {
@@ -39,19 +39,19 @@ func (d *damage) concerns(cert *x509.Certificate) (ofIssuer, named bool) {
 			continue
 		}
 		ofIssuer = true
-		for _, date := range [][]byte{{asn1.TagUTCTime, 13}, {asn1.TagGeneralizedTime, 15}} { // follows an entry's number
+		for _, date := range [][]byte{{asn1.TagUTCTime, 13}, {asn1.TagGeneralizedTime, 15}} { // in an entry, the date follows the serial number
 			named = named || bytes.Contains(der, slices.Concat(serial, date))
 		}
 	}
 	return ofIssuer, named
 }
 
-// listFile reads a file from its first byte to its last, since `cat` joins lists of any form. It passes over only
-// plain text, certificates and keys.
+// listFile parses a file of certificate revocation lists. It examines every byte, because operators join lists of different formats with
+// `cat`. Only plain text, certificates and keys are skipped.
 type listFile struct {
 	lists  []*revocationList
 	damage damage
-	// described: the text has described a list that is yet to come. lastSerial is the last number in that text.
+	// described is set after a textual dump of a list, until the encoded list follows. lastSerial is the last serial number in that dump.
 	described  bool
 	lastSerial []byte
 }
@@ -96,7 +96,7 @@ func (f *listFile) next(content []byte) (rest []byte) {
 	if isBinary(line) {
 		return f.readDamaged(content)
 	}
-	if encoded, rest := base64Lines(content); len(encoded) > shortestList && encoded[0] == 'M' { // M encodes a sequence
+	if encoded, rest := base64Lines(content); len(encoded) > shortestList && encoded[0] == 'M' { // the base64 of a DER sequence begins with M
 		f.readDER(decodeBase64(encoded))
 		return rest
 	}
@@ -120,7 +120,8 @@ func isBinary(line []byte) bool {
 	return longSequence || slices.ContainsFunc(line, func(b byte) bool { return b < ' ' && b != '\t' })
 }
 
-// readDamaged goes on after a DER value that is no list, or at the next PEM block if that comes first.
+// readDamaged records binary data that are not a list as damage, unless they are a certificate. It resumes after the DER value, or at the
+// next PEM block if that comes first.
 func (f *listFile) readDamaged(content []byte) (rest []byte) {
 	var v asn1.RawValue
 	rest, err := asn1.Unmarshal(content, &v)
@@ -204,7 +205,7 @@ func (f *listFile) add(lists []*revocationList) {
 	f.lists = append(f.lists, lists...)
 }
 
-// readText looks for signs of a list that is not there in a form that can be read.
+// readText examines a line of plain text for signs of a list that is damaged or missing.
 func (f *listFile) readText(line string) {
 	serial, isSerial := strings.CutPrefix(line, dumpSerial)
 	switch {
@@ -212,7 +213,7 @@ func (f *listFile) readText(line string) {
 		f.endDescription(nil)
 		f.described = true
 	case isSerial && f.described:
-		f.lastSerial, _ = hex.DecodeString(serial) // what is not a number is not compared
+		f.lastSerial, _ = hex.DecodeString(serial) // an invalid number is not compared
 	case strings.Contains(line, pemEnd), strings.Contains(line, "CRL"+pemDashes), strings.Contains(line, pemDashes+"BEGIN"):
 		f.fail(errors.New("a PEM block is damaged or cut off"), nil)
 	case slices.ContainsFunc(strings.Fields(line), looksEncoded):
@@ -226,7 +227,7 @@ func looksEncoded(word string) bool {
 		strings.Trim(word, "0123456789abcdefABCDEF") != ""
 }
 
-// endDescription checks that the lists which follow a description are what it has described.
+// endDescription checks that a textual dump is followed by the encoded list that it describes.
 func (f *listFile) endDescription(following []*revocationList) {
 	found := slices.ContainsFunc(following, func(l *revocationList) bool { return bytes.Contains(l.Raw, f.lastSerial) })
 	if f.described && !found {
@@ -248,7 +249,7 @@ func base64Lines(content []byte) (encoded, rest []byte) {
 	return encoded, rest
 }
 
-// decodeBase64 puts zeros for what is not base64, so that the rest of a damaged list keeps its place.
+// decodeBase64 decodes invalid characters as zeros, so that the rest of a damaged list stays aligned.
 func decodeBase64(text []byte) (der []byte) {
 	for part := range bytes.SplitSeq(bytes.Join(bytes.Fields(text), nil), []byte("=")) {
 		for i, b := range part {

@@ -22,7 +22,7 @@ func TestListInCACertFileIsReported(t *testing.T) {
 		f := verifyingListener(t, root, func(*config.ClientTLS) {})
 		f.log = slog.New(slog.NewTextHandler(&log, nil))
 		write(t, filepath.Dir(f.options.CACertFile), "ca", slices.Concat(root.certPEM(), appended))
-		f.newest(time.Now().Add(lookInterval))
+		f.newest(time.Now().Add(recheckInterval))
 		_, err := OpenService("auth_ldap.ssl_options", config.ServiceTLS{ClientTLS: f.options}, f.log)
 		must(t, err)
 		want := 2 // of the listener, and of the service

@@ -11,11 +11,11 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// What a handshake would come to, foretold from what the listener works with. That is not what the files hold while
-// those cannot be used.
+// This file predicts whether TLS handshakes would succeed. It uses the certificates that the listener has loaded, which differ from the
+// files' contents while the files are unusable.
 
-// Refusal says in a clause about the node why no client would get through a handshake; "" if some may. It names no
-// file. A nil Files, which stands for a listener without TLS, refuses nobody.
+// Refusal returns why every client's handshake would fail, as a clause about the node, or "" if some may succeed. The text names no file. A
+// nil Files, which stands for a listener without TLS, refuses nobody.
 func (f *Files) Refusal(now time.Time) string {
 	if f == nil {
 		return ""
@@ -45,8 +45,8 @@ func (f *Files) Refusal(now time.Time) string {
 	return ""
 }
 
-// Unlisted names the authorities whose clients are refused for want of a current revocation list. One that has signed
-// another authority of the file is left out, since it most often signs no client. all: no authority has a list.
+// Unlisted returns the authorities whose clients are refused because a current revocation list is missing. An authority that has signed
+// another authority in the file is left out, since it usually signs no clients. all is true if no authority has a list.
 func (f *Files) Unlisted(now time.Time) (names []string, all bool) {
 	if f == nil {
 		return nil, false
@@ -86,8 +86,8 @@ func validAt(all []*x509.Certificate, now time.Time) []*x509.Certificate {
 	})
 }
 
-// unlisted returns the authorities below which no client passes check. Where lists are downloaded, only a client's
-// certificate says from where, so none is returned.
+// unlisted returns the authorities that lack a usable revocation list, so that check refuses all their clients. If lists are downloaded, it
+// returns none, because only a client's certificate names the address of its list.
 func (r *revocation) unlisted(authorities []*x509.Certificate, now time.Time) []*x509.Certificate {
 	if r == nil || r.mode == config.RevocationBestEffort || r.client != nil {
 		return nil
@@ -100,9 +100,9 @@ func (r *revocation) unlisted(authorities []*x509.Certificate, now time.Time) []
 		signers := slices.DeleteFunc(slices.Clone(authorities), func(c *x509.Certificate) bool { return nameKey(c.Subject) != l.issuerKey })
 		switch {
 		case l.scope.Indirect:
-			return nil // it may speak for any of them
+			return nil // an indirect list may cover any of the authorities
 		case len(signers) == 0 && r.mode == config.RevocationPeer:
-			return nil // its authority may be one that clients send along
+			return nil // its signer may be an intermediate authority that clients send
 		case len(signers) > 0 && l.signedByOneOf(signers, r.log):
 			listed[l.issuerKey] = true
 		}

@@ -12,10 +12,10 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// lookInterval is how often at most the files are looked at.
-const lookInterval = time.Second
+// recheckInterval is the minimum time between two checks for changed files.
+const recheckInterval = time.Second
 
-// reloading is a configuration that follows its files.
+// reloading is a TLS configuration that is rebuilt when its files change.
 type reloading struct {
 	options config.ClientTLS
 	log     *slog.Logger
@@ -24,7 +24,7 @@ type reloading struct {
 	mu      sync.Mutex
 	current *tls.Config
 	looked  time.Time
-	seen    [3]stamp // of the files that current was read from, or that could not be used
+	seen    [3]stamp // the stamps of the files at the last attempt to read them
 }
 
 // start reads the files for the first time.
@@ -38,7 +38,7 @@ func (f *reloading) start(read func(disk) (*tls.Config, error)) (err error) {
 func (f *reloading) newest(now time.Time) *tls.Config {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if now.Sub(f.looked) < lookInterval {
+	if now.Sub(f.looked) < recheckInterval {
 		return f.current
 	}
 	f.looked = now
@@ -48,7 +48,7 @@ func (f *reloading) newest(now time.Time) *tls.Config {
 	}
 	f.seen = seen
 	changed, err := f.read(inService)
-	if errors.Is(err, watchdog.ErrNoAnswer) { // the files may be good, and need not change again
+	if errors.Is(err, watchdog.ErrNoAnswer) { // force a retry: the files may be good, and may not change again
 		f.seen = [3]stamp{}
 	}
 	if err != nil {

@@ -19,20 +19,20 @@ import (
 
 const (
 	maxListBytes = 32 << 20
-	maxFetched   = 256 // lists that are kept
+	maxFetched   = 256 // how many URLs' lists are cached
 	// refetchAfter is how long a downloaded list is used before it is fetched again, and retryAfter the same after a failure.
 	refetchAfter = 5 * time.Minute
 	retryAfter   = 10 * time.Second
 )
 
-// revocation checks verified chains against revocation lists. A nil one accepts all.
+// revocation checks verified certificate chains against revocation lists (CRLs). A nil revocation accepts every chain.
 type revocation struct {
 	mode        string
 	log         *slog.Logger
 	directories []*directory[*revocationList]
 	client      *http.Client // nil: no list is downloaded
 
-	unknownIssuers sync.Map // the names that the log has told of
+	unknownIssuers sync.Map // the issuers for which a warning was logged
 
 	fetching singleflight.Group
 	mu       sync.Mutex
@@ -41,7 +41,7 @@ type revocation struct {
 
 type fetchedLists struct {
 	lists   []*revocationList
-	partial []*revocationList // what could be read of a later answer
+	partial []*revocationList // the readable lists of a later download that was damaged
 	until   time.Time
 }
 
@@ -86,7 +86,7 @@ func (r *revocation) check(chains [][]*x509.Certificate, authorities ...*x509.Ce
 	return err
 }
 
-// checkChain demands no list for the last certificate, which is trusted as it is unless a list names it.
+// checkChain checks each certificate of one chain. It requires no list for the last certificate, which is trusted unless a list revokes it.
 func (r *revocation) checkChain(chain, authorities []*x509.Certificate) (missing error) {
 	for i, cert := range chain {
 		if i > 0 && r.mode == config.RevocationPeer {
@@ -110,14 +110,16 @@ func (r *revocation) checkChain(chain, authorities []*x509.Certificate) (missing
 	return missing
 }
 
-// isNamed goes by names and numbers alone: a list can only shut out by that, so its signature and date do not matter.
+// isNamed reports whether one of the lists, or the remains of a damaged one, revokes cert. It ignores the lists' signatures and dates,
+// because a match can only refuse a client.
 func (r *revocation) isNamed(cert *x509.Certificate, lists []*revocationList) bool {
 	e := entryOf(cert)
 	_, inRemains := r.damagedFor(cert)
 	return inRemains || slices.ContainsFunc(lists, func(l *revocationList) bool { return l.names(e) })
 }
 
-// vouching returns the lists that show that a certificate is not revoked, and whether they do so for all reasons.
+// vouching returns the valid lists that cover a certificate, and so can prove that it is not revoked. complete says whether together they
+// cover all reasons for revocation.
 func (r *revocation) vouching(cert, issuer *x509.Certificate, lists []*revocationList, authorities []*x509.Certificate,
 ) (found []*revocationList, complete bool) {
 	var covered reasons
@@ -147,8 +149,8 @@ func (r *revocation) vouching(cert, issuer *x509.Certificate, lists []*revocatio
 	return found, covered == allReasons
 }
 
-// authoritiesNamed are those, other than the issuer, that may sign the lists of a name: an authority with a renewed key,
-// or one that issues lists for others.
+// authoritiesNamed returns the authorities other than issuer that may sign revocation lists under the name key: an authority with a renewed
+// key, or one that issues lists for others.
 func (r *revocation) authoritiesNamed(key string, issuer *x509.Certificate, all []*x509.Certificate) (named []*x509.Certificate) {
 	for _, c := range all {
 		if !c.Equal(issuer) && nameKey(c.Subject) == key && !r.isNamed(c, r.stored()) {
@@ -158,7 +160,7 @@ func (r *revocation) authoritiesNamed(key string, issuer *x509.Certificate, all 
 	return named
 }
 
-// lookUp reads the lists for a certificate. Its issuer is nil if the chain ends before.
+// lookUp reports whether cert is revoked, and whether valid lists cover it. issuer is nil if cert is the last of its chain.
 func (r *revocation) lookUp(cert, issuer *x509.Certificate, authorities []*x509.Certificate) (revoked, covered bool) {
 	lists := r.listsFor(cert)
 	deltas := deltaAddresses(cert.Extensions)
@@ -179,7 +181,7 @@ func (r *revocation) lookUp(cert, issuer *x509.Certificate, authorities []*x509.
 	return r.isNamed(cert, lists), covered
 }
 
-// parse is parseLists, and logs the lists that are of limited use whoever logs in.
+// parse is parseLists, and also warns of lists that are of limited use for every client.
 func (r *revocation) parse(content []byte) ([]*revocationList, error) {
 	lists, err := parseLists(content)
 	for _, l := range lists {
@@ -193,8 +195,8 @@ func (r *revocation) parse(content []byte) ([]*revocationList, error) {
 	return lists, err
 }
 
-// damagedFor finds a file with a damaged list of a certificate's issuer that the node has never seen whole, as after
-// a restart. That list may be the newest. named says whether the remains of any list name the certificate.
+// damagedFor returns a file with a damaged list of cert's issuer that the node has never read intact, as after a restart. That list may be
+// the newest. named says whether the remains of any damaged list revoke cert.
 func (r *revocation) damagedFor(cert *x509.Certificate) (file string, named bool) {
 	for _, d := range r.directories {
 		for name, f := range d.currentFaults() {
@@ -212,7 +214,8 @@ func (r *revocation) damagedFor(cert *x509.Certificate) (file string, named bool
 	return file, named
 }
 
-// listsFor downloads only from addresses in a certificate that is trusted, or that a trusted authority has signed.
+// listsFor returns the stored lists and those downloaded from cert's distribution points. cert must be trusted, or signed by a trusted
+// authority.
 func (r *revocation) listsFor(cert *x509.Certificate) []*revocationList {
 	return append(r.stored(), r.downloaded(cert.CRLDistributionPoints)...)
 }
@@ -234,7 +237,8 @@ func (r *revocation) downloaded(urls []string) (all []*revocationList) {
 	return all
 }
 
-// cached keeps the last lists of an address while it does not answer.
+// cached returns the lists at a URL, and downloads them if the cached ones are too old. While the download fails, the last lists stay in
+// use.
 func (r *revocation) cached(url string) []*revocationList {
 	r.mu.Lock()
 	f := r.fetched[url]
@@ -264,7 +268,7 @@ func (r *revocation) cached(url string) []*revocationList {
 	return f.all()
 }
 
-// stalest is the address, other than except, whose lists are due first. mu is held.
+// stalest returns the URL, other than except, whose cache entry expires first. The caller holds mu.
 func (r *revocation) stalest(except string) (address string) {
 	for url, f := range r.fetched {
 		if url != except && (address == "" || f.until.Before(r.fetched[address].until)) {

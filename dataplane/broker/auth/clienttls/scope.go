@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// Which certificates a list speaks of (RFC 5280, sections 4.2.1.13, 5.2.5 and 6.3.3).
+// This file decides which certificates a revocation list covers (RFC 5280, sections 4.2.1.13, 5.2.5 and 6.3.3).
 
 const (
 	oidCertificatePoints = "2.5.29.31"
 	oidDeltaPoints       = "2.5.29.46"
 	tagDirectoryName     = 4
 	tagURI               = 6
-	// uriPrefix begins what generalNames returns for an address.
+	// uriPrefix marks the URIs among the results of generalNames.
 	uriPrefix = "uri:"
 )
 
@@ -25,7 +25,7 @@ type reasons uint16
 
 const allReasons reasons = 0b1_1111_1110
 
-// reasonsOf takes an absent field for all reasons.
+// reasonsOf decodes a set of reasons. An absent field means all reasons.
 func reasonsOf(bits asn1.BitString) (set reasons) {
 	if bits.Bytes == nil {
 		return allReasons
@@ -36,7 +36,7 @@ func reasonsOf(bits asn1.BitString) (set reasons) {
 	return set & allReasons
 }
 
-// nameKey is equal for names that differ only in case, spaces, order or encoding.
+// nameKey returns a canonical form of a name, which is equal for names that differ only in case, spaces, order or encoding.
 func nameKey(name pkix.Name) string {
 	var parts []string
 	for _, a := range name.Names {
@@ -47,9 +47,9 @@ func nameKey(name pkix.Name) string {
 	return strings.Join(parts, ",")
 }
 
-// generalNames returns the names that follow each other as texts that can be compared. A directory name is its nameKey.
+// generalNames decodes a sequence of GeneralName values into comparable strings. A directory name becomes its nameKey.
 func generalNames(der []byte) (names []string) {
-	values, _ := splitDER(der) // what is malformed names nobody
+	values, _ := splitDER(der) // malformed data yield no names
 	for _, v := range values {
 		var parts pkix.RDNSequence
 		if v.Tag == tagURI {
@@ -79,7 +79,7 @@ func pointNames(field asn1.RawValue) []string {
 	return []string{string(field.Bytes)}
 }
 
-// point is a distribution point in a certificate, or where a certificate or list says that delta lists are.
+// point is a distribution point: the location of a certificate's revocation lists, or of delta lists.
 type point struct {
 	Name    asn1.RawValue  `asn1:"optional,tag:0"`
 	Reasons asn1.BitString `asn1:"optional,tag:1"`
@@ -89,13 +89,13 @@ type point struct {
 func pointsIn(extensions []pkix.Extension, oid string) (points []point) {
 	for _, e := range extensions {
 		if e.Id.String() == oid {
-			_, _ = asn1.Unmarshal(e.Value, &points) // what is malformed names no point
+			_, _ = asn1.Unmarshal(e.Value, &points) // malformed data yield no points
 		}
 	}
 	return points
 }
 
-// deltaAddresses are those of the extension freshestCRL.
+// deltaAddresses returns the URLs of delta lists, from the extension freshestCRL.
 func deltaAddresses(extensions []pkix.Extension) (urls []string) {
 	for _, p := range pointsIn(extensions, oidDeltaPoints) {
 		for _, name := range pointNames(p.Name) {

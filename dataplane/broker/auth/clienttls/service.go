@@ -12,11 +12,11 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// Service is what the node connects with to a service that checks logins. It reads changed files again. Its methods may
-// be called from any goroutine.
+// Service is the TLS configuration with which the node connects to an external authentication service. It reloads its files when they
+// change. Its methods may be called from any goroutine.
 type Service struct{ reloading }
 
-// OpenService reads the files. group begins the keys that errors name.
+// OpenService reads the files. group is the prefix of the configuration keys that errors name.
 func OpenService(group string, o config.ServiceTLS, log *slog.Logger) (*Service, error) {
 	o.KeyFile = cmp.Or(o.KeyFile, o.CertFile)
 	revoked, err := newRevocation(o.ClientTLS, log)
@@ -30,16 +30,16 @@ func OpenService(group string, o config.ServiceTLS, log *slog.Logger) (*Service,
 	return s, nil
 }
 
-// Config is for the next connection. The caller does not change it.
+// Config returns the configuration for the next connection. The caller must not change it.
 func (s *Service) Config() *tls.Config { return s.newest(time.Now()) }
 
-// Transport makes the connections of an HTTP client like its pattern, with the newest files.
+// Transport returns an HTTP transport that has the settings of pattern and always uses the newest TLS files.
 func (s *Service) Transport(pattern *http.Transport) *Transport {
-	pattern.TLSClientConfig = s.Config() // or its first clone would set HTTP/2 up
+	pattern.TLSClientConfig = s.Config() // otherwise its first clone would enable HTTP/2
 	return &Transport{Pattern: pattern, service: s}
 }
 
-// Transport is an http.RoundTripper.
+// Transport is an http.RoundTripper that makes a new clone of Pattern whenever the TLS files have changed.
 type Transport struct {
 	Pattern *http.Transport
 	service *Service

@@ -15,7 +15,7 @@ type StoredList struct {
 	Err          error
 }
 
-// StoredLists returns, for each authority, the list that is valid longest, and before them what cannot be read.
+// StoredLists returns the files and directories that cannot be read, followed by each authority's revocation list that is valid longest.
 func StoredLists(directories []string) (all []StoredList) {
 	newest := map[string]StoredList{}
 	for _, path := range directories {
@@ -46,7 +46,7 @@ func StoredLists(directories []string) (all []StoredList) {
 	return all
 }
 
-// readLists passes over what is not a file, as a listener does.
+// readLists reads the revocation lists in a file. Like a listener, it skips anything that is not a regular file.
 func readLists(file string) ([]*revocationList, error) {
 	if info, err := inService.stat(file); err != nil || !info.Mode().IsRegular() {
 		return nil, err

@@ -33,7 +33,7 @@ const maxRoutingKey = 255
 
 func (p *Publisher) trace(ch Channel, m message.Message, key, header string, value any) {
 	if m.Exchange == state.TraceExchange {
-		return // or reading the trace would feed it
+		return // tracing the trace would cause a loop
 	}
 	p.enqueue(pending{vhost: ch.VHost, size: int64(len(m.Body) + len(m.Properties)), build: func() (message.Message, error) {
 		properties, err := property.Table(m.Properties)

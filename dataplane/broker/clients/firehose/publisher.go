@@ -17,23 +17,23 @@ import (
 	"warren/metadata/state"
 )
 
-// bufferMessages is how many may wait to be published.
+// bufferMessages is how many messages may wait to be published.
 const bufferMessages = 16384
 
 // tidyInterval is how often drops are logged, and the channel of an idle Publisher is closed.
 const tidyInterval = time.Minute
 
-// Config of a Publisher. Nothing may be left out.
+// Config configures a Publisher. Every field is required unless its comment allows nil.
 type Config struct {
 	Node    string
 	Log     *slog.Logger
 	Routes  *routing.Table
 	Proxies *queueproxy.Table
-	// Pool has what waits to be published; nil: there is no limit on its bytes.
+	// Pool limits the bytes that wait to be published. If it is nil, there is no limit.
 	Pool *memory.Pool
 	// Leads says whether this node leads the metadata group. The leader publishes the events that all nodes see.
 	Leads func() bool
-	// Calm is closed when the node's store can take more messages; nil: it can.
+	// Calm returns a channel that is closed when the node's store can take more messages, or nil if it can now.
 	Calm func() <-chan struct{}
 }
 
@@ -45,12 +45,12 @@ type Publisher struct {
 	ended   atomic.Bool
 	dropped atomic.Uint64
 
-	// Of Run's goroutine.
+	// Only the goroutine of Run uses these fields.
 	channel *queueproxy.Channel
 	scratch exchange.Scratch
 }
 
-// pending is a message that waits. It is built on Run's goroutine, because callers hold locks.
+// pending is a message that waits to be published. It is built on Run's goroutine, because callers hold locks.
 type pending struct {
 	vhost string
 	size  int64
@@ -79,7 +79,7 @@ func (p *Publisher) enqueue(m pending) {
 	}
 }
 
-// discard empties the buffer for good. The pool outlasts the incarnation.
+// discard empties the buffer for good and returns its bytes to the pool, which outlives the Publisher.
 func (p *Publisher) discard() {
 	for p.ended.Store(true); ; {
 		select {
@@ -108,7 +108,7 @@ func (p *Publisher) Run(ctx context.Context) {
 				p.cfg.Log.Warn("traced messages and events were dropped", "count", n)
 			}
 			if idle {
-				p.closeChannel(ctx) // it remembers every queue that it has published to
+				p.closeChannel(ctx) // the channel keeps state for every queue that it has published to
 			}
 			idle = true
 		case <-ctx.Done():

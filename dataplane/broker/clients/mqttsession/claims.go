@@ -16,29 +16,31 @@ import (
 	"warren/metadata/state"
 )
 
-// A new connection notes its claim on its own node, and has every node that is up end the older ones of its identity
-// (docs/design/mqtt.md, One connection for each client identifier). This file is the new connection's side.
+// MQTT allows one connection for each client identifier. A new connection therefore registers a claim on its own node, and asks every node
+// that is up to evict (close) the older connections with the same identifier (docs/design/mqtt.md, One connection for each client
+// identifier). This file is the side of the new connection; evict.go answers.
 
-// maxEvictions is how many questions to one node may be under way. Further connections wait.
+// maxEvictions is how many eviction requests to one node may be in flight. Further connections wait.
 const maxEvictions = 2048
 
-// claim is a connection's way to be the only one of its identity. Only the connection's goroutine uses it.
+// claim tracks a connection's progress in becoming the only one with its client identifier. Only the connection's goroutine uses it.
 type claim struct {
 	evictions map[protocol.NodeID]*eviction
-	// A read of the table goes beside the evictions. It began at readAt, after the nodes had last changed at readAfter.
+	// The client's rows in the table of sessions are read in parallel with the evictions. The read began at readAt, when readAfter was the
+	// Raft index of the last change in the nodes' status. noRows is set if it found nothing.
 	readAt    time.Time
 	readAfter uint64
 	noRows    bool
-	// blank: the table has nothing of the client, and no earlier connection can add anything.
+	// blank is set if the table has no rows of the client, and no earlier connection can add any.
 	blank bool
 }
 
-// eviction is the question to one node. It outlives its connection.
+// eviction is the request to one node to close the older connections. It may outlive the connection that made it.
 type eviction struct {
 	done chan struct{}
 	// These are set when done is closed.
 	err error
-	// lastEnded is a time, by this node's clock, after which no connection of the identity has ended there.
+	// lastEnded is a time, by this node's clock, after which no connection with the identifier has ended on that node.
 	lastEnded time.Time
 }
 
@@ -90,7 +92,7 @@ func (e *eviction) ended() bool {
 	}
 }
 
-// beginEvictions asks the nodes that are up and have not been asked, and reports whether there were any.
+// beginEvictions sends an eviction request to each node that is up and has not had one yet. It reports whether it sent any.
 func (d *Device) beginEvictions(ctx context.Context) (begun bool, err error) {
 	s := d.service
 	for _, n := range s.upNodes() {
@@ -147,8 +149,8 @@ func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) 
 // have disconnected a moment ago.
 const handOverWait = 250 * time.Millisecond
 
-// askUntilEnded repeats a question until the node has no older connection, or answers that one belongs to another user. It waits for a
-// silent node until that is declared down, which ends all its connections.
+// askUntilEnded repeats an eviction request until the node has no older connection, or answers that one belongs to another user. If the
+// node is silent, it waits until the node is declared down, which ends all its connections.
 func (d *Device) askUntilEnded(node protocol.NodeID, q claimQuestion) (lastEnded time.Time, foreign bool, err error) {
 	s := d.service
 	err = retry.While(s.ctx, func() bool { return s.cfg.Node.Up(node) }, func(ctx context.Context) error {
@@ -181,9 +183,9 @@ func (d *Device) yield() {
 	}
 }
 
-// awaitEvictions returns when all nodes have answered, or with spareSilent when all others are silent. This node has
-// then applied what they had. That shows the queues which they have made for the client, and nodes that have just come
-// up.
+// awaitEvictions returns when all nodes have answered; with spareSilent, it does not wait for silent nodes. By then this node has applied
+// the metadata that the answering nodes had applied. It thus sees the queues that they have made for the client, and any nodes that have
+// just come up.
 func (d *Device) awaitEvictions(ctx context.Context, spareSilent bool) (complete bool, err error) {
 	s := d.service
 	for more := true; more; {
@@ -202,7 +204,7 @@ func (d *Device) awaitEvictions(ctx context.Context, spareSilent bool) (complete
 			return false, err
 		}
 	}
-	if !s.cfg.Node.Up(s.cfg.Self) { // the others do not ask this node any more
+	if !s.cfg.Node.Up(s.cfg.Self) { // this node is declared down, so the others no longer send it evictions
 		return false, door.ErrNotUp
 	}
 	return complete, context.Cause(ctx)
@@ -219,7 +221,8 @@ func (e *eviction) await(ctx context.Context, wanted func() bool) (ended bool, e
 	}
 }
 
-// readAhead looks whether the table has rows of the client, in one round trip. Recall finds out all that this cannot.
+// readAhead checks in one round trip whether the table of sessions has rows of the client. If it cannot establish that there are none,
+// Recall reads them properly.
 func (d *Device) readAhead(ctx context.Context) {
 	s, c := d.service, &d.claim
 	c.readAt, c.readAfter, c.noRows = time.Now(), s.nodesChanged(), false
@@ -232,7 +235,8 @@ func (d *Device) readAhead(ctx context.Context) {
 	}
 }
 
-// readStillHolds reports whether readAhead has found nothing, and no node that has answered has had the client since.
+// readStillHolds reports whether the empty result of readAhead is still valid: no answering node has had a connection of the client since,
+// and no node has come up or gone down.
 func (d *Device) readStillHolds() bool {
 	c := &d.claim
 	for _, e := range c.evictions {
@@ -243,7 +247,8 @@ func (d *Device) readStillHolds() bool {
 	return c.noRows && c.readAfter == d.service.nodesChanged()
 }
 
-// hasNoRows is for a claim that silent nodes have not answered.
+// hasNoRows reports whether the table of sessions certainly has no rows of the client. It is used when silent nodes have not answered the
+// claim.
 func (d *Device) hasNoRows(ctx context.Context) bool {
 	if d.readStillHolds() {
 		return true
@@ -262,7 +267,8 @@ func (d *Device) rows() queuehost.LookupRequest {
 	return queuehost.LookupRequest{Prefix: d.id.ClientID + queue.KeySeparator}
 }
 
-// hearsMajority keeps a node that is cut off from taking the others for silent ones.
+// hearsMajority reports whether this node hears from a majority of the nodes that are up. The check keeps an isolated node from concluding
+// that the others are the silent ones.
 func (s *Service) hearsMajority() bool {
 	up := s.upNodes()
 	all := len(up)
@@ -274,7 +280,7 @@ func (s *Service) upNodes() (up []*state.Node) {
 	return slices.DeleteFunc(up, func(n *state.Node) bool { return !n.Status.Up() })
 }
 
-// nodesChanged is the newest entry at which a node has come up or gone down.
+// nodesChanged returns the index of the newest Raft entry in which a node came up or went down.
 func (s *Service) nodesChanged() (index uint64) {
 	s.cfg.Node.View(func(st *state.State) {
 		for _, n := range st.Nodes() {
@@ -284,6 +290,7 @@ func (s *Service) nodesChanged() (index uint64) {
 	return index
 }
 
+// permitsFor returns the semaphore that limits the eviction requests in flight to a node.
 func (s *Service) permitsFor(node string) chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()

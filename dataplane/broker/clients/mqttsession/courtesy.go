@@ -11,17 +11,19 @@ import (
 	"warren/dataplane/exchange"
 )
 
-// A subscription takes some milliseconds, since the cluster has to agree on it. Programs that were written for a broker with one thread
-// subscribe with one client and publish with another at once, without waiting for the SUBACK. So a message lets a subscription go first
-// that its node is making just then. That is a courtesy, and bounded so that it slows no stream of messages.
+// A subscription takes some milliseconds, because the cluster has to agree on it. Programs written for a single-threaded broker subscribe
+// with one client and immediately publish with another, without waiting for the SUBACK. A publish therefore waits briefly for matching
+// subscriptions that are in progress on its node. This is only a courtesy, and is bounded so that it does not slow down a stream of
+// messages.
 const (
 	courtesyWait = 100 * time.Millisecond
-	// courtesyPause is how long a publisher that has waited does not wait again.
+	// courtesyPause is the minimum time between two waits of the same publisher.
 	courtesyPause = time.Second
-	// mostAnnounced is how many subscriptions are let go first at a time.
+	// mostAnnounced is how many subscriptions in progress are tracked at a time.
 	mostAnnounced = 16
 )
 
+// announcement is a subscription in progress. done is closed when it has finished.
 type announcement struct {
 	vhost, pattern string
 	done           chan struct{}
@@ -59,7 +61,7 @@ func (d *Device) Subscribing(pattern string) (done func()) {
 
 // AwaitSubscribers implements door.Device.
 func (d *Device) AwaitSubscribers(ctx context.Context, key string) {
-	if d.waited.IsZero() { // a first message may have woken its reader together with that of a SUBSCRIBE, in either order
+	if d.waited.IsZero() { // a first message may have arrived together with a SUBSCRIBE; let that goroutine run first
 		d.waited = time.Now().Add(-courtesyPause)
 		runtime.Gosched()
 	}

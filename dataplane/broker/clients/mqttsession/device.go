@@ -11,37 +11,38 @@ import (
 	"warren/dataplane/door"
 )
 
-// Device implements door.Device for one connection.
+// Device implements door.Device: it is the broker's side of one MQTT client's connection. It holds the connection's claim on its client
+// identifier, its subscriptions with QoS 0, its will, and the state of its row in the table of sessions.
 type Device struct {
 	service *Service
 	session *session.Session
 	sink    door.DeviceSink
 	id      identity
 	user    string
-	gone    chan struct{} // closed when it can change nothing any more
+	gone    chan struct{} // closed when the connection has ended and its last writes are answered
 	stamp   stamp         // set by Claim
-	// seize is set by Claim, and refuses a user who may not end another user's connection.
+	// seize is set by Claim. It returns an error if the user may not close another user's connection.
 	seize    func() error
 	admitted atomic.Bool // all nodes have accepted the claim
-	denied   atomic.Bool // seize has refused, so the claim keeps no other user out
+	denied   atomic.Bool // seize has refused, so this claim does not block other users
 
-	// Of the connection's goroutine.
+	// Only the connection's goroutine uses these fields.
 	claim  claim
 	hub    *hub
-	keys   []string  // of Listen
-	waited time.Time // last, for a subscriber
-	// overtakes: the will of an earlier connection may not be retained yet.
+	keys   []string  // the binding keys passed to Listen
+	waited time.Time // when a publish last waited for a subscription in progress
+	// overtakes is set while the will of an earlier connection may not have reached the table of retained messages.
 	overtakes bool
 
 	mu         sync.Mutex
-	listensAs  string // the queue whose rights stand for those of Listen
+	listensAs  string // the queue name against which the permission for Listen is checked
 	closed     bool
 	writes     int // changes of the table that are not answered yet
 	will       string
 	expiry     time.Duration
 	subscribed bool
 	remembered bool // the table has the session's row
-	owned      bool // the row has had children, and so names its user
+	owned      bool // the row has had child rows for QoS 2, and therefore names its user
 	renewal    *time.Timer
 }
 
@@ -56,7 +57,8 @@ func (s *Service) Device(of *session.Session, sink door.DeviceSink) *Device {
 	}
 }
 
-// ownerName is how a session's row names its user. One whose rights come from outside is not the cluster's user of that name.
+// ownerName returns the name by which a session's row identifies its user. A user of an external service gets a prefix, to differ from the
+// cluster's own user of that name.
 func ownerName(user door.User) string {
 	if user.Rights != nil {
 		return "\x00" + user.Name
@@ -67,7 +69,7 @@ func ownerName(user door.User) string {
 // May implements door.Device.
 func (d *Device) May(q door.Question) error { return d.session.May(q) }
 
-// CheckListening ends the connection if its user has lost the right to what it listens to.
+// CheckListening closes the connection if its user has lost the permission for its subscriptions with QoS 0.
 func (d *Device) CheckListening() {
 	if err := d.mayListen(); err != nil {
 		d.sink.Fail(err)
@@ -111,7 +113,7 @@ func (d *Device) Close() {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.leaveMemory()
+	d.startRowExpiry()
 	d.closed = true
 	d.endIfDone()
 }
@@ -123,7 +125,7 @@ func (d *Device) isClosed() bool {
 	return d.closed
 }
 
-// endIfDone gives up the claim once the device can change nothing any more. The caller holds mu.
+// endIfDone gives up the claim once the connection has ended and all its writes are answered. The caller holds mu.
 func (d *Device) endIfDone() {
 	if d.closed && d.writes == 0 {
 		d.service.unclaim(d)

@@ -11,16 +11,17 @@ import (
 	"warren/dataplane/link"
 )
 
-// This file is the side of the node that may have an older connection.
+// MQTT allows one connection for each client identifier. This file answers the claim of a new connection, which may be on another node, by
+// closing this node's older connections with that identifier. claims.go is the side that asks.
 
 const callClaim = "devices.claim"
 
-// endingWait is how long a question waits for connections to end before it has to be asked again. It occupies one of
-// the links' handlers, which the failover that those connections may be waiting for needs, too.
+// endingWait is how long an answer waits for the older connections to end; after that, the other node has to ask again. The wait is short
+// because it occupies a call handler of the links. Those connections may be waiting for a failover, which needs the handlers too.
 const endingWait = 500 * time.Millisecond
 
-// stamp orders the claims of all nodes. A claim is newer than every one that its node has heard of, and otherwise the
-// cluster's time decides. So a question that was held up for seconds ends no connection that came after its own.
+// stamp is a hybrid logical timestamp that orders the claims of all nodes. A claim is newer than every claim that its node has heard of;
+// otherwise the cluster's time decides. A request that was delayed for seconds therefore closes no connection that is newer than its own.
 type stamp struct {
 	Clock int64  `msgpack:"t"` // microseconds
 	Node  string `msgpack:"n"`
@@ -30,11 +31,12 @@ func (a stamp) compare(b stamp) int {
 	return cmp.Or(cmp.Compare(a.Clock, b.Clock), cmp.Compare(a.Node, b.Node))
 }
 
+// claimQuestion asks a node to close its connections of Identity that are older than Stamp.
 type claimQuestion struct {
 	Identity identity `msgpack:"i"`
 	Stamp    stamp    `msgpack:"s"`
-	Applied  uint64   `msgpack:"a"` // by the node that asks
-	// User (state.FeatureRelease8) is the ownerName of the new connection's user. If it is set, the question ends no connection of another
+	Applied  uint64   `msgpack:"a"` // the Raft index that the asking node has applied
+	// User (state.FeatureRelease8) is the ownerName of the new connection's user. If it is set, the request closes no connection of another
 	// user, unless Displaces says that the user has the permissions for that.
 	User      string `msgpack:"u,omitempty"`
 	Displaces bool   `msgpack:"d,omitempty"`
@@ -46,18 +48,18 @@ type claimAnswer struct {
 	Foreign bool   `msgpack:"f,omitempty"` // an older one belongs to another user, so none was ended
 	Clock   int64  `msgpack:"t"`
 	Applied uint64 `msgpack:"a"`
-	// Idle is for how long, at least, no connection of the identity has ended here.
+	// Idle is a lower bound on the time since a connection of the identity last ended here.
 	Idle time.Duration `msgpack:"i"`
 }
 
-// claims are those of this node's connections; guarded by Service.mu.
+// claims holds the claims of this node's connections. It is guarded by Service.mu.
 type claims struct {
 	of      map[identity][]*Device
 	clock   int64                    // of the newest stamp that this node has made or heard of
-	applied uint64                   // the newest entry that another node has named
-	permits map[string]chan struct{} // by node, one for each eviction
+	applied uint64                   // the highest applied Raft index that another node has reported
+	permits map[string]chan struct{} // by node: a semaphore with a slot for each eviction in flight
 
-	// ended is when a connection last ended, by the hash of its identity, counted from began.
+	// ended records when a connection last ended, as the time since began. It is indexed by a hash of the identity.
 	ended [1024]time.Duration
 	began time.Time
 	seed  maphash.Seed
@@ -73,8 +75,8 @@ func (c *claims) endOf(id identity) *time.Duration {
 	return &c.ended[maphash.Comparable(c.seed, id)%uint64(len(c.ended))]
 }
 
-// Register answers the other nodes for the service that is present, which may be nil. The links must not have been
-// started yet.
+// Register installs the handlers for the calls of other nodes. present returns the current service, or nil if there is none. The links must
+// not have been started yet.
 func Register(handle func(method string, h link.CallHandler), present func() *Service) {
 	handle(callClaim, link.Answer(func(ctx context.Context, q claimQuestion) (a claimAnswer, _ error) {
 		if s := present(); s != nil {
@@ -94,7 +96,8 @@ func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnsw
 	s.hear(q.Stamp.Clock, q.Applied)
 	older, newer := s.rivals(q.Identity, q.Stamp)
 	isForeign := func(d *Device) bool { return q.User != "" && d.user != q.User }
-	// Another user's newer claim may yet be refused. If it is not, its own question ends the connection that asks here.
+	// Another user's newer claim may still be refused, so it does not count yet. If it is accepted, its own request closes the connection
+	// that asks here.
 	a.Newer = slices.ContainsFunc(newer, func(d *Device) bool { return !isForeign(d) || d.admitted.Load() })
 	a.Foreign = !q.Displaces && slices.ContainsFunc(older, func(d *Device) bool { return isForeign(d) && !d.denied.Load() && !d.isClosed() })
 	if !a.Newer && !a.Foreign && len(older) > 0 {
@@ -138,7 +141,7 @@ func evict(ctx context.Context, devices []*Device) error {
 	return nil
 }
 
-// hear takes what another node's question or answer says of the stamps and the metadata.
+// hear records the stamp clock and the applied Raft index from another node's request or answer.
 func (s *Service) hear(clock int64, applied uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +154,7 @@ func (s *Service) newestEntry() uint64 {
 	return s.claims.applied
 }
 
-// note gives a connection its stamp, and makes it known to the claims of others.
+// note gives a connection its stamp and registers its claim, so that other claims find it.
 func (s *Service) note(d *Device) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// The limits of a hub's queue, which fills only if the node cannot keep up with all its subscribers together.
+	// These are the limits of a hub's queue, which fills only if the node cannot keep up with all its subscribers together.
 	hubMessages = 100_000
 	hubBytes    = 256 << 20
 	// unbindings is how many bindings a hub removes at a time.
 	unbindings = 64
-	// closeTimeout bounds the deletion of a hub's queue. The session's orphans are deleted later.
+	// closeTimeout limits the deletion of a hub's queue. If the deletion fails, package session later removes the queue as an orphan.
 	closeTimeout = 5 * time.Second
 
 	hubConsumer = "subscribers with QoS 0"
@@ -30,13 +30,13 @@ const (
 
 type hubKey struct{ vhost, exchange string }
 
-// hub feeds the subscribers of one node whose sessions are clean and who want QoS 0. It has one exclusive queue, with a binding
-// for each filter, so a message comes to the node once and a subscriber costs no queue.
+// hub feeds the MQTT subscribers of one node that have clean sessions and want QoS 0. It has one exclusive queue, with a binding for each
+// topic filter. A message therefore reaches the node only once, and a subscriber needs no queue of its own.
 type hub struct {
 	hubKey
 	service *Service
 	queue   string
-	devices int // under Service.mu
+	devices int // how many devices use the hub; guarded by Service.mu
 
 	ctx     context.Context
 	end     context.CancelCauseFunc
@@ -44,17 +44,17 @@ type hub struct {
 	channel door.ChannelBackend
 	wake    chan struct{}
 
-	arriving sync.Mutex // taken under the lock of the queue's proxy, which must not wait for a fan-out
+	arriving sync.Mutex // guards arrived; taken under the lock of the queue's proxy, which must not wait for a fan-out
 	arrived  []door.Delivery
 
 	mu       sync.Mutex
 	filters  map[string]*filter
-	table    *exchange.Table // from each filter to its key
+	table    *exchange.Table // finds the keys of the filters that match a message
 	unused   []*filter       // to be unbound
 	removing int
 }
 
-// filter is one binding of a hub.
+// filter is a topic filter with its subscribers. It has one binding to the hub's queue.
 type filter struct {
 	key       string
 	listeners map[*Device]struct{}
@@ -101,9 +101,9 @@ func (s *Service) joinHub(key hubKey) *hub {
 	defer s.mu.Unlock()
 	h := s.hubs[key]
 	if h == nil || h.ctx.Err() != nil {
-		s.hubsYet++
+		s.hubsCreated++
 		h = &hub{
-			hubKey: key, service: s, queue: fmt.Sprintf("%s%s.%d.%d", state.FanOutPrefix, s.cfg.Self.Name, s.cfg.Self.Incarnation, s.hubsYet),
+			hubKey: key, service: s, queue: fmt.Sprintf("%s%s.%d.%d", state.FanOutPrefix, s.cfg.Self.Name, s.cfg.Self.Incarnation, s.hubsCreated),
 			ready: make(chan struct{}), wake: make(chan struct{}, 1), filters: map[string]*filter{}, table: exchange.NewTable(),
 		}
 		_ = h.table.Declare(exchange.Exchange{Name: key.exchange, Type: exchange.Topic}) // the type exists
@@ -115,7 +115,7 @@ func (s *Service) joinHub(key hubKey) *hub {
 	return h
 }
 
-// leaveHub ends a hub with its last device.
+// leaveHub removes a device from a hub, and ends the hub if that was the last one.
 func (s *Service) leaveHub(h *hub) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +129,8 @@ func (s *Service) leaveHub(h *hub) {
 	}
 }
 
-// listen binds also a filter that the hub has: somebody may have removed the binding. One that exists costs no write.
+// listen subscribes a device to a filter. It binds the queue even if the hub already has the filter, because somebody may have removed the
+// binding. Repeating an existing binding costs no write.
 func (h *hub) listen(ctx context.Context, d *Device, key string) error {
 	h.mu.Lock()
 	f := h.filters[key]
@@ -186,7 +187,8 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// run is the hub's life. If it ends while it has listeners, their connections end, too: they would get nothing any more.
+// run is the hub's goroutine. If the hub ends while it has listeners, their connections are closed, because they would receive nothing
+// more.
 func (h *hub) run() {
 	var tasks sync.WaitGroup
 	closing, err := h.open()
@@ -203,7 +205,7 @@ func (h *hub) run() {
 		case <-h.ctx.Done():
 		}
 	}
-	if err == nil { // else the listeners learn of it from listen
+	if err == nil { // otherwise listen returns the error to the listeners
 		h.failListeners()
 	}
 	tasks.Wait()
@@ -243,7 +245,7 @@ func (h *hub) failListeners() {
 	}
 }
 
-// fanOut offers what has arrived to those who listen, to each once.
+// fanOut offers each message that has arrived to the matching listeners, once to each.
 func (h *hub) fanOut(scratch *exchange.Scratch) {
 	h.arriving.Lock()
 	arrived := h.arrived
@@ -263,7 +265,7 @@ func (h *hub) fanOut(scratch *exchange.Scratch) {
 
 func (h *hub) offer(s *outgoing.Shared, scratch *exchange.Scratch) {
 	m := &s.Message
-	cc, bcc, _ := property.ExtraKeys(m.Properties) // it was routed by them
+	cc, bcc, _ := property.ExtraKeys(m.Properties) // cannot fail: routing has already read them
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	keys, _ := h.table.Route(scratch, exchange.Message{Exchange: h.exchange, Key: m.RoutingKey, More: append(cc, bcc...)})
@@ -301,7 +303,7 @@ func (h *hub) unbindUnused(tasks *sync.WaitGroup) {
 
 func (h *hub) unbind(f *filter) {
 	if err := h.channel.QueueUnbind(h.ctx, h.binding(f.key)); err != nil {
-		h.end(err) // it may yet be executed, after a later subscriber's binding
+		h.end(err) // the unbind may still be executed, and remove a later subscriber's binding
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

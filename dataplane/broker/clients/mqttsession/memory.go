@@ -15,25 +15,30 @@ import (
 	"warren/metadata/state"
 )
 
-// The keys of a client's rows are its identifier and one of these (docs/design/mqtt.md, Formats).
+// This file keeps the state of an MQTT session in the replicated table of sessions: a row for the session, child rows for unfinished
+// exchanges with QoS 2, and rows for wills. A row's key is the client identifier followed by one of these suffixes (docs/design/mqtt.md,
+// Formats).
 const (
 	sessionPart = queue.KeySeparator + "s"
-	heldPart    = sessionPart + queue.KeySeparator + "i" // and the packet identifier
-	sentPart    = sessionPart + queue.KeySeparator + "o" // likewise
-	willPart    = queue.KeySeparator + "w"               // and a testament
+	heldPart    = sessionPart + queue.KeySeparator + "i" // a received message that awaits its release; the packet identifier follows
+	sentPart    = sessionPart + queue.KeySeparator + "o" // a message sent to the client; the packet identifier follows
+	willPart    = queue.KeySeparator + "w"               // a will; its willInfo follows as JSON
 )
 
 const (
-	// A connection renews its session's row within these bounds, so that it outlasts the connection's node by the session's expiry.
+	// A connection renews its session's row at an interval within these bounds. If the connection's node fails, the row then lasts for at
+	// least the session's expiry.
 	soonestRenewal = 10 * time.Second
 	latestRenewal  = time.Hour
-	// queueMargin is how much longer the row of a session with queues lasts. A failover starts the expiry of those anew.
+	// queueMargin is how much longer the row lasts if the session has queues, because a failover restarts the expiry of those queues.
 	queueMargin = 24 * time.Hour
-	// leavingWait is how long a connection waits for the will of the one before it to arrive, which its own messages must follow.
+	// leavingWait is how long a connection waits for the previous connection's will to be delivered, because its own messages must come
+	// after that will.
 	leavingWait = time.Second
-	// rememberWait is how long a first message waits for its session's row. It does not depend on that row.
+	// rememberWait is how long a client's first message waits for its session's row to be stored. The message is sent even if that takes
+	// longer.
 	rememberWait = time.Second
-	// retriedWait outlasts the longest pause between two attempts of a released message.
+	// retriedWait is longer than the longest pause between two attempts to deliver a released message.
 	retriedWait = 3 * time.Second
 )
 
@@ -43,7 +48,7 @@ func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m 
 	if _, exists := s.cfg.Routes.Queue(d.id.VHost, state.SessionTable); !exists || d.claim.blank {
 		return m, nil
 	}
-	// Masters take changes from a node until they know that it is down, and keep what its consumers held.
+	// Until masters learn that a node is down, they accept its changes and keep its consumers' messages. Wait until they all know.
 	s.cfg.Node.AwaitReachable(ctx, s.nodesChanged())
 	var wills []string
 	var owned bool
@@ -71,7 +76,7 @@ func (d *Device) Recall(ctx context.Context, clean bool, seize func() error) (m 
 	d.mu.Unlock()
 	sent, err := d.endWills(ctx, wills, clean, seize)
 	if err == nil && (leaving || sent) {
-		d.overtakes, err = d.awaitLeaving(ctx, leavingWait)
+		d.overtakes, err = d.awaitReleased(ctx, leavingWait)
 	}
 	return m, err
 }
@@ -85,8 +90,9 @@ func flag(set bool) []byte {
 	return []byte{'0'}
 }
 
-// awaitLeaving waits for the client's released messages, and reports whether some are still under way.
-func (d *Device) awaitLeaving(ctx context.Context, timeout time.Duration) (leaving bool, err error) {
+// awaitReleased waits until the messages that the table has released for the client are delivered. It reports whether some are still in
+// flight at the timeout.
+func (d *Device) awaitReleased(ctx context.Context, timeout time.Duration) (leaving bool, err error) {
 	none := queuehost.LookupRequest{Prefix: d.id.ClientID + willPart}
 	for end := time.Now().Add(timeout); time.Now().Before(end); {
 		page, err := d.service.lookup(ctx, d.id.VHost, state.SessionTable, none)
@@ -100,15 +106,16 @@ func (d *Device) awaitLeaving(ctx context.Context, timeout time.Duration) (leavi
 	return true, nil
 }
 
-// followWill keeps a retained message behind the will of an earlier connection, which would otherwise replace it. That will may wait for
-// the table of retained messages. If it is still under way when the table has served for a while, it waits for a subscriber.
+// followWill makes a retained message wait for the will of an earlier connection, which would otherwise replace it. The will may be waiting
+// for the table of retained messages. If it is still in flight after that table has been available for a while, it is waiting for a
+// subscriber instead, and followWill returns.
 func (d *Device) followWill(ctx context.Context) error {
 	if !d.overtakes {
 		return nil
 	}
 	_, err := d.service.lookup(ctx, d.id.VHost, state.RetainedTable, queuehost.LookupRequest{Prefix: queue.KeySeparator})
 	if err == nil {
-		_, err = d.awaitLeaving(ctx, retriedWait)
+		_, err = d.awaitReleased(ctx, retriedWait)
 	}
 	d.overtakes = err != nil
 	return err
@@ -121,14 +128,14 @@ func (d *Device) Describe(expiry time.Duration, subscribed bool) {
 	changed := d.expiry != expiry || d.subscribed != subscribed || d.renewal == nil
 	d.expiry, d.subscribed = expiry, subscribed
 	switch {
-	case d.remembered && subscribed && !d.owned: // its queues say all that the row did
+	case d.remembered && subscribed && !d.owned: // the session's queues now make the row redundant
 		d.forget()
 	case d.remembered && changed:
 		d.renew(d.onFailure())
 	}
 }
 
-// Remember implements door.Device. The row names no user: it guards nothing.
+// Remember implements door.Device. The row names no user, because it protects no data.
 func (d *Device) Remember(ctx context.Context) {
 	answer := make(chan bool, 1)
 	d.mu.Lock()
@@ -146,7 +153,7 @@ func (d *Device) Remember(ctx context.Context) {
 	}
 }
 
-// own writes the session's row with its user before its first child. The caller holds mu.
+// own writes the session's row with the name of its user, which must happen before the first child row. The caller holds mu.
 func (d *Device) own() {
 	if !d.owned {
 		d.remembered, d.owned = true, true
@@ -154,7 +161,7 @@ func (d *Device) own() {
 	}
 }
 
-// renew writes the session's row, and has that repeated in time. The caller holds mu.
+// renew writes the session's row, and schedules the next renewal. The caller holds mu.
 func (d *Device) renew(done func(bool)) {
 	period := min(max(d.expiry/2, soonestRenewal), latestRenewal)
 	d.writeSession(2*period, done)
@@ -184,7 +191,8 @@ func (d *Device) writeSession(margin time.Duration, done func(bool)) {
 	d.change(mqtttable.Change{Key: d.id.ClientID + sessionPart, Kind: queue.Put, Message: m}, done)
 }
 
-// onFailure returns what ends a connection whose exchanges with QoS 2 would be forgotten. The caller holds mu.
+// onFailure returns a callback that closes the connection if a write fails, because its exchanges with QoS 2 would be forgotten. It returns
+// nil if the session has had none. The caller holds mu.
 func (d *Device) onFailure() func(stored bool) {
 	if !d.owned {
 		return nil
@@ -200,9 +208,9 @@ func notStored(vhost string) error {
 	return door.Errorf(door.ResourceError, "queue '%s' in vhost '%s' is down or full", state.SessionTable, vhost)
 }
 
-// leaveMemory starts the expiry of the session's row. The caller holds mu.
-func (d *Device) leaveMemory() {
-	if d.renewal == nil { // the connection has not taken the session
+// startRowExpiry starts the expiry of the session's row when the connection ends. The caller holds mu.
+func (d *Device) startRowExpiry() {
+	if d.renewal == nil { // the connection never took over the session
 		return
 	}
 	d.renewal.Stop()
@@ -282,7 +290,7 @@ func (d *Device) change(c mqtttable.Change, done func(bool)) {
 	})
 }
 
-// change never calls done before it returns.
+// change sends a change to the table of sessions, and reports the outcome to done. It never calls done before it returns.
 func (s *Service) change(vhost string, c mqtttable.Change, done func(bool)) {
 	m, err := mqtttable.Wrap(c)
 	if err != nil {
@@ -293,7 +301,7 @@ func (s *Service) change(vhost string, c mqtttable.Change, done func(bool)) {
 	s.write(tableKey{vhost, state.SessionTable}, write{message: m, creates: creates(c.Kind), done: done})
 }
 
-// changeNow returns when a change is stored.
+// changeNow makes a change and waits until it is stored.
 func (d *Device) changeNow(ctx context.Context, c mqtttable.Change) error {
 	answer := make(chan bool, 1)
 	d.mu.Lock()

@@ -35,9 +35,9 @@ func (d *Device) SessionQueue(name string) (out door.SessionQueue, exists bool) 
 	return out, true
 }
 
-// expiryOf is 0 for a queue that never expires.
+// expiryOf returns a queue's x-expires, or 0 if the queue never expires.
 func expiryOf(q *state.Queue) time.Duration {
-	args, _ := declare.Arguments(q.Arguments) // what cannot be read has no effect
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be decoded have no effect
 	expires, _ := args["x-expires"].(int64)
 	return time.Duration(expires) * time.Millisecond
 }
@@ -46,7 +46,8 @@ func (d *Device) mayQueue(permission, name string) error {
 	return d.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
 }
 
-// Provide implements door.Device. Whoever may read a session's queue may lengthen its expiry. A shorter one can end the session.
+// Provide implements door.Device. Lengthening the expiry of a session's queue needs only the permission to read. Shortening it can end the
+// session, and needs the permission to configure.
 func (d *Device) Provide(ctx context.Context, name string, quorum bool, expires time.Duration) error {
 	return d.provide(ctx, name, quorum, expires, false)
 }
@@ -60,7 +61,7 @@ func (d *Device) provide(ctx context.Context, name string, quorum bool, expires 
 	routes := d.service.cfg.Routes
 	if _, exists := routes.Queue(d.id.VHost, name); !exists {
 		err := d.declare(ctx, name, quorum, expires)
-		if _, exists := routes.Queue(d.id.VHost, name); err == nil || !exists { // else another member of its group was faster
+		if _, exists := routes.Queue(d.id.VHost, name); err == nil || !exists { // otherwise another subscriber of its group has just declared it
 			return err
 		}
 	}
@@ -142,7 +143,7 @@ func (d *Device) Marked(b door.Binding) bool {
 		if have.RoutingKey != b.RoutingKey {
 			return false
 		}
-		args, _ := declare.Arguments(have.Arguments) // what cannot be read marks nothing
+		args, _ := declare.Arguments(have.Arguments) // arguments that cannot be decoded match nothing
 		for name, value := range b.Arguments {
 			if !reflect.DeepEqual(args[name], value) {
 				return false

@@ -6,11 +6,11 @@ import (
 	"warren/metadata/state"
 )
 
-// subscription names a binding. The queue is "" for that of this node's hub.
+// subscription identifies a binding. queue is "" if the binding belongs to this node's hub, which feeds the subscribers with QoS 0.
 type subscription struct{ vhost, exchange, queue, key string }
 
-// SubscriptionRemoved ends the connections that rely on a binding which somebody else has removed. It does not wait.
-// A deleted exchange takes all bindings along, so the connections are looked at once for many.
+// SubscriptionRemoved closes the connections that rely on a binding which somebody else has removed. It does not wait. Removals are
+// collected and checked together, because deleting an exchange removes all its bindings at once.
 func (s *Service) SubscriptionRemoved(b *state.Binding) {
 	one := subscription{b.Vhost, b.Source, b.Destination, b.RoutingKey}
 	s.mu.Lock()
@@ -25,6 +25,7 @@ func (s *Service) SubscriptionRemoved(b *state.Binding) {
 	s.removed[one] = true
 }
 
+// tellRemoved has every connection check its subscriptions against the collected removals.
 func (s *Service) tellRemoved() {
 	s.mu.Lock()
 	removed := s.removed

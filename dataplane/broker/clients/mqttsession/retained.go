@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// callAwaitRetained (state.FeatureRelease8) is session.Service.AwaitRetained at another node.
+	// callAwaitRetained (state.FeatureRelease8) calls session.Service.AwaitRetained on another node.
 	callAwaitRetained = "devices.await_retained"
-	// retainedWait bounds that wait, which a table without a master would not end.
+	// retainedWait limits that wait, which would never end while the table has no master.
 	retainedWait = 5 * time.Second
 )
 
@@ -64,8 +64,8 @@ func (s *Service) answerAwaitRetained(ctx context.Context, q awaitRetainedQuesti
 
 var errNoRoom = errors.New("retained messages have no room in memory at present")
 
-// Retained implements door.Device. A page within the memory.Allowance comes at once. Of a larger one the table first
-// tells the size, so that it takes room before it is read.
+// Retained implements device's read of one page of retained messages for door.Device. A page within memory.Allowance is returned at once.
+// For a larger page the table first reports the size, so that the memory is reserved before the page is read.
 func (d *Device) Retained(
 	ctx context.Context, pattern, from string, mayWait bool,
 ) (page []*outgoing.Parked, next string, err error) {
@@ -98,7 +98,7 @@ func (d *Device) Retained(
 	for i := range a.Rows {
 		page = append(page, s.cfg.Pager.ParkOnce(a.Rows[i].Message()))
 	}
-	if exact { // its one key is the first with the prefix
+	if exact { // without wildcards only one key matches, and it is the first with the prefix
 		return page, "", nil
 	}
 	return page, a.Next, nil

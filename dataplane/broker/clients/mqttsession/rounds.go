@@ -8,21 +8,22 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// rounds lets the devices of a virtual host share their questions to the other nodes. A link takes only some thousand calls at a
-// time, and a crowd of devices must leave room for all other calls.
+// rounds coalesces the requests that the MQTT clients of a virtual host make to the other nodes, so that many clients share one round of
+// requests. A link between nodes carries only a few thousand calls at a time, and a crowd of clients must leave room for all other calls.
 type rounds struct {
 	mu      sync.Mutex
 	byVHost map[string]*round
 }
 
+// round is the state of one virtual host. begun and ended are the numbers of the last round that began and of the last that completed.
 type round struct {
 	question     retry.Question
 	begun, ended atomic.Uint64
-	callers      int // under rounds.mu
+	callers      int // guarded by rounds.mu
 }
 
-// share returns when ctx ends, or after some caller's ask that has begun after this call. Only one ask of a virtual host runs at a
-// time. It does not count if its caller's ctx has ended meanwhile.
+// share returns when ctx ends, or when a run of ask that began after this call has completed; that may be another caller's ask. Only one
+// ask runs at a time for each virtual host. A run does not count if its caller's ctx ended meanwhile.
 func (all *rounds) share(ctx context.Context, vhost string, ask func()) {
 	r := all.enter(vhost)
 	defer all.leave(vhost, r)

@@ -27,12 +27,12 @@ type Node interface {
 	Propose(context.Context, state.Command) (state.Result, error)
 	CatchUp(context.Context) error
 	Up(protocol.NodeID) bool
-	// Applied is the newest entry that this node has applied, and WaitApplied waits for one.
+	// Applied returns the index of the newest Raft entry that this node has applied. WaitApplied waits until it has applied index.
 	Applied() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 	// AwaitReachable returns when every node that can be reached has applied an entry.
 	AwaitReachable(ctx context.Context, index uint64)
-	// Time is the same on all nodes.
+	// Time returns the cluster's time, which is the same on all nodes.
 	Time() clock.Even
 }
 
@@ -42,7 +42,7 @@ type Links interface {
 	Silent(node string) bool
 }
 
-// Config of a Service. Nothing may be left out.
+// Config configures a Service. Every field is required unless its comment allows nil.
 type Config struct {
 	Log      *slog.Logger
 	Self     protocol.NodeID
@@ -61,11 +61,11 @@ type Config struct {
 	LastDropped *atomic.Int64
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
-	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	// Stalls measures how long the cluster has waited for its disks. It may be nil.
 	Stalls *retry.Stalls
 }
 
-// Service serves devices until its context ends. All methods may be called from any goroutine.
+// Service serves MQTT clients (devices) until its context ends. All methods may be called from any goroutine.
 type Service struct {
 	ctx    context.Context
 	cfg    Config
@@ -74,17 +74,17 @@ type Service struct {
 	announced        announcements
 	awaitingRetained rounds
 
-	mu      sync.Mutex
-	claims  *claims
-	hubs    map[hubKey]*hub
-	hubsYet uint64
-	writers map[tableKey]*writer
-	retries []func() // ends of wills that a table has refused
-	reviews []review
-	removed map[subscription]bool // whose clients have yet to be told
+	mu          sync.Mutex
+	claims      *claims
+	hubs        map[hubKey]*hub
+	hubsCreated uint64
+	writers     map[tableKey]*writer
+	retries     []func() // repeat the releases and deletions of wills that a table has refused
+	reviews     []review
+	removed     map[subscription]bool // removed subscriptions whose clients have not been checked yet
 }
 
-// identity is what the cluster has one connection of.
+// identity identifies an MQTT client. The cluster allows one connection for each identity.
 type identity struct {
 	VHost    string `msgpack:"v"`
 	ClientID string `msgpack:"c"`
@@ -98,5 +98,5 @@ func New(ctx context.Context, cfg Config) *Service {
 	}
 }
 
-// retryPause is how long a question waits before it is asked again.
+// retryPause is the pause before a failed request is repeated.
 const retryPause = 20 * time.Millisecond

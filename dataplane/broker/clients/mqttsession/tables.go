@@ -17,7 +17,8 @@ import (
 	"warren/metadata/state"
 )
 
-// lookupTimeout bounds the wait for a table's master.
+// lookupTimeout limits the wait for a table's master. A table is a replicated queue that stores MQTT's retained messages or sessions by
+// key.
 const lookupTimeout = 30 * time.Second
 
 // provide finds or declares a table.
@@ -67,7 +68,7 @@ func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost
 	if !exists {
 		return a, nil
 	}
-	// Only a master that holds its leases answers this, and after what this node has sent it.
+	// A master answers Depth only while it holds its leases, and only after it has processed this node's earlier changes.
 	channel := s.cfg.Queues.NewInternalChannel(nil)
 	defer channel.Close(ctx)
 	if _, _, err := channel.Depth(ctx, s.cfg.Queues.Proxy(backingqueue.ID(q.ID))); err != nil {
@@ -80,7 +81,7 @@ func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost
 	return s.askMaster(ctx, q, r)
 }
 
-// askMaster waits for the answer of a table's master for as long as that is its master.
+// askMaster sends a lookup to a table's master. It gives up if the table gets another master or stops running.
 func (s *Service) askMaster(ctx context.Context, table *state.Queue, r queuehost.LookupRequest) (queuehost.LookupAnswer, error) {
 	ctx, stop := retry.Watch(ctx, func() bool {
 		now, exists := s.cfg.Routes.Queue(table.Vhost, table.Name)
@@ -91,7 +92,7 @@ func (s *Service) askMaster(ctx context.Context, table *state.Queue, r queuehost
 	return s.remote.Lookup(ctx, table.Master, r)
 }
 
-// walk calls each for the rows of all pages, and reports whether released messages with the prefix were under way.
+// walk calls each for the rows of all pages. It reports whether messages with the prefix that the table has released were still in flight.
 func (s *Service) walk(
 	ctx context.Context, vhost, name string, r queuehost.LookupRequest, each func(*queuehost.Row) error,
 ) (leaving bool, err error) {
@@ -132,7 +133,8 @@ func (s *Service) ListRetained(ctx context.Context, vhost, pattern string, each 
 	return err
 }
 
-// DeleteRetained deletes those messages, and returns of how many that is confirmed. No subscriber hears of it.
+// DeleteRetained deletes the retained messages that match a binding key, and returns how many deletions were confirmed. Subscribers are not
+// notified.
 func (s *Service) DeleteRetained(ctx context.Context, vhost, pattern string) (deleted int, err error) {
 	answers, open := make(chan bool, deletions), 0
 	collect := func(leave int) error {

@@ -14,41 +14,43 @@ import (
 	"warren/metadata/state"
 )
 
-// A will is sent with the rights that its user has then. The table asks the metadata as it releases one. It cannot
-// wait for a login service, so that is asked by each sweep, and once more shortly before the release.
+// An MQTT will is published only if its user still has the permission at that time. For the cluster's own users, the table checks the
+// metadata as it releases the will. The table cannot wait for an external login service, so that service is asked in each sweep (the
+// periodic scan of wills), and in a review shortly before the release.
 const (
-	reviewAhead = 3 * sweepLook
-	// Beyond reviewHorizon, and beyond maxReviews, only the sweeps ask.
+	reviewAhead = 3 * sweepInterval
+	// No review is scheduled for a release later than reviewHorizon, or beyond maxReviews. Only the sweeps check those wills.
 	reviewHorizon = 10 * time.Minute
 	maxReviews    = 100_000
 )
 
-// MayRelease refuses a message in the table of sessions if it is a will whose user has lost the right to it. The sweep alone would miss a
-// will that begins its delay after it, or becomes due before it.
+// MayRelease returns an error if a message in the table of sessions is a will whose user may no longer publish it. The sweep alone would
+// miss a will whose delay begins after the sweep, or ends before the next one.
 func MayRelease(view func(func(*state.State)), vhost string, stored *message.Message) error {
 	key, _ := mqtttable.Sessions{}.Of(stored)
 	if !strings.Contains(key, willPart) {
 		return nil
 	}
 	if err := mayPublish(view, vhost, key, stored); err != nil {
-		clientID, _ := readTestament(key)
+		clientID, _ := parseWillKey(key)
 		return fmt.Errorf("client '%s': %w", clientID, err)
 	}
 	return nil
 }
 
-// mayPublish is for the cluster's own users.
+// mayPublish checks the permissions for a will of one of the cluster's own users. It accepts the wills of other users.
 func mayPublish(view func(func(*state.State)), vhost, key string, will *message.Message) error {
-	clientID, t := readTestament(key)
+	clientID, t := parseWillKey(key)
 	if t.User == "" {
 		return nil
 	}
 	return checkWill(view, door.User{Name: t.User, ClientID: clientID}, vhost, will)
 }
 
-// stillGranted is for those of a login service, and waits for that.
+// stillGranted checks the permissions for a will of an external login service's user, and waits for that service. It accepts the wills of
+// other users.
 func (s *Service) stillGranted(vhost, key string, will *message.Message) error {
-	clientID, t := readTestament(key)
+	clientID, t := parseWillKey(key)
 	if t.Grantor == nil {
 		return nil
 	}
@@ -69,7 +71,7 @@ func checkWill(view func(func(*state.State)), user door.User, vhost string, will
 	return principal.Check(q)
 }
 
-// review is a will about which its login service is asked at a time.
+// review schedules the check of a will with its user's login service for the time at.
 type review struct {
 	vhost, key string
 	at         clock.Even
@@ -79,7 +81,7 @@ func (s *Service) reviewBeforeRelease(vhost string, c mqtttable.Change) {
 	if c.Message.Expiry == 0 || c.Message.Expiry > s.cfg.Node.Time().Add(reviewHorizon.Milliseconds()) {
 		return
 	}
-	_, t := readTestament(c.Key)
+	_, t := parseWillKey(c.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.Grantor != nil && len(s.reviews) < maxReviews {

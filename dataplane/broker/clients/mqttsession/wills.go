@@ -21,9 +21,11 @@ import (
 	"warren/metadata/state"
 )
 
-// testament is what the key of a will says. Each connection's is another, so a late change of an old will cannot hit a new one.
-type testament struct {
-	// Cluster tells the wills of a backup from those of a new node that has the old one's name, and counts its incarnations anew.
+// willInfo identifies a will, and is encoded in the key of its row. It differs for each connection, so a late change to an old will cannot
+// affect a new one.
+type willInfo struct {
+	// Cluster distinguishes the wills restored from a backup from those of a new node that has the old node's name and numbers its
+	// incarnations from the start.
 	Cluster     string `json:"cluster,omitempty"`
 	Node        string `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
@@ -31,30 +33,30 @@ type testament struct {
 	Delay       int64  `json:"delay,omitempty"` // milliseconds
 	// User is set if the cluster's metadata hold the user's permissions.
 	User string `json:"user,omitempty"`
-	// Outsider is the user's name otherwise.
+	// Outsider is the user's name if an external service holds the permissions.
 	Outsider string `json:"outsider,omitempty"`
-	// Grantor can be asked about the outsider.
+	// Grantor identifies the external service that can be asked about that user.
 	Grantor *accounts.Grantor `json:"grantor,omitempty"`
 }
 
 // isOf reports whether a user has left the will.
-func (t testament) isOf(user door.User) bool {
+func (t willInfo) isOf(user door.User) bool {
 	if user.Rights != nil {
 		return t.User == "" && t.Outsider == user.Name
 	}
 	return t.User == user.Name
 }
 
-func readTestament(key string) (clientID string, t testament) {
+func parseWillKey(key string) (clientID string, t willInfo) {
 	clientID, text, _ := strings.Cut(key, willPart)
-	_ = json.Unmarshal([]byte(text), &t) // what cannot be read is of no node that is up
+	_ = json.Unmarshal([]byte(text), &t) // an unreadable key names no node, so the will counts as orphaned
 	return clientID, t
 }
 
 // KeepWill implements door.Device.
 func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, delay time.Duration) error {
 	self, user := d.service.cfg.Self, d.session.Info().User
-	t := testament{Node: self.Name, Incarnation: self.Incarnation, Connection: d.session.Number(), Delay: delay.Milliseconds()}
+	t := willInfo{Node: self.Name, Incarnation: self.Incarnation, Connection: d.session.Number(), Delay: delay.Milliseconds()}
 	t.Cluster = d.service.cluster()
 	if user.Rights == nil {
 		t.User = user.Name
@@ -94,28 +96,29 @@ func (d *Device) endWill(c mqtttable.Change) {
 	defer d.mu.Unlock()
 	c.Key, d.will = d.will, ""
 	if c.Key != "" {
-		d.change(c, d.service.insist(d.id.VHost, c))
+		d.change(c, d.service.retryUntilStored(d.id.VHost, c))
 		d.service.reviewBeforeRelease(d.id.VHost, c)
 	}
 }
 
-// insist returns what has a change repeated until it is stored: nobody else looks after the wills of a node that is up.
-func (s *Service) insist(vhost string, c mqtttable.Change) func(ok bool) {
+// retryUntilStored returns a callback that schedules a change again until it is stored. That is needed because the sweep ignores the wills of a node
+// that is up.
+func (s *Service) retryUntilStored(vhost string, c mqtttable.Change) func(ok bool) {
 	return func(ok bool) {
 		if ok {
 			return
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.retries = append(s.retries, func() { s.change(vhost, c, s.insist(vhost, c)) })
+		s.retries = append(s.retries, func() { s.change(vhost, c, s.retryUntilStored(vhost, c)) })
 	}
 }
 
-// endWills deletes the wills of a client that has come back. A clean start ends the session, and so the delay of its will. The will of
-// another user stays as it is unless seize returns nil.
+// endWills deletes the wills of a client that has reconnected. A clean start ends the session, so a delayed will is sent at once instead.
+// The will of another user stays as it is unless seize returns nil.
 func (d *Device) endWills(ctx context.Context, keys []string, clean bool, seize func() error) (sent bool, err error) {
 	for _, key := range keys {
-		_, t := readTestament(key)
+		_, t := parseWillKey(key)
 		if !t.isOf(d.session.Info().User) && seize() != nil {
 			continue
 		}
@@ -131,17 +134,18 @@ func (d *Device) endWills(ctx context.Context, keys []string, clean bool, seize 
 }
 
 const (
-	// sweepLook is how often a node looks whether others have gone.
-	sweepLook = 500 * time.Millisecond
-	// sweepRepeat is after how many looks it reads its tables anyway: a restore may have brought wills.
+	// sweepInterval is how often a node checks whether other nodes have gone down.
+	sweepInterval = 500 * time.Millisecond
+	// sweepRepeat is the number of checks after which a node scans its tables even if nothing has changed, because a restore may have
+	// brought wills.
 	sweepRepeat = 60
 )
 
-// Run sends the wills of clients whose nodes have gone, until the service ends. The master of each table does that.
+// Run sends the wills of clients whose nodes have gone down, until the service ends. Each node does so for the tables whose master it has.
 func (s *Service) Run() {
-	tick := time.NewTicker(sweepLook)
+	tick := time.NewTicker(sweepInterval)
 	defer tick.Stop()
-	var swept map[uint64]string // by table: under which nodes, master and rights
+	var swept map[uint64]string // by table: the master's epoch, the nodes and the permissions at its last sweep
 	for looks := 1; ; looks++ {
 		select {
 		case <-tick.C:
@@ -172,7 +176,7 @@ func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
 	var up []protocol.NodeID
 	permitted := map[uint64]uint64{}
 	s.cfg.Node.View(func(st *state.State) {
-		if st.Seal().Set() { // no client could come back in time
+		if st.Seal().Set() { // in a sealed cluster, no client could reconnect in time
 			return
 		}
 		for _, v := range st.Vhosts() {
@@ -210,8 +214,8 @@ func rightsDigest(st *state.State, vhost string) uint64 {
 	return sum.Sum64()
 }
 
-// sweep sets the time of the wills whose nodes have gone, and drops those that wait for their time and are no longer
-// permitted. It reports whether it has seen all.
+// sweep schedules the wills whose nodes have gone down, and drops scheduled wills that are no longer permitted. It reports whether it has
+// processed all of them.
 func (s *Service) sweep(vhost string) bool {
 	var releasing, orphans []string
 	wills := queuehost.LookupRequest{Part: willPart}
@@ -223,7 +227,7 @@ func (s *Service) sweep(vhost string) bool {
 		}
 		return nil
 	})
-	if err == nil { // their time runs, also while there is no leader to catch up with
+	if err == nil { // before CatchUp: their delay keeps running even while there is no leader
 		err = s.executeAll(vhost, releasing)
 	}
 	if err == nil && len(orphans) > 0 {
@@ -239,7 +243,7 @@ func (s *Service) sweep(vhost string) bool {
 }
 
 func (s *Service) orphaned(key string) bool {
-	_, t := readTestament(key)
+	_, t := parseWillKey(key)
 	return t.Cluster != s.cluster() || !s.cfg.Node.Up(protocol.NodeID{Name: t.Node, Incarnation: t.Incarnation})
 }
 
@@ -248,7 +252,7 @@ func (s *Service) cluster() (id string) {
 	return id
 }
 
-// willsAtOnce is about how many wills a login service is asked at a time.
+// willsAtOnce is how many wills are checked with a login service concurrently.
 const willsAtOnce = 16
 
 func (s *Service) executeAll(vhost string, keys []string) error {
@@ -260,13 +264,13 @@ func (s *Service) executeAll(vhost string, keys []string) error {
 	return all.Wait()
 }
 
-// execute has the will of a node that has gone sent in time, unless its user has lost the right to it.
+// execute drops a will if its user has lost the permission for it. Otherwise, if its node has gone down, it schedules the will's release.
 func (s *Service) execute(vhost, key string) error {
 	page, err := s.lookup(s.ctx, vhost, state.SessionTable, queuehost.LookupRequest{Prefix: key, Held: true, NoBodies: true})
 	if err != nil || len(page.Rows) == 0 {
 		return err
 	}
-	clientID, t := readTestament(key)
+	clientID, t := parseWillKey(key)
 	c := s.releaseAfter(max(time.Duration(t.Delay)*time.Millisecond, s.cfg.WillGrace))
 	will := new(page.Rows[0].Message())
 	if refusal := cmp.Or(mayPublish(s.cfg.Node.View, vhost, key, will), s.stillGranted(vhost, key, will)); refusal != nil {
@@ -276,7 +280,7 @@ func (s *Service) execute(vhost, key string) error {
 		return nil
 	}
 	c.Key = key
-	s.change(vhost, c, s.insist(vhost, c))
+	s.change(vhost, c, s.retryUntilStored(vhost, c))
 	s.reviewBeforeRelease(vhost, c)
 	return nil
 }

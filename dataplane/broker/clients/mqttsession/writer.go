@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// writerRest is after how long without work a writer ends.
+// writerRest is how often a writer checks whether it is idle, in which case it ends.
 const writerRest = 10 * time.Second
 
 type tableKey struct{ vhost, name string }
@@ -18,13 +18,13 @@ type tableKey struct{ vhost, name string }
 // write is a change on its way to a table.
 type write struct {
 	message message.Message
-	creates bool // a row: without it, a table that does not exist has nothing to change
-	// done is told once whether the change is stored. It is called under the lock of the table's proxy.
+	creates bool // the change creates a row, so a missing table must be declared
+	// done is called once, with whether the change was stored. It is called under the lock of the table's proxy.
 	done func(ok bool)
 }
 
-// writer sends the changes of all this node's devices to one table, in their order. It outlives their connections, so it knows
-// when a connection's last change is answered. Each connection bounds what it has under way.
+// writer sends the changes of all this node's MQTT clients to one table (a replicated queue with keyed rows), in order. It outlives their
+// connections, so it can report when a connection's last change is answered. Each connection limits its own changes in flight.
 type writer struct {
 	tableKey
 	service *Service
@@ -32,7 +32,7 @@ type writer struct {
 
 	mu      sync.Mutex
 	waiting []write
-	open    map[uint64]func(bool) // by sequence number
+	open    map[uint64]func(bool) // the callbacks of unconfirmed changes, by sequence number
 	last    uint64
 }
 

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// replayTimeout bounds a replay, and the wait for that of another connection.
+	// replayTimeout limits a replay, in which a new binding's destination receives the messages that an x-recent-history exchange
+	// remembers. It also limits the wait for another connection's replay.
 	replayTimeout = time.Minute
-	// releaseTimeout bounds the attempt to leave a failed replay to the next bind.
+	// releaseTimeout limits the attempt to give up the claim on a failed replay, so that the next bind can repeat it.
 	releaseTimeout = 5 * time.Second
 	claimPause     = 200 * time.Millisecond
 )
@@ -30,7 +31,7 @@ const (
 func (c *topology) bindWithHistory(ctx context.Context, b state.Binding) error {
 	ctx, release := context.WithCancel(ctx)
 	defer release()
-	history, err := c.history(ctx, b.Source) // before the binding exists, so that nothing comes twice
+	history, err := c.history(ctx, b.Source) // read before the binding exists, so that no message arrives twice
 	if err != nil {
 		return err
 	}
@@ -91,14 +92,14 @@ func (c *topology) history(ctx context.Context, name string) ([]message.Message,
 	if !ok {
 		return nil, nil // the exchange was just deleted
 	}
-	// The answer comes after what this channel has published, and waits for a new master.
+	// Depth returns only after this channel's earlier publishes have arrived, and waits for a new master if necessary.
 	if _, _, err := c.queues.Depth(ctx, c.service.proxy(q)); err != nil {
 		return nil, callError(q, err)
 	}
 	if now, ok := c.service.cfg.Routes.Queue(c.vhost, q.Name); ok {
 		q = now
 	}
-	// The depth is no bound: it lacks the messages that are being fetched from another copy after damage.
+	// The depth cannot serve as the count: it omits messages that are being fetched from another copy after damage.
 	all, err := c.service.cfg.Peek(ctx, q, int(settingsOf(q).MaxLength.Value))
 	if err != nil {
 		return nil, door.Errorf(door.NotFound, "the history of exchange '%s' cannot be read at present; bind again: %v", name, err)
@@ -106,8 +107,8 @@ func (c *topology) history(ctx context.Context, name string) ([]message.Message,
 	return all, nil
 }
 
-// replay gives the destination of a binding the history of its source, and returns when the queues have it safely. As with any publish, a
-// queue that is full may refuse messages.
+// replay publishes the history of a binding's source to its destination, and returns when the queues have confirmed it. As with any
+// publish, a full queue may refuse messages.
 func (c *topology) replay(ctx context.Context, history []message.Message, b *state.Binding) error {
 	limited, cancel := c.service.cfg.Stalls.WithTimeout(ctx, replayTimeout)
 	defer cancel()
@@ -149,8 +150,8 @@ func (c *topology) publishHistory(ctx context.Context, history []message.Message
 	return nil
 }
 
-// shortfall says why the queues that have answered a replay lack the history; refused tells whether any message was nacked. It
-// returns "" if the queues have the history, or if a length limit can explain the nacks.
+// shortfall returns why the queues that have answered a replay did not receive the history. refused says whether any message was nacked.
+// The result is "" if the queues have the history, or if a length limit can explain the nacks.
 func (c *topology) shortfall(queues map[string]bool, refused bool) string {
 	unexplained := refused
 	for name := range queues {

@@ -12,6 +12,7 @@ import (
 	"warren/metadata/state"
 )
 
+// A channel implements door.LinkBackend, the additional operations that the links (senders and receivers) of AMQP 1.0 need.
 var _ door.LinkBackend = (*channel)(nil)
 
 // CheckTarget implements door.LinkBackend. It refuses an exchange that the user may not write to, that is missing, or that is
@@ -45,7 +46,7 @@ func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d do
 	if isReplyName(name) && reachableFrom(c.vhost, name) && c.service.awaitsReplies(ctx, name) {
 		return door.QueueDetails{Type: "rabbit_volatile_queue", Exclusive: true, AutoDelete: true, Consumers: 1}, nil
 	}
-	if count && !isReplyName(name) { // before the search, so that a refusal does not tell whether the queue exists
+	if count && !isReplyName(name) { // checked before the lookup, so that a refusal does not reveal whether the queue exists
 		if err := c.access.anyPermission(name); err != nil {
 			return d, err
 		}
@@ -107,8 +108,8 @@ func (c *channel) consumerOf(tag string) consumer {
 	return c.consumers[tag]
 }
 
-// Allow implements door.LinkBackend. It sets how many deliveries the consumer may have had in all, which is its credit in AMQP
-// 1.0.
+// Allow implements door.LinkBackend. It sets the total number of deliveries that the consumer may receive, including past ones. That total
+// expresses the link's credit in AMQP 1.0.
 func (c *channel) Allow(tag string, total uint64) {
 	if k := c.consumerOf(tag); k.stream != nil {
 		k.stream.allowed.Store(int64(min(total, math.MaxInt64)))

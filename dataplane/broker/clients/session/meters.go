@@ -10,13 +10,13 @@ import (
 	"warren/metadata/state"
 )
 
-// meters count what one channel does with messages.
+// meters holds the statistics counters of one channel: its publishes, deliveries and acknowledgements.
 type meters struct {
 	register *traffic.Register
 	vhost    string
 	all      *traffic.Meter       // the channel's own totals
 	types    *traffic.ByQueueType // the totals of the channel's protocol, by the type of the queue
-	fansOut  bool                 // the channel feeds MQTT subscribers, and its deliveries are counted when they reach those
+	fansOut  bool                 // the channel feeds MQTT subscribers; its deliveries are counted when they reach them
 
 	// Only the channel's own goroutine uses these fields.
 	exchanges map[string]*traffic.Meter
@@ -42,7 +42,7 @@ func (m *meters) close() {
 	}
 }
 
-// published counts a message of size bytes that was routed to so many queues, for the channel and for the exchange.
+// published counts a message of size bytes that was routed to targets queues, for the channel and for the exchange.
 func (m *meters) published(exchange string, size, targets int) {
 	m.all.Count(info.Published, 1)
 	m.all.Count(info.Enqueued, targets)
@@ -92,8 +92,8 @@ func (m *meters) read(s *streamConsumer, d info.Deed, n int) {
 	s.meter.Count(d, n)
 }
 
-// delivered counts a queue's deliveries: those with and without acknowledgement, and the redeliveries among them. selfAcked is how
-// many of them the node acknowledges, which for their client need no acknowledgement.
+// delivered counts a queue's deliveries: those with and without acknowledgement, and the redeliveries among them. selfAcked of them go to
+// no-ack consumers although the node acknowledges them to the queue, and count as deliveries without acknowledgement.
 func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery, selfAcked int) {
 	if m.fansOut {
 		return

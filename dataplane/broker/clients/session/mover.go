@@ -10,7 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// This file has the special rules for the channels of an adoption's mover (adoption.md, Moving messages), and of shovels and links.
+// This file has the special rules for the channels of shovels, federation links and movers. A mover is the connection that copies messages
+// from the old cluster during an adoption (adoption.md, Moving messages).
 
 // marksOf returns the bits that are set in the IDs of a connection's channels to tell the queues that the publisher resends
 // refused messages, or is a mover.

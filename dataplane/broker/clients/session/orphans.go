@@ -16,7 +16,7 @@ const (
 	// orphanWatch is how long the comparisons go on after the end of a connection that may have left an exclusive queue. The
 	// connection's declaration may still be executed during that time.
 	orphanWatch = time.Minute
-	// deletions is how many queues are deleted at a time.
+	// deletions is how many queues are deleted concurrently.
 	deletions = 16
 )
 
@@ -70,7 +70,8 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 		s.owners.mu.Lock()
 		recently := time.Since(s.owners.suspectedAt) < orphanWatch
 		s.owners.mu.Unlock()
-		if watching && !recently && s.cfg.Node.CatchUp(ctx) != nil { // a declaration may wait in a log for as long as the majority is away
+		// a declaration may stay uncommitted in the Raft log while there is no majority
+		if watching && !recently && s.cfg.Node.CatchUp(ctx) != nil {
 			s.owners.suspectOrphans()
 			continue
 		}
@@ -87,8 +88,8 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 	}
 }
 
-// QueueChanged starts a search for orphans if q is exclusive to a connection that has ended. No read of the metadata can rule out
-// such a late declaration: a leader whose followers cannot write still answers reads, and commits what waits in its log later.
+// QueueChanged starts a search for orphans if q is exclusive to a connection that has ended. No read of the metadata can rule out such a
+// late declaration: a leader whose followers cannot write still answers reads, and commits the pending entries of its log later.
 func (s *Service) QueueChanged(q *state.Queue) {
 	if s.hasOwned(q) && !s.owners.isOpen(q.Owner.Connection) {
 		s.owners.suspectOrphans()
@@ -159,5 +160,5 @@ func (s *Service) awaitDeadLetters(ctx context.Context, q *state.Queue) {
 	}
 	c := s.cfg.Queues.NewInternalChannel(nil)
 	defer c.Close(ctx)
-	_, _ = c.PrepareDelete(ctx, s.proxy(q), false, false) // the queue goes also if its master does not answer
+	_, _ = c.PrepareDelete(ctx, s.proxy(q), false, false) // the queue is deleted even if its master does not answer
 }

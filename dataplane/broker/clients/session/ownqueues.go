@@ -10,7 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// ownQueuePause is how long a node waits after it could not declare an exchange's queue, as at a limit of queues.
+// ownQueuePause is how long a node waits before it retries a failed declaration of an exchange's internal queue. The declaration fails, for
+// example, at a limit on the number of queues.
 const ownQueuePause = 10 * time.Second
 
 // ReplaceOwnQueues runs until ctx ends. It declares a new queue for each delayed or history exchange whose own queue was lost with
@@ -64,7 +65,7 @@ func (s *Service) replaceOwnQueue(ctx context.Context, x *state.Exchange) error 
 		return err
 	}
 	s.cfg.Log.Warn("exchange has lost its queue with the last copy, and has got an empty one", "exchange", x.Name, "vhost", x.Vhost)
-	// The exchange may have been deleted meanwhile. The metadata refuse this if it is still there.
+	// Remove the new queue again if the exchange was deleted meanwhile. The metadata refuse this while the exchange exists.
 	_, err = s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: x.Vhost, Name: cmd.Name, ID: declared.Queue})
 	if errors.Is(err, state.ErrInUse) || errors.Is(err, state.ErrNotFound) {
 		return nil

@@ -9,19 +9,19 @@ import (
 	"warren/dataplane/message"
 )
 
-// globalPrefetch is basic.qos with global set: a bound on what all consumers of a channel together have not settled
-// (RabbitMQ's meaning). What exceeds it waits here: each consumer asks its queue for no more than the whole channel may have, so
-// that a channel with one consumer takes nothing that another could have.
+// globalPrefetch implements basic.qos with global set, in RabbitMQ's meaning: a limit on the unsettled deliveries of all consumers of a
+// channel together. Deliveries beyond the limit wait here. Each consumer asks its queue for at most the channel's limit, so a channel with
+// one consumer never holds back messages that another channel could have received.
 //
-// A consumer without acknowledgements gets nothing while the bound is reached, and does not count towards it. So that what it does not get
-// stays in its queue, the node acknowledges for it what the client has read (see channel.Drained). Such a consumer that was
-// started before the bound was set is not held back at all: its queue removes each message as it sends it.
+// A no-ack consumer gets nothing while the limit is reached, and does not count towards it. To keep its undelivered messages in the queue,
+// the node attaches it with acknowledgements, and acknowledges each message once it is written to the client (see channel.Drained). A
+// no-ack consumer that started before the limit was set is not held back at all, because its queue removes each message on sending it.
 type globalPrefetch struct {
 	limit     int                 // 0: none
 	unsettled map[door.Token]bool // the deliveries that count towards limit
 	waiting   []heldDelivery      // the deliveries that the limit holds back, oldest first
 	pager     *outgoing.Pager
-	// stopLoading is not nil while the first message that waits is read from the spool.
+	// stopLoading is not nil while the oldest waiting message is being read back from the spool on disk.
 	stopLoading context.CancelFunc
 }
 
@@ -41,8 +41,7 @@ func (g *globalPrefetch) share(own uint32) uint32 {
 	return own
 }
 
-// admit reports whether a delivery may go to the client now, and counts it if so. Otherwise the delivery is parked behind those
-// that wait.
+// admit reports whether a delivery may go to the client now, and counts it if so. Otherwise the delivery is appended to the waiting ones.
 func (g *globalPrefetch) admit(d door.Delivery, noAck bool) bool {
 	if len(g.waiting) > 0 || !g.hasRoom() {
 		parked := g.pager.Park(d.Message)
@@ -99,7 +98,7 @@ func (g *globalPrefetch) set(limit int) {
 	}
 }
 
-// close forgets what waits. The queues have taken it back, or are gone.
+// close drops the waiting deliveries. Their queues have already taken them back, or no longer exist.
 func (g *globalPrefetch) close() {
 	if g.stopLoading != nil {
 		g.stopLoading()
@@ -110,7 +109,7 @@ func (g *globalPrefetch) close() {
 	g.waiting = nil
 }
 
-// deliverWaiting hands on what the channel's prefetch has room for now. It is called under mu.
+// deliverWaiting delivers as many waiting messages as the channel's prefetch limit allows now. It is called under mu.
 func (c *channel) deliverWaiting() {
 	g := &c.global
 	for len(g.waiting) > 0 && g.hasRoom() {

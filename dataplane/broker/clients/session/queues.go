@@ -29,7 +29,8 @@ func (c *channel) Consume(ctx context.Context, r door.Consume) error {
 }
 
 // consume checks a consumer, records it in the channel, and attaches it at the queue's master. Under a global prefetch or with
-// KeepsUnwritten, a consumer without acknowledgements is attached with them, and the node acknowledges what it has written.
+// KeepsUnwritten, a no-ack consumer is attached with acknowledgements, and the node acknowledges each delivery once it is written to the
+// client.
 func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	q, from, err := c.readable(r.Queue)
 	if err != nil {
@@ -135,7 +136,7 @@ func (c *channel) Get(ctx context.Context, name string, noAck bool) (door.Got, b
 
 // QueuePurge implements door.ChannelBackend.
 func (c *channel) QueuePurge(ctx context.Context, name string) (uint32, error) {
-	if err := c.service.cfg.Node.CatchUp(ctx); err != nil { // a node that was stalled may not know that the right is gone
+	if err := c.service.cfg.Node.CatchUp(ctx); err != nil { // a node that was stalled may not know yet that the permission was withdrawn
 		return 0, err
 	}
 	ctx, done := c.sess.whileAllowed(ctx, name, c.access.read)
@@ -175,7 +176,7 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 	for _, k := range c.consumers {
 		own := uint32(k.Prefetch)
 		if !k.Ack {
-			own = 0 // it never holds anything
+			own = 0 // a no-ack consumer has no limit of its own
 		}
 		shares = append(shares, share{k, c.global.share(own)})
 	}
@@ -186,7 +187,7 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 	return nil
 }
 
-// Close implements door.ChannelBackend: publishes that were taken go on, what was not settled goes back to its queues.
+// Close implements door.ChannelBackend. Publishes that were accepted are completed, and unsettled deliveries go back to their queues.
 func (c *channel) Close(ctx context.Context) {
 	defer c.sess.closedChannel(c)
 	c.replies.end("")

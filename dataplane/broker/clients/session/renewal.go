@@ -7,11 +7,12 @@ import (
 	"warren/dataplane/broker/declare"
 )
 
-// renewalInterval is how often a queue that can expire is used while its declaration waits. Most declarations are answered sooner.
+// renewalInterval is how long a declaration waits before the node starts to keep its queue from expiring, and the shortest time between two
+// renewals. Most declarations are answered sooner.
 const renewalInterval = 100 * time.Millisecond
 
-// renewWhileWaiting keeps a queue from expiring until stop is called. A declaration renews a queue from the moment at which it arrives,
-// but it may wait seconds for a new Raft leader or a silent node, and the queue's master would not hear of it until then.
+// renewWhileWaiting keeps a queue with x-expires from expiring until stop is called. A declaration should renew a queue as soon as it
+// arrives. But it may wait seconds for a new Raft leader or a silent node, and the queue's master would not learn of it until then.
 func (c *topology) renewWhileWaiting(ctx context.Context, name string) (stop func()) {
 	if _, exists := c.service.cfg.Routes.Queue(c.vhost, name); !exists {
 		return func() {}

@@ -17,9 +17,9 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// Direct reply-to (RabbitMQ's extension): a client consumes from amq.rabbitmq.reply-to and publishes requests with that name as
-// reply-to, which becomes a name that leads to its channel. Replies go to the channel's node and from there to the client;
-// no queue is in between. A reply that the client has no room for is dropped, like one to a client that is gone.
+// Direct reply-to (RabbitMQ's extension): a client consumes from amq.rabbitmq.reply-to and publishes requests with that name as reply-to.
+// The broker replaces the name with one that addresses the client's channel. Replies go to the channel's node and from there to the client,
+// without a queue. A reply is dropped if the client is gone or has no room for it.
 
 const (
 	replyTo       = door.DirectReplyTo
@@ -29,12 +29,13 @@ const (
 // replyMark is the encoding of the name replyTo as a short string. Properties that lack these bytes need not be decoded.
 var replyMark = []byte("\x15" + replyTo)
 
-// replyConsumer takes a channel's replies. A channel has one mailbox for them, or one for each link that asks.
+// replyConsumer receives a channel's direct replies. It has one mailbox for a channel of AMQP 0-9-1, and one for each link of AMQP 1.0 that
+// asks for replies.
 type replyConsumer struct {
 	service *Service
 	sink    door.Sink
 	vhost   string
-	origin  []byte // what the name begins with: node, incarnation, connection, channel
+	origin  []byte // the prefix of its mailboxes' names: node, incarnation, connection, channel
 
 	mu    sync.Mutex
 	boxes []*mailbox
@@ -79,8 +80,8 @@ func (r *replyConsumer) consume(from door.Consume) error {
 	return nil
 }
 
-// vhostSuffix ends the name of a link's mailbox, which takes replies only from its own virtual host. Those of
-// AMQP 0-9-1 take any, as in RabbitMQ 3.13.
+// vhostSuffix returns the suffix for the name of an AMQP 1.0 link's mailbox, which accepts replies only from its own virtual host. A
+// mailbox of AMQP 0-9-1 accepts them from any, as in RabbitMQ 3.13.
 func vhostSuffix(vhost string) string {
 	sum := sha256.Sum256([]byte(vhost))
 	return "." + base64.RawURLEncoding.EncodeToString(sum[:12])

@@ -29,28 +29,28 @@ import (
 type Node interface {
 	// View reads the metadata.
 	View(func(*state.State))
-	// Propose has a command executed, and returns when every node that can be reached has applied it: a client that goes on through another
-	// node finds what it made. The error is a *state.Error if the command was refused.
+	// Propose has the cluster execute a command, and returns when every reachable node has applied it, so that a client that continues on
+	// another node sees its change. The error is a *state.Error if the command was refused.
 	Propose(context.Context, state.Command) (state.Result, error)
-	// CatchUp returns when View and the routes show every change that was answered before, through whichever node.
-	// Like Propose, it fails on a node that has been declared down, and so may have missed that a right was taken away.
+	// CatchUp returns when View and the routes show every change that any node has acknowledged before the call. Like Propose, it fails on
+	// a node that has been declared down, which may have missed that a permission was withdrawn.
 	CatchUp(context.Context) error
-	// Refresh is CatchUp for removals alone: what View shows afterwards does exist. It usually asks no other node.
+	// Refresh is like CatchUp, but only for removals: whatever View shows afterwards does exist. It usually asks no other node.
 	Refresh(context.Context) error
 	// AwaitRoute returns when every node that serves knows a queue, exchange or binding.
 	AwaitRoute(context.Context, state.Route) error
-	// Calm is closed when the node's store can take more messages; nil: it can.
+	// Calm returns a channel that is closed when the node's store can take more messages, or nil if it can now.
 	Calm() <-chan struct{}
 	// Up says whether the metadata count an incarnation of a node as up.
 	Up(protocol.NodeID) bool
 	// SendReply hands a message to TakeReply of another node. It does not wait; ok is false if the message cannot be sent. If wait is not
 	// nil, the link is full, and the publisher should send nothing more before wait is closed.
 	SendReply(to protocol.NodeID, m *message.Message) (ok bool, wait <-chan struct{})
-	// AwaitsReplies asks AwaitsReplies of another node. One that cannot be asked is believed to have the name.
+	// AwaitsReplies calls Service.AwaitsReplies on another node. It returns true if that node cannot be asked.
 	AwaitsReplies(ctx context.Context, node protocol.NodeID, name string) bool
 }
 
-// Config of a Service. Nothing may be left out.
+// Config configures a Service. Every field is required unless its comment says otherwise.
 type Config struct {
 	Log    *slog.Logger
 	Self   protocol.NodeID
@@ -61,24 +61,24 @@ type Config struct {
 	Peek func(ctx context.Context, q *state.Queue, count int) ([]message.Message, error)
 	// AwaitsCopy reports whether a queue has lost messages that another copy may still bring back.
 	AwaitsCopy func(ctx context.Context, q *state.Queue) (bool, error)
-	// ReadStream returns a reader that stands where a consumer of a stream starts.
+	// ReadStream returns a reader that is positioned at the start of a stream's consumer.
 	ReadStream func(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (StreamReader, error)
 	// Declare is what declarations need to know of the node.
 	Declare declare.Node
 	// ConsumerWindow is how many direct replies or messages of a stream may be under way to a consumer whose client has not read them.
 	ConsumerWindow int64
-	// Pools and Pager are the node's. They may be left out: then nothing is limited.
+	// Pools and Pager are the node's memory limits. If they are left out, nothing is limited.
 	Pools memory.Pools
 	Pager *outgoing.Pager
 	// Traffic counts what clients do with messages.
 	Traffic *traffic.Register
-	// Tap takes the messages of virtual hosts that are traced.
+	// Tap receives the messages of the virtual hosts that are traced.
 	Tap *firehose.Publisher
-	// Event, if not nil, tells observers of channels and consumers; fields are names and values in turn.
+	// Event, if not nil, reports events of channels and consumers to observers. fields alternates between names and values.
 	Event func(name string, fields ...any)
 	// EventVhost is the virtual host in which an administrator's binding creates the event exchange.
 	EventVhost string
-	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	// Stalls measures how long the cluster has waited for its disks. It may be nil.
 	Stalls *retry.Stalls
 }
 
@@ -133,7 +133,7 @@ func (s *Service) DeclareNode() declare.Node { return s.cfg.Declare }
 
 // NoteConsumer records that an auto-delete queue had a consumer, so that a new master knows it.
 func (s *Service) NoteConsumer(ctx context.Context, q *state.Queue) error {
-	if q.Exclusive { // it never gets another master
+	if q.Exclusive { // an exclusive queue never gets another master
 		return nil
 	}
 	_, err := s.cfg.Node.Propose(ctx, &state.SetHadConsumers{Queue: q.ID})
@@ -150,8 +150,8 @@ func (s *Service) PurgeQueue(ctx context.Context, q *state.Queue) (uint64, error
 	return purge(ctx, c, q, s.proxy(q))
 }
 
-// DeleteQueue deletes a queue for an operator, and returns how many ready messages it had. Errors:
-// protocol.ErrInUse (ifUnused), protocol.ErrNotEmpty (ifEmpty), an *door.Error where a client would get one.
+// DeleteQueue deletes a queue for an operator, and returns how many ready messages it had. Errors: protocol.ErrInUse (ifUnused),
+// protocol.ErrNotEmpty (ifEmpty), or the *door.Error that a client would get.
 func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (uint64, error) {
 	messages, _, err := s.DeleteCounting(ctx, q, ifUnused, ifEmpty)
 	return messages, err
@@ -171,7 +171,8 @@ func (s *Service) deleteQueue(
 	ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, ifUnused, ifEmpty bool,
 ) (messages uint64, counted bool, err error) {
 	if ifEmpty && len(q.Members) > 1 && q.Status != state.QueueDown {
-		if ready, _, err := c.Depth(ctx, s.proxy(q)); err == nil && ready == 0 { // this waits for a master, which knows what is lost
+		// Depth waits for a master, which knows whether messages are missing
+		if ready, _, err := c.Depth(ctx, s.proxy(q)); err == nil && ready == 0 {
 			if err := s.refuseIfIncomplete(ctx, q); err != nil {
 				return 0, false, err
 			}

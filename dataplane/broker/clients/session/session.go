@@ -60,11 +60,11 @@ func (s *Session) closedChannel(c *channel) {
 	delete(s.channels, c.info.ID)
 }
 
-// CountChannels has count told whenever the number of channels changes. It must precede the first channel, and count
-// must not call the session.
+// CountChannels registers count, which is called whenever the number of channels changes. CountChannels must be called before the first
+// channel opens, and count must not call the session.
 func (s *Session) CountChannels(count func(change int)) { s.countChannels = count }
 
-// recount tells the function of CountChannels by how much the number of channels differs from before. It is called under mu.
+// recount passes the change in the number of channels since before to the callback of CountChannels. It is called under mu.
 func (s *Session) recount(before int) {
 	if s.countChannels != nil {
 		s.countChannels(len(s.channels) - before)

@@ -21,24 +21,25 @@ import (
 
 // StreamReader reads a stream for one consumer.
 type StreamReader interface {
-	// Read waits for the next messages, of which the consumer takes so many at once. It fails only when ctx ends or the
-	// stream has been deleted.
+	// Read waits for the next messages. wanted is how many the consumer can take at once. Read fails only when ctx ends or the stream has
+	// been deleted.
 	Read(ctx context.Context, wanted int) ([]stream.Record, error)
 	// Poll is Read, but returns no messages instead of waiting for new ones.
 	Poll(ctx context.Context, wanted int) ([]stream.Record, error)
-	// Delivered says that all those messages were handed on, and Close that no more are wanted.
+	// Delivered reports that all messages read so far were passed to the client. Close ends the reading.
 	Delivered()
 	Close()
 }
 
-// How much may be on its way to a consumer of a stream whose client does not read, unless Config.ConsumerWindow is smaller.
+// These constants limit the deliveries in flight to a stream's consumer whose client does not read. Config.ConsumerWindow may lower the
+// number of messages.
 const (
 	streamWindow         = 512 << 10 // bytes
 	streamWindowMessages = 256
 )
 
-// streamConsumer delivers a stream to one consumer, paced by its prefetch. The stream's master knows the consumer, so that it is counted
-// and hears of a deletion, but gives it nothing.
+// streamConsumer delivers a stream to one consumer, paced by its prefetch. It reads the messages itself. The consumer is also registered at
+// the stream's master, but only so that it is counted and is cancelled when the stream is deleted.
 type streamConsumer struct {
 	channel  *channel
 	tag      string
@@ -49,7 +50,7 @@ type streamConsumer struct {
 	unsettled atomic.Int64       // deliveries that the client has not settled
 	unwritten atomic.Int64       // bytes that the connection has not written yet
 	underWay  atomic.Int64       // deliveries that are not written
-	allowed   atomic.Int64       // deliveries in all; see door.LinkBackend.Allow
+	allowed   atomic.Int64       // the total of deliveries that the credit permits; see door.LinkBackend.Allow
 	room      chan struct{}      // wakes run when the consumer may take more
 	syncs     chan chan struct{} // see sync
 
@@ -57,9 +58,9 @@ type streamConsumer struct {
 
 	// Only the goroutine of run uses these fields.
 	read      []stream.Record // the records that were read and not delivered yet
-	delivered int64           // deliveries in all, to compare with allowed
+	delivered int64           // the total of deliveries so far, to compare with allowed
 
-	mu        sync.Mutex // held while it delivers, so that nothing follows stop
+	mu        sync.Mutex // held during a delivery, so that no delivery follows stop
 	ctx       context.Context
 	cancel    context.CancelFunc
 	interrupt context.CancelFunc // ends the present wait of run; may be nil
@@ -203,7 +204,7 @@ func (s *streamConsumer) sync(ctx context.Context) {
 	done := make(chan struct{})
 	select {
 	case s.syncs <- done:
-	default: // one that was given up is still there, so the channel is closing
+	default: // an abandoned request is still pending, so the channel is closing
 		return
 	}
 	s.mu.Lock()
@@ -226,7 +227,7 @@ func (s *streamConsumer) answerSync(reader StreamReader) {
 		ctx, cancel := context.WithTimeout(s.ctx, syncTimeout)
 		defer cancel()
 		if room := s.roomNow(); room > 0 {
-			_ = s.pass(ctx, reader, reader.Poll, room) // the next Read meets a lasting error, too
+			_ = s.pass(ctx, reader, reader.Poll, room) // if the error persists, the next Read reports it
 		}
 	default:
 	}
@@ -271,7 +272,7 @@ func (s *streamConsumer) written(size int64) {
 	s.wake()
 }
 
-// settled makes room for more deliveries. A rejection does no more than an acknowledgement.
+// settled makes room for more deliveries. In a stream, a rejection has the same effect as an acknowledgement.
 func (s *streamConsumer) settled(deliveries int) {
 	s.unsettled.Add(int64(-deliveries))
 	s.wake()

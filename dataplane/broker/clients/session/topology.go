@@ -25,7 +25,8 @@ type topology struct {
 	vhost   string
 	access  *access
 	queues  *queueproxy.Channel
-	// into is the queue that a mover has declared last: its messages go there, whatever their exchange is (adoption.md, Moving messages).
+	// into is the queue that a mover, which copies messages from the old cluster during an adoption, has declared last. The mover's
+	// messages go there regardless of their exchange (adoption.md, Moving messages).
 	into *state.Queue
 }
 
@@ -209,7 +210,7 @@ func (c *topology) checkedBinding(b door.Binding, kind state.Kind) (state.Bindin
 // existed before is deleted between those steps, it is declared again, up to declareAttempts times.
 func (c *topology) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.QueueInfo, error) {
 	c.service.cfg.Traffic.Node.Count(info.QueueDeclared, 1)
-	if isReplyName(d.Name) { // clients ask so whether the requester is still there
+	if isReplyName(d.Name) { // clients declare such a name to check whether the requester is still there
 		if !c.service.awaitsReplies(ctx, d.Name) {
 			return door.QueueInfo{}, noQueue(d.Name, c.vhost)
 		}
@@ -222,7 +223,8 @@ func (c *topology) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.
 		}
 		about, gone, err := c.describeQueue(ctx, d)
 		about.Created = created
-		// A second declaration would undo the deletion. Only a mover needs a queue to be there for what it sends next.
+		// The queue was created and deleted at once; declaring it again would undo the deletion. Only a mover needs the queue to exist for
+		// its next messages.
 		if gone && created && !c.sess.info.Mover() {
 			return door.QueueInfo{Name: d.Name}, nil
 		}
@@ -262,7 +264,7 @@ func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ do
 	if q.Status == state.QueueDown && !q.AwaitsRecovery() {
 		return door.QueueInfo{}, false, down(q)
 	}
-	// This comes before the count, which then includes what a copy has brought back.
+	// This check precedes the count, so that the count includes the messages that another copy has brought back.
 	if err := c.checkWhole(ctx, q, d); err != nil {
 		return door.QueueInfo{}, false, err
 	}
@@ -311,7 +313,7 @@ func (c *topology) awaitRecovery(ctx context.Context, name string) error {
 	if !ok || !q.AwaitsRecovery() {
 		return nil
 	}
-	_, _, _ = c.queues.Depth(ctx, c.service.proxy(q)) // the record tells what has become of the queue
+	_, _, _ = c.queues.Depth(ctx, c.service.proxy(q)) // only to wait; the metadata then show the outcome
 	if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
 		return err
 	}

@@ -63,8 +63,8 @@ func (c *channel) closedEvents() {
 	c.event("channel.closed")
 }
 
-// provideEventExchange creates the event exchange for an administrator who binds to it. Other users do not find it before, since
-// events tell of all virtual hosts.
+// provideEventExchange creates the event exchange when an administrator binds to it. Other users cannot create it that way, because events
+// reveal activity in all virtual hosts.
 func (c *topology) provideEventExchange(ctx context.Context) error {
 	var needed bool
 	c.service.cfg.Node.View(func(s *state.State) {

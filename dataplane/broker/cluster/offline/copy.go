@@ -15,13 +15,14 @@ import (
 	"warren/dataplane/broker/host/diskwatch"
 )
 
-// ErrChanged: a running node wrote its metadata while they were copied, so the copy may be torn.
+// ErrChanged means that a running node wrote its metadata while they were being copied, so the copy may be inconsistent.
 var ErrChanged = errors.New("the metadata changed while they were read")
 
-// copyAttempts is how often Metadata tries to get a whole copy.
+// copyAttempts is how often Metadata tries to get a consistent copy.
 const copyAttempts = 5
 
-// Metadata are those on a node's disk, with all that its log holds; nil if it has none. The node may be running.
+// Metadata reads the metadata on a node's disk, with its whole log applied. It returns nil if the node has none. It works on a temporary
+// copy, so the node may be running.
 func Metadata(cfg Config) (s *state.State, err error) {
 	id, err := datadir.ReadIdentity(cfg.DataDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -46,7 +47,7 @@ func Metadata(cfg Config) (s *state.State, err error) {
 			break
 		}
 	}
-	if damage := (*raftstore.DamageError)(nil); errors.As(err, &damage) { // it names the copy
+	if damage := (*raftstore.DamageError)(nil); errors.As(err, &damage) { // The error names the temporary copy, so replace its path.
 		return nil, &raftstore.DamageError{Where: filepath.Join(cfg.DataDir, "raft"), What: damage.What, Err: damage.Err}
 	}
 	return s, err
@@ -94,7 +95,8 @@ func copyRaft(to, from string) error {
 	return err
 }
 
-// copyTree copies what links lead to, and not the links: work on the copy must never reach the node's files.
+// copyTree copies a file or a directory. It follows symbolic links instead of copying them, because work on the copy must never reach the
+// node's files.
 func copyTree(to, from string) error {
 	source, err := os.Open(from)
 	if err != nil {
@@ -116,7 +118,7 @@ func copyTree(to, from string) error {
 	names, err := source.Readdirnames(0)
 	err = errors.Join(err, os.Mkdir(to, 0o700))
 	for _, name := range names {
-		// Only root may read the lost+found of a volume, and the test write of a running node vanishes.
+		// Skip a volume's lost+found, which only root may read, and the test file of a running node, which may vanish.
 		if err == nil && name != "lost+found" && name != diskwatch.ProofFile {
 			err = copyTree(filepath.Join(to, name), filepath.Join(from, name))
 		}

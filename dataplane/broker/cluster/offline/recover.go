@@ -23,7 +23,8 @@ import (
 	"warren/metadata/state"
 )
 
-// RefusedError: a majority may still exist, or the operator did not name all that are lost. Nothing was changed.
+// RefusedError means that a recovery was refused, because a majority may still exist or the operator did not name all lost nodes. Nothing
+// was changed.
 type RefusedError struct{ Text string }
 
 // Error implements error.
@@ -31,21 +32,23 @@ func (e *RefusedError) Error() string { return e.Text }
 
 func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf(format, args...)} }
 
-// Recovered is what a node gave up to be a cluster of its own.
+// Recovered is the result of Recover: what the node has given up in order to become a cluster of its own.
 type Recovered struct {
-	Gone   []string       // members
-	Queues []*state.Queue // whose only copies they had, or transient: they are deleted when the node starts
+	Gone   []string       // the members that were given up
+	Queues []*state.Queue // Transient queues, and those with copies only on the lost members. They are deleted when the node starts.
 	// Incomplete are the queues whose copy here may lack confirmed messages.
 	Incomplete []*state.Queue
-	// Down are those of them that wait for an operator to promote that copy.
+	// Down are the incomplete queues that wait for an operator to promote this node's copy.
 	Down     []*state.Queue
-	Complete int // queues whose copy here was synchronised, as far as this node has heard
+	Complete int // how many queues had a synchronised copy here, as far as this node has heard
 }
 
-// Recover makes a node that does not run a cluster of its own, after the nodes named lost have gone for good with their disks. The
-// queues that waited for them are decided as by maintenance.Forget when the node starts. A node without data, whose peers cannot all be
-// had, begins a new cluster this way. It is refused, with a *RefusedError, while another member answers that has data, and
-// unless those that are named leave no majority: then starting the others is the way.
+// Recover turns a stopped node into a cluster of its own, after the nodes named in lost have gone for good with their disks. When the node
+// starts, the queues that waited for those nodes are treated as by maintenance.Forget. A node without data, whose peers cannot all be
+// started, begins a new cluster this way.
+//
+// Recover returns a *RefusedError if another member with data answers, or if the members that are not lost still form a majority. The
+// operator should then start those members instead.
 func Recover(ctx context.Context, cfg Config, lost []string) (Recovered, error) {
 	return recoverIn(ctx, cfg, cfg.DataDir, lost)
 }
@@ -65,7 +68,7 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	if empty {
 		members = configured(cfg.Peers)
 	}
-	for _, c := range data.Identity().Callers { // the cluster that a fresh node waits for
+	for _, c := range data.Identity().Callers { // the members of the cluster that an empty node is waiting for
 		if !slices.ContainsFunc(members, func(m raftstore.Member) bool { return m.Name == c.Node }) {
 			members = append(members, raftstore.Member{Peer: raftstore.Peer{Name: c.Node, Addr: c.Address}, Voter: true})
 		}
@@ -102,8 +105,9 @@ func recoverIn(ctx context.Context, cfg Config, dataDir string, lost []string) (
 	return r, nil
 }
 
-// sortQueues finds what becomes of each queue when only the node self is left. Exclusive ones end with their clients anyway.
-// wasUp says whether the node has been up on this disk; if not, the metadata speak of the copies on its last one.
+// sortQueues classifies each queue by what becomes of it when only the node self is left. Exclusive queues are skipped, because they end
+// with their clients anyway. wasUp says whether the node has been up on this disk. If not, the metadata describe the copies on its previous
+// disk.
 func (r *Recovered) sortQueues(s *state.State, self string, wasUp bool) {
 	rehearsal := state.NewRehearsal(s.Nodes(), s.Features(), s.Queues())
 	rehearsal.Recover(self, wasUp)
@@ -126,7 +130,7 @@ func (r *Recovered) sortQueues(s *state.State, self string, wasUp bool) {
 	}
 }
 
-// HoldsConfirmed reports whether metadata from a disk vouch that a node's copy has all that the queue has confirmed.
+// HoldsConfirmed reports whether the metadata from a disk show that a node's copy has every message that the queue has confirmed.
 func HoldsConfirmed(q *state.Queue, node string) bool {
 	if PromotedWithLoss(q) {
 		return false
@@ -135,18 +139,18 @@ func HoldsConfirmed(q *state.Queue, node string) bool {
 	return q.Status == state.QueueRunning && m.Synchronised || q.Status == state.QueueDown && q.Vouches(node)
 }
 
-// PromotedWithLoss reports whether the queue's last promotion counted a loss. A master counts as synchronised whatever
-// it holds, and a log on a disk does not say whether its promotion was committed.
+// PromotedWithLoss reports whether the queue's last promotion lost messages. This needs a check of its own, because a master counts as
+// synchronised whatever it holds, and a log on a disk does not say whether its promotion was committed.
 func PromotedWithLoss(q *state.Queue) bool { return q.LastLossEpoch > 0 && q.LastLossEpoch == q.Epoch }
 
-// Preview says what Recover would do, and changes nothing: it recovers a copy of the node's metadata.
+// Preview returns what Recover would do, without changing anything. It recovers a temporary copy of the node's metadata.
 func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err error) {
 	if id, err := datadir.ReadIdentity(cfg.DataDir); err != nil {
 		return r, fmt.Errorf("%s is not the data directory of a node; name it with --data: %w", cfg.DataDir, err)
 	} else if err := id.BelongsTo(cfg.Node, cfg.DataDir); err != nil {
 		return r, err
 	}
-	data, err := datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node) // for its lock
+	data, err := datadir.Open(cfg.Files, time.Now, cfg.DataDir, cfg.Node) // opened only to take its lock
 	if err != nil {
 		return r, err
 	}
@@ -158,9 +162,9 @@ func Preview(ctx context.Context, cfg Config, lost []string) (r Recovered, err e
 	return r, err
 }
 
-// givenUp checks that nothing is given up that may still exist, and returns the members that are. empty: this node has no data, and the
-// members are those of its configuration. ask says whether another member answers, and whether it has data; the error is that of one that
-// answers, but does not say.
+// givenUp returns the members that the recovery gives up, or refuses if any of them may still exist. empty says that this node has no data,
+// so that members are those of its configuration. ask reports whether another member answers, and whether it has data. It fails for a
+// member that answers but does not say.
 func givenUp(
 	self string, members []raftstore.Member, lost []string, empty bool, ask func(raftstore.Member) (answers, hasData bool, err error),
 ) (gone []string, err error) {
@@ -192,7 +196,7 @@ func givenUp(
 		case hasData:
 			return nil, refuse("%s answers at %s: start this node, and the cluster decides by its majority", m.Name, m.Addr)
 		case empty && answers:
-			continue // it will join
+			continue // this empty member will join the new cluster
 		case !named:
 			return nil, refuse("%s is a member, too. If it still has its disk, start it and this node; if it is lost for good, name it with --lost", m.Name)
 		}
@@ -204,7 +208,7 @@ func givenUp(
 	return gone, nil
 }
 
-// checkLost refuses names that cannot be those of lost members: the operator may be on the wrong node or data directory.
+// checkLost refuses names that cannot be those of lost members, because the operator may be on the wrong node or data directory.
 func checkLost(self string, members []raftstore.Member, lost []string) error {
 	var names []string
 	for _, m := range members {
@@ -223,7 +227,7 @@ func checkLost(self string, members []raftstore.Member, lost []string) error {
 	return nil
 }
 
-// configured are the nodes of the configuration that a new cluster begins with.
+// configured returns the configured peers as the members with which a new cluster begins.
 func configured(peers []config.Peer) (members []raftstore.Member) {
 	for _, p := range peers {
 		members = append(members, raftstore.Member{Peer: raftstore.Peer{Name: p.Node, Addr: p.Address}, Voter: true})
@@ -231,7 +235,7 @@ func configured(peers []config.Peer) (members []raftstore.Member) {
 	return members
 }
 
-// dataOf asks a member whether it has data of a cluster. The error is that of one that answers, but does not say.
+// dataOf asks a member whether it has data of a cluster. It returns an error if the member answers but does not say.
 func dataOf(ctx context.Context, cfg Config, m raftstore.Member) (answers, hasData bool, err error) {
 	if r, _ := link.Probe(ctx, m.Addr); r != link.Alive {
 		return false, false, nil
@@ -251,7 +255,7 @@ func dataOf(ctx context.Context, cfg Config, m raftstore.Member) (answers, hasDa
 
 var errHungUp = errors.New("it closed the connection during the handshake")
 
-// toolDialer connects as a tool does: the node's own listener is not open.
+// toolDialer connects to other nodes as an operator's tool does, because the node's own listener is not open.
 type toolDialer struct {
 	cookie []byte
 	tls    *tls.Config

@@ -21,24 +21,24 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// answerPause is how long a tool has to read the answer before its connection ends.
+// answerPause is how long an operator's tool has to read its answer before the connection is closed.
 const answerPause = 50 * time.Millisecond
 
-// Config is what is known of the node.
+// Config describes the node.
 type Config struct {
 	Node    string
 	Address string // of its inter-node listener, as others reach it
 	Files   vfs.FS
 	DataDir string
-	Links   link.Config // of the inter-node listener, but for Hello
+	Links   link.Config // of the inter-node listener, without Hello
 	Peers   []config.Peer
 	Log     *slog.Logger
-	// BehindProxy: Recover takes a connection that ends during the handshake for that of a proxy whose node is gone.
+	// BehindProxy makes Recover assume that a connection which ends during the handshake was accepted by a proxy whose node is gone.
 	BehindProxy bool
 }
 
-// Stopped is a node whose application is stopped (rabbitmqctl stop_app): its process, its data directory and its inter-node listener are
-// there for operators' tools, and nothing else. Its methods may be called from any goroutine.
+// Stopped is a node whose application is stopped (rabbitmqctl stop_app). Its process, its data directory and its inter-node listener
+// remain, only to serve operators' tools. Its methods may be called from any goroutine.
 type Stopped struct {
 	cfg   Config
 	data  *datadir.Dir
@@ -47,16 +47,16 @@ type Stopped struct {
 	changing vfs.DiskLock // one change at a time
 	once     sync.Once
 	asked    chan struct{} // closed by Stop and StartApp
-	start    bool          // StartApp was the one; written before asked is closed
+	start    bool          // asked was closed by StartApp; written before it is closed
 }
 
-// Errors of a Stopped.
+// The errors of Stopped.Join.
 var (
 	ErrItself        = errors.New("cannot cluster node with itself")
 	ErrAlreadyMember = errors.New("the node is already a member of this cluster")
 )
 
-// UnreachableError: a node that is needed cannot be asked.
+// UnreachableError means that a node which the command needs cannot be asked.
 type UnreachableError struct {
 	Node string
 	Err  error
@@ -87,14 +87,14 @@ func Start(cfg Config, admin func(*Stopped, net.Conn)) (s *Stopped, err error) {
 	return s, nil
 }
 
-// Run serves until ctx ends, or Stop or StartApp is called. start: the node shall take part in its cluster again.
+// Run serves until ctx ends, or Stop or StartApp is called. start says that the node should take part in its cluster again.
 func (s *Stopped) Run(ctx context.Context) (start bool, err error) {
 	s.cfg.Log.Info("application stopped; the node takes no part in its cluster", "node", s.cfg.Node)
 	select {
 	case <-ctx.Done():
 	case <-s.asked:
 		start = s.start
-		// What was asked for by an operator's tool is answered before its connection ends.
+		// Let the operator's tool read its answer before its connection is closed.
 		retry.Sleep(ctx, answerPause)
 	}
 	err = s.links.Close()
@@ -109,13 +109,13 @@ func (s *Stopped) end(start bool) {
 	})
 }
 
-// Stop ends the process's work.
+// Stop makes Run return, so that the process ends.
 func (s *Stopped) Stop() { s.end(false) }
 
-// StartApp has the node take part in its cluster again.
+// StartApp makes Run return, so that the node takes part in its cluster again.
 func (s *Stopped) StartApp() { s.end(true) }
 
-// Members are those that the node knew when it stopped, itself among them; none if it belongs to no cluster.
+// Members returns the members that the node knew when it stopped, including itself. It returns none if the node belongs to no cluster.
 func (s *Stopped) Members() ([]datadir.Member, error) { return s.data.Members() }
 
 func (s *Stopped) others() ([]datadir.Member, error) {
@@ -123,8 +123,8 @@ func (s *Stopped) others() ([]datadir.Member, error) {
 	return slices.DeleteFunc(members, func(m datadir.Member) bool { return m.Node == s.cfg.Node }), err
 }
 
-// Reset takes the node out of its cluster and empties it. With force nobody is asked. Without, one of the other members has to agree;
-// *UnreachableError if none does.
+// Reset removes the node from its cluster and empties it. With force, no other member is asked. Otherwise one of them has to agree, and
+// Reset returns an *UnreachableError if none does.
 func (s *Stopped) Reset(ctx context.Context, force bool) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -144,7 +144,7 @@ func (s *Stopped) wipe() error {
 	return s.data.Wipe()
 }
 
-// leave has another member take this node out of the group.
+// leave asks another member to remove this node from the cluster.
 func (s *Stopped) leave(ctx context.Context) error {
 	others, err := s.others()
 	if err != nil || len(others) == 0 {
@@ -159,8 +159,8 @@ func (s *Stopped) leave(ctx context.Context) error {
 	return err
 }
 
-// Join lets the node join the cluster of another: it leaves its own, is emptied, and is let in without a vote, which it gets once it is up.
-// Errors: ErrItself, ErrAlreadyMember, *UnreachableError.
+// Join makes the node join another node's cluster. It leaves its own cluster, is emptied, and is admitted without a vote, which it gets
+// once it is up. Join returns ErrItself, ErrAlreadyMember or an *UnreachableError if it cannot.
 func (s *Stopped) Join(ctx context.Context, to raftstore.Peer) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()

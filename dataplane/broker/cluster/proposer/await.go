@@ -13,38 +13,40 @@ import (
 	"warren/metadata/state"
 )
 
-// Level says which other nodes a change is waited for on (docs/design/metadata.md, Reads and writes).
+// Level says how thoroughly Await waits for the other nodes to apply a change of the metadata (docs/design/metadata.md, Reads and writes).
 type Level uint8
 
 // Each level includes those before it.
 const (
-	// Reachable: the nodes that are heard have applied it. One that is heard and does not apply it is given up soon.
+	// Reachable waits until the nodes that this node hears have applied the change. It soon gives up on a node that is heard and does not
+	// apply it.
 	Reachable Level = iota
-	// Serving: all nodes have applied it, or have paused. A node that is cut off serves for a moment, also after it was
-	// declared down. It would confirm and drop the messages for a binding that it does not know.
+	// Serving waits until all nodes have applied the change, or have paused. A node that is cut off keeps serving for a moment, even after
+	// it was declared down. It would confirm and drop the messages for a binding that it does not know.
 	Serving
-	// Enforced: the nodes that are up have also ended what their clients may no longer do.
+	// Enforced also waits until the nodes that are up have stopped whatever their clients are no longer permitted to do.
 	Enforced
 )
 
 const (
 	// applyTimeout bounds the wait of level Reachable for a node nearby.
 	applyTimeout = 2 * time.Second
-	// awaitTimeout bounds the others. It is several times what the leader takes to declare a silent node down.
+	// awaitTimeout bounds the waits of the other levels. It is several times as long as the leader takes to declare a silent node down.
 	awaitTimeout = 20 * time.Second
 )
 
-// progress is how far another node is known to be. It stays true over that node's restart: a node serves only when it
-// has applied its own return, which is a later entry.
+// progress is the log index that another node is known to have reached. It stays true across that node's restart, because a node serves
+// only when it has applied its own return, which is a later entry.
 type progress struct {
 	question retry.Question
-	enforced atomic.Uint64 // by its own answer
+	enforced atomic.Uint64 // the index that the node itself has confirmed as applied and enforced
 	hearsay  retry.Question
-	applied  atomic.Uint64 // as other nodes know
+	applied  atomic.Uint64 // the index that other nodes say it has applied (hearsay.go)
 }
 
-// Await is the one wait for other nodes. It returns when they have reached a level with an entry, which this node has
-// applied. Level Reachable never fails. The others do with a *LaggingError, and Enforced also as Config.Settle does.
+// Await waits until the other nodes have reached a level for the log entry at index, which this node has applied. All waits for other nodes
+// go through it. Level Reachable never fails. The other levels fail with a *LaggingError, and Enforced also with the error of
+// Config.Settle.
 func (p *Proposer) Await(ctx context.Context, level Level, index uint64) error {
 	var lagging []string
 	if awaited := p.behind(level, index); len(awaited) > 0 {
@@ -64,13 +66,13 @@ func (p *Proposer) AwaitEverywhere(ctx context.Context) {
 	_ = p.Await(ctx, Reachable, p.cfg.Metadata.Applied())
 }
 
-// AwaitRoutes returns when every node that serves knows all that this one knows.
+// AwaitRoutes returns when every node that serves clients has applied what this one has.
 func (p *Proposer) AwaitRoutes(ctx context.Context) error {
 	return p.Await(ctx, Serving, p.cfg.Metadata.Applied())
 }
 
-// AwaitRoute returns when every node that serves knows a queue, exchange or binding. Whoever is told that it exists may
-// publish through any node next, although its declaration is still under way.
+// AwaitRoute returns when every node that serves clients knows a queue, exchange or binding. A client that is told that the object exists
+// may publish through any node next, even while another client's declaration of it is still under way.
 func (p *Proposer) AwaitRoute(ctx context.Context, route state.Route) error {
 	return p.Await(ctx, Serving, p.cfg.Metadata.MadeAt(route))
 }
@@ -92,7 +94,7 @@ func (p *Proposer) others() (nodes []*state.Node) {
 	return slices.DeleteFunc(nodes, func(n *state.Node) bool { return n.Name == p.cfg.Self })
 }
 
-// behind are the nodes that have yet to reach a level.
+// behind returns the nodes that have yet to reach a level.
 func (p *Proposer) behind(level Level, index uint64) (names []string) {
 	for _, n := range p.others() {
 		if p.lags(n, level, index, true) {
@@ -102,7 +104,7 @@ func (p *Proposer) behind(level Level, index uint64) (names []string) {
 	return names
 }
 
-// lags is the rule of the levels. early: a node that is only Reachable still has time.
+// lags reports whether a node still has to be waited for at a level. early says that the short wait of level Reachable has not run out yet.
 func (p *Proposer) lags(n *state.Node, level Level, index uint64, early bool) bool {
 	of := p.progressOf(n.Name)
 	switch {
@@ -116,7 +118,7 @@ func (p *Proposer) lags(n *state.Node, level Level, index uint64, early bool) bo
 	return early && n.Status.Up() && p.cfg.Nodes.Reachable(n.Name) || level >= Serving && p.cfg.Nodes.MayServe(n)
 }
 
-// awaitAll returns those of the nodes that are up and still lag when the time is over.
+// awaitAll waits for the nodes, and returns those that are up and still lag at the timeout.
 func (p *Proposer) awaitAll(ctx context.Context, nodes []string, level Level, index uint64) []string {
 	soon, timeout := time.Now().Add(p.cfg.Links.Timeout(applyTimeout)), awaitTimeout
 	if level == Reachable {
@@ -147,8 +149,8 @@ func (p *Proposer) awaitAll(ctx context.Context, nodes []string, level Level, in
 	return slices.DeleteFunc(lagging, func(node string) bool { return node == "" })
 }
 
-// awaitNode asks a node for as long as it lags. It asks for all that this node has applied, so that the answer also
-// serves those who wait behind the caller.
+// awaitNode asks a node for as long as it lags. It asks about everything that this node has applied, so that the answer also serves later
+// waiters.
 func (p *Proposer) awaitNode(ctx context.Context, node string, level Level, index uint64, lags func() bool) error {
 	of := p.progressOf(node)
 	if level == Serving {

@@ -11,16 +11,17 @@ import (
 	"warren/metadata/state"
 )
 
-// A node may fall silent after it has confirmed a declaration to its author, and before its next heartbeat tells the
-// others. Or only the link to it is broken. They would wait for it although all nodes know the object, so they ask each other.
+// This file asks third nodes how far a silent node has applied the metadata. A node may fall silent after it has confirmed a declaration to
+// the node that made it, and before its next heartbeat tells the other nodes. Or only one link to it may be broken. The other nodes would
+// then wait for it although all nodes know the object, so they ask each other.
 
-// callProgress names a node, and is answered with the newest entry that it is known to have applied.
+// callProgress names a node, and is answered with the newest log entry that this node is known to have applied.
 const callProgress = "metadata.progress"
 
-// hearsayDelay is how long a wait lasts before it looks whether its node is silent.
+// hearsayDelay is how long a wait for a node lasts before it checks whether that node is silent.
 const hearsayDelay = 10 * time.Millisecond
 
-// hearsayPause follows answers that are not enough yet. The others learn more with the node's next heartbeat.
+// hearsayPause is the pause after answers that do not suffice yet. The other nodes learn more with the silent node's next heartbeat.
 const hearsayPause = 50 * time.Millisecond
 
 func (p *Proposer) answerProgress(_ context.Context, _ link.PeerID, body []byte) ([]byte, error) {
@@ -31,7 +32,8 @@ func (p *Proposer) answerProgress(_ context.Context, _ link.PeerID, body []byte)
 	return binary.AppendUvarint(nil, applied), nil
 }
 
-// askOthersIfSilent asks them how far a node is while that is silent, until it has applied an entry or stop is called.
+// askOthersIfSilent asks the other nodes about a node's progress while that node is silent. It goes on in the background until the node has
+// applied the entry at index, or stop is called.
 func (p *Proposer) askOthersIfSilent(ctx context.Context, node string, index uint64) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
@@ -58,12 +60,12 @@ func (p *Proposer) askOthers(ctx context.Context, node string, index uint64) {
 				continue
 			}
 			asking, stop := retry.Watch(ctx, func() bool { return !p.cfg.Links.Silent(n.Name) })
-			body, _ := p.cfg.Links.Call(asking, n.Name, callProgress, []byte(node)) // without an answer it knows nothing
+			body, _ := p.cfg.Links.Call(asking, n.Name, callProgress, []byte(node)) // a failed call counts as index 0
 			stop()
 			applied, _ := binary.Uvarint(body)
 			of.applied.Store(max(of.applied.Load(), applied))
 		}
-		if of.applied.Load() < index { // within the question, so that a crowd of waiters asks no more often than one
+		if of.applied.Load() < index { // The pause is part of the shared question, so that many waiters ask no more often than one.
 			retry.Sleep(ctx, hearsayPause)
 		}
 		return nil

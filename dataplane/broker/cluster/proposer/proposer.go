@@ -1,5 +1,5 @@
-// Package proposer changes the metadata for clients and operators: a change is visible on every node that can be reached before its
-// author hears of it, so that one who continues through another node finds what it made (docs/design/metadata.md, Reads and writes).
+// Package proposer changes the metadata for clients and operators. A change is visible on every reachable node before its author gets the
+// answer, so a client that continues through another node finds what it has created (docs/design/metadata.md, Reads and writes).
 package proposer
 
 import (
@@ -21,14 +21,14 @@ import (
 const (
 	callApplied    = "metadata.applied"
 	proposeTimeout = 30 * time.Second
-	// timePerObject is added for an import.
+	// timePerObject is added to the timeout for each object of an import.
 	timePerObject = time.Millisecond
 )
 
-// ErrNotUp: the node takes no part in its cluster at present.
+// ErrNotUp means that the node takes no part in its cluster at present.
 var ErrNotUp = door.ErrNotUp
 
-// Metadata is this node's part in the metadata; see raftstore.Store.
+// Metadata is this node's access to the metadata; see raftstore.Store.
 type Metadata interface {
 	View(func(*state.State))
 	Propose(context.Context, state.Command) (state.Result, error)
@@ -41,11 +41,12 @@ type Metadata interface {
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
-// Nodes is what the heartbeats of other nodes say; see detector.Detector.
+// Nodes reports what the heartbeats of other nodes say; see detector.Detector.
 type Nodes interface {
 	PeerApplied(node string) uint64
 	Reachable(node string) bool
-	// MayServe: the node is not known to have paused, and need not have by now.
+	// MayServe reports whether a node may still be serving clients, because it is not known to have paused and its time to do so has not
+	// run out.
 	MayServe(*state.Node) bool
 }
 
@@ -57,18 +58,18 @@ type Links interface {
 	Timeout(work time.Duration) time.Duration
 }
 
-// Config of a Proposer.
+// Config configures a Proposer.
 type Config struct {
 	Self     string
 	Log      *slog.Logger
 	Metadata Metadata
 	Nodes    Nodes
 	Links    Links
-	// Up returns the context of the present incarnation, nil while the node takes no part in its cluster.
+	// Up returns the context of the node's current incarnation (life), or nil while the node takes no part in its cluster.
 	Up func() context.Context
-	// Settle returns when this node's clients have lost the rights that its metadata have taken away so far.
+	// Settle returns when this node has enforced on its clients all revocations of permissions that it has applied so far.
 	Settle func(context.Context) error
-	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	// Stalls measures how long the cluster has waited for its disks, which extends timeouts. It may be nil.
 	Stalls *retry.Stalls
 }
 
@@ -80,7 +81,7 @@ type Proposer struct {
 	progress map[string]*progress // by node
 }
 
-// New makes a proposer, and answers those of other nodes.
+// New makes a proposer, and registers the handlers that answer the proposers of other nodes.
 func New(cfg Config) *Proposer {
 	cfg.Links.HandleCall(callApplied, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, awaitTimeout) // the caller may have no deadline, and asks again
@@ -102,7 +103,7 @@ func (p *Proposer) View(f func(*state.State)) { p.cfg.Metadata.View(f) }
 // Up says whether the node takes part in its cluster.
 func (p *Proposer) Up() bool { return p.cfg.Up() != nil }
 
-// during bounds ctx by the present incarnation.
+// during returns a context that ends with ctx, after the timeout, or with the node's current incarnation.
 func (p *Proposer) during(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc, error) {
 	up := p.cfg.Up()
 	if up == nil {
@@ -113,8 +114,8 @@ func (p *Proposer) during(ctx context.Context, timeout time.Duration) (context.C
 	return ctx, func() { stop(); cancel() }, nil
 }
 
-// CatchUp returns when this node has applied every change that was answered before, through whichever node. A request for a change needs
-// it before it is answered from what this node knows. Errors: ErrNotUp, or that no leader answers.
+// CatchUp returns when this node has applied every change that any node has confirmed before the call. A request for a change needs that
+// before it is answered from this node's own metadata. It returns ErrNotUp, or an error if no leader answers.
 func (p *Proposer) CatchUp(ctx context.Context) error {
 	ctx, cancel, err := p.during(ctx, proposeTimeout)
 	if err != nil {
@@ -124,8 +125,8 @@ func (p *Proposer) CatchUp(ctx context.Context) error {
 	return p.cfg.Metadata.CatchUp(ctx)
 }
 
-// Refresh returns when this node has applied every removal that anybody can know of. It usually asks nobody. Errors: those
-// of CatchUp.
+// Refresh returns when this node has applied every removal that any client can know of. It usually needs no call to another node. Its
+// errors are those of CatchUp.
 func (p *Proposer) Refresh(ctx context.Context) error {
 	if p.Up() && p.cfg.Metadata.Promised() {
 		return nil
@@ -138,8 +139,8 @@ func (p *Proposer) Refresh(ctx context.Context) error {
 	return p.cfg.Metadata.Refresh(ctx)
 }
 
-// Propose has a command executed and returns when every node that can be reached has applied it. Errors: a *state.Error if it was refused;
-// ErrNotUp; a *LaggingError.
+// Propose has a command executed, and returns when every reachable node has applied it. It returns a *state.Error if the command was
+// refused, ErrNotUp, or a *LaggingError.
 func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	if r, answered, err := p.answerRedundant(ctx, cmd); answered || err != nil {
 		return r, err
@@ -149,7 +150,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	repeats = repeats && p.revocationUnderWay()
 	r, err := p.propose(ctx, cmd)
 	switch {
-	case revokes && errors.Is(err, state.ErrNotFound): // scripts take that for the success of an earlier attempt
+	// Scripts take ErrNotFound for the success of an earlier attempt, so the revocation must be enforced by then.
+	case revokes && errors.Is(err, state.ErrNotFound):
 		err = cmp.Or(p.AwaitRevocations(ctx), err)
 	case err != nil:
 	case revokes, repeats:
@@ -160,10 +162,11 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	return r, err
 }
 
-// awaitChange waits for the nodes on which the author of a command, which takes no right away, may rely afterwards.
+// awaitChange waits for the other nodes after a command that revokes no permission. The kind of the command decides on which nodes its
+// author may rely afterwards.
 func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uint64) error {
 	switch cmd.(type) {
-	case *state.SetHadConsumers: // it is for the next master, which a later entry names
+	case *state.SetHadConsumers: // No wait: only the next master needs it, and a later entry names that master.
 	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy:
 		if !door.HasBindingFollowing(ctx) {
 			return p.Await(ctx, Serving, index)
@@ -174,14 +177,14 @@ func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uin
 	return nil
 }
 
-// answerRedundant answers a command that changes nothing by a read, so that no node writes or syncs for it.
+// answerRedundant answers a command that would change nothing from this node's metadata, so that no node writes or syncs for it.
 func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r state.Result, answered bool, err error) {
 	look := func(s *state.State) { r, answered = s.Redundant(cmd) }
 	p.View(look)
 	if !answered || state.CheckSizes(cmd) != nil {
 		return state.Result{}, false, nil
 	}
-	if err := p.Refresh(ctx); err != nil { // what it repeats may have been deleted through another node
+	if err := p.Refresh(ctx); err != nil { // the object may have been deleted through another node
 		return state.Result{}, false, err
 	}
 	p.View(look)

@@ -9,7 +9,8 @@ import (
 	"warren/metadata/state"
 )
 
-// LaggingError says that a right was taken away or a route was made, but that some nodes which count as up have not confirmed it.
+// LaggingError says that a permission was revoked or, if Routes is set, a route was created, but that some nodes which count as up have not
+// confirmed it.
 type LaggingError struct {
 	Nodes  []string
 	Routes bool
@@ -25,7 +26,8 @@ func (e *LaggingError) Error() string {
 		strings.Join(e.Nodes, " and "), effect)
 }
 
-// AwaitRevocations returns when no node grants a right any more that this one knows to be taken away. Error: a *LaggingError.
+// AwaitRevocations returns when no node still grants a permission that this node knows to be revoked. It returns a *LaggingError if some
+// node does not confirm that in time.
 func (p *Proposer) AwaitRevocations(ctx context.Context) error {
 	if p.revocationUnderWay() {
 		return p.Await(ctx, Enforced, p.cfg.Metadata.RightsChanged())
@@ -33,7 +35,7 @@ func (p *Proposer) AwaitRevocations(ctx context.Context) error {
 	return nil
 }
 
-// revocationUnderWay reports whether another node may have clients, and is not known to have the newest change of rights.
+// revocationUnderWay reports whether any other node may have clients and is not known to have applied the newest change of permissions.
 func (p *Proposer) revocationUnderWay() bool {
 	index := p.cfg.Metadata.RightsChanged()
 	return slices.ContainsFunc(p.others(), func(n *state.Node) bool { return p.lags(n, Serving, index, false) })

@@ -12,13 +12,13 @@ import (
 	"warren/metadata/state"
 )
 
-// Why a node is not forgotten.
+// The reasons for which Forget refuses to remove a node.
 var (
 	ErrNotMember = errors.New("the node is not in the cluster")
 	ErrStillUp   = errors.New("the node is up")
 )
 
-// readyPoll is how often Revive looks whether the node is ready.
+// readyPoll is how often Revive checks whether the node is ready.
 const readyPoll = 10 * time.Millisecond
 
 // Metadata is how the metadata are read and changed; see proposer.Proposer.
@@ -38,15 +38,15 @@ type Group interface {
 
 // Node is this node's service to clients.
 type Node interface {
-	// Ready says whether the node does what it is there for.
+	// Ready reports whether the node fulfils its role, which is to serve clients unless it is a witness.
 	Ready() bool
-	// CloseClients returns when the clients of a node that is drained have been sent away.
+	// CloseClients returns when the clients of the drained node have been disconnected.
 	CloseClients()
 	// HandOverMasters moves the masters on this node to synchronised mirrors elsewhere, as far as there are any.
 	HandOverMasters(context.Context)
 }
 
-// Maintenance does what operators ask of the node Self. Its methods may be called from any goroutine.
+// Maintenance carries out operators' maintenance commands on the node Self. Its methods may be called from any goroutine.
 type Maintenance struct {
 	Self     string
 	Metadata Metadata
@@ -55,8 +55,9 @@ type Maintenance struct {
 	Disk     Disk
 }
 
-// Forget takes a node that is not up out of the cluster, and out of every queue: those that waited for it are given to another copy
-// at once (state.ForgetNode). Errors: ErrNotMember, ErrStillUp, proposer.ErrNotUp (of this node), or what the metadata said.
+// Forget removes a node that is not up from the cluster, and from every queue. Queues that were waiting for that node continue from another
+// copy at once (state.ForgetNode). It returns ErrNotMember, ErrStillUp, proposer.ErrNotUp if this node is not up, or the error of the
+// metadata.
 func (m *Maintenance) Forget(ctx context.Context, name string) error {
 	if !m.Metadata.Up() {
 		return proposer.ErrNotUp
@@ -82,13 +83,13 @@ func (m *Maintenance) Forget(ctx context.Context, name string) error {
 	}
 	if known {
 		if _, err := m.Metadata.Propose(ctx, &state.ForgetNode{Node: name}); err != nil && !errors.Is(err, state.ErrNotFound) {
-			return err // not found: the leader has tidied up already
+			return err // ErrNotFound means that the leader has removed the node already.
 		}
 	}
 	return nil
 }
 
-// OnlyCopies are the queues that no other node has a copy of: Forget deletes them.
+// OnlyCopies returns the queues whose only copy is on node. Forget deletes them.
 func (m *Maintenance) OnlyCopies(node string) (queues []*state.Queue) {
 	m.Metadata.View(func(s *state.State) {
 		for _, q := range s.Queues() {
@@ -100,15 +101,16 @@ func (m *Maintenance) OnlyCopies(node string) (queues []*state.Queue) {
 	return queues
 }
 
-// Drain puts this node into maintenance (upgrades.md): clients are sent away and kept away, masters that have a synchronised mirror
-// elsewhere are handed over, and no new mirrors come. It returns when the masters are gone. AfterRestart says how long it lasts.
+// Drain puts this node into maintenance (upgrades.md). Its clients are disconnected and no new ones are accepted, masters that have a
+// synchronised mirror elsewhere are handed over, and the node gets no new mirrors. Drain returns when the masters have moved. AfterRestart
+// says whether the maintenance outlasts a restart.
 func (m *Maintenance) Drain(ctx context.Context) error {
 	if _, err := m.Metadata.Propose(ctx, &state.SetDraining{Node: m.Self, On: true}); err != nil {
 		return err
 	}
 	m.Node.CloseClients()
 	m.Node.HandOverMasters(ctx)
-	m.Metadata.AwaitEverywhere(ctx) // who looks at another node next finds the masters moved
+	m.Metadata.AwaitEverywhere(ctx) // so that every node shows the moved masters afterwards
 	return ctx.Err()
 }
 

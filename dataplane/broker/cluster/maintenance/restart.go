@@ -2,11 +2,11 @@ package maintenance
 
 import "errors"
 
-// ErrInService: only a node in maintenance can be marked as retiring.
+// ErrInService is returned by MarkRetiring for a node that is not in maintenance.
 var ErrInService = errors.New("the node is not in maintenance; drain it first")
 
-// Disk remembers over a restart that this node is being retired; see datadir.Dir. The mark is not in the metadata, so that it needs no
-// feature flag: only this node acts on it.
+// Disk remembers across a restart that this node is being retired; see datadir.Dir. The mark is not in the metadata, because only this node
+// acts on it, and so it needs no feature flag.
 type Disk interface {
 	Retiring() bool
 	SetRetiring(bool) error
@@ -20,8 +20,8 @@ func (m *Maintenance) MarkRetiring() error {
 	return m.Disk.SetRetiring(true)
 }
 
-// AfterRestart says why a node that was restarted in maintenance stays there. It is empty if the restart ends the maintenance, as in
-// RabbitMQ. keep is the setting warren.keep_maintenance.
+// AfterRestart returns why a node that was restarted in maintenance stays in maintenance. It returns "" if the restart ends the
+// maintenance, as in RabbitMQ. keep is the setting warren.keep_maintenance.
 func AfterRestart(keep, retiring bool) (stays string) {
 	switch {
 	case retiring:

@@ -15,8 +15,8 @@ const absentAfter = 2 * time.Second
 // BeganEmpty says whether the node was started with a list of peers and without the data of a cluster.
 func (m *Members) BeganEmpty() bool { return m.beganEmpty }
 
-// AbsentPeers names the listed peers that have yet to be started before this empty node can form a cluster with them.
-// It names none if anything else is in the way, such as another cookie, or if there is a sign that a cluster exists.
+// AbsentPeers returns the configured peers that have yet to be started before this empty node can form a cluster with them. It returns none
+// if anything else is in the way, such as a different cookie, or if there is a sign that a cluster exists.
 func (m *Members) AbsentPeers(ctx context.Context) (absent []string) {
 	if !m.beganEmpty || m.metadata.Answer().Standing != raftstore.Empty || len(m.currentCallers()) > 0 {
 		return nil

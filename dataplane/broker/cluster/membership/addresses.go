@@ -8,11 +8,11 @@ import (
 	"warren/dataplane/link"
 )
 
-// addressBook is where the nodes are, as they said themselves.
+// addressBook holds the inter-node address that each node has announced itself (told), and chooses which address to try for each node.
 type addressBook struct {
 	mu   sync.Mutex
 	told map[string]string
-	turn int // of those to try
+	turn int // selects which of an unlinked node's addresses is tried
 }
 
 func (a *addressBook) note(node, addr string) {
@@ -34,7 +34,8 @@ func (a *addressBook) next() {
 	a.turn++
 }
 
-// choose picks one address of each node: of a linked node the one that it told, of others all are tried in turn. known are those that others say.
+// choose picks one address for each node. known lists the addresses from other sources. For a linked node it picks the announced address.
+// For any other node, all addresses are tried in turn.
 func (a *addressBook) choose(known map[string][]string, linked func(node string) bool) (peers []link.Peer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -14,14 +14,14 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// One question and one answer on a connection of link.ProtoMembers, each a msgpack map. It is for nodes that need not be
-// linked: they form a cluster, want to be let in, or may have been forgotten.
+// The kinds of questions about membership. A connection of link.ProtoMembers carries one question and one answer, each a msgpack map. It
+// serves nodes that may have no link, because they are forming a cluster, want to be admitted, or may have been forgotten.
 const (
-	askStanding = "standing" // how far is the other with its cluster
-	askEnter    = "enter"    // let Node, which is empty, in
-	askKnows    = "knows"    // is Node a member
-	askLeave    = "leave"    // take Node, which is not up, out
-	askNewest   = "newest"   // the newest incarnation of Node that was proposed, as far as the other knows
+	askStanding = "standing" // How far has the receiver got in forming or joining a cluster?
+	askEnter    = "enter"    // Admit Node, which is empty.
+	askKnows    = "knows"    // Is Node a member?
+	askLeave    = "leave"    // Remove Node, which is not up.
+	askNewest   = "newest"   // Which is the newest incarnation (life) of Node that the receiver knows to have been proposed?
 
 	askTimeout = 10 * time.Second
 	maxMessage = 64 << 10 // bytes
@@ -31,9 +31,9 @@ type question struct {
 	Kind string `msgpack:"kind"`
 	Node string `msgpack:"node"`
 	Addr string `msgpack:"addr"`
-	// Incarnation is that of the process which asks about its disk.
+	// Incarnation is that of the asking process, in a question of the kind askNewest.
 	Incarnation uint64 `msgpack:"incarnation,omitempty"`
-	// Current asks the other to catch up with its leader first.
+	// Current asks the receiver to catch up with its leader first.
 	Current bool `msgpack:"current,omitempty"`
 }
 
@@ -45,8 +45,8 @@ type answer struct {
 	Newest   uint64   `msgpack:"newest"`
 	Shunned  bool     `msgpack:"shunned"` // the cluster was recovered without the node that asks
 	Error    string   `msgpack:"error"`
-	Behind   bool     `msgpack:"behind,omitempty"` // the other could not catch up
-	Runs     bool     `msgpack:"runs,omitempty"`   // the other is linked to the incarnation Newest
+	Behind   bool     `msgpack:"behind,omitempty"` // the receiver could not catch up with its leader
+	Runs     bool     `msgpack:"runs,omitempty"`   // the receiver is linked to the incarnation Newest
 }
 
 // Dialer connects to other nodes; see link.Transport.
@@ -54,7 +54,7 @@ type Dialer interface {
 	Dial(ctx context.Context, addr string, proto link.Proto) (net.Conn, error)
 }
 
-// ask asks the node at addr; a refusal there is an error here.
+// ask sends a question to the node at addr. A refusal in the answer is returned as an error.
 func ask(ctx context.Context, links Dialer, addr string, q question) (a answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -83,19 +83,19 @@ func Knows(ctx context.Context, links Dialer, addr, node string) (bool, error) {
 	return a.Known, err
 }
 
-// Enter has the node at addr let a node, which is empty and listens at own, into its cluster, and returns that cluster's id.
+// Enter asks the node at addr to admit node, which is empty and listens at the address own, to its cluster. It returns that cluster's ID.
 func Enter(ctx context.Context, links Dialer, addr, node, own string) (cluster string, err error) {
 	a, err := ask(ctx, links, addr, question{Kind: askEnter, Node: node, Addr: own})
 	return a.Cluster, err
 }
 
-// Standing asks the node at addr how far it is with its cluster.
+// Standing asks the node at addr how far it has got in forming or joining a cluster. own is the name of the asking node.
 func Standing(ctx context.Context, links Dialer, addr, own string) (raftstore.Answer, error) {
 	a, err := ask(ctx, links, addr, question{Kind: askStanding, Node: own})
 	return raftstore.Answer{Standing: raftstore.Standing(a.Standing), Cluster: a.Cluster, Members: a.Members}, err
 }
 
-// Leave has the node at addr take a node, which is not up, out of its cluster.
+// Leave asks the node at addr to remove node, which is not up, from its cluster.
 func Leave(ctx context.Context, links Dialer, addr, node string) error {
 	_, err := ask(ctx, links, addr, question{Kind: askLeave, Node: node})
 	return err

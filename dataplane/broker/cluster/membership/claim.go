@@ -15,20 +15,21 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// A node that joined by hand has no list of peers. When it loses its disk, only the calls of its old cluster tell it where it belongs
-// (metadata.md, An empty node without peers).
+// This file lets a node that has lost its disk find its old cluster again. A node that joined by hand has no list of peers, so only the old
+// members' attempts to connect to it, their calls, tell it where it belongs (metadata.md, An empty node without peers). A caller claims
+// this node if its cluster still counts the node as a member. A node is fresh from an empty start until it has found other members.
 
 const (
 	maxCallers   = 64
-	claimTimeout = time.Second // for each question to a caller, at first
+	claimTimeout = time.Second // the initial timeout of each question to a caller
 	claimPoll    = time.Second
 )
 
-// Called notes a node that wants a link; see link.Config.
+// Called records a node that has tried to link to this one; see link.Config.
 func (m *Members) Called(h link.Hello) {
 	m.contacted.Store(true)
 	m.noteRival(h)
-	listed := slices.ContainsFunc(m.cfg.Peers, func(p config.Peer) bool { return p.Node == h.Node }) // these are asked anyway
+	listed := slices.ContainsFunc(m.cfg.Peers, func(p config.Peer) bool { return p.Node == h.Node }) // configured peers are asked anyway
 	if listed || h.Cluster == "" || h.Addr == "" || h.Node == m.cfg.Self || !m.cfg.Data.Identity().Fresh {
 		return
 	}
@@ -50,7 +51,7 @@ func wake(c chan struct{}) {
 	}
 }
 
-// currentCallers are the callers by name; none once the node is not fresh.
+// currentCallers returns the callers, sorted by name. It returns none once the node is no longer fresh.
 func (m *Members) currentCallers() (callers []datadir.Caller) {
 	if !m.cfg.Data.Identity().Fresh {
 		return nil
@@ -64,13 +65,13 @@ func (m *Members) currentCallers() (callers []datadir.Caller) {
 	return callers
 }
 
-// verdict is what a caller says of this node's place in its cluster.
+// verdict is a caller's answer to whether this node is a member of its cluster.
 type verdict uint8
 
 const (
-	undecided verdict = iota // it does not answer, or its cluster has no leader
+	undecided verdict = iota // the caller does not answer, or its cluster has no leader
 	wanted                   // this node is a member there, or the cluster was recovered and waits for it
-	forgotten                // the cluster's leader says that it is no member
+	forgotten                // the cluster's leader says that this node is not a member
 	moved                    // the caller is not in that cluster any more
 )
 
@@ -79,7 +80,7 @@ func (m *Members) askCaller(ctx context.Context, c datadir.Caller) verdict {
 		ctx, cancel := context.WithTimeout(ctx, retry.Backoff{First: claimTimeout, Max: askTimeout}.Delay(int(m.lateCallers.Load())))
 		defer cancel()
 		a, err := ask(ctx, m.cfg.Links, c.Address, question{Kind: kind, Node: m.cfg.Self})
-		if ctx.Err() != nil && kind == askStanding { // the other question also times out for want of a leader
+		if ctx.Err() != nil && kind == askStanding { // A timeout of askKnows does not count, because it can also mean that there is no leader.
 			m.lateCallers.Add(1)
 		}
 		return a, err
@@ -101,7 +102,8 @@ func (m *Members) askCaller(ctx context.Context, c datadir.Caller) verdict {
 	return forgotten
 }
 
-// askCallers forgets the callers that have no claim to this node, and stores the others. via is one that would let it in.
+// askCallers asks all callers, drops those that have no claim to this node, and stores the rest on disk. via is a caller that would admit
+// this node, if there is one.
 func (m *Members) askCallers(ctx context.Context) (left []datadir.Caller, via *raftstore.Peer) {
 	callers := m.currentCallers()
 	verdicts := make([]verdict, len(callers))
@@ -110,7 +112,7 @@ func (m *Members) askCallers(ctx context.Context) (left []datadir.Caller, via *r
 		wg.Go(func() { verdicts[i] = m.askCaller(ctx, c) })
 	}
 	wg.Wait()
-	disowning := map[string]bool{} // clusters
+	disowning := map[string]bool{} // the clusters that have forgotten this node
 	for i, c := range callers {
 		disowning[c.Cluster] = disowning[c.Cluster] || verdicts[i] == forgotten
 	}
@@ -139,7 +141,8 @@ func callerNames(callers []datadir.Caller) (names []string) {
 	return names
 }
 
-// Claim is raftstore's Config.Claim.
+// Claim implements raftstore's Config.Claim. It tells an empty node whether to join a caller's cluster, or to wait, instead of forming a
+// new cluster.
 func (m *Members) Claim(ctx context.Context) raftstore.Claim {
 	callers, via := m.askCallers(ctx)
 	switch names := callerNames(callers); {
@@ -159,7 +162,8 @@ func (m *Members) alone() bool {
 	return err == nil && len(members) == 1 && members[0].Name == m.cfg.Self
 }
 
-// Claimed says why a node that has formed a cluster of its own must not serve clients, or is empty.
+// Claimed returns why this node must not serve clients, if it has formed a cluster of its own although another cluster claims it. Otherwise
+// it returns "".
 func (m *Members) Claimed() string {
 	why, _ := m.claimed.Load().(string)
 	return why
@@ -167,7 +171,7 @@ func (m *Members) Claimed() string {
 
 func (m *Members) setClaimed(callers []datadir.Caller) (changed bool) {
 	why, before := "", m.Claimed()
-	own := m.cfg.Data.Identity().Cluster // a node that is just joining this one calls too
+	own := m.cfg.Data.Identity().Cluster // a node that is just joining this node's cluster calls too
 	callers = slices.DeleteFunc(slices.Clone(callers), func(c datadir.Caller) bool { return c.Cluster == own })
 	if len(callers) > 0 && m.alone() {
 		why = fmt.Sprintf("it started empty and formed a cluster of its own, but is a member of the cluster of %s. What clients have stored "+

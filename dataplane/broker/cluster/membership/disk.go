@@ -15,31 +15,34 @@ import (
 	"warren/metadata/state"
 )
 
-// A disk that is older than its node (a restored backup, a snapshot of a machine, a disk that was swapped) lacks votes that the node
-// gave, metadata that it confirmed and messages that it vouched for. So the node asks the others before it takes part, and looks
-// into the metadata again once it has caught up; in both cases it starts again without its metadata, and vouches for no queue.
+// This file detects a disk that is older than its node, such as a restored backup, a snapshot of a machine, or a swapped disk. Such a disk
+// lacks votes that the node has cast, metadata that it has acknowledged, and messages that it was trusted to have. The test is whether the
+// cluster knows a newer incarnation (life) of the node than the disk does. The node asks the other members before it takes part, and checks
+// the metadata again once it has caught up. If the disk is outdated, the node starts again without its metadata, and none of its copies of
+// queues counts as complete.
 
-// ErrOutdated means that the node has to start again, because its data directory is older than itself.
+// ErrOutdated means that the node has to start again, because its data directory is older than the node's last incarnation.
 var ErrOutdated = errors.New("the data directory is older than what the cluster knows of this node")
 
-// RescueCommand saves the messages of data directories. Whatever advises a step that loses messages names it first.
+// RescueCommand is the command that saves the messages of data directories. Every text that advises a step which loses messages names it
+// first.
 const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...' (docs/operating/backup.md)"
 
 // newestTimeout bounds how long a start waits for the other members' answers.
 const newestTimeout = time.Second
 
-// HoldsBack says whether this node has to ask the others before it votes: it was up before on this disk, or founded a cluster.
-// The incarnations of any other disk come from its machine's clock, and say nothing about its age.
+// HoldsBack reports whether this node has to ask the other members before it votes. It has to if it was up before on this disk, or founded
+// a cluster. The incarnation numbers on any other disk come from its machine's clock, and say nothing about the disk's age.
 func (m *Members) HoldsBack() bool {
 	id := m.cfg.Data.Identity()
 	return m.cfg.Data.Found() > 0 && id.Up > 0 && !id.Joining
 }
 
-// MayVote says whether the node has asked about its disk, or needs not.
+// MayVote reports whether the node has asked about its disk, or does not need to.
 func (m *Members) MayVote() bool { return m.asked.Load() }
 
-// AskAboutDisk asks the members whether they know a newer incarnation of this node than its disk does, or have given it
-// up. Errors: ErrOutdated, *UnwelcomeError.
+// AskAboutDisk asks the members whether they know a newer incarnation of this node than its disk does, or have recovered the cluster
+// without it. It returns ErrOutdated or an *UnwelcomeError if so.
 func (m *Members) AskAboutDisk() error {
 	if !m.HoldsBack() {
 		m.asked.Store(true)
@@ -61,15 +64,15 @@ func (m *Members) AskAboutDisk() error {
 }
 
 func (m *Members) votesAlone() bool {
-	members, _ := m.metadata.Members() // who cannot tell does not wait
+	members, _ := m.metadata.Members() // after an error there are no members, and so no wait
 	return !slices.ContainsFunc(members, func(o raftstore.Member) bool { return o.Voter && o.Name != m.cfg.Self })
 }
 
-// contactPoll is how often AskWhenCalled looks for another member.
+// contactPoll is how often AskWhenCalled checks for contact with another member.
 const contactPoll = 50 * time.Millisecond
 
-// AskWhenCalled is AskAboutDisk for a node that has started before the others. Until one of them runs, its vote elects
-// nobody anyway.
+// AskWhenCalled is AskAboutDisk for a node that has started before the other members. It waits for the first contact with one of them.
+// Until then the node's vote could elect nobody anyway.
 func (m *Members) AskWhenCalled(ctx context.Context) error {
 	for !m.contacted.Load() && len(m.cfg.Links.Connected()) == 0 {
 		if !retry.Sleep(ctx, contactPoll) {
@@ -103,15 +106,15 @@ func (m *Members) askAboutDisk(ctx context.Context, peers []link.Peer) (answered
 		case a == nil:
 		case a.Shunned:
 			return true, m.shunnedBy(peers[i].Node)
-		case a.Cluster == "" || own == "" || a.Cluster == own: // another cluster's node of this name says nothing either
+		case a.Cluster == "" || own == "" || a.Cluster == own: // answers from other clusters are ignored
 			answered, newest, runs = true, max(newest, a.Newest), runs || a.Runs
 		}
 	}
 	return answered, m.checkDisk(newest, runs)
 }
 
-// checkDisk compares the newest incarnation of this node that somebody knows with what its disk knows. If that one still
-// runs, this process gives way, or the two would take the name from each other for ever.
+// checkDisk compares known, the newest incarnation of this node that the cluster knows, with the disk's. If that incarnation still runs on
+// another disk, this process gives way, or the two would take the node's name from each other for ever.
 func (m *Members) checkDisk(known uint64, runs bool) error {
 	up := m.cfg.Data.Identity().Up
 	if !m.HoldsBack() || known <= up {
@@ -127,7 +130,8 @@ func (m *Members) checkDisk(known uint64, runs bool) error {
 	return cmp.Or(m.cfg.Data.SetOutdated(known), ErrOutdated)
 }
 
-// CheckDisk looks into the metadata, once all of them are here, whether the disk is as new as the node, and incarnation is new.
+// CheckDisk checks the metadata, once the node has caught up. It fails if they know a newer incarnation than the disk does, or if the
+// number incarnation has been used before.
 func (m *Members) CheckDisk(incarnation uint64) error {
 	var known, forgotten uint64
 	runs := false
@@ -142,13 +146,13 @@ func (m *Members) CheckDisk(incarnation uint64) error {
 		return err
 	}
 	known = max(known, forgotten)
-	if known >= incarnation { // the clock of a node that lost its disk is behind
+	if known >= incarnation { // The node has lost its disk, and the clock from which it took the number is behind.
 		return errors.Join(fmt.Errorf("incarnation %d of this node is known already", known), m.cfg.Data.Skip(known))
 	}
 	return nil
 }
 
-// newestOf is the newest incarnation of another node that this one knows to have been proposed, also before its own start.
+// newestOf returns the newest incarnation of another node that this node knows to have been proposed, including from before its own start.
 func (m *Members) newestOf(node string) (newest uint64) {
 	m.metadata.View(func(s *state.State) {
 		if r, ok := s.Node(node); ok {
@@ -167,7 +171,8 @@ func (m *Members) newestOf(node string) (newest uint64) {
 	return newest
 }
 
-// CheckWitness refuses to make a witness of a node that has a place in a queue: what it holds, perhaps alone, could not be had any more.
+// CheckWitness refuses to start a node as a witness, which stores no messages, if it is a member of a queue. Its messages, perhaps the only
+// copies, would become inaccessible.
 func (m *Members) CheckWitness() (err error) {
 	m.metadata.View(func(s *state.State) { err = RefuseWitness(s, m.cfg.Self, m.cfg.DataDir) })
 	return err

@@ -11,19 +11,20 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// disownedTimeout bounds Disowned: without a leader nobody can answer.
+// disownedTimeout bounds Disowned, because without a leader no member can answer.
 const disownedTimeout = 3 * time.Second
 
-// Disowned asks the other members, when no leader is found for long, whether they still know this node. It was forgotten if one
-// says so for a leader of the same cluster: the error is an *UnwelcomeError then.
+// Disowned asks the other members whether they still know this node. It is called when no leader has been found for a long time. It returns
+// an *UnwelcomeError if a member of the same cluster answers, on its leader's authority, that this node was forgotten, or that the cluster
+// was recovered without it.
 func (m *Members) Disowned(ctx context.Context) error {
 	own := m.metadata.Answer()
 	if own.Standing == raftstore.Empty || own.Standing == raftstore.Orphaned {
-		return nil // it waits to be let in
+		return nil // an empty node is waiting to be admitted
 	}
 	ctx, cancel := context.WithTimeout(ctx, disownedTimeout)
 	defer cancel()
-	all, ctx := errgroup.WithContext(ctx) // at once, so that one that hangs does not use up the time of the others
+	all, ctx := errgroup.WithContext(ctx) // Ask concurrently, so that a member that hangs does not use up the time of the others.
 	for _, p := range m.Peers() {
 		all.Go(func() error {
 			a, err := ask(ctx, m.cfg.Links, p.Addr, question{Kind: askKnows, Node: m.cfg.Self})
@@ -40,8 +41,8 @@ func (m *Members) Disowned(ctx context.Context) error {
 	return all.Wait()
 }
 
-// CheckMember is Disowned for a node that has caught up. Raft's leader goes on speaking to a node that it has just removed, so catching up
-// does not prove that it belongs.
+// CheckMember is Disowned for a node that has caught up. Raft's leader goes on replicating to a node that it has just removed, so catching
+// up does not prove membership.
 func (m *Members) CheckMember(ctx context.Context) error {
 	members, err := m.metadata.Members()
 	if err != nil {
@@ -55,8 +56,8 @@ func (m *Members) CheckMember(ctx context.Context) error {
 	return m.Disowned(ctx)
 }
 
-// shuns says whether this node's cluster was recovered without another node, which has not been let in anew since. If that node
-// came back on its old disk, with the others that were given up it might make a majority of the cluster that was.
+// shuns reports whether this node's cluster was recovered without another node, which has not been admitted again since. If that node came
+// back on its old disk, it might form a majority of the former cluster together with the other nodes that were given up.
 func (m *Members) shuns(name string) bool {
 	if !slices.Contains(m.shunned, name) {
 		return false
@@ -65,7 +66,7 @@ func (m *Members) shuns(name string) bool {
 	return err == nil && !slices.ContainsFunc(members, func(m raftstore.Member) bool { return m.Name == name })
 }
 
-// shunnedBy ends a node that was given up.
+// shunnedBy returns the error that stops this node because the cluster of other was recovered without it.
 func (m *Members) shunnedBy(other string) error {
 	return &UnwelcomeError{fmt.Sprintf("the cluster of %s was recovered without %s (warren recover), which was declared lost: its data "+
 		"can no longer be used. Save messages that only this node has with %s. Then move its data directory %s away and start it empty "+

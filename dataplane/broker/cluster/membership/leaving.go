@@ -18,6 +18,7 @@ const (
 	majorityPoll   = 50 * time.Millisecond
 )
 
+// leavingTold answers callLeaving, by which a peer announces that it is stopping.
 func (m *Members) leavingTold(_ context.Context, from link.PeerID, _ []byte) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -25,15 +26,15 @@ func (m *Members) leavingTold(_ context.Context, from link.PeerID, _ []byte) ([]
 	return nil, nil
 }
 
-// Leaving says whether that incarnation has said that it stops.
+// Leaving reports whether an incarnation (life) of a node has announced that it is stopping.
 func (m *Members) Leaving(node string, incarnation uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.leaving[node] == incarnation
 }
 
-// TellLeaving tells all peers that this incarnation stops, so that they hand it no masters and do not count on it. It waits half a second
-// at most.
+// TellLeaving tells all peers that this incarnation is stopping, so that they hand it no masters and do not count on it. It waits for at
+// most half a second.
 func (m *Members) TellLeaving() {
 	ctx, cancel := context.WithTimeout(context.Background(), leavingTimeout)
 	defer cancel()
@@ -48,7 +49,7 @@ func (m *Members) TellLeaving() {
 	wg.Wait()
 }
 
-// Staying are the other nodes that are up, linked and not stopping themselves.
+// Staying returns the other nodes that are up, linked and not stopping themselves.
 func (m *Members) Staying() (nodes []string) {
 	up := map[string]uint64{}
 	m.metadata.View(func(s *state.State) {

@@ -10,23 +10,25 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// Waiting says what keeps a node that starts from being up, if too many members have lost the cluster's data; "" otherwise.
+// Waiting returns a text for operators if this node cannot start because too many members have lost the cluster's data. Otherwise it
+// returns "".
 func (m *Members) Waiting() string {
 	what, _ := m.waiting.Load().(string)
 	return what
 }
 
-// CaughtUp says that this node has all of the metadata. It ends what LostMajority found.
+// CaughtUp records that this node has all of the metadata, and clears the result of LostMajority.
 func (m *Members) CaughtUp() {
 	m.caughtUp.Store(true)
 	m.waiting.Store("")
 }
 
-// LostMajority asks the other voters, when no leader is found, whether they still have the cluster's metadata. If too many do not, no
-// leader will ever be found, and only an operator can decide what is to be done: their disks may exist elsewhere.
+// LostMajority asks the other voters whether they still have the cluster's metadata. It is called when no leader is found. If too many do
+// not, no leader can ever be elected, and Waiting says so. Only an operator can then decide what to do, because their disks may still exist
+// elsewhere.
 func (m *Members) LostMajority(ctx context.Context) {
 	if m.metadata.Answer().Standing != raftstore.Settled {
-		return // it has nothing that could be recovered
+		return // this node has nothing that could be recovered
 	}
 	members, err := m.metadata.Members()
 	if err != nil {

@@ -18,13 +18,13 @@ import (
 	"warren/metadata/state"
 )
 
-// UnwelcomeError ends a node that its cluster does not take.
+// UnwelcomeError stops a node that its cluster does not accept.
 type UnwelcomeError struct{ Text string }
 
 // Error implements error.
 func (e *UnwelcomeError) Error() string { return e.Text }
 
-// Metadata is this node's part in the metadata group; see raftstore.Store.
+// Metadata is this node's access to the Raft group of the metadata; see raftstore.Store.
 type Metadata interface {
 	View(func(*state.State))
 	Members() ([]raftstore.Member, error)
@@ -47,27 +47,30 @@ type Links interface {
 	HandleFrame(kind link.FrameKind, h func(from link.PeerID, body []byte))
 }
 
-// Config of Members.
+// Config configures Members.
 type Config struct {
 	Self    string
 	Address string // of this node's inter-node listener, as others reach it
-	DataDir string // for texts
+	DataDir string // only for messages to operators
 	Log     *slog.Logger
 	Data    *datadir.Dir
 	Links   Links
-	// Peers are those of the configuration; they count until there is a cluster.
+	// Peers are the configured peers. They count until there is a cluster.
 	Peers []config.Peer
-	// RecoverCommand is what an operator runs to recover this node without others that are lost; "--lost NODE" follows for each.
+	// RecoverCommand is the command that an operator runs to recover this node when other nodes are lost. "--lost NODE" is appended for
+	// each of them.
 	RecoverCommand string
-	// Listen is for how long a fresh node waits for a call of its old cluster before it forms a new one.
+	// Listen is how long a node that has started empty waits for its old cluster to connect to it, before it forms a new one.
 	Listen time.Duration
-	// Renew, if not nil, asks for a new incarnation: the cluster knows the number of the present one from another disk.
+	// Renew, if not nil, asks for a new incarnation (life) of the node, because the current one's number was already used with another
+	// disk.
 	Renew func()
-	// Forget takes a node that is not up out of the cluster; that it is no member is no error.
+	// Forget removes a node that is not up from the cluster. It is not an error if the node is not a member.
 	Forget func(ctx context.Context, node string) error
 }
 
-// Members knows the other nodes. Its methods may be called from any goroutine, unless they say otherwise.
+// Members tracks the other members of this node's cluster. A caller is a node that has tried to link to this one while it was empty, and a
+// rival is a caller from another cluster. Its methods may be called from any goroutine, unless they say otherwise.
 type Members struct {
 	cfg        Config
 	metadata   Metadata
@@ -82,31 +85,33 @@ type Members struct {
 	claimed   atomic.Value // a string; see Claimed
 
 	listenUntil time.Time     // see Config.Listen
-	called      chan struct{} // there is a new caller
-	outdated    chan struct{} // Peers has changed
-	// lateCallers counts the questions to callers that have timed out. No link measures their distance.
+	called      chan struct{} // signals a new caller
+	outdated    chan struct{} // signals that the result of Peers has changed
+	// lateCallers counts the questions to callers that have timed out. It lengthens the timeout, because there is no link that could
+	// measure their round trip.
 	lateCallers atomic.Int32
 
 	mu      sync.Mutex
 	callers map[string]datadir.Caller
-	rivals  map[string]time.Time // when each has called last
+	rivals  map[string]time.Time // when each rival last called
 	leaving map[string]uint64    // incarnations that are stopping
 
-	remembered []datadir.Member // what the data directory holds; Remember alone uses it
+	remembered []datadir.Member // the members that the data directory holds; only remember uses it
 }
 
-// Standing is raftstore's Config.Ask.
+// Standing implements raftstore's Config.Ask.
 func (m *Members) Standing(ctx context.Context, p raftstore.Peer) (raftstore.Answer, error) {
 	return Standing(ctx, m.cfg.Links, p.Addr, m.cfg.Self)
 }
 
-// Enter is raftstore's Config.Enter. Incarnations come from the clock, so the node's last disk may have used the present one, or a
-// higher one; the others would take this node for that one.
+// Enter implements raftstore's Config.Enter. It first makes sure that this node's incarnation number is new to the cluster. An empty node
+// takes that number from the clock, so its previous disk may have used the same or a higher one, and the other nodes would then mistake it
+// for that earlier incarnation.
 func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string, err error) {
 	// If the question fails, CheckDisk finds a number that was used.
 	newest := question{Kind: askNewest, Node: m.cfg.Self, Current: true}
 	if a, err := ask(ctx, m.cfg.Links, via.Addr, newest); err == nil && m.cfg.Data.Identity().Up == 0 {
-		if a.Behind { // after a restart of all nodes, it may not have applied this node's last start yet
+		if a.Behind { // After a restart of all nodes, the member may not have applied this node's last start yet.
 			return "", fmt.Errorf("%s reaches no leader yet", via.Name)
 		}
 		if err := m.cfg.Data.Skip(a.Newest); err != nil {
@@ -119,7 +124,7 @@ func (m *Members) Enter(ctx context.Context, via raftstore.Peer) (cluster string
 	return Enter(ctx, m.cfg.Links, via.Addr, m.cfg.Self, m.cfg.Address)
 }
 
-// NumberTaken says whether the present incarnation is not above those that the cluster knows from another disk.
+// NumberTaken reports whether the current incarnation's number is not above those that the cluster knows from another disk.
 func (m *Members) NumberTaken() bool {
 	id := m.cfg.Data.Identity()
 	return id.Above > 0 && id.Incarnation <= id.Above

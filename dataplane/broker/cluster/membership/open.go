@@ -11,7 +11,8 @@ import (
 	"warren/metadata/raftstore"
 )
 
-// New makes the Members of a node, and answers other nodes' questions from Open on; the links must not have been started yet.
+// New makes the Members of a node, and registers its handlers with the links, which must not have been started yet. It can answer other
+// nodes' questions only after Open.
 func New(cfg Config) *Members {
 	m := &Members{
 		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
@@ -28,7 +29,8 @@ func New(cfg Config) *Members {
 	return m
 }
 
-// Open gives Members the metadata, which need some of its methods to be opened themselves. It comes before the links are started.
+// Open gives Members the metadata. It is separate from New, because opening the metadata needs some methods of Members. It must be called
+// before the links are started.
 func (m *Members) Open(metadata Metadata) {
 	m.metadata = metadata
 	m.setClaimed(m.currentCallers())

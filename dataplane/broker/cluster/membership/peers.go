@@ -12,13 +12,13 @@ import (
 	"warren/metadata/state"
 )
 
-// FrameAddress is the kind of the frame by which a node tells its inter-node address.
+// FrameAddress is the kind of the frame by which a node announces its inter-node address.
 const FrameAddress link.FrameKind = 37
 
-// refresh is how often the links' peers are brought up to date: membership changes are rare, and a moment's delay costs nothing.
+// refresh is how often the list of peers for the links is updated. Membership changes are rare, and a moment's delay costs nothing.
 const refresh = time.Second
 
-// Run keeps the links' peers, and what the data directory remembers of them, up to date until ctx ends.
+// Run keeps the list of peers up to date, both for the links and in the data directory, until ctx ends.
 func (m *Members) Run(ctx context.Context) {
 	tick := time.NewTicker(refresh)
 	defer tick.Stop()
@@ -36,11 +36,11 @@ func (m *Members) Run(ctx context.Context) {
 	}
 }
 
-// Refresh has Run call Connect now: the node has entered a cluster, or taken a new incarnation.
+// Refresh makes Run call Connect now, because the node has entered a cluster or has a new incarnation.
 func (m *Members) Refresh() { wake(m.outdated) }
 
-// Connect declares the peers to the links, each that is not linked at its next address. An empty node makes no links before it is in a
-// cluster and has an incarnation that is new there.
+// Connect tells the links which peers to connect to, and moves on to the next address of each peer that is not linked. An empty node makes
+// no links until it is in a cluster and has an incarnation number that is new there.
 func (m *Members) Connect() {
 	if m.NumberTaken() || m.metadata.Answer().Standing == raftstore.Empty && m.cfg.Data.Identity().Cluster == "" {
 		m.cfg.Links.SetPeers(nil)
@@ -50,9 +50,9 @@ func (m *Members) Connect() {
 	m.cfg.Links.SetPeers(m.Peers())
 }
 
-// Peers are all other nodes that this one should be connected to: those of the Raft group and, until there is a cluster, of
-// the configuration. An address that the node itself told wins. Where the others disagree (a node has moved), those of a node
-// that is not connected are tried in turn.
+// Peers returns all other nodes that this node should be connected to. These are the members of the Raft group and, until there is a
+// cluster, the configured peers. A linked node has the address that it has announced itself. If the sources disagree about an unlinked
+// node, because it has moved, its addresses are tried in turn.
 func (m *Members) Peers() []link.Peer {
 	known := map[string][]string{}
 	note := func(node, addr string) {
@@ -89,7 +89,7 @@ func (m *Members) Peers() []link.Peer {
 	})
 }
 
-// Address is where a node's inter-node listener is, "" if nobody said.
+// Address returns the address of a node's inter-node listener, or "" if it is unknown.
 func (m *Members) Address(node string) string {
 	for _, p := range m.Peers() {
 		if p.Node == node {
@@ -99,12 +99,12 @@ func (m *Members) Address(node string) string {
 	return ""
 }
 
-// Told is the address that a node itself told, "" if it did not.
+// Told returns the address that a node has announced itself, or "" if it has not.
 func (m *Members) Told(node string) string { return m.addresses.of(node) }
 
-// LinkUp tells a peer where this node is, so that one that moved is found again.
+// LinkUp announces this node's address to a peer, so that a node that has moved is found again.
 func (m *Members) LinkUp(p link.PeerID) {
-	_ = m.cfg.Links.SendTo(p, FrameAddress, []byte(m.cfg.Address)) // the next link tells again
+	_ = m.cfg.Links.SendTo(p, FrameAddress, []byte(m.cfg.Address)) // after a failure, the next link announces it again
 }
 
 func (m *Members) addressTold(from link.PeerID, body []byte) {

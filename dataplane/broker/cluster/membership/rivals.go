@@ -8,10 +8,11 @@ import (
 	"warren/dataplane/link"
 )
 
-// rivalMemory is for how long a call counts. A member calls the others at least once a second.
+// rivalMemory is how long a rival is remembered after its last call. A rival is a node of another cluster that tries to link to this node
+// (calls it) as if it were a member there. A member calls the others at least once a second.
 const rivalMemory = 5 * time.Second
 
-// noteRival remembers a caller that has this node as a member of another cluster.
+// noteRival records a caller that belongs to another cluster.
 func (m *Members) noteRival(h link.Hello) {
 	if own := m.cfg.Data.Identity().Cluster; own == "" || h.Cluster == "" || h.Cluster == own {
 		return
@@ -24,12 +25,12 @@ func (m *Members) noteRival(h link.Hello) {
 	}
 }
 
-// forgetSilentRivals is called with mu held.
+// forgetSilentRivals drops the rivals that have not called for rivalMemory. The caller holds mu.
 func (m *Members) forgetSilentRivals() {
 	maps.DeleteFunc(m.rivals, func(_ string, called time.Time) bool { return time.Since(called) > rivalMemory })
 }
 
-// Rivals are the nodes of other clusters that keep calling this one as a member of theirs, by name.
+// Rivals returns the sorted names of the nodes of other clusters that keep calling this node as their member.
 func (m *Members) Rivals() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

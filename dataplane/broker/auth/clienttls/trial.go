@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// trialLimit ends a handshake in memory in which both sides wait for each other.
+// trialLimit is the timeout of the in-memory handshake that tests a listener's certificate. It ends a handshake in which both sides wait
+// for each other.
 const trialLimit = 2 * time.Second
 
 const (
@@ -20,12 +21,12 @@ const (
 	noHandshake   = "no handshake succeeds with its certificate, its versions of TLS and its ciphers"
 )
 
-// IsUnsuitable says whether a text has a Refusal for a certificate that is valid, and does not suit its listener.
+// IsUnsuitable reports whether text contains a Refusal for a certificate that is valid but does not suit its listener.
 func IsUnsuitable(text string) bool {
 	return strings.Contains(text, notForServers) || strings.Contains(text, noHandshake)
 }
 
-// trialRefusal says in a clause about the node why no client can use the listener's own certificate; "" if some can.
+// trialRefusal tests the listener's own certificate. It returns why no client can use it, as a clause about the node, or "" if some can.
 func (f *Files) trialRefusal() string {
 	current := f.newest(time.Now())
 	if f.proven.Load() == current {
@@ -37,7 +38,7 @@ func (f *Files) trialRefusal() string {
 	switch err := shakeHands(current); {
 	case err == nil:
 		f.proven.Store(current)
-	case !errors.Is(err, os.ErrDeadlineExceeded): // a stall of the machine says nothing of the files; the next call tries again
+	case !errors.Is(err, os.ErrDeadlineExceeded): // a timeout may be a stall of the machine; the next call tries again
 		why, _, _ := strings.Cut(err.Error(), ";") // the rest lists what the client has offered
 		return noHandshake + " (" + why + ")"
 	}
@@ -49,12 +50,12 @@ func isForServers(c *x509.Certificate) bool {
 		slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
-// shakeHands has a client that offers every version and cipher meet the listener in memory. The node has no client's
-// key, so no certificate is asked for.
+// shakeHands performs an in-memory handshake between the listener's configuration and a client that offers every version and cipher. No
+// client certificate is requested, because the node has no client's key.
 func shakeHands(listener *tls.Config) error {
 	server := listener.Clone()
 	server.ClientAuth, server.VerifyConnection = tls.NoClientCert, nil
-	client := &tls.Config{MinVersion: tls.VersionTLS10, InsecureSkipVerify: true} // only clients know whom they trust
+	client := &tls.Config{MinVersion: tls.VersionTLS10, InsecureSkipVerify: true} // the node cannot know which authorities its clients trust
 	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		client.CipherSuites = append(client.CipherSuites, suite.ID)
 	}

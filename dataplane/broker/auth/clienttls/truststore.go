@@ -36,9 +36,10 @@ func parseCertificates(content []byte) (all []*x509.Certificate, err error) {
 	return all, nil
 }
 
-// verifyWithTrustStore accepts a client whose own certificate is trusted, or whose chain leads to one of the authorities, which may be
-// nil. A trusted certificate vouches for no other: OpenSSL marks those that sign themselves as authorities. The chains to
-// the authorities come first, also for a listed certificate, since their revocation lists count for it.
+// verifyWithTrustStore accepts a client whose own certificate is in the trust store (listed), or whose chain leads to one of the
+// authorities, which may be nil. A certificate in the trust store does not vouch for others, because OpenSSL marks all self-signed
+// certificates as authorities. Chains to the authorities are tried first, even for a listed certificate, because the authorities'
+// revocation lists apply to it.
 func verifyWithTrustStore(
 	presented, trusted []*x509.Certificate, authorities *x509.CertPool,
 ) (chains [][]*x509.Certificate, listed bool, err error) {

@@ -17,17 +17,17 @@ const (
 	maxScopes = 2048
 	// maxSkew is how far the issuer's clock may be ahead.
 	maxSkew = time.Minute
-	// grants is where a requesting party token (UMA 2.0) has its scopes.
+	// grants is the path of the claim in which a requesting party token (UMA 2.0) has its scopes.
 	grants = "authorization.permissions.scopes"
 )
 
-// Token is what a valid token says.
+// Token holds the contents of a verified access token.
 type Token struct {
 	User    string
 	Tags    []string
 	Expires time.Time
 	scopes  []scope
-	// claims are those that are texts, for the variables in scopes.
+	// claims holds the token's string claims, which fill the variables in scopes.
 	claims map[string]string
 }
 
@@ -40,10 +40,10 @@ func (t *Token) Allows(q door.Question) bool {
 	return slices.ContainsFunc(t.scopes, func(s scope) bool { return s.allows(q, t.claims) })
 }
 
-// lastSecond ends the year 9999. Much later times overflow.
+// lastSecond is the end of the year 9999 in Unix time. Claims are capped at it, because much later times overflow.
 const lastSecond = 253402300799
 
-// checkStart refuses a token whose claim nbf lies ahead, or is no time.
+// checkStart refuses a token whose claim nbf ("not before") lies in the future, or is not a number.
 func checkStart(nbf any, now time.Time) error {
 	seconds, isNumber := nbf.(float64)
 	if nbf != nil && !isNumber {
@@ -95,7 +95,7 @@ func read(cfg *config.OAuth2, claims map[string]any, now time.Time) (*Token, err
 	return t, nil
 }
 
-// userOf is the first claim that names the user.
+// userOf returns the user's name from the first of the preferred claims, sub and client_id that is set.
 func userOf(preferred []string, claims map[string]any) string {
 	for _, name := range slices.Concat(preferred, []string{"sub", "client_id"}) {
 		if user, ok := claims[name].(string); ok && user != "" {
@@ -105,11 +105,11 @@ func userOf(preferred []string, claims map[string]any) string {
 	return "unknown"
 }
 
-// scopesOf gathers the scopes from all places, and what their aliases stand for.
+// scopesOf collects the scopes from all claims that may hold them, and adds the scopes that their aliases stand for.
 func scopesOf(cfg *config.OAuth2, claims map[string]any) []string {
 	all := words(claims["scope"])
 	for _, path := range append(strings.Fields(cfg.AdditionalScopes), grants) {
-		// Issuers name claims of their own by URLs, whose dots are no path.
+		// Issuers name custom claims by URLs, whose dots do not separate a path, so the whole name is tried too.
 		for _, v := range append(at(claims, strings.Split(path, ".")), claims[path]) {
 			if ofServers, ok := v.(map[string]any); ok {
 				for _, s := range words(ofServers[cfg.ResourceServer]) {
@@ -147,7 +147,7 @@ func at(v any, path []string) []any {
 	return nil
 }
 
-// words reads a claim that is a list, or a text with spaces in between.
+// words reads a claim that is a list of strings, or one string with spaces between the words.
 func words(v any) (out []string) {
 	switch v := v.(type) {
 	case string:

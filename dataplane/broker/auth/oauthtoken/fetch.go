@@ -8,7 +8,7 @@ import (
 	"net/http"
 )
 
-// maxDocument is the number of bytes that are read of a provider's document.
+// maxDocument limits how many bytes of a provider's document are read.
 const maxDocument = 1 << 20
 
 // FetchDocument gets a JSON document from an OAuth 2 provider, such as its description or its keys, and decodes it into to.

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// keysLast is how long keys are used before the issuer is asked whether they still hold.
+	// keysLast is how long the issuer's keys are cached before they are fetched again.
 	keysLast = time.Hour
-	// keysPause is the least time between two questions to the issuer, whatever tokens name as their keys.
+	// keysPause is the minimum time between two fetches from the issuer, however many unknown keys tokens name.
 	keysPause = 10 * time.Second
-	// fetchTimeout bounds a question to the issuer.
+	// fetchTimeout is the timeout of a request to the issuer.
 	fetchTimeout = 5 * time.Second
 	maxKeys      = 1000
 )
@@ -30,19 +30,20 @@ const (
 // ErrKeys: the issuer of the tokens could not be asked for its keys.
 var ErrKeys = errors.New("the issuer's keys are unavailable")
 
-// keys are those that tokens may be signed with: from files, and the issuer's. Who needs an issuer's key that is known does not wait.
+// keys holds the public keys that tokens may be signed with: those from files, and a cache of the issuer's. A caller that needs a cached
+// key does not wait for another caller's fetch.
 type keys struct {
 	cfg    config.OAuth2
 	log    *slog.Logger
 	client *http.Client
 	own    map[string]any // from files
-	asking chan struct{}  // held by who asks the issuer
+	asking chan struct{}  // a lock that is held while the issuer is asked
 
 	mu      sync.Mutex
 	issued  publication
-	got     time.Time // issued
-	asked   time.Time // the last attempt
-	failure error     // of the last attempt
+	got     time.Time // when issued was fetched
+	asked   time.Time // when the last fetch was attempted
+	failure error     // the error of the last attempt
 }
 
 func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
@@ -105,7 +106,7 @@ func (k *keys) find(ctx context.Context, id string) (any, error) {
 	if key != nil && current {
 		return key, nil
 	}
-	if key != nil { // who comes first asks whether it still holds
+	if key != nil { // the cached key is stale: one caller refreshes it, and the others still use it
 		select {
 		case k.asking <- struct{}{}:
 		default:
@@ -136,6 +137,7 @@ func (k *keys) find(ctx context.Context, id string) (any, error) {
 	return nil, fmt.Errorf("the issuer has no key %q, with which the token is signed", clip(id))
 }
 
+// look returns the cached key with an id, whether the cache is still fresh, and the error of the last fetch.
 func (k *keys) look(id string) (key any, current bool, failure error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -149,7 +151,8 @@ func (k *keys) published() publication {
 	return k.issued
 }
 
-// refresh asks the issuer, unless that was done a moment ago. Keys that are known stay if it does not answer. The caller holds asking.
+// refresh fetches the issuer's keys, unless that was tried within keysPause. If the fetch fails, the cached keys stay in use. The caller
+// holds asking.
 func (k *keys) refresh(ctx context.Context) {
 	k.mu.Lock()
 	recent := !k.asked.IsZero() && time.Since(k.asked) < keysPause

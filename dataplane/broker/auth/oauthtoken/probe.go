@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// Probe asks the issuers for their keys, and returns the first failure. usable says that tokens can be checked all the
-// same, because every resource server whose issuer has failed has keys from an earlier answer or from files. some says
-// that the tokens of at least one resource server can.
+// Probe asks the issuers for their keys, and returns the first failure. usable is true if all tokens can still be checked, because every
+// resource server whose issuer has failed has cached keys or keys from files. some is true if that holds for at least one resource server.
 func (v *Verifier) Probe(ctx context.Context) (usable, some bool, failure error) {
 	usable = true
 	for _, server := range append([]*Verifier{v}, v.others...) {
@@ -25,7 +24,8 @@ func (v *Verifier) Probe(ctx context.Context) (usable, some bool, failure error)
 	return usable, some, failure
 }
 
-// probe does not count for keysPause, so that a token with a new key still has the issuer asked at once.
+// probe fetches the issuer's keys, and reports whether any keys are known. It does not count towards keysPause, so that a token with a new
+// key still triggers a fetch at once.
 func (k *keys) probe(ctx context.Context) (known bool, err error) {
 	if k.cfg.Issuer == "" && k.cfg.JWKS == "" {
 		return true, nil

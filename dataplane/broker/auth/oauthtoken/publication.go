@@ -15,7 +15,7 @@ import (
 type publication struct {
 	keys       map[string]any   // by id
 	unreadable map[string]error // why the other keys cannot be used, by id
-	names      []string         // that the issuer puts into the claim iss
+	names      []string         // the names that the issuer puts into the claim iss
 }
 
 // fetch asks the issuer for its publication.
@@ -43,8 +43,8 @@ func (k *keys) fetch(ctx context.Context) (publication, error) {
 	return p, err
 }
 
-// fetchKeys reads a JWK Set (RFC 7517). An empty list withdraws all keys. An answer without the list is an error, such as that of a
-// gateway, and withdraws none.
+// fetchKeys reads a JWK Set (RFC 7517). An empty list withdraws all keys. An answer without the list, such as a gateway's error page, is an
+// error and withdraws none.
 func (k *keys) fetchKeys(ctx context.Context, from string) (publication, error) {
 	var set struct {
 		Keys []map[string]any `json:"keys"`

@@ -15,7 +15,7 @@ type scope struct {
 	hasKey           bool
 }
 
-// pattern is a text with wildcards, cut at them.
+// pattern is a text with wildcards, stored as the literal parts between them.
 type pattern []string
 
 // parsePattern reads a pattern whose texts are encoded as in URLs: %2F is a slash, %2A an asterisk.
@@ -44,7 +44,7 @@ func (p pattern) match(text string) bool {
 	return strings.HasSuffix(rest, p[len(p)-1])
 }
 
-// parseScope reads a scope without its prefix. Scopes that are no permissions, such as openid, are not ok.
+// parseScope parses a scope whose prefix has been removed. ok is false for scopes that are not permissions, such as openid.
 func parseScope(text string) (s scope, ok bool) {
 	permission, resource, _ := strings.Cut(text, ":")
 	switch permission {
@@ -65,7 +65,8 @@ func parseScope(text string) (s scope, ok bool) {
 	return s, true
 }
 
-// allows answers a question. Topics need a scope that names routing keys, and only for them are variables replaced, as in RabbitMQ.
+// allows reports whether the scope permits the access in q. A topic needs a scope that names routing keys. As in RabbitMQ, variables are
+// replaced only for topics.
 func (s scope) allows(q door.Question, claims map[string]string) bool {
 	if q.Kind == door.KindTopic {
 		return s.namesKeysOf(q, claims) && s.key.expand(q, claims).match(q.RoutingKey)

@@ -9,8 +9,8 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// verifyForAudience has the resource server that a token's audience names check it, with its own keys and scopes. The audience is read
-// before the signature is checked, which only decides whose keys must fit.
+// verifyForAudience verifies a token with the keys and scopes of the resource server that its audience (aud) names. The audience is read
+// before the signature is checked, which is safe because it only selects the keys.
 func (v *Verifier) verifyForAudience(ctx context.Context, signed *jwt.JSONWebToken) (*Token, error) {
 	var claims map[string]any
 	if err := signed.UnsafeClaimsWithoutVerification(&claims); err != nil {

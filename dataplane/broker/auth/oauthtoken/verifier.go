@@ -20,7 +20,7 @@ type Verifier struct {
 	algorithms []jose.SignatureAlgorithm
 	keys       *keys
 	issuersKey string      // the configuration key of cfg.AdditionalIssuers, for errors
-	others     []*Verifier // of cfg.Others
+	others     []*Verifier // the verifiers of the further resource servers in cfg.Others
 }
 
 // New makes a verifier. It asks the issuer for nothing before it needs a key. Error: a file that the configuration names cannot be used.
@@ -49,7 +49,8 @@ func New(cfg config.OAuth2, log *slog.Logger) (*Verifier, error) {
 // IsToken says whether a text has the form of a signed token. Other passwords need not be verified.
 func IsToken(text string) bool { return strings.Count(text, ".") == 2 && strings.HasPrefix(text, "ey") }
 
-// Verify reads a token. Its error says what is wrong with it, and never contains it. ErrKeys: the issuer could not be asked for its keys.
+// Verify checks a token and returns its contents. The error says what is wrong, and never contains the token. It is ErrKeys if the issuer
+// could not be asked for its keys.
 func (v *Verifier) Verify(ctx context.Context, token string) (*Token, error) {
 	signed, err := jwt.ParseSigned(token, v.algorithms)
 	if err != nil {

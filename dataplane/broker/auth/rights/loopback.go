@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// guest is both the name and the password of the user that everybody knows.
+// guest is both the name and the password of the well-known default user.
 const guest = "guest"
 
-// Loopback says which users may not log in from everywhere. The fields are those of config.Config.
+// Loopback restricts from which addresses certain users may log in. The fields mirror those of config.Config.
 type Loopback struct {
 	Users        []string
 	PrivateGuest bool
@@ -23,8 +23,7 @@ type Login struct {
 	// IsUser says whether a name means the user who logs in.
 	IsUser   func(name string) bool
 	Password string
-	// Address is the client's, without a port. Proxy is the address of the load balancer that has named Address in a PROXY header, or
-	// empty.
+	// Address is the client's IP address. Proxy is the address of the load balancer that has named Address in a PROXY header, or empty.
 	Address, Proxy string
 	// ForeignOrigin is the origin of the web page that has opened the connection, if the page belongs to another site. OriginsKey is
 	// the group of configuration keys that lists the trusted origins.
@@ -56,7 +55,7 @@ func (l Loopback) Check(login Login) error {
 	return nil
 }
 
-// checkPassword keeps the password that everybody knows on the node's host, whichever user has it.
+// checkPassword allows the well-known default password only for logins from the node's own host, whichever user has it.
 func (l Loopback) checkPassword(login Login) error {
 	isLocal := parseAddress(login.Address).IsLoopback() && login.ForeignOrigin == ""
 	if l.Password == "" || login.Password != l.Password || isLocal {
@@ -65,8 +64,8 @@ func (l Loopback) checkPassword(login Login) error {
 	return errors.New("a user with the default password can only connect via localhost; set another with 'rabbitmqctl change_password'")
 }
 
-// Exempts reports whether a user of Users may log in from anywhere with a password. That holds only for the image's guest with a secret
-// password. An anonymous login has no password at all.
+// Exempts reports whether a user in Users may nevertheless log in from anywhere. That is true only for the container image's guest
+// (PrivateGuest) with a secret password. An anonymous login, which has no password, is not exempt.
 func (l Loopback) Exempts(user, password string) bool {
 	return l.PrivateGuest && user == guest && password != guest && password != ""
 }

@@ -7,7 +7,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Now returns the principal with today's permissions and tags, for a request that lasts. The error says why the login has ended.
+// Now returns the principal with its current permissions and tags, for a long-running request. The error says why the login has ended.
 func (p *Principal) Now() (*Principal, error) {
 	if pass := p.user.Pass; pass != nil && !time.Now().Before(pass.Expires()) {
 		return nil, fmt.Errorf("the access token of user '%s' has expired", p.user.Name)

@@ -9,8 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
-// checkOwners guards the queues that the broker keeps for an exchange, a shovel or a link. Their names are not the
-// operator's choice, so a pattern such as ^amq\. may include them by accident.
+// checkOwners guards the internal queues that the broker keeps for an exchange, a shovel or a federation link: the user also needs the
+// permissions for the exchanges behind such a queue. The broker chooses the names of these queues, so a permission pattern such as ^amq\.
+// may match them by accident.
 func (p *Principal) checkOwners(q door.Question) error {
 	if q.Kind != door.KindQueue || p.user.System {
 		return nil
@@ -35,7 +36,7 @@ func (p *Principal) checkOwners(q door.Question) error {
 			return err
 		}
 	}
-	for _, source := range p.SourcesOf(q.VHost, queue) { // the user of the shovel or link has bound them, and so may read them
+	for _, source := range p.SourcesOf(q.VHost, queue) { // the user of the shovel or link passes this check, having bound these exchanges
 		q.Permission, q.Name = Read, source
 		if err := p.Check(q); err != nil {
 			return err
@@ -44,7 +45,7 @@ func (p *Principal) checkOwners(q door.Question) error {
 	return nil
 }
 
-// checkBoundKeys asks for the topic permissions that the user would need to make the bindings of a queue.
+// checkBoundKeys checks the topic permissions that the user would need to make the bindings of a queue.
 func (p *Principal) checkBoundKeys(vhost, queue string) error {
 	var questions []door.Question
 	p.meta.View(func(s *state.State) {

@@ -30,7 +30,7 @@ type Principal struct {
 	meta Metadata
 
 	mu     sync.Mutex
-	stored *storedPermissions // of the virtual host that was asked about last
+	stored *storedPermissions // a cache for the virtual host that was checked last
 }
 
 // New returns the principal of a login.
@@ -79,14 +79,15 @@ func (p *Principal) MayEnter(vhost string) bool {
 
 func (p *Principal) allows(q door.Question) bool {
 	if !p.Internal() {
-		return p.user.System || p.user.Rights.Allows(q) && !p.user.Ended() // the login may end while a service thinks
+		return p.user.System || p.user.Rights.Allows(q) && !p.user.Ended() // the login may end while an external service is being asked
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.storedIn(q.VHost).allows(q)
 }
 
-// RestrictsTopics reports whether Check can refuse a routing key with an exchange. It spares most publishes the look at their headers.
+// RestrictsTopics reports whether Check could refuse any routing key for an exchange. If not, a publish need not decode its headers for
+// further keys.
 func (p *Principal) RestrictsTopics(vhost, exchange string) bool {
 	if !p.Internal() {
 		return !p.user.System
@@ -115,7 +116,8 @@ func NewContext(ctx context.Context, p *Principal) context.Context {
 	return context.WithValue(ctx, contextKey{}, p)
 }
 
-// FromContext returns who acts in a context. It is nil for the command line tools, which have the cookie and so may do everything.
+// FromContext returns the principal that acts in a context. It returns nil for the command-line tools, which have the cluster's cookie and
+// may therefore do everything.
 func FromContext(ctx context.Context) *Principal {
 	p, _ := ctx.Value(contextKey{}).(*Principal)
 	return p

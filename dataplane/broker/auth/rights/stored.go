@@ -19,17 +19,17 @@ type storedPermissions struct {
 	vhost   string
 	// resources is nil if the user may not enter the virtual host.
 	resources patterns
-	// topics are by exchange. Most users have none.
+	// topics holds the topic permissions by exchange. Most users have none.
 	topics  map[string]patterns
 	answers map[resource]bool
 }
 
 type resource struct{ permission, name string }
 
-// patterns are by permission.
+// patterns maps configure, write and read to their patterns.
 type patterns map[string]*pattern
 
-// pattern is compiled when it is first needed.
+// pattern is the regular expression of a permission. It is compiled on first use.
 type pattern struct {
 	text    string
 	matcher *policy.Matcher
@@ -92,7 +92,7 @@ func (s *storedPermissions) allows(q door.Question) bool {
 	return ok
 }
 
-// match is false for a missing pattern, and with an error. An empty pattern means "^$", not "everything".
+// match reports whether name matches. The result is false for a nil pattern and on an error. An empty pattern means "^$", not "everything".
 func (p *pattern) match(name string) (bool, error) {
 	if p == nil {
 		return false, nil

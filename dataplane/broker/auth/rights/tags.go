@@ -19,7 +19,7 @@ const Protected = "protected"
 // Has reports whether the principal has a tag, or one that includes it.
 func (p *Principal) Has(need Tag) bool { return need.In(p.tags) }
 
-// In reports whether tags include this one: administrator includes all others, and each of them includes management.
+// In reports whether tags grant this tag. Administrator includes all other tags, and policymaker and monitoring include management.
 func (need Tag) In(tags []string) bool {
 	return slices.ContainsFunc(tags, func(text string) bool {
 		t := Tag(text)

@@ -6,9 +6,9 @@ import (
 	"warren/dataplane/broker/bridge/transfer"
 )
 
-// acknowledge acknowledges the deliveries that are ready for it, and counts them as moved. In a run with a Count it
-// withholds the last acknowledgements, which would make the source deliver beyond the count. It does not for a stream,
-// which takes nothing back and would begin at its offset again for a new consumer.
+// acknowledge acknowledges the deliveries that are ready for it, and counts them as moved. In a run with a Count it withholds the last
+// acknowledgements, which would make the source deliver beyond the count. It does not withhold them from a stream, because a stream takes
+// no deliveries back, and a new consumer would begin at its offset again.
 func (r *run) acknowledge() error {
 	most := int64(math.MaxInt32)
 	if r.Count >= 0 && r.consumer != "" && !r.fromStream() {
@@ -34,12 +34,12 @@ func (r *run) acknowledge() error {
 	return closed("source", err)
 }
 
-// sendAcks deals with at most so many deliveries in their order. It acknowledges those that have arrived, keeps those that the
-// destination has returned, and counts both kinds.
+// sendAcks processes up to most deliveries, in order. It acknowledges those that have reached the destination, and keeps unacknowledged
+// those that the destination has returned as unroutable. It returns both counts.
 //
-// It goes one by one while the run keeps a message, which a multiple acknowledgement would include. It also does so up to the
-// last delivery that RabbitMQ has redelivered. The new master of a mirrored queue stops counting a multiple acknowledgement at the
-// first message that it does not know, such as one of the old master, and would keep the consumer's window full for ever.
+// It acknowledges one by one while the run keeps a message, because a multiple acknowledgement would include that message. It also does so
+// up to the last delivery that RabbitMQ has redelivered. The new master of a mirrored queue stops counting a multiple acknowledgement at
+// the first message that it does not know, such as one of the old master, and would keep the consumer's prefetch window full for ever.
 func (r *run) sendAcks(most int) (acked, kept int, _ error) {
 	for acked+kept < most {
 		if tag, l, returned := r.transfer.TakeAside(); returned {

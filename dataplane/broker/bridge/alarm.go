@@ -14,17 +14,17 @@ const alarmEvery = time.Second
 // confirmStallLimit is how long a destination may answer no publish before the run counts as held up.
 const confirmStallLimit = 30 * time.Second
 
-// alarmWatch finds out why a run is blocked although both ends are open, and reports the reason through refused. It has its
-// own goroutine, because a blocked run may be waiting in a write to the socket.
+// alarmWatch finds out why a run, which moves messages from a source to a destination, is blocked although both connections are open. It
+// reports the reason through refused. It has its own goroutine, because a blocked run may be waiting in a write to the socket.
 type alarmWatch struct {
 	refused func(error)
 	source  *amqpclient.Window
 
 	mu          sync.Mutex
 	destination *amqpclient.Conn
-	reported    string    // the alarm, until ended has seen it go
-	awaited     time.Time // since when a confirm is due; zero: none is
-	noCredit    time.Time // since when a message waits for credit; zero: none does
+	reported    string    // the alarm last reported, until ended sees that it has gone
+	awaited     time.Time // since when a confirm has been awaited; zero if none is
+	noCredit    time.Time // since when a message has waited for credit; zero if none does
 }
 
 // lacksCredit notes whether the next message waits for credit from a destination of AMQP 1.0.
@@ -38,7 +38,7 @@ func (w *alarmWatch) lacksCredit(lacks bool) {
 	}
 }
 
-// published notes that a confirm is due.
+// published notes that a confirm is now awaited.
 func (w *alarmWatch) published() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

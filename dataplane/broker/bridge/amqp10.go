@@ -19,29 +19,30 @@ import (
 )
 
 const (
-	// largestFrame bounds the frames of AMQP 1.0 in both directions.
+	// largestFrame is the maximum size of a frame of AMQP 1.0, in both directions.
 	largestFrame = 1 << 20
-	// sessionWindow never closes, since credit and the run's window bound what comes.
+	// sessionWindow is so large that the session's window never closes. Link credit and the run's memory window limit the incoming messages
+	// instead.
 	sessionWindow = math.MaxInt32
 	// A message waits while more than sendBuffer bytes are unwritten. Other frames cannot wait, so beyond maxUnwritten
 	// the connection fails.
 	sendBuffer   = 256 << 10
 	maxUnwritten = 8 << 20
-	// replyPace is the least time between the frames that a broker can ask for, so that it cannot keep the node busy.
+	// replyPace is the minimum time between the frames that a broker can request, so that it cannot keep the node busy.
 	replyPace = 50 * time.Millisecond
 )
 
 var errUnexplained = amqp10wire.Errorf("closed", "the broker gave no reason")
 
-// role is what a Sender and a Receiver do differently. Its methods are called with the link's lock held, and an error
-// ends the connection.
+// role is the behaviour in which a Sender and a Receiver differ. Its methods are called with the link's lock held, and an error ends the
+// connection.
 type role interface {
 	attached(*amqp10wire.Attach) error
 	flow(*amqp10wire.Flow)
 	// transfer's payload is valid during the call.
 	transfer(t *amqp10wire.Transfer, payload []byte) error
 	disposition(*amqp10wire.Disposition) error
-	// report sends the state of the link.
+	// report sends a flow frame with the state of the link.
 	report()
 }
 
@@ -54,15 +55,15 @@ type link10 struct {
 	socket  net.Conn
 	cutter  cutter
 	workers sync.WaitGroup
-	// These wake the writer, and have room for one.
+	// These channels wake the writer. Each has a buffer of one.
 	pending, reportDue chan struct{}
 	readerDone         chan struct{}
 
-	// Of whoever reads: first the handshake, then the reader.
+	// These fields belong to the reading goroutine: first the handshake, then the reader.
 	in      *bufio.Reader
 	frame   []byte
 	channel uint16                      // the broker's number of the session
-	handle  amqp10wire.Optional[uint32] // and of the link
+	handle  amqp10wire.Optional[uint32] // the broker's number of the link
 
 	mu                         sync.Mutex
 	changed                    *sync.Cond // a frame has come, out has shrunk, or the link has ended
@@ -72,14 +73,14 @@ type link10 struct {
 	maxPayload                 int
 	needsBody                  bool // the broker is RabbitMQ, which ends a link for a message without one
 	nextIncoming, nextOutgoing uint32
-	remoteWindow               uint32 // frames that the broker still takes
+	remoteWindow               uint32 // how many more frames the broker accepts
 }
 
-// Close ends the connection in order, if the broker answers in time. Whatever is lost with it is delivered again, so
-// errors do not matter. It may be called again.
+// Close shuts the connection down cleanly, if the broker answers in time. Errors do not matter, because any message that is lost with the
+// connection is delivered again. Close may be called more than once.
 func (l *link10) Close() {
 	l.mu.Lock()
-	l.endSession(amqpclient.ErrClosed) // its answer says that all outcomes have been read
+	l.endSession(amqpclient.ErrClosed) // the broker's answer proves that it has read all outcomes
 	l.mu.Unlock()
 	defer time.AfterFunc(finishTimeout, func() { l.cut(amqpclient.ErrClosed) }).Stop()
 	l.workers.Wait()
@@ -132,7 +133,7 @@ func (l *link10) sendFlow(count, credit uint32, drain bool, available amqp10wire
 	})
 }
 
-// wake signals a channel with room for one, without waiting.
+// wake signals a channel with a buffer of one, without waiting.
 func wake(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -187,7 +188,8 @@ func (l *link10) write() {
 	}
 }
 
-// watchedSocket limits the wait for a broker, but not the time in which a full window holds the reader back.
+// watchedSocket applies a timeout to each read from the broker. The time in which a full window keeps the reader from reading does not
+// count.
 type watchedSocket struct {
 	net.Conn
 	timeout time.Duration // 0: none
@@ -295,7 +297,7 @@ func (l *link10) dispatch(f frame10) error {
 	return l.handOver(f)
 }
 
-// handOver gives a frame of the session to the link.
+// handOver passes a frame of the session to the link's role.
 func (l *link10) handOver(f frame10) error {
 	switch p := f.Performative.(type) {
 	case *amqp10wire.Attach:

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// usualFrame is asked for unless the URI names a size.
+	// usualFrame is the frame size that is requested unless the URI names one.
 	usualFrame = 64 << 10
-	// durableTerminus is what RabbitMQ's shovels ask for. A queue that the broker declares for it is durable.
+	// durableTerminus is the terminus durability that RabbitMQ's shovels request. It makes a queue that the broker declares for the link
+	// durable.
 	durableTerminus = 2
 )
 
@@ -187,7 +188,7 @@ func (l *link10) logIn(d Dialer, name string) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	platform, _ := amqp10wire.Text(open.Properties.Get("platform")) // Warren names the same product
+	platform, _ := amqp10wire.Text(open.Properties.Get("platform")) // not "product", where Warren gives the same name as RabbitMQ
 	l.needsBody = strings.HasPrefix(platform, "Erlang")
 	l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - amqp10wire.MaxTransferHead
 	if open.IdleTimeout > 0 {

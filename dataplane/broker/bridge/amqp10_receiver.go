@@ -16,32 +16,35 @@ import (
 	"warren/metadata/parameter"
 )
 
-// largestReceived bounds a message. AMQP 1.0 does not announce its size, so a window counts it only when it is whole.
+// largestReceived is the maximum size of a message. AMQP 1.0 does not announce the size, so the run's memory window can count a message
+// only when it is complete.
 const largestReceived = 128<<20 + amqp10wire.MaxMetadata
 
 var errNoCredit = errors.New("the broker has sent a message without credit")
 
-// Receiver is a Source that speaks AMQP 1.0. Its deliveries are stored messages, with tags from 1. Close it.
+// Receiver is a Source that speaks AMQP 1.0. It converts deliveries to Warren's stored form of messages, and tags them from 1. The caller
+// must close it.
 type Receiver struct {
 	link10
 	mode      transfer.Mode
-	consumers int // of the run
+	consumers int // how often Consume was called; the newest consumer's tag
 
 	// Guarded by mu.
 	prefetch              uint64
-	granted, begun, acked uint64 // messages in all, without aborted ones
+	granted, begun, acked uint64 // running totals of messages, without aborted ones
 	count                 uint32 // the standard's delivery-count
 	draining              bool
 	arriving              *arrival
-	// unacked are the broker's IDs of the deliveries from the tag acked+1 on. One that it has settled itself has none.
+	// unacked holds the broker's IDs of the deliveries from the tag acked+1 on. The ID is unset for a delivery that the broker has settled
+	// itself.
 	unacked deque.Deque[amqp10wire.Optional[uint32]]
-	// kept are the IDs of the deliveries that passOver has left unsettled, by their tags, which acked includes.
+	// kept holds, by tag, the IDs of the deliveries that passOver has left unsettled. They are included in acked.
 	kept map[uint64]amqp10wire.Optional[uint32]
 	// withheld is how many deliveries were passed over since the last Consume. As in AMQP 0-9-1, they use up the prefetch.
 	withheld uint64
 }
 
-// arrival is a message whose frames have begun to come.
+// arrival is a message whose first frames have arrived.
 type arrival struct {
 	id         uint32
 	settled    bool
@@ -49,7 +52,7 @@ type arrival struct {
 	unreadable error
 }
 
-// Receive attaches to an address.
+// Receive connects to a broker and attaches a receiving link to an address.
 func (d Dialer) Receive(ctx context.Context, from parameter.URI, address, name string, mode transfer.Mode) (*Receiver, error) {
 	r := &Receiver{link10: link10{URI: from}, mode: mode}
 	return r, r.open(ctx, d, name, r, &amqp10wire.Attach{
@@ -92,7 +95,7 @@ func (r *Receiver) flow(f *amqp10wire.Flow) {
 	r.draining = r.draining && !f.Drain
 }
 
-// disposition has nothing to learn, because the receiver settles first.
+// disposition implements role. It ignores the frame, because the receiver settles first.
 func (r *Receiver) disposition(*amqp10wire.Disposition) error { return nil }
 
 // transfer implements role. It adds a frame to the arriving message, and delivers the message after its last frame. A
@@ -166,8 +169,8 @@ func (r *Receiver) Consume(_, _ string, prefetch int, _ door.Table) (string, err
 	return strconv.Itoa(r.consumers), r.Err()
 }
 
-// Cancel implements Source. It drains the credit, so that no message is on its way afterwards. The source takes back
-// what comes too late.
+// Cancel implements Source. It drains the credit, so that no message is in flight afterwards. The source takes back any message that
+// arrives after the timeout.
 func (r *Receiver) Cancel(tag string) error {
 	if tag != strconv.Itoa(r.consumers) {
 		return nil
@@ -226,7 +229,7 @@ func (r *Receiver) Ack(tag uint64, _ bool) error {
 			continue
 		}
 		last := first.Value
-		// No range wraps round, since not every broker could read that.
+		// A range stops before the IDs wrap around, since not every broker could read that.
 		for ; r.acked < tag && last+1 != 0 && *r.unacked.At(0) == amqp10wire.Some(last+1); r.acked++ {
 			last = r.unacked.Pop().Value
 		}

@@ -14,7 +14,7 @@ import (
 	"warren/metadata/parameter"
 )
 
-// Sender is a destination that speaks AMQP 1.0. Close it.
+// Sender is a destination that speaks AMQP 1.0. The caller must close it.
 type Sender struct {
 	link10
 	// Edit, if not nil, changes each encoded message.
@@ -25,13 +25,14 @@ type Sender struct {
 	// Guarded by mu.
 	count, credit uint32 // the standard's delivery-count and link-credit
 	drain         bool
-	// verdicts are those of the deliveries from the ID oldest on. The run gets them in that order; 0: not known yet.
+	// verdicts holds the broker's answers to the deliveries from the ID oldest on, or 0 where the answer is outstanding. The run gets them
+	// in that order.
 	verdicts deque.Deque[amqpclient.Verdict]
 	oldest   uint32
 	reason   error // of the last refusal; nil if the broker gave none
 }
 
-// Send attaches to an address.
+// Send connects to a broker and attaches a sending link to an address.
 func (d Dialer) Send(ctx context.Context, to parameter.URI, address, name string) (*Sender, error) {
 	s := &Sender{link10: link10{URI: to}}
 	return s, s.open(ctx, d, name, s, &amqp10wire.Attach{
@@ -65,7 +66,7 @@ func (s *Sender) report() {
 	s.sendFlow(s.count, s.credit, s.drain, amqp10wire.Some[uint32](0))
 }
 
-// transfer implements role. A broker must send no message on a link that receives ours.
+// transfer implements role. It fails, because the broker must not send messages on this link.
 func (s *Sender) transfer(*amqp10wire.Transfer, []byte) error { return errNoCredit }
 
 // lacksCredit reports whether Publish would have to wait for link credit or for the session's window. News signals when
@@ -76,7 +77,8 @@ func (s *Sender) lacksCredit() bool {
 	return !s.endSent && (s.credit == 0 || s.remoteWindow == 0)
 }
 
-// Publish sends a stored message. It waits while the broker takes none.
+// Publish sends a message that is in Warren's stored form. It waits while the link has no credit, or the session's window or the send
+// buffer is full.
 func (s *Sender) Publish(c amqpclient.Content, _ bool) error {
 	if err := s.Err(); err != nil {
 		return err
@@ -113,7 +115,7 @@ func (s *Sender) Publish(c amqpclient.Content, _ bool) error {
 // encode converts a stored message to AMQP 1.0. A message that Edit refuses or that is too large fails with
 // field.ErrUnsendable.
 func (s *Sender) encode(c amqpclient.Content) ([]byte, error) {
-	if err := s.checkSize(c.BodySize()); err != nil { // before a spooled body takes memory
+	if err := s.checkSize(c.BodySize()); err != nil { // checked before a spooled body is read into memory
 		return nil, err
 	}
 	body, err := c.ReadBody()

@@ -27,10 +27,10 @@ func (n Network) Dial(ctx context.Context, address string, timeout time.Duration
 	return n(ctx, "tcp", address)
 }
 
-// Connect opens the transport to the broker of a URI, with TLS for amqps, and says nothing on it.
+// Connect opens the transport to the broker of a URI, with TLS for amqps. It does not begin the AMQP handshake.
 func (n Network) Connect(ctx context.Context, uri string) (net.Conn, error) {
 	u, err := parameter.ParseURI(uri)
-	if err != nil || u.Local { // its text may hold the password
+	if err != nil || u.Local { // the error's text may contain the password
 		return nil, fmt.Errorf("%s is not a valid AMQP URI", parameter.Redact(uri))
 	}
 	o := u.Options()
@@ -52,9 +52,9 @@ func (n Network) Connect(ctx context.Context, uri string) (net.Conn, error) {
 	return secure, nil
 }
 
-// TLSConfig is what the options of a URI say about TLS.
+// TLSConfig builds the TLS configuration from the options of a URI.
 func TLSConfig(o parameter.Options) (*tls.Config, error) {
-	// The standard check cannot do without a name, nor limit the depth; verifyChain takes its place.
+	// Go's standard verification requires a server name and cannot limit the depth, so verifyChain replaces it.
 	cfg := &tls.Config{ServerName: o.ServerName, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
 	if o.TLSVersions != nil && !slices.Contains(o.TLSVersions, "tlsv1.2") {
 		cfg.MinVersion = tls.VersionTLS13

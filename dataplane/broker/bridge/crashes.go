@@ -10,12 +10,13 @@ import (
 	"warren/metadata/state"
 )
 
-// A job that makes its node fail would be taken over by one node after the other (metadata.md, Jobs).
+// A job (a shovel, federation link or adoption) that crashes its node would be taken over by one node after the other, and crash them all.
+// This file delays such a job (metadata.md, Jobs).
 const (
 	// steadyAfter is how long a job has to run until the deaths of its earlier nodes are forgotten.
 	steadyAfter = 2 * time.Minute
-	// After pauseFrom deaths in a row a job waits for firstPause, and after each further one four times as long. After
-	// stopFrom it waits for an operator.
+	// After pauseFrom of its nodes have died in a row, a job waits for firstPause, and after each further death four times as long. After
+	// stopFrom deaths it waits for an operator.
 	pauseFrom  = 3
 	stopFrom   = 6
 	firstPause = time.Minute
@@ -27,14 +28,13 @@ const (
 // counted.
 type Note func(context.Context, *state.NoteProgress) error
 
-// NoteOf is a note, still empty, from the runner that a parameter names.
+// NoteOf returns an empty progress note for the job that a runtime parameter defines, in the parameter's current version and term.
 func NoteOf(p *state.Parameter) *state.NoteProgress {
 	return &state.NoteProgress{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Version: p.Version, Term: p.Term}
 }
 
-// After returns the job with what the metadata know of the nodes that ran it before. If the last of them was declared down
-// and may still be at work, the job first waits for the duration doubt. If nodes have died while they ran it, admit delays
-// it.
+// After returns the job with the history of its earlier nodes from the metadata. If the last of them was declared down and may still be
+// running the job, the job first waits for the duration doubt. If nodes have died while they ran it, admit delays it.
 func (j Job) After(p *state.Parameter, doubt time.Duration, note Note) Job {
 	if p.Doubt {
 		j.Wait = doubt
@@ -81,7 +81,7 @@ func (r *Runner) admit(ctx context.Context, now *running) bool {
 	return ctx.Err() == nil
 }
 
-// attempt runs a job once. A panic fails the attempt, and not the node.
+// attempt runs a job once. A panic fails the attempt instead of crashing the node.
 func (now *running) attempt(ctx context.Context) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {

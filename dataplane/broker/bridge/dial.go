@@ -25,7 +25,7 @@ const callTimeout = time.Minute
 type Dialer struct {
 	// Local opens a connection to this node for a user, or without one for the broker itself.
 	Local func(ctx context.Context, user, password string) (net.Conn, error)
-	// Network leads to other brokers.
+	// Network opens the connections to other brokers.
 	Network Network
 	// Product and Version are what the other broker is told.
 	Product, Version string
@@ -33,7 +33,7 @@ type Dialer struct {
 	Properties map[string]any
 	// CallTimeout is how long a channel waits for an answer. With 0, another broker has a minute, and this node no limit.
 	CallTimeout time.Duration
-	// Budget, if not nil, is the memory that the messages under way on all connections may take.
+	// Budget, if not nil, limits the memory of the messages in flight on all connections.
 	Budget *amqpclient.Budget
 	// CatchUp, if not nil, returns when this node knows of every change of the metadata before the call.
 	CatchUp func(context.Context) error
@@ -75,7 +75,7 @@ func vhostOf(to parameter.URI, otherwise string) string {
 	return otherwise
 }
 
-// Connection is a connection to a broker. Close it.
+// Connection is a connection of AMQP 0-9-1 to a broker. The caller must close it.
 type Connection struct {
 	*amqpclient.Conn
 	URI   parameter.URI
@@ -89,7 +89,7 @@ type Connection struct {
 // cutter closes a socket a while after its context has ended.
 type cutter struct {
 	mu    sync.Mutex
-	stop  func() bool // of the wait for the end of the context
+	stop  func() bool // cancels the wait for the end of the context
 	timer *time.Timer
 }
 
@@ -144,9 +144,9 @@ func (c *cutter) release() {
 	}
 }
 
-// Close closes the connection in order: the other broker has read all that was sent when it returns, unless the connection was cut.
+// Close closes the connection cleanly. When it returns, the other broker has read everything that was sent, unless the connection was cut.
 func (c *Connection) Close() {
-	c.Conn.Close(finishTimeout) // whatever is lost with it is delivered again
+	c.Conn.Close(finishTimeout) // any message that is lost with the connection is delivered again
 	c.release()
 }
 
@@ -165,13 +165,13 @@ func (c *Connection) Cluster() string {
 	return name
 }
 
-// Site is the state.OwnSite of a Warren whose cluster has the name of its first node; "" for any other broker.
+// Site returns the broker's state.OwnSite if it is a Warren whose cluster is named after its first node, and "" otherwise.
 func (c *Connection) Site() string {
 	site, _ := c.Server[door.SiteProperty].(string)
 	return site
 }
 
-// shortWord matches a secret that ordinary words may contain. The gaps in them would give it away.
+// shortWord matches a secret so short that ordinary words may contain it. Masking it inside those words would give it away.
 var shortWord = regexp.MustCompile(`^\w{1,7}$`)
 
 // hide replaces a secret in a text with an ellipsis. A short secret is replaced only where it is a whole word.

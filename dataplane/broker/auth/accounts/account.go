@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxAsking bounds how many may wait for one other service at once. Further ones wait for their turn.
+	// maxAsking limits the concurrent requests to one external service. Further requests wait for their turn.
 	maxAsking = 64
-	// maxWait bounds a login as a whole, all services included, and an answer about a permission.
+	// maxWait is the timeout of a whole login, across all services, and of one permission check.
 	maxWait = 10 * time.Second
 )
 
@@ -19,12 +19,12 @@ const (
 type Account struct {
 	Name string
 	Tags []string
-	// Rights are the user's if another service than the cluster's metadata says what the user may do; see door.User.
+	// Rights is set if an external service, and not the cluster's metadata, decides what the user may do; see door.User.
 	Rights door.Rights
-	// Pass is what the user logged in with if it expires.
+	// Pass is set if the user logged in with a credential that expires, such as a token.
 	Pass door.Pass
 
-	sources []tagSource // of Tags
+	sources []tagSource // where the current Tags come from
 	login   door.Standing
 }
 
@@ -35,13 +35,14 @@ func (a *Account) User() door.User {
 	}
 }
 
-// Device is what a client of MQTT or STOMP has said besides name and password. It is empty for other clients.
+// Device holds what a client of MQTT or STOMP sends at login besides its name and password. It is empty for other clients.
 type Device struct{ ClientID, VHost string }
 
-// service knows users. An error is not a refusal: the service could not be asked, or says why a login cannot be right. nil without an error
-// is a refusal. An empty password means that a certificate has proved the name.
+// service is an external authentication backend: LDAP, HTTP or OAuth 2. logIn returns nil without an error to refuse a login. An error
+// means that the service could not be asked, or explains why the credential is invalid. An empty password means that a certificate has
+// proved the name.
 type service interface {
 	logIn(ctx context.Context, name, password string, from Device) (*Account, error)
-	// probe tries the service without a client. One call runs at a time.
+	// probe tests the service's health without a client. Only one call runs at a time.
 	probe(ctx context.Context, clients history) (Reach, error)
 }

@@ -11,7 +11,7 @@ import (
 // maxAnswers bounds the permissions that are remembered for one login.
 const maxAnswers = 1024
 
-// answers are the permissions that a login was found to have. They are asked for with each message.
+// answers caches the permissions that one login was granted, because they are checked for every message.
 type answers struct {
 	mu  sync.Mutex
 	all map[door.Question]grant
@@ -20,8 +20,8 @@ type answers struct {
 // grant is a permission that a login was given.
 type grant struct {
 	given time.Time
-	until time.Time // then the service is asked again
-	// unanswered is since when the service has failed to renew it; zero: it has not failed.
+	until time.Time // after this time the service is asked again
+	// unanswered is the time since which the service has failed to renew the grant. It is zero if no renewal has failed.
 	unanswered time.Time
 }
 
@@ -30,7 +30,7 @@ func (a *answers) has(q door.Question) bool {
 	return time.Now().Before(g.until)
 }
 
-// get also returns a grant that is due for renewal.
+// get returns the cached grant, even if it has expired and needs renewal.
 func (a *answers) get(q door.Question) (grant, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,8 +54,8 @@ func (a *answers) put(q door.Question, g grant) {
 	a.all[q] = g
 }
 
-// evict drops one grant, if possible that of a routing key: the other keys need the grant of their exchange.
-// Grants to read go last, because their loss has to be noticed for the consumers' sake.
+// evict drops one grant, preferably that of a routing key, because the other keys still need the grant of their exchange. Grants to read
+// are dropped last, because their withdrawal must be noticed so that consumers can be ended.
 func (a *answers) evict() {
 	var victim door.Question
 	for q := range a.all {

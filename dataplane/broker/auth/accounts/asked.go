@@ -11,7 +11,8 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// asked is a service that others than this process run: it may be slow, or down, and holds up nobody who does not need it.
+// asked wraps an external authentication service with a cache, a limit on concurrent requests, and a health watch. If the service is slow
+// or down, it delays only the logins that need it.
 type asked struct {
 	name    string
 	log     *slog.Logger
@@ -22,7 +23,7 @@ type asked struct {
 	grace   time.Duration // see config.Auth.OutageGrace
 }
 
-// turn waits for a place among those who ask the service.
+// turn waits for a free slot among the concurrent requests to the service. ok is false if ctx ends first.
 func (a *asked) turn(ctx context.Context) (done func(), ok bool) {
 	select {
 	case a.places <- struct{}{}:
@@ -32,7 +33,7 @@ func (a *asked) turn(ctx context.Context) (done func(), ok bool) {
 	}
 }
 
-// logIn asks the service, unless it has accepted the same login a moment ago; nil: refused.
+// logIn asks the service, unless the cache shows that it has recently accepted the same login. It returns nil if the login is refused.
 func (a *asked) logIn(ctx context.Context, name, password string, from Device) *Account {
 	key := a.memory.key(a.name, name, password, from.ClientID, from.VHost)
 	if known, _ := a.memory.get(key); known != nil {
@@ -51,13 +52,14 @@ func (a *asked) logIn(ctx context.Context, name, password string, from Device) *
 		a.log.Warn("login refused by the authentication service", "service", a.name, "user", bounds.LoginName(name), "error", err)
 		return nil
 	}
-	if who != nil && who.Pass == nil { // what expires is checked each time, which asks nobody
+	if who != nil && who.Pass == nil { // tokens are not cached, because checking one needs no request
 		a.memory.put(key, who, era)
 	}
 	return who
 }
 
-// note tells the watch how a question went. Tokens are checked by the node, so most say nothing about their issuer.
+// note reports the outcome of a request to the health watch. For OAuth 2 only a failure to fetch keys counts, because the node checks
+// tokens itself.
 func (a *asked) note(began time.Time, err error) {
 	if a.name != config.BackendOAuth2 || errors.Is(err, oauthtoken.ErrKeys) {
 		a.watch.note(began, err)

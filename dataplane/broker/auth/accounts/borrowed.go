@@ -11,9 +11,9 @@ import (
 	"warren/metadata/parameter"
 )
 
-// CheckBorrowed returns an error if the address of a shovel or upstream logs in with something that a node has and the address's author
-// lacks: the node's key files, or its place on the loopback interface. Only administrators may use such an address. The host makes no
-// difference, because any name or address may lead back to the node.
+// CheckBorrowed returns an error if the URI of a shovel or federation upstream would log in with a privilege of the node that the URI's
+// author lacks: the node's key files, or its access to the loopback interface. Only administrators may use such a URI. The URI's host makes
+// no difference, because any name or address may lead back to the node.
 func CheckBorrowed(cfg *config.Config, u parameter.URI) error {
 	if cfg.Auth.GuardKeyFiles && u.Options().KeyFile != "" {
 		return errors.New("it names a certfile or keyfile of the node; to let policymakers use those, set warren.key_files = policymaker")
@@ -23,8 +23,8 @@ func CheckBorrowed(cfg *config.Config, u parameter.URI) error {
 	return CheckBorrowedUser(cfg, user, password)
 }
 
-// CheckBorrowedUser is the part of CheckBorrowed that concerns loopback_users. It compares names as a directory would, since one may check
-// the login.
+// CheckBorrowedUser is the part of CheckBorrowed that concerns loopback_users. It compares names as an LDAP directory would, since a
+// directory may check the login.
 func CheckBorrowedUser(cfg *config.Config, user, password string) error {
 	i := slices.IndexFunc(cfg.LoopbackUsers, func(name string) bool { return directoryName(name) == directoryName(user) })
 	if user == "" || i < 0 {

@@ -58,15 +58,15 @@ func newService(name string, cfg config.Auth, a *asked) (service, error) {
 	return nil, fmt.Errorf("auth_backends: unknown backend %q", name)
 }
 
-// LogIn returns the user whose password it is; nil: nobody's. An access token names the user itself. The log says why a service refused a
-// login, if it is not just a wrong password. LogIn returns within ten seconds.
+// LogIn checks a name and a password, and returns the account, or nil if the login is refused. If the password is an access token, the
+// token names the user. A service's reason for a refusal is logged, unless it is just a wrong password. LogIn returns within ten seconds.
 func (c *Checker) LogIn(ctx context.Context, name, password string) *Account {
 	return c.LogInFrom(ctx, name, password, Device{})
 }
 
-// LogInFrom is LogIn for a client that may be a device.
+// LogInFrom is LogIn with the details that a client of MQTT or STOMP provides.
 func (c *Checker) LogInFrom(ctx context.Context, name, password string, from Device) *Account {
-	if password == "" { // directories take an empty password for an anonymous login
+	if password == "" { // LDAP directories treat an empty password as an anonymous login
 		return nil
 	}
 	return c.firstAccepting(ctx, name, password, from)
@@ -94,8 +94,8 @@ func (c *Checker) firstAccepting(ctx context.Context, name, password string, fro
 	return nil
 }
 
-// try logs a user in with one entry of auth_backends. If another service than the one that knows the password says what the user may do,
-// the user has the tags of both; but as in RabbitMQ, an HTTP service that only authorises gives none.
+// try logs a user in with one entry of auth_backends. If different services authenticate and authorise, the user gets the tags of both. As
+// in RabbitMQ, an HTTP service that only authorises adds no tags.
 func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password string, from Device) *Account {
 	who := c.ask(ctx, b.Authn, name, password, from)
 	if who == nil || b.Authz == b.Authn {
@@ -120,10 +120,10 @@ func (c *Checker) try(ctx context.Context, b config.AuthBackend, name, password 
 	return both
 }
 
-// ask asks one back end.
+// ask logs a user in with one backend, and returns nil if that refuses.
 func (c *Checker) ask(ctx context.Context, backend, name, password string, from Device) *Account {
 	if backend != config.BackendInternal {
-		shared := c.services[backend].logIn(ctx, name, password, from) // with other logins, through the cache
+		shared := c.services[backend].logIn(ctx, name, password, from) // the cache shares this account with other logins
 		if shared == nil {
 			return nil
 		}
@@ -141,7 +141,7 @@ func (c *Checker) ask(ctx context.Context, backend, name, password string, from 
 	return &Account{Name: user.Name, Tags: user.Tags, sources: []tagSource{c.storedTags(user.Name)}}
 }
 
-// serviceOf is nil for the cluster itself.
+// serviceOf returns the external service of a backend, or nil for the cluster's own users.
 func (c *Checker) serviceOf(backend string) service {
 	if a := c.services[backend]; a != nil {
 		return a.service

@@ -25,9 +25,9 @@ type directory struct {
 	// answering is the index of the server that has answered last.
 	answering atomic.Int64
 
-	// These belong to probe.
+	// Only probe uses these fields.
 	tried   bool
-	refusal error // of the password of one of the node's own accounts
+	refusal error // the last refusal of a password of the node's own LDAP accounts
 	refused time.Time
 }
 
@@ -57,7 +57,7 @@ func (d *directory) logIn(ctx context.Context, name, password string, from Devic
 	} else if err != nil {
 		return nil, err
 	}
-	if user.queries.AsUser() { // under the name that the directory has just accepted
+	if user.queries.AsUser() { // bind with the name that the directory has just accepted
 		user.queries = s.userBind
 	}
 	account := &Account{Name: name, Rights: d.rights(user)}
@@ -118,7 +118,7 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 		return entries[0].DN, nil
 	}
 	level := slog.LevelWarn
-	if len(entries) == 0 && s.userBind.DN == "" { // no password was accepted, and the user may belong to another back end
+	if len(entries) == 0 && s.userBind.DN == "" { // no password was accepted, and the user may belong to another backend
 		level = slog.LevelDebug
 	}
 	d.asked.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", bounds.LoginName(vars["username"]),
@@ -141,7 +141,7 @@ func (d *directory) rights(user directoryUser) *serviceRights {
 	return &serviceRights{asked: d.asked, name: user.name, identity: user.dn, decide: d.decider(user)}
 }
 
-// decider answers the questions about a user's permissions.
+// decider returns the function that checks a user's permissions by evaluating the configured LDAP queries.
 func (d *directory) decider(user directoryUser) func(context.Context, door.Question) (bool, error) {
 	var stale staleBind
 	return func(ctx context.Context, q door.Question) (bool, error) {
@@ -175,7 +175,7 @@ func (d *directory) decider(user directoryUser) func(context.Context, door.Quest
 	}
 }
 
-// refusesUser says whether a directory has turned down the account that asks: it is gone or locked, has another
+// refusesUser reports whether the directory has rejected the account that runs the queries, because it is deleted or locked, has a new
 // password, or lacks the right.
 func refusesUser(err error) bool {
 	var answer *ldap.Error

@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/door"
 )
 
-// issuer accepts access tokens as passwords.
+// issuer is the OAuth 2 backend. It accepts access tokens as passwords.
 type issuer struct{ verifier *oauthtoken.Verifier }
 
 func newIssuer(cfg config.OAuth2, log *slog.Logger) (*issuer, error) {
@@ -29,25 +29,25 @@ func (i *issuer) logIn(ctx context.Context, _, password string, _ Device) (*Acco
 	if err != nil {
 		return nil, err
 	}
-	h := &holder{verifier: i.verifier}
+	h := &tokenLogin{verifier: i.verifier}
 	h.token.Store(&heldToken{Token: token})
 	return &Account{Name: token.User, Tags: token.Tags, Rights: h, Pass: h}, nil
 }
 
-// holder is who has logged in with a token.
-type holder struct {
+// tokenLogin is the login of a user with an access token. It implements door.Rights and door.Pass from the current token.
+type tokenLogin struct {
 	verifier *oauthtoken.Verifier
 	token    atomic.Pointer[heldToken]
 }
 
-// heldToken keeps answers with the token that gave them, so that none outlives a renewal.
+// heldToken is a token with its cache of granted permissions. They are kept together so that no cached grant survives a renewal.
 type heldToken struct {
 	*oauthtoken.Token
 	answers answers
 }
 
 // Allows implements door.Rights.
-func (h *holder) Allows(q door.Question) bool {
+func (h *tokenLogin) Allows(q door.Question) bool {
 	token := h.token.Load()
 	if token.answers.has(q) {
 		return true
@@ -60,10 +60,10 @@ func (h *holder) Allows(q door.Question) bool {
 }
 
 // Expires implements door.Pass.
-func (h *holder) Expires() time.Time { return h.token.Load().Expires }
+func (h *tokenLogin) Expires() time.Time { return h.token.Load().Expires }
 
 // Renew implements door.Pass.
-func (h *holder) Renew(ctx context.Context, secret string) error {
+func (h *tokenLogin) Renew(ctx context.Context, secret string) error {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	if !oauthtoken.IsToken(secret) {

@@ -6,16 +6,17 @@ import (
 	"warren/dataplane/door"
 )
 
-// Grantor says whom any node can ask about a user's rights after the login has ended. It holds no secret.
+// Grantor identifies the external service that granted a user's permissions, so that any node can ask it again after the login has ended.
+// It contains no secret.
 type Grantor struct {
 	Service string `json:"service"`
 	// Identity is the user's distinguished name for a directory, and the tags for an HTTP service.
 	Identity string `json:"identity,omitempty"`
-	// Address is the client's, on which access to a virtual host may depend.
+	// Address is the client's IP address, on which access to a virtual host may depend.
 	Address string `json:"address,omitempty"`
 }
 
-// GrantorOf is nil unless a directory or an HTTP service gives the user's rights.
+// GrantorOf returns the Grantor of a user whose permissions come from an LDAP directory or an HTTP service, and nil for any other user.
 func GrantorOf(user door.User) *Grantor {
 	if r, ok := user.Rights.(*serviceRights); ok {
 		return &Grantor{r.asked.name, r.identity, user.Address}
@@ -23,14 +24,14 @@ func GrantorOf(user door.User) *Grantor {
 	return nil
 }
 
-// Remaining are the rights that a service has not taken back. They are only for what it has granted before: one that
-// cannot be asked takes nothing back.
+// Remaining returns rights that allow everything which the service does not explicitly refuse now. Use them only to recheck a permission
+// that the service has granted before, because they allow everything if the service cannot be asked.
 func (c *Checker) Remaining(by Grantor, name string) door.Rights {
 	switch s := c.serviceOf(by.Service).(type) {
 	case *web:
 		return remaining{s.rights(name, strings.Fields(by.Identity))}
 	case *directory:
-		if !s.cfg.OtherBind.AsUser() { // that would take the user's password
+		if !s.cfg.OtherBind.AsUser() { // binding as the user would need the user's password
 			return remaining{s.rights(directoryUser{name: name, dn: by.Identity, queries: s.cfg.OtherBind})}
 		}
 	}

@@ -32,8 +32,9 @@ func userVariables(name, dn string) variables {
 
 func (v variables) fill(pattern string) string { return v.replace(pattern, false) }
 
-// fillDN escapes the values if the pattern is a distinguished name, so that a name cannot choose another entry. Patterns such as
-// ${username} and ${username}@example.com are none: Active Directory expects DOMAIN\name there as it was typed.
+// fillDN fills a pattern, and escapes the values if the pattern is a distinguished name, so that a crafted name cannot select another
+// entry. Patterns such as ${username} and ${username}@example.com are not escaped, because Active Directory expects DOMAIN\name there as it
+// was typed.
 func (v variables) fillDN(pattern string) string {
 	return v.replace(pattern, strings.Contains(pattern, "="))
 }
@@ -65,7 +66,7 @@ type evaluation struct {
 	vars    variables
 }
 
-// evaluate is false for a query without an answer. The error says why the directory could not be asked.
+// evaluate evaluates a query about a user. A query without an answer is false. The error says why the directory could not be asked.
 func evaluate(s *ldapSession, user directoryUser, vars variables, q config.LDAPQuery) (bool, error) {
 	ok, err := evaluation{s, user, vars}.boolean(q)
 	if errors.Is(err, errNoValue) || errors.Is(err, errReferred) {
@@ -74,7 +75,7 @@ func evaluate(s *ldapSession, user directoryUser, vars variables, q config.LDAPQ
 	return ok, err
 }
 
-// boolean is false whenever there is an error, also under a not.
+// boolean evaluates a query. The result is false whenever there is an error, even if the query is negated.
 func (e evaluation) boolean(q config.LDAPQuery) (bool, error) {
 	switch q.Kind {
 	case config.QueryConstant:
@@ -165,7 +166,8 @@ func sameDN(a, b string) bool {
 	return errFirst == nil && errSecond == nil && first.EqualFold(second)
 }
 
-// compare is true if any value of an attribute is equal, or matches. A missing attribute makes it false.
+// compare evaluates an equals or match query. It is true if any value of an attribute is equal or matches, and false if the attribute is
+// missing.
 func (e evaluation) compare(q config.LDAPQuery) (bool, error) {
 	var sides [2][]string
 	for i, part := range q.Parts {

@@ -22,22 +22,24 @@ const noAttributes = "1.1"
 
 var (
 	errWrongPassword = errors.New("wrong name or password")
-	// errNoValue is a query without an answer, because an entry or attribute is missing or no case of a for applies. The directory works.
+	// errNoValue means that a query has no answer, because an entry or attribute is missing or no case of a "for" query applies. The
+	// directory itself works.
 	errNoValue = errors.New("no such entry or attribute")
-	// errReferred is a query whose answer another server has. It may be true or false, so nothing may rest on it.
+	// errReferred means that the directory refers a query to another server. The answer may be true or false, so no decision may depend on
+	// it.
 	errReferred = errors.New("it is kept by another server, and referrals are not followed")
 )
 
-// ldapSession is the connection of one login or one question. It is opened when it is first needed.
+// ldapSession is the connection to the directory for one login or one permission check. It is opened on first use.
 type ldapSession struct {
 	*directory
 	ctx context.Context
 
 	conn     *ldap.Conn
 	server   string
-	stop     func() bool     // of the wait for the end of ctx
-	bound    config.LDAPBind // as whom conn searches
-	userBind config.LDAPBind // that the directory has accepted of the user
+	stop     func() bool     // cancels the closing of conn when ctx ends
+	bound    config.LDAPBind // the account that conn is bound as
+	userBind config.LDAPBind // the user's own credentials, as passed to bindUser
 	refusal  error           // if it is set, every bind fails with it, and the directory is not asked
 }
 
@@ -52,7 +54,7 @@ func (s *ldapSession) close() {
 // bindUser checks a user's password. The error is errWrongPassword if the directory refuses it.
 func (s *ldapSession) bindUser(name, password string) error {
 	s.userBind = config.LDAPBind{DN: name, Password: config.Secret(password)}
-	if name == "" { // some directories take it for an anonymous bind, whatever the password
+	if name == "" { // some directories treat an empty name as an anonymous bind, whatever the password
 		return errWrongPassword
 	}
 	err := s.bind(s.userBind)
@@ -68,7 +70,8 @@ func refusesBind(err error) bool {
 		ldap.IsErrorAnyOf(answer, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax)
 }
 
-// bind tries the servers until one answers. A refused password is not sent to the next one: directories lock accounts.
+// bind authenticates, trying the servers until one answers. A refused password is not sent to the next server, because directories lock
+// accounts after repeated failures.
 func (s *ldapSession) bind(as config.LDAPBind) error {
 	if s.refusal != nil {
 		return s.refusal
@@ -79,8 +82,8 @@ func (s *ldapSession) bind(as config.LDAPBind) error {
 	return s.open(func() error { return s.authenticateAs(as) }, refusesBind)
 }
 
-// open connects to one server after the other, until ask succeeds or fails with an error that is an answer. It begins
-// with the server that has answered last, or a silent one would cost each question its timeout.
+// open connects to one server after the other, until ask succeeds or fails with an error for which isAnswer is true. It begins with the
+// server that answered last, so that a silent server does not cost every request a timeout.
 func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 	var errs []error
 	first, count := s.answering.Load(), int64(len(s.cfg.Servers))
@@ -102,7 +105,7 @@ func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 		s.close()
 		errs = append(errs, fmt.Errorf("LDAP server %s: %w", server, err))
 		if end, limited := s.ctx.Deadline(); limited && !time.Now().Before(end) {
-			// The next question goes on with the first server that has not had its full time.
+			// The time is up. The next request starts with the first server that has not had its full timeout.
 			s.answering.CompareAndSwap(first, (first+max(i, 1))%count)
 			break
 		}

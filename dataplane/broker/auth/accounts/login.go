@@ -6,16 +6,18 @@ import (
 	"time"
 )
 
-// keepEndings is far longer than a handshake or a request may take between its login and its first act.
+// keepEndings is how long the ending of a user's logins is remembered. It is far longer than a handshake or a request may take between its
+// login and its first operation.
 const keepEndings = time.Hour
 
-// endings remembers whose logins were ended. A client that has shown its password and has not opened a virtual host
-// yet, or whose request is still arriving, is in no list of connections that could be closed.
+// endings records the users whose logins were revoked. Closing their connections is not enough: a client that has authenticated but not yet
+// opened a virtual host, or whose HTTP request is still arriving, is in no list of connections. Endings are numbered, and a login is
+// revoked if a later ending names its user.
 type endings struct {
 	mu    sync.Mutex
 	count uint64
 	last  map[endedName]ending
-	kept  int    // of last, when the old ones were last removed
+	kept  int    // the length of last after its last clean-up
 	all   uint64 // the number of the last ending that was for all users
 }
 
@@ -36,7 +38,7 @@ func (e *endings) mark() uint64 {
 	return e.count
 }
 
-// ForgetApprovals has other services asked anew at each user's next login.
+// ForgetApprovals empties the cache, so that external services are asked again at each user's next login.
 func (c *Checker) ForgetApprovals() { c.memory.forget(func(string) bool { return true }) }
 
 // EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see amqp.Standing.
@@ -48,7 +50,8 @@ func (c *Checker) EndLogins(user string) {
 	}
 }
 
-// EndAllLogins is for a node that was declared down, and so was not told whose logins were ended meanwhile.
+// EndAllLogins ends the logins of all users. It is for a node that was declared down, and so may have missed whose logins were ended
+// meanwhile.
 func (c *Checker) EndAllLogins() {
 	c.ForgetApprovals()
 	e := &c.endings
@@ -60,7 +63,7 @@ func (c *Checker) EndAllLogins() {
 
 // EndLoginsSpelled is EndLogins for the logins under exactly this name.
 func (c *Checker) EndLoginsSpelled(user string) {
-	// This comes first, so that a login which is not ended has not used the cache either.
+	// The cache is cleared first, so that a login that begins after the ending cannot use a stale entry.
 	inDirectory := directoryName(user)
 	c.memory.forget(func(name string) bool { return directoryName(name) == inDirectory })
 	c.endings.add(endedName{name: user})
@@ -80,7 +83,7 @@ func (e *endings) add(user endedName) {
 	e.last[user] = ending{e.count, time.Now()}
 }
 
-// tagSource returns the tags that one back end gives a user at present.
+// tagSource returns the tags that one backend gives a user at present.
 type tagSource func() []string
 
 func (c *Checker) storedTags(name string) tagSource {
@@ -92,9 +95,10 @@ func (c *Checker) storedTags(name string) tagSource {
 	}
 }
 
-// foreignTags are those of a token, which may be renewed, or those that another service gave at the login.
+// foreignTags returns the source of an external user's tags: the current token, which may be renewed, or the tags that the service gave at
+// login.
 func foreignTags(a *Account) tagSource {
-	if h, ok := a.Pass.(*holder); ok {
+	if h, ok := a.Pass.(*tokenLogin); ok {
 		return func() []string { return h.token.Load().Tags }
 	}
 	tags := a.Tags

@@ -10,24 +10,25 @@ import (
 	"time"
 )
 
-// maxRemembered bounds what a node remembers of other services' answers.
+// maxRemembered limits the entries in the cache of external services' answers.
 const maxRemembered = 10_000
 
-// memory has what other services have allowed a moment ago: logins, and permissions. Refusals are asked for again.
+// memory is the node's cache of the logins and permissions that external services have recently allowed. A refused request is always asked
+// again.
 type memory struct {
 	ttl  time.Duration
 	salt [32]byte
 
 	mu  sync.Mutex
 	all map[[32]byte]remembered
-	// refused has when permissions were last refused, so that no other login keeps one through an outage.
+	// refused records when each permission was last refused, so that no other login keeps that permission through an outage of the service.
 	refused map[[32]byte]time.Time
-	// era counts how often answers were forgotten. An answer that was under way then is not remembered.
+	// era is incremented whenever entries are forgotten. The answer to a request from an earlier era is not cached.
 	era uint64
 }
 
 type remembered struct {
-	account *Account // that may log in, or that has the permission
+	account *Account // the account that may log in, or that has the permission
 	until   time.Time
 }
 
@@ -39,10 +40,10 @@ func newMemory(ttl time.Duration) (*memory, error) {
 	return m, nil
 }
 
-// key stands for a question without giving its password away.
+// key hashes the parts of a request with a salt, so that the cache holds no password.
 func (m *memory) key(parts ...string) (key [32]byte) {
 	h := sha256.New()
-	_, _ = h.Write(m.salt[:]) // a hash takes everything
+	_, _ = h.Write(m.salt[:]) // writing to a hash never fails
 	for _, p := range parts {
 		_, _ = fmt.Fprintf(h, "%d:", len(p))
 		_, _ = io.WriteString(h, p)
@@ -51,7 +52,7 @@ func (m *memory) key(parts ...string) (key [32]byte) {
 	return key
 }
 
-// get returns what was put, and until when it holds; nil: nothing.
+// get returns a cached account and its expiry, or nil if there is none.
 func (m *memory) get(key [32]byte) (*Account, time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,7 +91,7 @@ func (m *memory) forget(about func(user string) bool) {
 	maps.DeleteFunc(m.all, func(_ [32]byte, r remembered) bool { return about(r.account.Name) })
 }
 
-// put remembers an account that was asked about in an era, and returns until when.
+// put caches an account that was requested in the given era, and returns the entry's expiry.
 func (m *memory) put(key [32]byte, a *Account, era uint64) time.Time {
 	now := time.Now()
 	if m.ttl == 0 {

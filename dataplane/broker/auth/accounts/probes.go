@@ -18,14 +18,15 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// How each kind of service is tried without a client.
+// This file has the health probes, which test each kind of external authentication service without a client.
 
 const (
-	// probeUser is the name in the questions that a service is asked on trial.
+	// probeUser is the user name in the probes' requests.
 	probeUser = "warren-health-check"
-	// failureCounts is how long a failed login speaks against an HTTP service that has never given a proper answer.
+	// failureCounts is how long a failed login counts as evidence against an HTTP service that has never given a proper answer.
 	failureCounts = time.Minute
-	// refusedBindPause is the time between two binds with a password that was refused: directories lock accounts.
+	// refusedBindPause is the time between two binds with a password that was refused, because directories lock accounts after repeated
+	// failures.
 	refusedBindPause = time.Minute
 )
 
@@ -40,8 +41,8 @@ func (i *issuer) probe(ctx context.Context, _ history) (Reach, error) {
 	}
 }
 
-// probe binds anonymously, which a directory may refuse: that is an answer, too. It binds with the node's own accounts
-// only at first and after a failure.
+// probe binds anonymously; even a refusal shows that the directory answers. It binds with the node's own accounts only in the first probe
+// and after a failure.
 func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 	if d.refusal != nil && time.Since(d.refused) < refusedBindPause {
 		return AllUsers, d.refusal
@@ -84,7 +85,8 @@ func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 	return Nobody, nil
 }
 
-// lookUpOnTrial fails if no user can be looked up. Some directories answer a search for a stranger with an error, so the base decides.
+// lookUpOnTrial fails if users cannot be looked up. Some directories answer a search for an unknown user with an error, so in that case it
+// checks whether the lookup's base can be read.
 func (s *ldapSession) lookUpOnTrial() error {
 	_, err := s.entriesOfUser(s.cfg.LookupBind, userVariables(probeUser, ""))
 	if err == nil {
@@ -96,7 +98,7 @@ func (s *ldapSession) lookUpOnTrial() error {
 	return err
 }
 
-// nameOnTrial is a name for a bind that is like those of the users, and belongs to nobody.
+// nameOnTrial returns a bind name that has the form of the users' names, but belongs to nobody.
 func (d *directory) nameOnTrial() string {
 	if d.cfg.LookupAttribute != "" && !d.cfg.LookupBind.AsUser() {
 		return "cn=" + probeUser + "," + d.cfg.LookupBase
@@ -104,7 +106,7 @@ func (d *directory) nameOnTrial() string {
 	return userVariables(probeUser, "").fillDN(cmp.Or(d.cfg.BindPattern, d.cfg.DNPattern))
 }
 
-// refusesPasswords says whether a directory takes nobody's password over this kind of connection.
+// refusesPasswords reports whether a directory accepts no passwords at all over this kind of connection.
 func refusesPasswords(err error) bool {
 	var answer *ldap.Error
 	return errors.As(err, &answer) && ldap.IsErrorAnyOf(answer,
@@ -120,38 +122,38 @@ func (s *ldapSession) reach() error {
 	return err
 }
 
-// declines says whether an error is the answer of a directory that works.
+// declines reports whether an error is a refusal by a working directory, as opposed to a failure of the network or the server.
 func declines(err error) bool {
 	var answer *ldap.Error
 	return errors.As(err, &answer) && answer.ResultCode < ldap.ErrorNetwork &&
 		!ldap.IsErrorAnyOf(answer, ldap.LDAPResultBusy, ldap.LDAPResultUnavailable)
 }
 
-// oddAnswer is an answer of an HTTP service that is neither allow nor deny.
-type oddAnswer struct {
+// unexpectedAnswer is an answer of an HTTP service that is neither allow nor deny.
+type unexpectedAnswer struct {
 	path   string
 	status int
 }
 
-func (e *oddAnswer) Error() string {
+func (e *unexpectedAnswer) Error() string {
 	if e.status == http.StatusOK || e.status == http.StatusCreated {
 		return e.path + " answered neither allow nor deny"
 	}
 	return fmt.Sprintf("%s answered with status %d", e.path, e.status)
 }
 
-// statusesWithoutAnswer are those from 400 to 499 that a proxy gives while the service behind it is away or busy.
+// statusesWithoutAnswer are the 4xx statuses that a proxy returns while the service behind it is down or busy.
 var statusesWithoutAnswer = []int{http.StatusNotFound, http.StatusRequestTimeout, http.StatusTooManyRequests}
 
 // refusesByStatus says whether an HTTP service has answered with a status such as 403 instead of deny.
 func refusesByStatus(err error) bool {
-	odd, ok := errors.AsType[*oddAnswer](err)
+	odd, ok := errors.AsType[*unexpectedAnswer](err)
 	return ok && odd.status/100 == 4 && !slices.Contains(statusesWithoutAnswer, odd.status)
 }
 
 // throttles says whether an HTTP service runs, and limits the rate of requests.
 func throttles(err error) bool {
-	odd, ok := errors.AsType[*oddAnswer](err)
+	odd, ok := errors.AsType[*unexpectedAnswer](err)
 	return ok && odd.status == http.StatusTooManyRequests
 }
 
@@ -162,16 +164,17 @@ func unconnected(err error) bool {
 	return ok && op.Op == "dial" || untrusted
 }
 
-// probe sends OPTIONS, which is no attempt to log in. At first and after a failure it also logs probeUser in. No client
-// asks these two things, so a service that fails at one is down only if it has handled it before, or if nothing speaks
-// for it. Otherwise anybody could take the node out of service with a wrong name.
+// probe sends an OPTIONS request, which does not count as a login attempt. In the first probe and after a failure it also tries to log
+// probeUser in. A working service may fail at either request, since real clients send neither. It therefore counts as down only if it has
+// handled that request before, or if there is no evidence that it works. Otherwise anybody could take the node out of service with a wrong
+// name.
 func (w *web) probe(ctx context.Context, clients history) (Reach, error) {
 	if path := w.cfg.VHostPath; w.authorises {
 		if err := w.tryOptions(ctx, path); err != nil && (w.takesOptions[path] || unconnected(err)) {
 			return AllUsers, err
 		}
 	}
-	brief, cancel := context.WithTimeout(ctx, maxWait/4) // the rest is for the question that decides
+	brief, cancel := context.WithTimeout(ctx, maxWait/4) // the remaining time is for the login below, which decides
 	defer cancel()
 	noOptions := w.tryOptions(brief, w.cfg.UserPath) != nil
 	if w.tried && !clients.failing && !noOptions {
@@ -201,7 +204,7 @@ func (w *web) tryOptions(ctx context.Context, path string) error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode >= http.StatusInternalServerError && answer.StatusCode != http.StatusNotImplemented {
-		return &oddAnswer{path, answer.StatusCode}
+		return &unexpectedAnswer{path, answer.StatusCode}
 	}
 	w.takesOptions[path] = true
 	return nil

@@ -9,19 +9,20 @@ import (
 	"warren/dataplane/door"
 )
 
-// renewalPause is how long a grant holds at least after the service has failed to renew it, before it is asked again.
+// renewalPause is the minimum time for which a grant is extended after the service has failed to renew it, before the service is asked
+// again.
 const renewalPause = time.Second
 
 var errCrowded = errors.New("too many requests are waiting for it")
 
-// serviceRights are the permissions of one login of a user whom a service knows. Its approvals are cached, and a
-// service that gives no answer takes none of them back before the grace period is over.
+// serviceRights checks the permissions of one login with an external service (LDAP or HTTP). Granted permissions are cached. While the
+// service does not answer, they stay valid until the grace period is over.
 type serviceRights struct {
 	asked *asked
 	name  string
 	// identity is what else the service's answers depend on, besides the name.
 	identity string
-	// decide returns an error if the service has given no answer, and none for a refusal.
+	// decide asks the service. It returns an error if the service has not answered, and false without an error for a refusal.
 	decide  func(context.Context, door.Question) (bool, error)
 	answers answers
 	lost    atomic.Pointer[func(door.Question)]
@@ -73,7 +74,8 @@ func (r *serviceRights) Allows(q door.Question) bool {
 		a.memory.refuse(key)
 		r.withdraw(q)
 		return false
-	case granted && r.prolong(q, g, err, max(renewalPause, 4*time.Since(began))): // the client must not keep waiting
+	// a pause longer than the request keeps the client from waiting all the time
+	case granted && r.prolong(q, g, err, max(renewalPause, 4*time.Since(began))):
 		return true
 	}
 	r.withdraw(q)
@@ -99,7 +101,8 @@ func (r *serviceRights) prolong(q door.Question, g grant, failure error, pause t
 	return left > 0
 }
 
-// ask asks the service, whose connection would be waited for in any case: a client that is gone does not cut it short.
+// ask asks the service. The request is not cancelled if the client disconnects, because the service's connection would be waited for in any
+// case.
 func (r *serviceRights) ask(q door.Question) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
@@ -110,7 +113,7 @@ func (r *serviceRights) ask(q door.Question) (bool, error) {
 	defer done()
 	began := time.Now()
 	ok, err := r.decide(ctx, q)
-	if !errors.As(err, new(*staleBindError)) { // that is one login's trouble, and not the service's
+	if !errors.As(err, new(*staleBindError)) { // a stale password is a fault of one login, not of the service
 		r.asked.note(began, err)
 	}
 	return ok, err

@@ -13,13 +13,14 @@ import (
 	"warren/dataplane/door"
 )
 
-// ignoresSpelling says whether an entry of auth_backends takes several spellings of a name for one user. If the
-// cluster's own users say what a login may do, each spelling is a user of its own.
+// ignoresSpelling reports whether an entry of auth_backends treats several spellings of a name as one user, as LDAP does. If the cluster's
+// own users authorise the login, each spelling is a separate user.
 func ignoresSpelling(b config.AuthBackend) bool {
 	return b.Authn == config.BackendLDAP && b.Authz != config.BackendInternal
 }
 
-// directoryName is the same for all spellings of a name that LDAP takes as equal (RFC 4518, caseIgnoreMatch).
+// directoryName returns the canonical form of a name, which is the same for all spellings that LDAP treats as equal (RFC 4518,
+// caseIgnoreMatch).
 func directoryName(name string) string {
 	name = strings.Map(significant, plainDN(name))
 	// OpenLDAP maps case letter by letter, and so takes U+0130 for i. Folding alone does not.
@@ -49,7 +50,7 @@ func plainDN(name string) string {
 	return strings.Join(values, ",")
 }
 
-// significant is for strings.Map: it drops the characters that LDAP passes over in a comparison.
+// significant is a mapping for strings.Map that drops the characters which LDAP ignores in a comparison.
 func significant(r rune) rune {
 	const graphemeJoiner, softHyphen, objectReplacement = '\u034F', '\u1806', '\uFFFC'
 	switch {
@@ -62,7 +63,7 @@ func significant(r rune) rune {
 	return r
 }
 
-// HasName says whether a name means the user who has logged in. A user of a directory has it in any spelling.
+// HasName reports whether name means the user who has logged in. For a user of an LDAP directory, any equivalent spelling does.
 func HasName(user door.User, name string) bool {
 	if user.Name == name {
 		return true
@@ -76,7 +77,7 @@ type Identity struct {
 	inDirectory bool
 }
 
-// IdentityOf is a user's.
+// IdentityOf returns a user's Identity.
 func IdentityOf(user door.User) Identity {
 	if OfDirectory(user) {
 		return Identity{user.Standing.(*login).inDirectory, true}
@@ -84,7 +85,7 @@ func IdentityOf(user door.User) Identity {
 	return Identity{name: user.Name}
 }
 
-// IdentitiesNamed are those of the users that have a name; see HasName.
+// IdentitiesNamed returns the identities that a name may stand for: the exact name, and the directory's user of that name; see HasName.
 func IdentitiesNamed(name string) [2]Identity {
 	return [2]Identity{{name: name}, {directoryName(name), true}}
 }
@@ -95,5 +96,5 @@ func OfDirectory(user door.User) bool {
 	return ok && l.inDirectory != ""
 }
 
-// HasName is the function of that name for the account's user.
+// HasName applies the function HasName to the account's user.
 func (a *Account) HasName(name string) bool { return HasName(a.User(), name) }

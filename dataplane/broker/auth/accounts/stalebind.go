@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// staleBindError says that the directory has turned down the password that it accepted at the login. It does not tell
-// a changed password from a deleted or locked user, so this is no answer about a permission.
+// staleBindError means that the LDAP directory now rejects the password that it accepted at login. The directory does not distinguish a
+// changed password from a deleted or locked user, so the error does not count as the refusal of a permission.
 type staleBindError struct {
 	error
 	since time.Time // the first refusal; the grace period counts from it
@@ -15,7 +15,8 @@ type staleBindError struct {
 
 func (e *staleBindError) Unwrap() error { return e.error }
 
-// staleBind remembers that a login's password was turned down, so that it is sent seldom: directories lock accounts.
+// staleBind remembers that a login's password was rejected, so that the bind is retried only rarely. Directories lock accounts after
+// repeated failures.
 type staleBind struct {
 	mu    sync.Mutex
 	last  *staleBindError // nil: the password works
@@ -38,7 +39,7 @@ func (b *staleBind) accepted() {
 	b.last = nil
 }
 
-// refused takes the error of a bind, which may be the one that recent has returned.
+// refused records a failed bind, and returns it as a *staleBindError. err may be the error that recent has returned.
 func (b *staleBind) refused(err error) error {
 	if errors.As(err, new(*staleBindError)) {
 		return err

@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// probeEvery is how often a service is tried, and probeIssuerEvery an issuer of tokens that answers.
+	// probeEvery is how often an external service is probed. probeIssuerEvery applies to an issuer of tokens while it works.
 	probeEvery       = 10 * time.Second
 	probeIssuerEvery = time.Minute
 	// probePause is the least time between two probes, however many logins fail and however many checks ask.
 	probePause = time.Second
-	// probeWait is how long a check waits for a probe. After that, the last result holds.
+	// probeWait is how long a health check waits for a probe before it uses the last result.
 	probeWait = 250 * time.Millisecond
-	// hangingFrom is after how long a request that fails has hung.
+	// hangingFrom is the duration from which a failed request counts as having hung.
 	hangingFrom = time.Second
 )
 
-// Reach says whom the fault of a service keeps from logging in.
+// Reach says which users a service's fault prevents from logging in.
 type Reach int
 
 // The reaches of faults.
 const (
-	Nobody    Reach = iota // the issuer does not answer, and its keys are known
-	SomeUsers              // those of one of several issuers
-	AllUsers               // of that service
+	Nobody    Reach = iota // the issuer does not answer, but its keys are cached
+	SomeUsers              // the users of one of several issuers
+	AllUsers               // all users of that service
 )
 
 // Fault is a service of auth_backends that cannot be used.
@@ -41,25 +41,25 @@ type Fault struct {
 	Reach   Reach
 }
 
-// history is what the questions of real clients have come to.
+// history summarises the outcomes of real clients' requests to a service.
 type history struct {
-	failing  bool // the last one has failed
+	failing  bool // the last request failed
 	failed   time.Time
-	failure  error     // the last
-	answered time.Time // last
+	failure  error     // the error of the last failed request
+	answered time.Time // when a request was last answered
 }
 
-// watch is what a node knows of whether a service works. Only probes decide that: a login can fail for reasons of its
-// own, and a node that is reported as out of service gets no logins that would show the recovery.
+// watch tracks the health of an external authentication service. Only probes decide whether the service works: a login can fail for reasons
+// of its own, and a node that is reported as out of service gets no logins that would show the recovery.
 type watch struct {
-	wanted chan struct{} // has a value if somebody wants a probe soon
+	wanted chan struct{} // signals that a probe is wanted soon
 
 	mu      sync.Mutex
 	clients history
 	fault   *Fault
 	changed time.Time     // when the present fault began, or the last one ended
 	hanging time.Time     // until when the service is expected to hang
-	probed  time.Time     // when the last probe began that has ended
+	probed  time.Time     // when the last completed probe began
 	ended   chan struct{} // closed when the next probe ends
 }
 
@@ -72,7 +72,7 @@ func (w *watch) want() {
 	}
 }
 
-// note takes the outcome of a client's question.
+// note records the outcome of a client's request, and asks for a probe if that contradicts the known state.
 func (w *watch) note(began time.Time, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -88,7 +88,7 @@ func (w *watch) note(began time.Time, err error) {
 	}
 }
 
-// noteWait takes the outcome of any request. The caller holds mu.
+// noteWait records whether a request or probe has hung. The caller holds mu.
 func (w *watch) noteWait(began time.Time, err error) {
 	if took := time.Since(began); err == nil {
 		w.hanging = time.Time{}
@@ -97,22 +97,22 @@ func (w *watch) noteWait(began time.Time, err error) {
 	}
 }
 
-// hangs says whether a question would probably make its client wait in vain.
+// hangs reports whether a request would probably hang.
 func (w *watch) hangs() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return time.Now().Before(w.hanging)
 }
 
-// awaySince is since when a question that has just failed counts as unanswered. first is its first failure since its
-// last answer, or zero. An outage counts from its beginning, also for a client that was idle then.
+// awaySince returns the time from which a request that has just failed counts as unanswered. first is the request's first failure since its
+// last answer, or zero. An outage counts from its beginning, even for a client that was idle then.
 func (w *watch) awaySince(first time.Time) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
 	case w.fault != nil:
 		return w.changed
-	case first.IsZero(), first.Before(w.changed): // the latter was in an earlier outage
+	case first.IsZero(), first.Before(w.changed): // in the second case, first belongs to an earlier outage
 		return time.Now()
 	}
 	return first
@@ -184,7 +184,8 @@ func (a *asked) probe(ctx context.Context) {
 	w.ended = make(chan struct{})
 }
 
-// refresh asks for a probe if the last one is not recent, and returns what is closed at its end; nil: there is no need.
+// refresh asks for a probe unless the last one is recent. It returns a channel that is closed when the probe ends, or nil if none is
+// needed.
 func (a *asked) refresh() <-chan struct{} {
 	w, recent := a.watch, a.interval()/5
 	w.mu.Lock()
@@ -196,8 +197,8 @@ func (a *asked) refresh() <-chan struct{} {
 	return w.ended
 }
 
-// Proven says whether probes that began during the call have shown that somebody could log in. It is false if they
-// have not ended when ctx does.
+// Proven probes the services anew, and reports whether some entry of auth_backends works, so that somebody could log in. A service whose
+// probe has not ended when ctx ends counts as not working.
 func (c *Checker) Proven(ctx context.Context) bool {
 	began, works := time.Now(), map[string]bool{config.BackendInternal: true}
 	for _, a := range c.services {
@@ -227,8 +228,8 @@ func (w *watch) worksAfter(ctx context.Context, began time.Time) bool {
 	}
 }
 
-// Faults lists the services that cannot be used, while Watch runs. shut says that no entry of auth_backends is left
-// with which anybody could log in.
+// Faults lists the services that cannot be used. It needs Watch to be running. shut is true if no entry of auth_backends is left with which
+// anybody could log in.
 func (c *Checker) Faults(ctx context.Context) (faults []Fault, shut bool) {
 	timeout := probeWait
 	if end, ok := ctx.Deadline(); ok {

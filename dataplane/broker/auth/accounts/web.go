@@ -17,20 +17,21 @@ import (
 	"warren/dataplane/door"
 )
 
-// web asks an HTTP service as RabbitMQ's plugin does. Its answer begins with allow or deny.
+// web is the HTTP authentication backend. It asks the service as RabbitMQ's plugin does, and expects answers that begin with allow or deny.
 type web struct {
 	cfg    config.AuthHTTP
 	client *http.Client
 	asked  *asked
-	// authorises: it is asked about permissions, too.
+	// authorises is set if the service is also asked about permissions.
 	authorises bool
 
-	// These belong to probe.
+	// Only probe uses these fields.
 	tried, answersStrangers bool
 	takesOptions            map[string]bool // the paths that have ever answered OPTIONS
 }
 
-// newWeb uses no proxy from the environment, and follows no redirection: a password goes to the configured address only.
+// newWeb makes the HTTP backend. It uses no proxy from the environment and follows no redirects, so that passwords go only to the
+// configured address.
 func newWeb(auth config.Auth, a *asked) (*web, error) {
 	cfg := auth.HTTP
 	secure, err := clienttls.OpenService("auth_http.ssl_options", auth.HTTPTLS, a.log)
@@ -66,7 +67,7 @@ func (w *web) logIn(ctx context.Context, name, password string, from Device) (*A
 	return &Account{Name: name, Tags: tags, Rights: w.rights(name, tags)}, nil
 }
 
-// rights are those of a user, whose tags the service is told with each question.
+// rights returns the permissions of a user. The user's tags are sent to the service with each request.
 func (w *web) rights(name string, tags []string) *serviceRights {
 	joined := strings.Join(tags, " ")
 	return &serviceRights{asked: w.asked, name: name, identity: joined, decide: func(ctx context.Context, q door.Question) (bool, error) {
@@ -83,7 +84,7 @@ func (w *web) rights(name string, tags []string) *serviceRights {
 // denial matches an answer whose first word is deny, also in quotes or with a reason.
 var denial = regexp.MustCompile(`(?i)^\W*(deny|denied)`)
 
-// ask returns the words after allow: a user's tags.
+// ask sends one request, and reports whether the answer is allow. more holds the words after allow, which are a user's tags.
 func (w *web) ask(ctx context.Context, path string, values url.Values) (more []string, ok bool, err error) {
 	form := values.Encode()
 	method, target, body := http.MethodGet, path, io.Reader(nil)
@@ -104,7 +105,7 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 	}
 	answer, err := w.client.Do(request)
 	if err != nil {
-		if e, ok := err.(*url.Error); ok { // it has the URL, and so the password
+		if e, ok := err.(*url.Error); ok { // a url.Error contains the URL, and thus the password
 			err = e.Err
 		}
 		return nil, false, fmt.Errorf("ask %s: %w", path, err)
@@ -115,15 +116,15 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 		return nil, false, fmt.Errorf("read the answer of %s: %w", path, err)
 	}
 	switch words := append(strings.Fields(strings.ToLower(string(text))), ""); {
-	case denial.Match(text): // under any status: no proxy says that for a service that is away
+	case denial.Match(text): // with any status, since no proxy answers deny for a service that is down
 		return nil, false, nil
 	case words[0] == "allow" && (answer.StatusCode == http.StatusOK || answer.StatusCode == http.StatusCreated):
 		return slices.Clip(words[1 : len(words)-1]), true, nil
 	}
-	return nil, false, &oddAnswer{path, answer.StatusCode}
+	return nil, false, &unexpectedAnswer{path, answer.StatusCode}
 }
 
-// question is where and how the service is asked.
+// question returns the URL and the parameters of the request for a permission.
 func (w *web) question(name, tags string, q door.Question) (path string, values url.Values) {
 	values = url.Values{"username": {name}, "vhost": {q.VHost}, "tags": {tags}}
 	if q.ClientID != "" {

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/message"
 )
 
-// overhead is what a node keeps about a delivery besides its body and properties, in bytes.
+// overhead is the estimated memory of a delivery besides its body and properties, in bytes.
 const overhead = 512
 
 // The classes of messages, each of which has a pool.
@@ -28,7 +28,7 @@ func classOf(m *message.Message) int {
 // sizeOf returns the bytes for which a message counts in its pool.
 func sizeOf(m *message.Message) int64 { return int64(len(m.Body)+len(m.Properties)) + overhead }
 
-// Tally adds up messages, so that an Account is told once for many.
+// Tally sums up several messages, so that an Account can be updated for all of them at once.
 type Tally struct {
 	own    [classes]int64 // bytes
 	shared [classes]int64 // messages
@@ -40,8 +40,9 @@ func (t *Tally) Add(m *message.Message) { t.own[classOf(m)] += sizeOf(m) }
 // AddShared notes a message whose memory is counted already.
 func (t *Tally) AddShared(s *Shared) { t.shared[classOf(&s.Message)]++ }
 
-// Account counts the messages that one connection holds for its client. Its methods may be called from any goroutine.
-// They neither wait nor, as a rule, lock.
+// Account charges the node's memory pools for the messages that one connection holds for its client. The Pager checks the accounts to find
+// stalled connections, and diverts their output to disk. The methods may be called from any goroutine. They never wait, and usually take no
+// lock.
 type Account struct {
 	pager         *Pager
 	conn          *Conn
@@ -50,14 +51,14 @@ type Account struct {
 	moved         atomic.Bool            // something was released since the pager's last check
 	listed        atomic.Bool            // the account is in the pager's list
 	closed        atomic.Bool
-	stalledChecks int // used by the pager alone: its checks since it last saw moved
+	stalledChecks int // the pager's checks since it last saw moved; only the pager uses it
 }
 
 // Open begins the account of a connection.
 func (p *Pager) Open(c *Conn) *Account { return &Account{pager: p, conn: c} }
 
-// OnStall has park called when the connection should let go of messages that its writer has not taken yet; see
-// Pager.Park. park must not wait.
+// OnStall registers park, which is called when the connection should give up the messages that its writer has not taken yet; see
+// Pager.Park. park must not block.
 func (a *Account) OnStall(park func()) { a.park.Store(&park) }
 
 // Hold counts the messages of a tally in the account and in their pools, and empties the tally. It never waits for room.
@@ -109,7 +110,7 @@ func (a *Account) change(t *Tally, sign int64) {
 // holds reports whether the connection holds any message of a class.
 func (a *Account) holds(class int) bool { return a.own[class].Load() > 0 || a.shared[class].Load() > 0 }
 
-// Close gives all that the account holds back to the pools. Later calls of Hold and Release leave the pools as they are.
+// Close returns all of the account's bytes to the pools. Later calls of Hold and Release have no net effect on the pools.
 func (a *Account) Close() {
 	a.closed.Store(true)
 	a.settle()

@@ -12,22 +12,22 @@ import (
 	"warren/dataplane/base/files/spool"
 )
 
-// Conn is a connection whose writer can be relieved of what the peer does not read. While it is diverted, writes go to
-// the spool and return; the backlog follows as fast as the peer reads. Otherwise a write waits until the backlog is
-// sent, as it would for a full socket.
+// Conn is a connection whose output can be diverted to the spool on disk, so that a slow peer does not keep messages in memory. While it is
+// diverted, writes append to its backlog in the spool and return at once, and a goroutine sends the backlog as fast as the peer reads.
+// Otherwise a write waits until the backlog is sent, as it would for a full socket.
 //
-// It lies beneath TLS and WebSockets, because those do not survive an interrupted write. It has one writer at a time.
+// Conn lies beneath TLS and WebSockets, because those do not survive an interrupted write. It allows one writer at a time.
 type Conn struct {
 	net.Conn
-	writing atomic.Bool    // a write is under way
-	unusual atomic.Bool    // the connection is or was diverted, so a write has to take the slow path
-	spooled atomic.Int64   // the bytes of backlog
-	sending sync.WaitGroup // the goroutine of sendBacklog
+	writing  atomic.Bool    // a write is under way
+	slowPath atomic.Bool    // the connection is or was diverted, so a write has to take the slow path
+	spooled  atomic.Int64   // the bytes of backlog
+	sending  sync.WaitGroup // the goroutine of sendBacklog
 
 	mu          sync.Mutex
-	pager       *Pager // whose spool takes the diverted writes
+	pager       *Pager // owns the spool that receives the diverted writes
 	diverted    bool
-	interrupted bool      // the connection's deadline is in the past, to end a write that waits
+	interrupted bool      // the socket's deadline was set in the past, to end a blocked write
 	deadline    time.Time // the write deadline that the user has set
 	backlog     deque.Deque[spool.Extent]
 	err         error         // why nothing more can be sent
@@ -60,12 +60,12 @@ func (c *Conn) NetConn() net.Conn { return c.Conn }
 func (c *Conn) Write(b []byte) (n int, err error) {
 	c.writing.Store(true)
 	defer c.writing.Store(false)
-	if !c.unusual.Load() {
+	if !c.slowPath.Load() {
 		if n, err = c.Conn.Write(b); !c.wasInterrupted(err) {
 			return n, err
 		}
 	}
-	rest, err := c.writeUnusual(&net.Buffers{b[n:]})
+	rest, err := c.writeSlowPath(&net.Buffers{b[n:]})
 	return n + int(rest), err
 }
 
@@ -73,12 +73,12 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 func (c *Conn) WriteBuffers(parts *net.Buffers) (n int64, err error) {
 	c.writing.Store(true)
 	defer c.writing.Store(false)
-	if !c.unusual.Load() {
+	if !c.slowPath.Load() {
 		if n, err = c.send(parts); !c.wasInterrupted(err) {
 			return n, err
 		}
 	}
-	rest, err := c.writeUnusual(parts)
+	rest, err := c.writeSlowPath(parts)
 	return n + rest, err
 }
 
@@ -102,9 +102,9 @@ func (c *Conn) wasInterrupted(err error) bool {
 	return c.interrupted
 }
 
-// writeUnusual is the slow path of a write. It puts parts into the spool while the connection is diverted, and otherwise writes
+// writeSlowPath is the slow path of a write. It puts parts into the spool while the connection is diverted, and otherwise writes
 // them to the socket once the backlog is sent.
-func (c *Conn) writeUnusual(parts *net.Buffers) (written int64, err error) {
+func (c *Conn) writeSlowPath(parts *net.Buffers) (written int64, err error) {
 	for len(*parts) > 0 {
 		pager, err := c.awaitTurn()
 		if err != nil {
@@ -131,17 +131,17 @@ func (c *Conn) awaitTurn() (*Pager, error) {
 	for c.err == nil && !c.diverted && c.backlog.Len() > 0 {
 		changed := c.nextChange()
 		c.mu.Unlock()
-		<-changed // the backlog is sent under the same deadline
+		<-changed // no timeout needed: the backlog is sent under the same deadline
 		c.mu.Lock()
 	}
 	if c.interrupted {
 		c.interrupted = false
-		_ = c.Conn.SetWriteDeadline(c.deadline) // a connection that is closed fails the write
+		_ = c.Conn.SetWriteDeadline(c.deadline) // on a closed connection the write fails too
 	}
 	if c.err != nil || c.diverted {
 		return c.pager, c.err
 	}
-	c.unusual.Store(false)
+	c.slowPath.Store(false)
 	return nil, nil
 }
 
@@ -153,7 +153,7 @@ func (c *Conn) nextChange() <-chan struct{} {
 	return c.changed
 }
 
-// announce wakes those who wait because of the backlog: it has been sent, or the connection is diverted or has failed. The caller
+// announce wakes the goroutines that wait for the backlog, after it has been sent, or the connection is diverted or has failed. The caller
 // holds mu.
 func (c *Conn) announce() {
 	if c.changed != nil {
@@ -175,9 +175,9 @@ func (c *Conn) spool(pager *Pager, b []byte) bool {
 	c.spooled.Add(e.Size())
 	c.backlog.Push(e)
 	if c.backlog.Len() == 1 {
-		if c.interrupted { // by a diversion that came while this was written
+		if c.interrupted { // a second diversion came while b was being spooled
 			c.interrupted = false
-			_ = c.Conn.SetWriteDeadline(c.deadline) // a connection that is closed fails the write
+			_ = c.Conn.SetWriteDeadline(c.deadline) // on a closed connection the write fails too
 		}
 		c.sending.Go(func() { c.sendBacklog(pager, e) })
 	}
@@ -253,10 +253,10 @@ func (c *Conn) divert(pager *Pager) {
 		return
 	}
 	c.pager, c.diverted = pager, true
-	c.unusual.Store(true)
+	c.slowPath.Store(true)
 	if c.backlog.Len() == 0 {
 		c.interrupted = true
-		_ = c.Conn.SetWriteDeadline(time.Unix(1, 0)) // a connection that is closed has ended the write
+		_ = c.Conn.SetWriteDeadline(time.Unix(1, 0)) // on a closed connection the write has already ended
 	}
 	c.announce()
 }
@@ -264,7 +264,7 @@ func (c *Conn) divert(pager *Pager) {
 // endDiversion lets later writes go to the socket again, behind the backlog. It is called when the connection holds no more
 // messages.
 func (c *Conn) endDiversion() {
-	if c.unusual.Load() {
+	if c.slowPath.Load() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.diverted = false
@@ -304,8 +304,8 @@ func (c *Conn) Sent() <-chan struct{} {
 	return c.nextChange()
 }
 
-// WhenSent has f called once the backlog is sent, in place of the function that it was given before. It reports false,
-// and keeps nothing, if there is no backlog.
+// WhenSent registers f to be called once the backlog is sent, replacing any earlier function. If there is no backlog, it registers nothing
+// and returns false.
 func (c *Conn) WhenSent(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,17 +1,17 @@
-// Package outgoing counts the memory of the messages on their way to a node's clients, and moves them to disk when clients do
-// not read them (docs/design/memory.md).
+// Package outgoing counts the memory of the messages on their way to a node's clients, and moves them to disk when clients do not read them
+// (docs/design/memory.md).
 //
-// Each connection counts what it holds in an [Account]. While a pool of deliveries is full, the [Pager] has connections
-// that make no progress write to the spool instead of their sockets; a [Conn] sends that later, piece by piece. A message
-// that waits for something else than a socket is [Parked], and one that goes to many clients is [Shared].
+// Each connection counts its messages in an [Account]. While a pool of deliveries is full, the [Pager] makes stalled connections write to
+// the spool instead of their sockets; a [Conn] sends the spooled bytes later, piece by piece. A message that waits for something other than
+// a socket is [Parked], and one that goes to many clients is [Shared].
 //
-// A connection's bytes reach its socket in the order in which they were written, whether or not they pass through the spool.
-// If the disk takes nothing, messages stay in memory and their writers wait; nothing is dropped.
+// A connection's bytes reach its socket in the order in which they were written, whether or not they pass through the spool. If the disk
+// cannot be written, messages stay in memory and their writers wait; nothing is dropped.
 //
 // # Terms
 //
 //   - Messages are of the class small or large, and each class has a pool of memory.
-//   - The spool is the temporary files of package spool. A connection's backlog is what it has there.
+//   - The spool is the temporary files of package spool. A connection's backlog is its output in the spool.
 //   - A connection is diverted while its writes go to the spool.
 //   - A holder is the owner of one counted reference to a Shared or Parked message, which it has to release.
 package outgoing

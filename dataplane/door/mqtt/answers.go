@@ -11,16 +11,16 @@ import (
 	"warren/dataplane/message"
 )
 
-// maxHeldBytes is how much of a client's messages may be on its way into the device's memory.
+// maxHeldBytes limits the bytes of a client's QoS 2 messages that wait to be stored in the replicated session state.
 const maxHeldBytes = 8 << 20
 
-// maxRepeatableBytes is how much of a client's messages may be unanswered if the node has to keep them for a repeat. It is twice the
-// window of one queue, so it slows no client whose messages are taken.
+// maxRepeatableBytes limits the bytes of a client's unanswered messages if the node has to keep them for a retry. It is twice the window of
+// one queue, so it does not slow down a client whose messages are accepted.
 const maxRepeatableBytes = 32 << 20
 
-// Before MQTT 5, a client cannot be told of a refusal, and repeats a message only in a new connection. So the node repeats the message for
-// refusalPatience, and then closes the connection. It does that after refusalPause, so that a client which reconnects at once
-// causes no storm of connections.
+// Before MQTT 5, a client cannot be told that a message was refused, and resends it only on a new connection. So the node itself retries
+// the message for refusalPatience, and then closes the connection. It first waits for refusalPause, so that a client that reconnects at
+// once causes no storm of connections.
 const (
 	refusalPatience = 10 * time.Second
 	refusalPause    = time.Second
@@ -28,27 +28,28 @@ const (
 
 var errRefused = packet.Errorf(packet.BrokerError, "a message was refused: one of its queues is full or down, or the limit of retained messages is reached")
 
-// answers are the PUBACKs and PUBRECs that a client is owed. They are sent in the order of its messages, as the standard demands.
+// answers queues the PUBACKs and PUBRECs for a client's publishes. They are sent in the order of the publishes, as the standard demands.
 type answers struct {
 	line            deque.Deque[answer]
-	last            uint64 // the sequence number of the newest
+	last            uint64 // the sequence number of the newest answer
 	heldBytes       int
 	repeatableBytes int
-	refused         []uint16 // identifiers of messages with QoS 2 that the reader still takes for received
+	refused         []uint16 // identifiers of refused QoS 2 messages that are still in conn.received
 	warned          bool
 	holds           refusedHolds
-	closing         *time.Timer // ends the connection after a refusal that cannot be told
+	closing         *time.Timer // closes the connection after a refusal that cannot be reported
 }
 
+// answer is one pending PUBACK or PUBREC.
 type answer struct {
 	kind       packet.Type
 	reason     packet.Reason
 	id         uint16
-	waits      uint8 // for so many confirms
-	repeat     bool  // of the last message with this identifier, whose fate it shares
-	holds      bool  // the device keeps the message for its PUBREL
-	held       int   // bytes
-	repeatable int   // bytes
+	waits      uint8 // how many confirms are still missing
+	repeat     bool  // answers a duplicate, and has the same result as the original
+	holds      bool  // the message is stored in the session until its PUBREL
+	held       int   // its part of answers.heldBytes
+	repeatable int   // its part of answers.repeatableBytes
 }
 
 func (o *outbox) mayPublish() bool {
@@ -57,7 +58,8 @@ func (o *outbox) mayPublish() bool {
 
 func (o *outbox) allAnswered() bool { return o.answers.line.Len() == 0 }
 
-// expectConfirm numbers a publish. One that is held is confirmed by the device, too.
+// expectConfirm queues the answer to a publish, and returns its sequence number. A held message needs a second confirm, from the stored
+// session.
 func (o *outbox) expectConfirm(p *packet.Packet, held bool) uint64 {
 	a := answer{kind: packet.PubAck, id: p.ID, waits: 1}
 	if p.QoS == 2 {
@@ -78,7 +80,7 @@ func (o *outbox) expectConfirm(p *packet.Packet, held bool) uint64 {
 	return o.answers.last
 }
 
-// repeatAnswer answers a message with QoS 2 that the client has sent before.
+// repeatAnswer queues the PUBREC for a duplicate of a QoS 2 message.
 func (o *outbox) repeatAnswer(id uint16) {
 	o.change(func() {
 		o.answers.line.Push(answer{kind: packet.PubRec, id: id, repeat: true})
@@ -87,7 +89,7 @@ func (o *outbox) repeatAnswer(id uint16) {
 	})
 }
 
-// Return implements door.Sink. It is called within the Publish of a message that no queue takes.
+// Return implements door.Sink. It is called during the Publish of a message that no queue accepts, so it concerns the newest answer.
 func (o *outbox) Return(uint16, string, message.Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -116,7 +118,8 @@ func (o *outbox) Confirm(seqs []uint64, ok bool) {
 	o.wake()
 }
 
-// sendAnswers needs the lock. Before MQTT 5 a refusal cannot be told, so the message gets no answer, and the connection ends.
+// sendAnswers sends the complete answers at the front of the queue. Before MQTT 5 a refusal cannot be reported, so the message gets no
+// answer and the connection is closed. The caller holds the lock.
 func (o *outbox) sendAnswers() {
 	all := &o.answers
 	for all.line.Len() > 0 && all.line.At(0).waits == 0 {
@@ -142,7 +145,7 @@ func (o *outbox) noteRefusal(a answer) {
 	if a.kind == packet.PubRec && !a.repeat {
 		o.answers.refused = append(o.answers.refused, a.id)
 	}
-	if a.holds { // no PUBREL follows, and the end of the session would send it
+	if a.holds { // no PUBREL will follow, and the end of the session would publish the message
 		o.conn.device.DropHeld(a.id)
 	}
 	level := slog.LevelDebug // a client must not fill the log
@@ -153,7 +156,7 @@ func (o *outbox) noteRefusal(a answer) {
 		"reason", "one of its queues is full or down, or the limit of retained messages is reached")
 }
 
-// wasRefused reports whether the last message with QoS 2 of an identifier was refused, so that the next one is new.
+// wasRefused reports whether the last QoS 2 message with this identifier was refused, in which case the next one is no duplicate.
 func (o *outbox) wasRefused(id uint16) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// readSize is small, since most devices are idle. A larger packet is read straight into its own memory.
+	// readSize is the size of the read buffer. It is small because most clients are idle. A larger packet is read straight into its own
+	// memory.
 	readSize = 1024
-	// smallPacket is up to which size a packet gets its memory before it has come.
+	// smallPacket is the largest packet whose memory is allocated before its bytes have arrived.
 	smallPacket = 4096
 	// maxControl bounds every packet but PUBLISH and CONNECT, in bytes.
 	maxControl = 256 << 10
@@ -29,7 +30,8 @@ func (cfg *Config) Attach(client *door.Client) door.Conn {
 	return c
 }
 
-// conn is one connection.
+// conn is one MQTT connection. The goroutine of Serve is its reader. It reaches the broker through channel, for publishing and consuming,
+// and through device, for the session's state.
 type conn struct {
 	cfg    *Config
 	client *door.Client
@@ -39,40 +41,40 @@ type conn struct {
 	// These do not change after the login.
 	version  packet.Version
 	id       string
-	bridge   bool // its subscriptions have No Local and Retain As Published
-	maxSize  int  // of a packet that the client takes
+	bridge   bool // the client is a broker, so its subscriptions get No Local and Retain As Published
+	maxSize  int  // the largest packet that the client accepts
 	channel  *door.Channel
 	device   door.Device
-	settings door.Table // for operators
+	settings door.Table // the details of the login that operators see
 
-	// Of the reader.
+	// Only the reader uses these fields.
 	in      *bufio.Reader
 	session session
 	will    *will
-	silence time.Duration // after which the client counts as gone; 0: never
+	silence time.Duration // the client counts as gone after this time without input; 0: never
 	aliases map[uint16]string
-	// received has the checksum of each message with QoS 2 that the client has not released, by its identifier.
+	// received holds the checksum of each QoS 2 message whose PUBREL has not arrived, by packet identifier.
 	received map[uint16]uint32
 
-	// Of the writer.
+	// Only the writer uses ownAliases, the topic aliases that it has assigned.
 	ownAliases map[string]uint16
 
-	// calls is held by whoever calls the channel.
+	// calls serialises the calls of channel. It guards released, which is set when the channel is closed.
 	calls    sync.Mutex
 	released bool
 
 	mu        sync.Mutex
-	open      bool // its CONNECT is accepted
+	open      bool // the CONNECT was accepted
 	takenOver bool
 	failure   *packet.Error
-	timer     *time.Timer // ends a takeover, or the wait for a client that does not leave
+	timer     *time.Timer // limits a takeover, or the wait for the client to close its socket
 
-	cancelLimit context.CancelFunc // of the login; only the reader uses it
+	cancelLimit context.CancelFunc // stops the login timeout; only the reader uses it
 }
 
 // Serve implements door.Conn.
 func (c *conn) Serve() {
-	if err := aside(c.client.Handshake); err != nil {
+	if err := onFreshStack(c.client.Handshake); err != nil {
 		c.logRefusal(err)
 		return
 	}
@@ -100,24 +102,24 @@ func (c *conn) read() error {
 	return door.ErrGone
 }
 
-// take carries out a packet. A device may send nothing but its CONNECT and SUBSCRIBE for days.
+// take handles one packet. CONNECT and SUBSCRIBE run on another goroutine (see aside), because a client may send nothing else for days.
 func (c *conn) take(head packet.Head, body []byte) error {
 	switch head.Type {
 	case packet.Connect:
-		return aside(func() error { return c.carryOut(head, body) })
+		return onFreshStack(func() error { return c.carryOut(head, body) })
 	case packet.Subscribe:
 		p, err := packet.Decode(head, body, c.version)
 		if err != nil {
 			return err
 		}
 		defer c.announce(p.Filters)()
-		return aside(func() error { return c.handle(&p) })
+		return onFreshStack(func() error { return c.handle(&p) })
 	}
 	return c.carryOut(head, body)
 }
 
-// aside runs f on another stack, and waits for it. The reader would keep the deepest stack that it has ever needed.
-func aside(f func() error) (err error) {
+// onFreshStack runs f on another goroutine, and waits for it. Otherwise the reader would keep the largest stack that it has ever needed.
+func onFreshStack(f func() error) (err error) {
 	var running sync.WaitGroup
 	running.Go(func() { err = f() })
 	running.Wait()
@@ -156,9 +158,9 @@ func (c *conn) checkHead(h packet.Head) error {
 	return nil
 }
 
-// maxPacket is the size of the largest packet that the client may send.
+// maxPacket returns the size of the largest packet that the client may send.
 func (c *conn) maxPacket() int {
-	const around = packet.MaxProperties + 1024 // what a PUBLISH has besides its payload
+	const around = packet.MaxProperties + 1024 // the size of a PUBLISH without its payload
 	return int(min(int64(c.cfg.MaxPacket), c.client.Limits().MaxMessageSize+around))
 }
 
@@ -176,7 +178,7 @@ func (c *conn) readBody(in io.Reader, h packet.Head) (body []byte, err error) {
 		_, err = io.ReadFull(in, body)
 		return body, err
 	}
-	if h.Type != packet.Publish { // it must not wait for an alarm
+	if h.Type != packet.Publish { // Bodies.Read could wait for an alarm, which must block only publishes
 		var b bytes.Buffer
 		_, err = io.CopyN(&b, in, int64(h.Size))
 		return b.Bytes(), err
@@ -184,16 +186,16 @@ func (c *conn) readBody(in io.Reader, h packet.Head) (body []byte, err error) {
 	return c.client.Bodies.Read(in, int64(h.Size))
 }
 
-// Read feeds the reader's buffer. It limits the wait for the client, but not the time in which the reader is held back.
+// Read fills the reader's buffer. Its timeout covers only the wait for the client, not the time in which the reader is blocked.
 func (c *conn) Read(b []byte) (int, error) {
 	c.flush()
 	c.mu.Lock()
 	silence := c.silence
 	if c.takenOver {
-		silence = lastWords
+		silence = takeoverReadGap
 	}
 	if silence > 0 {
-		_ = c.client.Socket.SetReadDeadline(time.Now().Add(silence)) // a socket that is closed fails the read
+		_ = c.client.Socket.SetReadDeadline(time.Now().Add(silence)) // on a closed socket the read fails too
 	}
 	c.mu.Unlock()
 	if c.ctx.Err() != nil {
@@ -231,7 +233,7 @@ func (c *conn) handle(p *packet.Packet) error {
 	return nil
 }
 
-// call calls the channel, unless that is closed.
+// call runs f with exclusive use of the channel. It returns door.ErrGone if the channel is closed.
 func (c *conn) call(f func(*door.Channel) error) error {
 	c.calls.Lock()
 	defer c.calls.Unlock()
@@ -241,7 +243,7 @@ func (c *conn) call(f func(*door.Channel) error) error {
 	return f(c.channel)
 }
 
-// ask is call for what waits for the broker.
+// ask is like call, for a request that waits for the broker. It first flushes the batched work.
 func (c *conn) ask(f func(*door.Channel) error) error {
 	c.flush()
 	return c.call(f)
@@ -254,7 +256,7 @@ func (c *conn) flush() {
 	})
 }
 
-// await holds the reader until ok, which is asked under the outbox's lock whenever something has changed.
+// await blocks the reader until ok returns true. ok is called under the outbox's lock whenever the outbox has changed.
 func (c *conn) await(ok func(*outbox) bool) error {
 	for !c.out.is(ok) {
 		c.flush()
@@ -267,5 +269,5 @@ func (c *conn) await(ok func(*outbox) bool) error {
 	return nil
 }
 
-// Blocked implements door.Conn. MQTT has no packet for it. What came before the wait must not wait, too.
+// Blocked implements door.Conn. MQTT has no packet for it, so it only flushes the earlier work, which must not wait for the alarm.
 func (c *conn) Blocked(string) { c.flush() }

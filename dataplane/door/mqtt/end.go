@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// A connection that is taken over is read for as long as packets come within lastWords, but at most for lastWordsInAll. A client
-	// that reconnects at once may have sent messages and a DISCONNECT that the node has not read yet.
-	lastWords      = 20 * time.Millisecond
-	lastWordsInAll = 500 * time.Millisecond
-	// linger is how long a connection that has ended waits for its client to take the last packets.
+	// A connection that another one takes over is still read as long as packets arrive within takeoverReadGap of each other, but at most for
+	// takeoverReadLimit. A client that reconnects at once may have sent messages and a DISCONNECT that the node has not read yet.
+	takeoverReadGap   = 20 * time.Millisecond
+	takeoverReadLimit = 500 * time.Millisecond
+	// linger is how long an ended connection waits for its client to read the last packets.
 	linger = time.Second
 )
 
-// errDisconnect: the client has sent DISCONNECT.
+// errDisconnect ends the reader when the client has sent DISCONNECT.
 var errDisconnect = errors.New("closed by the client")
 
 var errTakenOver = packet.Errorf(packet.TakenOver, "another connection has this client identifier now")
@@ -37,7 +37,7 @@ func (c *conn) disconnect(p *packet.Packet) error {
 	return errDisconnect
 }
 
-// after replaces the connection's timer. The caller holds mu.
+// after schedules f, in place of the connection's current timer. The caller holds mu.
 func (c *conn) after(wait time.Duration, f func()) {
 	if c.timer != nil {
 		c.timer.Stop()
@@ -45,14 +45,14 @@ func (c *conn) after(wait time.Duration, f func()) {
 	c.timer = time.AfterFunc(wait, f)
 }
 
-// takeOver is door.DeviceSink.TakenOver.
+// takeOver closes the connection because a newer one has the same client identifier; see door.DeviceSink.TakenOver.
 func (c *conn) takeOver() {
 	c.mu.Lock()
 	open, begun := c.open, c.takenOver || c.failure != nil
 	c.takenOver = true
 	if open && !begun {
-		c.after(lastWordsInAll, func() { c.end(errTakenOver) })
-		_ = c.client.Socket.SetReadDeadline(time.Now().Add(lastWords)) // a socket that is closed fails the read
+		c.after(takeoverReadLimit, func() { c.end(errTakenOver) })
+		_ = c.client.Socket.SetReadDeadline(time.Now().Add(takeoverReadGap)) // on a closed socket the read fails too
 	}
 	c.mu.Unlock()
 	if !open {
@@ -72,7 +72,7 @@ func (c *conn) failed() *packet.Error {
 	return c.failure
 }
 
-// reasonOf translates an error of the broker.
+// reasonOf translates an error of the broker into an MQTT reason code.
 func (c *conn) reasonOf(err error) *packet.Error {
 	if own := (*packet.Error)(nil); errors.As(err, &own) {
 		return own
@@ -82,7 +82,7 @@ func (c *conn) reasonOf(err error) *packet.Error {
 	switch {
 	case internal:
 		return packet.Errorf(packet.Unspecified, "%v", err)
-	case e.Kind == door.Overloaded && !c.isOpen(): // before version 5, a quota would read as "not authorized"
+	case e.Kind == door.Overloaded && !c.isOpen(): // before version 5, QuotaExceeded would be sent as "not authorized"
 		reason = packet.Unavailable
 	case e.Kind == door.LimitReached || e.Kind == door.Overloaded:
 		reason = packet.QuotaExceeded
@@ -104,7 +104,7 @@ func (c *conn) isOpen() bool {
 	return c.open
 }
 
-// end tells the client why the connection ends, and wakes the reader. The first failure counts.
+// end tells the client why the connection ends, and wakes the reader. Only the first call has an effect.
 func (c *conn) end(failure *packet.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,10 +117,10 @@ func (c *conn) end(failure *packet.Error) {
 	c.out.close(failure)
 }
 
-// hungUp stands for the failure of a connection that the client has ended.
+// hungUp is the pseudo-failure of a connection that the client itself has ended.
 var hungUp = packet.Errorf(packet.Success, "the client has ended the connection")
 
-// failureOf says why the reader has ended.
+// failureOf translates the error that has ended the reader into the connection's failure.
 func (c *conn) failureOf(err error) *packet.Error {
 	var (
 		timeout interface{ Timeout() bool }
@@ -155,7 +155,7 @@ func (c *conn) finish(err error) {
 	c.logEnd(err)
 	c.out.writing.Wait()
 	c.out.discard()
-	// Unread bytes would reset the connection, and that could destroy what was sent last.
+	// Closing a socket with unread input would reset the connection, which could destroy the last packets sent.
 	if c.failed() != hungUp && c.client.Socket.SetReadDeadline(time.Time{}) == nil {
 		_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
 	}
@@ -185,7 +185,7 @@ func (c *conn) logEnd(err error) {
 
 func (c *conn) logRefusal(err error) {
 	level := slog.LevelWarn
-	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // a health check that only connects, every few seconds
+	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // probably a health check that only connects, every few seconds
 		level = slog.LevelDebug
 	}
 	c.client.Log.Log(c.ctx, level, "handshake failed", "protocol", c.protocol(), "client_id", c.id[:min(len(c.id), maxKey)], "error", err)

@@ -9,46 +9,50 @@ import (
 	"warren/dataplane/door/mqtt/packet"
 )
 
-// The exchanges of the messages with QoS 1 and 2 that go to the client (docs/design/mqtt.md, QoS 2 to a subscriber). Every method of
-// the outbox here needs its lock, unless it takes it.
+// This file tracks the deliveries with QoS 1 and 2 that are in flight to the client (docs/design/mqtt.md, QoS 2 to a subscriber). In a
+// lasting (persistent) session, the progress of a QoS 2 delivery is stored through door.Device, so that a later connection can resume it.
+// The caller of an outbox method holds the outbox's lock, unless the method locks it itself.
 
-// maxLeftOver is how many exchanges of earlier connections wait for their messages before they are given up.
+// maxLeftOver is how many unfinished deliveries of earlier connections may wait for their messages to be redelivered. If there are more,
+// all are given up.
 const maxLeftOver = 4096
 
-// flight is the exchange of one message. Its packet identifier is not used again before it is over.
+// flight is the acknowledgement handshake of one delivery. Its packet identifier is not reused before the handshake is over.
 type flight struct {
 	door.Sent
 	qos      byte
 	delivery uint64 // its tag in outbox.unsettled; 0: the connection does not hold the message
-	resumed  bool   // an earlier connection has begun it
-	counted  bool   // in the window
-	noting   bool   // its PUBLISH waits for the device's memory
-	complete bool   // the client has said its last word
-	settled  bool   // the message cannot come from its queue again
+	resumed  bool   // an earlier connection started the handshake
+	counted  bool   // it counts towards the client's window
+	noting   bool   // its PUBLISH waits until the handshake's state is stored
+	complete bool   // the client has sent its final acknowledgement
+	settled  bool   // the queue can no longer redeliver the message
 }
 
+// flights holds a connection's unfinished handshakes. settling counts those whose acknowledgement to the queue is not yet safe.
 type flights struct {
 	byID    map[uint16]*flight
 	counted int
 	lastID  uint16
-	lasting bool // exchanges with QoS 2 are in the device's memory
-	// leftOver are those of earlier connections whose messages may come from the queue again.
+	lasting bool // the state of QoS 2 handshakes is stored
+	// leftOver holds the handshakes of earlier connections whose messages the queue may redeliver.
 	leftOver []*flight
 	settling int
 	// retained has the subscription's key for each retained message that the client has not acknowledged.
 	retained map[*flight]string
 }
 
-// settlement is what the channel is to be told of a delivery. then, if not nil, is called when that is safe.
+// settlement is an outcome of a delivery that has yet to be passed to the channel. then, if not nil, is called once the queue can no longer
+// redeliver the message.
 type settlement struct {
-	outcome door.Outcome // 0: there is nothing to tell
+	outcome door.Outcome // 0 if there is nothing to settle
 	token   door.Token
 	then    func()
 }
 
 func (o *outbox) allSettled() bool { return o.flights.settling == 0 }
 
-// resume takes the lock, and what earlier connections have left.
+// resume restores the handshakes that earlier connections have left. It locks the outbox.
 func (o *outbox) resume(lasting bool, left []door.Sent) {
 	o.change(func() {
 		o.flights.lasting = lasting
@@ -88,8 +92,8 @@ func (o *outbox) releaseAgain() {
 	}
 }
 
-// note stores how far an exchange with QoS 2 is, and then takes the next step. What was recalled is stored again, too: it may have
-// been read before all copies had it.
+// note stores the progress of a QoS 2 handshake, and then runs the next step. State from an earlier connection is stored again too, because
+// it may have been read before all copies had it.
 func (o *outbox) note(f *flight, then func()) {
 	if !o.flights.lasting || f.qos < 2 {
 		then()
@@ -98,13 +102,14 @@ func (o *outbox) note(f *flight, then func()) {
 	o.conn.device.NoteSent(f.Sent, o.whenStored(then))
 }
 
-// releaseFlight sends the PUBREL. From then on the client would take the same message for a new one.
+// releaseFlight sends the PUBREL. After that, the client would treat a resent message as a new one.
 func (o *outbox) releaseFlight(f *flight) {
 	f.Received = true
 	o.note(f, func() { o.push(&packet.Packet{Type: packet.PubRel, ID: f.ID}) })
 }
 
-// takeLeftOver returns the exchange that an earlier connection has begun for a message, if any. A stored row may have only the identity.
+// takeLeftOver removes and returns the handshake that an earlier connection has started for a message, if any. A stored handshake may name
+// the message by its identity alone, instead of its fingerprint.
 func (o *outbox) takeLeftOver(fingerprint, identity string) *flight {
 	all := &o.flights
 	at := slices.IndexFunc(all.leftOver, func(f *flight) bool { return f.Message == fingerprint || f.Message == identity })
@@ -116,29 +121,31 @@ func (o *outbox) takeLeftOver(fingerprint, identity string) *flight {
 	return f
 }
 
-// giveUpLeftOver ends the exchanges whose messages will not come any more, so that the client frees their identifiers.
+// giveUpLeftOver ends the handshakes whose messages will not be redelivered, so that the client frees their identifiers.
 func (o *outbox) giveUpLeftOver() {
 	for _, f := range o.flights.leftOver {
 		f.settled = true
 		if !f.Received {
 			o.releaseFlight(f)
 		}
-		o.landIfOver(f)
+		o.removeIfOver(f)
 	}
 	o.flights.leftOver = nil
 }
 
-// hasWindow reports whether another exchange may begin. Those that only wait for their queue still need their identifiers.
+// hasWindow reports whether another handshake may start. Handshakes that only wait for their queue are outside the window, but still occupy
+// their identifiers.
 func (o *outbox) hasWindow() bool {
 	return o.flights.counted < o.window && len(o.flights.byID) < positionalIDs
 }
 
-// A client may answer a message of its session in a later connection, which has no record of the identifiers with QoS 1. So in a
-// lasting session, the identifier of a message from the session's own queue follows from its position, and is the same in every
-// connection. Other messages get the identifiers above positionalIDs, from a random one on.
+// positionalIDs is the number of packet identifiers that are derived from queue positions. A client may acknowledge a message in a later
+// connection, which has no record of the identifiers with QoS 1. So in a lasting session, the identifier of a message from the session's
+// own queue follows from its position, and is the same in every connection. Other messages get higher identifiers, starting at a random
+// one.
 const positionalIDs = 1<<15 - 1
 
-// newFlight gives an exchange an identifier that is free. position is that in the session's own queue, or 0.
+// newFlight starts a handshake with a free identifier. position is the message's position in the session's own queue, or 0.
 func (o *outbox) newFlight(qos byte, identity string, position uint64) *flight {
 	all := &o.flights
 	id := uint16(1 + (position-1)%positionalIDs)
@@ -150,7 +157,7 @@ func (o *outbox) newFlight(qos byte, identity string, position uint64) *flight {
 	return f
 }
 
-// nextID returns the next free identifier that no position stands for. hasWindow has made sure that there is one.
+// nextID returns the next free identifier that is not reserved for positions. hasWindow guarantees that there is one.
 func (all *flights) nextID() uint16 {
 	lowest := uint16(1)
 	if all.lasting {
@@ -167,14 +174,14 @@ func (all *flights) nextID() uint16 {
 	}
 }
 
-// launch counts an exchange in the window, and lets its PUBLISH go once that is safe.
+// launch counts a handshake in the window, and allows its PUBLISH once its state is stored.
 func (o *outbox) launch(f *flight, delivery uint64) {
 	f.delivery, f.settled, f.counted, f.noting = delivery, delivery == 0, true, true
 	o.flights.counted++
 	o.note(f, func() { f.noting = false })
 }
 
-// answered takes the lock, and a PUBACK, PUBREC or PUBCOMP. An answer that fits no exchange has no effect, as in RabbitMQ.
+// answered handles a PUBACK, PUBREC or PUBCOMP, and locks the outbox. As in RabbitMQ, an answer that matches no handshake has no effect.
 func (o *outbox) answered(p *packet.Packet) (s settlement) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -202,7 +209,7 @@ func (o *outbox) answered(p *packet.Packet) (s settlement) {
 	return s
 }
 
-// settleFlight lets go of an exchange's message, if the connection holds it.
+// settleFlight returns the settlement for a handshake's message, if this connection holds the message.
 func (o *outbox) settleFlight(f *flight, outcome door.Outcome) settlement {
 	delete(o.flights.retained, f)
 	s := o.settlementOf(f.delivery, outcome)
@@ -217,7 +224,7 @@ func (o *outbox) settleFlight(f *flight, outcome door.Outcome) settlement {
 			o.change(func() {
 				f.settled = true
 				o.flights.settling--
-				o.landIfOver(f)
+				o.removeIfOver(f)
 				signal(o.changed)
 			})
 		}
@@ -240,10 +247,11 @@ func (o *outbox) completeFlight(f *flight) {
 		f.counted = false
 		o.flights.counted--
 	}
-	o.landIfOver(f)
+	o.removeIfOver(f)
 }
 
-func (o *outbox) landIfOver(f *flight) {
+// removeIfOver removes a handshake once both the client and the queue are done with it.
+func (o *outbox) removeIfOver(f *flight) {
 	if !f.complete || !f.settled || o.flights.byID[f.ID] != f {
 		return
 	}
@@ -253,7 +261,7 @@ func (o *outbox) landIfOver(f *flight) {
 	}
 }
 
-// takeSettlements takes the lock.
+// takeSettlements removes and returns the pending settlements. It locks the outbox.
 func (o *outbox) takeSettlements() (all []settlement) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -261,13 +269,13 @@ func (o *outbox) takeSettlements() (all []settlement) {
 	return all
 }
 
-// settle passes settlements on to the channel. The caller flushes that.
+// settle passes settlements on to the channel. The caller flushes the channel afterwards.
 func (c *conn) settle(all ...settlement) {
 	for _, s := range all {
 		if s.outcome == 0 {
 			continue
 		}
-		_ = c.call(func(ch *door.Channel) error { // a channel that is closed has given the message back
+		_ = c.call(func(ch *door.Channel) error { // a closed channel has already requeued the message
 			ch.Settle(s.outcome, []door.Token{s.token})
 			if s.then != nil {
 				c.device.WhenSettled(s.token, s.then)

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/door/mqtt/packet"
 )
 
-// front is the connection as its channel and its device see it.
+// front receives the broker's callbacks for a connection. It implements door.Front and door.DeviceSink.
 type front struct{ *outbox }
 
 // Fail implements door.Sink.
@@ -18,7 +18,8 @@ func (f front) Fail(err error) { f.conn.end(f.conn.reasonOf(err)) }
 // TakenOver implements door.DeviceSink.
 func (f front) TakenOver() { f.conn.takeOver() }
 
-// ConsumerCancelled implements door.Sink. Only the end of its connection tells a client that its subscriptions are gone.
+// ConsumerCancelled implements door.Sink. It closes the connection, because MQTT has no other way to tell a client that its subscriptions
+// are gone.
 func (f front) ConsumerCancelled(queue string) {
 	f.conn.end(packet.Errorf(packet.BrokerError, "queue '%s' was deleted, or is down", queue))
 }
@@ -73,13 +74,13 @@ func (c *conn) Details() door.Table {
 	return t
 }
 
-// reasonText makes a reason string of an error's text, which may quote anything.
+// reasonText turns an error's text, which may quote arbitrary bytes, into a valid reason string.
 func reasonText(text string) string {
 	const longest = 512
 	return packet.AsText(text[:min(len(text), longest)])
 }
 
-// connAckReason replaces the reasons that only later packets can have.
+// connAckReason replaces the reason codes that are not allowed in a CONNACK.
 func connAckReason(r packet.Reason) packet.Reason {
 	switch r {
 	case packet.ShuttingDown, packet.TakenOver, packet.AdministrativeAction, packet.InvalidFilter:
@@ -88,7 +89,7 @@ func connAckReason(r packet.Reason) packet.Reason {
 	return r
 }
 
-// disconnectReason replaces the reasons that only a CONNACK can have.
+// disconnectReason replaces the reason codes that are allowed only in a CONNACK.
 func disconnectReason(r packet.Reason) packet.Reason {
 	if r == packet.Unavailable || r == packet.BadCredentials {
 		return packet.Unspecified

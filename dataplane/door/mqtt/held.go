@@ -6,10 +6,12 @@ import (
 	"warren/dataplane/message"
 )
 
-// How the messages in an outbox count in the node's memory (docs/design/memory.md). Every method of the outbox here
-// needs its lock, unless it takes it.
+// This file accounts for the memory of the messages in an outbox (docs/design/memory.md). To park a message is to hand it to the node's
+// pager, which may move it to disk until it is needed. The caller of an outbox method holds the outbox's lock, unless the method locks it
+// itself.
 
-// held is a message for the client. It is the connection's own, shared with others, or parked.
+// held refers to a message that waits for the client. The message belongs to this connection alone, is shared with other connections, or is
+// parked.
 type held struct {
 	message *message.Message // nil while it is parked
 	shared  *outgoing.Shared
@@ -33,7 +35,7 @@ func (h *held) count(t *outgoing.Tally) {
 	}
 }
 
-// drop lets go of the message, and adds it to a tally for the account to release.
+// drop gives up the reference to the message, and adds it to a tally for the account to release.
 func (h *held) drop(t *outgoing.Tally) {
 	h.count(t)
 	switch {
@@ -42,12 +44,12 @@ func (h *held) drop(t *outgoing.Tally) {
 	case h.parked != nil:
 		h.parked.Release()
 	default:
-		*h.message = message.Message{} // it lies in one array with others
+		*h.message = message.Message{} // cleared because it shares an array with other messages
 	}
 	*h = held{}
 }
 
-// park takes the lock. It lets the node move what waits for the client's window, or behind a write, out of memory.
+// park parks all messages that wait for the client's window or behind a blocked write. It locks the outbox.
 func (o *outbox) park() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -71,13 +73,14 @@ func (o *outbox) park() {
 	o.conn.client.Held.Release(&parked)
 }
 
-// loading is a parked message that is not in memory, and what the writer has read of it.
+// loading pairs a parked message with the copy that the writer has just read from disk.
 type loading struct {
 	parked *outgoing.Parked
 	shared *outgoing.Shared
 }
 
-// unpark reports whether the message is in memory now. If not, the writer has to load it.
+// unpark takes a parked message back, and reports whether it is in memory now. If not, it sets o.missing, and the writer has to load the
+// message.
 func (o *outbox) unpark(h *held) bool {
 	if h.parked == nil {
 		return true
@@ -100,7 +103,7 @@ func (o *outbox) unpark(h *held) bool {
 	return true
 }
 
-// load reads the message that the outbox misses, and has it prepared.
+// load reads the message o.missing from disk, and lets the outbox prepare it for sending.
 func (w *writer) load(k *outgoing.Parked) {
 	s, err := k.Load(w.ctx, "connection "+w.client.Info.Name())
 	if err != nil {
@@ -123,7 +126,7 @@ func releaseAll(page []*outgoing.Parked) {
 	}
 }
 
-// discard takes the lock, and lets go of everything after the writer has ended.
+// discard releases all messages after the writer has ended. It locks the outbox.
 func (o *outbox) discard() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

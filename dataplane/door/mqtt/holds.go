@@ -9,23 +9,24 @@ import (
 // holdPause is the time between two attempts to store a message with QoS 2.
 const holdPause = 100 * time.Millisecond
 
-// hold is a message with QoS 2 of a lasting session, which the device's memory keeps until its PUBREL.
+// hold is a QoS 2 message from the client of a persistent session. It is stored in the replicated session state (door.DeviceMemory) until
+// its PUBREL.
 type hold struct {
 	id      uint16
-	seq     uint64 // of its answer
+	seq     uint64 // the sequence number of its PUBREC in answers
 	message message.Message
 }
 
-// refusedHolds are the messages that the device's memory has refused, usually because earlier ones wait for a full queue. Their PUBRECs
-// are held back until they are stored, which slows the client. A PUBREC with a reason code would lose them: widespread libraries ignore
-// that code. Their order does not matter, since the PUBRELs decide it. The outbox's lock guards them.
+// refusedHolds retries the messages that could not be stored, usually because earlier ones wait for a full queue. Their PUBRECs are delayed
+// until they are stored, which slows the client down. A PUBREC with an error code would lose them, because common client libraries ignore
+// that code. Their order does not matter, since the PUBRELs decide it. The outbox's lock guards the fields.
 type refusedHolds struct {
 	waiting []hold
 	timer   *time.Timer // nil while no attempt is planned
 	warned  bool
 }
 
-// hold has a message stored, and confirms it then. If it is a probe, its success lets all waiting messages try again.
+// hold stores a message, and then confirms it. probe marks a single trial retry, whose success triggers the retry of all waiting messages.
 func (o *outbox) hold(h hold, probe bool) {
 	o.conn.device.Hold(h.id, h.message, func(stored bool) {
 		if !stored {
@@ -39,6 +40,7 @@ func (o *outbox) hold(h hold, probe bool) {
 	})
 }
 
+// holdLater queues a refused message, and schedules a retry.
 func (o *outbox) holdLater(h hold) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -57,7 +59,7 @@ func (o *outbox) holdLater(h hold) {
 	}
 }
 
-// holdAgain repeats one waiting message as a probe, or else all of them.
+// holdAgain retries one waiting message if probe is set, and otherwise all of them.
 func (o *outbox) holdAgain(probe bool) {
 	o.mu.Lock()
 	all := &o.answers.holds

@@ -33,7 +33,7 @@ func (c *conn) protocol() string {
 	return info.ProtocolMQTT
 }
 
-// connect carries out the first packet; malformed is the error of its decoding.
+// connect handles the CONNECT packet: it logs the client in, and opens its session. malformed is the error from decoding the packet.
 func (c *conn) connect(p *packet.Packet, malformed error) error {
 	var unread *packet.Error
 	errors.As(malformed, &unread)
@@ -42,7 +42,7 @@ func (c *conn) connect(p *packet.Packet, malformed error) error {
 	}
 	c.maxSize = int(min(p.Properties.Number(packet.MaximumPacketSize, math.MaxUint32), packet.MaxSize))
 	if unread != nil {
-		if unread.Reason == packet.UnsupportedVersion || c.version == packet.V5 { // earlier versions have no code for the rest
+		if unread.Reason == packet.UnsupportedVersion || c.version == packet.V5 { // earlier versions have no CONNACK code for other errors
 			c.out.expectConnAck()
 		}
 		return unread
@@ -58,7 +58,7 @@ func (c *conn) connect(p *packet.Packet, malformed error) error {
 		return err
 	}
 	if c.hasGivenUp() {
-		if p.Login.Clean { // for a probe that has closed only its own direction
+		if p.Login.Clean { // answer a health check that has closed only its sending side
 			c.out.accept(&packet.Packet{Type: packet.ConnAck})
 		}
 		return errors.Join(hungUp, io.EOF) // logged like any client that leaves before its login
@@ -73,8 +73,8 @@ func (c *conn) connect(p *packet.Packet, malformed error) error {
 	return c.accept(p, present)
 }
 
-// hasGivenUp reports whether the client has closed its socket, and has sent nothing after its CONNECT. It may be
-// connected to another node by now, and a claim would end that connection.
+// hasGivenUp reports whether the client has closed its socket without sending anything after its CONNECT. It may be connected to another
+// node by now, and claiming its identifier here would close that connection.
 func (c *conn) hasGivenUp() bool {
 	if !c.client.Socket.PeerClosed() {
 		return false
@@ -83,7 +83,7 @@ func (c *conn) hasGivenUp() bool {
 	return err != nil
 }
 
-// identify takes the client's identifier and its session's expiry.
+// identify sets the client identifier and the session's expiry from the CONNECT.
 func (c *conn) identify(p *packet.Packet) error {
 	l := p.Login
 	if method, asked := p.Properties.Find(packet.AuthMethod); asked {
@@ -120,7 +120,7 @@ func (c *conn) logIn(l *packet.Login) error {
 	return packet.Errorf(packet.BadCredentials, "the login was refused; the broker's log says why")
 }
 
-// credentials finds the user and the virtual host in RabbitMQ's order.
+// credentials determines the user and the virtual host, with the same precedence as RabbitMQ.
 func (c *conn) credentials(l *packet.Login) (cred door.Credentials, err error) {
 	cred = door.Credentials{Mechanism: "PLAIN", Username: l.User, Password: l.Password, ClientID: c.id}
 	certified, noCertificate := c.client.Certified()
@@ -180,7 +180,8 @@ func (c *conn) openVHost(p *packet.Packet) error {
 	return err
 }
 
-// keepAlive is the interval that holds for a client, in seconds. Only one of MQTT 5 can be told another than it has asked for.
+// keepAlive returns the client's effective keep-alive interval, in seconds. Only a client of MQTT 5 can be given another interval than it
+// has asked for.
 func (c *conn) keepAlive(l *packet.Login) uint16 {
 	if most := c.cfg.MaxKeepAlive; most > 0 && c.version == packet.V5 && (l.KeepAlive == 0 || l.KeepAlive > most) {
 		return most
@@ -188,7 +189,7 @@ func (c *conn) keepAlive(l *packet.Login) uint16 {
 	return l.KeepAlive
 }
 
-// accept sends the CONNACK, which the session's messages follow.
+// accept sends the CONNACK, and lets the session's messages follow.
 func (c *conn) accept(p *packet.Packet, present bool) error {
 	keepAlive := c.keepAlive(p.Login)
 	granted := packet.Properties{
@@ -213,7 +214,7 @@ func (c *conn) accept(p *packet.Packet, present bool) error {
 	return nil
 }
 
-// describeLogin returns the details that do not change.
+// describeLogin returns the details of the login that operators see.
 func (c *conn) describeLogin(p *packet.Packet) door.Table {
 	t := door.Table{"clean_sess": p.Login.Clean, "session_expiry": int64(c.session.expiry)}
 	if name, err := c.client.Certified(); err == nil {
@@ -234,7 +235,8 @@ func (c *conn) describeLogin(p *packet.Packet) door.Table {
 	return t
 }
 
-// limitLogin ends the connection unless its login ends in time. A login may have to change the metadata, and so waits for stalled disks.
+// limitLogin closes the connection unless its login completes in time. A login may have to change the metadata, so the timeout is extended
+// while disks are stalled.
 func (c *conn) limitLogin() {
 	var login context.Context
 	login, c.cancelLimit = c.cfg.Stalls.WithTimeout(context.Background(), c.cfg.LoginTimeout)
@@ -248,6 +250,6 @@ func (c *conn) limitLogin() {
 func (c *conn) endLoginLimit() {
 	if c.cancelLimit != nil {
 		c.cancelLimit()
-		c.cancelLimit = nil // an idle device keeps no timer
+		c.cancelLimit = nil // so that an idle connection keeps no timer
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// A message is stored with the properties of AMQP 0-9-1, as RabbitMQ converts them. What those cannot say stands in one more
-// header, which most messages do not need.
+// This file converts between MQTT messages and stored ones. A message is stored with the properties of AMQP 0-9-1, as RabbitMQ converts
+// them. Details that those properties cannot express go into the header x-mqtt, which most messages do not need.
 
 const (
 	headerResponseTopic = "x-reply-to-topic"
@@ -27,13 +27,13 @@ const (
 	headerExtras        = "x-mqtt"
 )
 
-// extras is the header x-mqtt, a string of bytes: the format's version, flags, identity and publisher, each after a byte with its
-// length, and then the properties as they stand in a PUBLISH, if any.
+// extras is the content of the header x-mqtt. Its bytes are the format's version, the flags, identity and publisher (each preceded by a
+// length byte), and then the properties as encoded in a PUBLISH, if any.
 type extras struct {
 	retain bool
-	// identity tells a message with QoS 2 from all others; it is empty for a lower QoS.
+	// identity is a random ID of a QoS 2 message, used to recognise it when it is redelivered. It is empty for a lower QoS.
 	identity string
-	// publisher is set if that client has a subscription with the option No Local.
+	// publisher is the publisher's client identifier, if that client has a subscription with the option No Local.
 	publisher  string
 	properties []byte
 }
@@ -41,7 +41,7 @@ type extras struct {
 const (
 	extrasVersion = 1
 	extrasRetain  = 1
-	// identitySize is that of an identity that a node gives.
+	// identitySize is the length of the identities that a node assigns.
 	identitySize = 12
 )
 
@@ -56,7 +56,7 @@ func (e *extras) encode() []byte {
 	return append(b, e.properties...)
 }
 
-// extrasOf passes over a header that it cannot read: any client of AMQP can send one.
+// extrasOf decodes the header x-mqtt. It ignores a malformed header, because any AMQP client can send one.
 func extrasOf(m *message.Message) extras {
 	b, _ := property.Header(m.Properties, headerExtras).([]byte)
 	if len(b) < 2 || b[0] != extrasVersion {
@@ -73,9 +73,9 @@ func extrasOf(m *message.Message) extras {
 	return e
 }
 
-// qos is that with which a message was published.
+// qos returns the QoS with which a message was published.
 func (e *extras) qos(m *message.Message) byte {
-	if scan, _ := property.Scan(m.Properties); scan.DeliveryMode != 2 { // they were checked when it was published
+	if scan, _ := property.Scan(m.Properties); scan.DeliveryMode != 2 { // validated when the message was published
 		return 0
 	}
 	if e.identity != "" {
@@ -84,7 +84,7 @@ func (e *extras) qos(m *message.Message) byte {
 	return 1
 }
 
-// publishOf makes the message of a PUBLISH or a will.
+// publishOf converts a PUBLISH or a will to the stored form.
 func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publish, door.Claims, error) {
 	stored := property.List{Present: property.DeliveryMode, DeliveryMode: 1 + min(p.QoS, 1)}
 	var claims door.Claims
@@ -113,7 +113,7 @@ func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publi
 	}}, claims, err
 }
 
-// forSubscribers are the properties that are passed on as they are, in the order of storedProperties.
+// forSubscribers selects the properties that are forwarded to subscribers, in the order that storedProperties produces.
 func forSubscribers(all packet.Properties) (own packet.Properties) {
 	for _, id := range [...]packet.PropertyID{
 		packet.PayloadFormat, packet.ContentType, packet.ResponseTopic, packet.CorrelationData, packet.UserProperty,
@@ -127,10 +127,11 @@ func forSubscribers(all packet.Properties) (own packet.Properties) {
 	return own
 }
 
-// withoutWildcards keeps a text's length, which may be the largest that a property can have.
+// withoutWildcards replaces wildcards without changing the length, because a text may already have the largest length that a property
+// allows.
 var withoutWildcards = strings.NewReplacer("+", "_", "#", "_")
 
-// makeSafe replaces the characters for which a subscriber would close its connection. Other protocols get the original.
+// makeSafe replaces the characters that would make a subscriber close its connection. Other protocols get the original.
 func makeSafe(own packet.Properties) {
 	own.AsText()
 	for i := range own {
@@ -148,7 +149,7 @@ func setHeader(p *property.List, name string, value any) {
 	p.Present |= property.Headers
 }
 
-// storeProperties translates what AMQP 0-9-1 can express.
+// storeProperties translates those MQTT properties that AMQP 0-9-1 can express.
 func (cfg *Config) storeProperties(stored *property.List, own packet.Properties) {
 	for _, p := range own {
 		short := len(p.Text) <= maxKey
@@ -179,7 +180,7 @@ func isASCII(s string) bool {
 	return !slices.ContainsFunc([]byte(s), func(b byte) bool { return b > unicode.MaxASCII })
 }
 
-// storedProperties is the opposite of storeProperties, and also takes the messages of other protocols.
+// storedProperties is the inverse of storeProperties. It also works for the messages of other protocols.
 func (cfg *Config) storedProperties(stored *property.List) (out packet.Properties) {
 	cfg.translateAMQP10(stored)
 	if stored.Present&property.ContentType != 0 && packet.IsText(stored.ContentType) {
@@ -204,7 +205,8 @@ func (cfg *Config) storedProperties(stored *property.List) (out packet.Propertie
 	return out
 }
 
-// headerText is a header as a user property. Lists, tables and bytes have no such form.
+// headerText formats a header's value for a user property. It reports false for values without a text form, such as lists, tables and
+// bytes.
 func headerText(value any) (string, bool) {
 	switch value := value.(type) {
 	case nil:
@@ -217,9 +219,9 @@ func headerText(value any) (string, bool) {
 	return fmt.Sprint(value), true
 }
 
-// propertiesOf are those with which a client of MQTT 5 gets a message at a time.
+// propertiesOf returns the properties of a message for a client of MQTT 5. now is needed for the remaining expiry interval.
 func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() clock.Even) packet.Properties {
-	scan, _ := property.Scan(m.Properties) // they were checked when it was published
+	scan, _ := property.Scan(m.Properties) // validated when the message was published
 	if scan.Present&^property.DeliveryMode == 0 {
 		return nil
 	}
@@ -227,7 +229,7 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() clock.
 	if len(e.properties) > 0 {
 		out, exact = packet.DecodeMessageProperties(e.properties)
 		out = forSubscribers(out)
-		makeSafe(out) // any client of AMQP can send the header
+		makeSafe(out) // any AMQP client can forge the header
 	}
 	if !exact {
 		stored, _ := property.Decode(property.Visible(m.Properties))
@@ -240,7 +242,8 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() clock.
 	return out
 }
 
-// withTopic is for a message that a link, a shovel or an operator has sent to a queue whose name is no topic. A link notes the original one.
+// withTopic replaces the routing key of a message that a federation link, a shovel or an operator has sent directly to a queue whose name
+// is no valid topic. It prefers the original key, which a link records in a header.
 func withTopic(m message.Message) *message.Message {
 	if original, _ := property.Header(m.Properties, "x-original-routing-key").(string); isTopic(original) && len(original) <= math.MaxUint8 {
 		m.RoutingKey = original
@@ -250,7 +253,7 @@ func withTopic(m message.Message) *message.Message {
 	return &m
 }
 
-// translateAMQP10 gives the properties that come from AMQP 1.0 the form of those that come from MQTT.
+// translateAMQP10 rewrites the properties of a message from AMQP 1.0 to the form in which MQTT messages are stored.
 func (cfg *Config) translateAMQP10(stored *property.List) {
 	if data, binary := stored.Headers[headerCorrelation].([]byte); binary {
 		stored.Headers[headerCorrelation] = string(data)
@@ -260,7 +263,7 @@ func (cfg *Config) translateAMQP10(stored *property.List) {
 			setHeader(stored, headerResponseTopic, key)
 		}
 	}
-	if stored.Type == "amqp-1.0" { // the body is encoded
+	if stored.Type == "amqp-1.0" { // the body is in the encoding of AMQP 1.0
 		stored.Present, stored.ContentType = stored.Present|property.ContentType, "message/vnd.rabbitmq.amqp"
 	}
 }

@@ -13,68 +13,68 @@ import (
 )
 
 const (
-	// maxControlBytes is how much of answers a client may leave unread before its next packet waits.
+	// maxControlBytes is how many bytes of control packets may wait for the client before the reader blocks.
 	maxControlBytes = 256 << 10
-	// maxStoring is how many of a client's packets may wait for the device's memory before its next one waits.
+	// maxStoring is how many changes of the session's state may wait to be stored before the reader blocks.
 	maxStoring = 2 * receiveMaximum
 
-	// A subscriber without a queue loses messages beyond Config.MailboxLimit once a write to it has taken stalledAfter, and beyond
-	// these limits in any case.
+	// A subscriber without a queue loses the messages beyond Config.MailboxLimit once a write to it has taken stalledAfter. It always loses
+	// those beyond maxMailbox and maxMailboxBytes.
 	stalledAfter    = 200 * time.Millisecond
 	maxMailbox      = 10_000
 	maxMailboxBytes = 16 << 20
 )
 
-// outbox gathers what the client is to be told, from the reader and from the broker, so nothing here blocks. The messages of queues
-// are bounded by their consumers' windows.
+// outbox collects the packets and messages for the client, from the reader and from the broker. None of its methods blocks. The consumers'
+// windows limit the messages from queues.
 type outbox struct {
 	conn    *conn
-	changed chan struct{} // to the reader
+	changed chan struct{} // wakes the reader in conn.await
 	writing sync.WaitGroup
 
 	mu           sync.Mutex
 	phase        phase
-	paused       bool // no messages are sent
-	running      bool // the writer
+	paused       bool // no messages are sent, as before the CONNACK and during a SUBSCRIBE
+	running      bool // the writer's goroutine is running
 	writingSince time.Time
-	control      []byte // all packets but PUBLISH, which overtake those
+	control      []byte // encoded packets other than PUBLISH, which are sent first
 	storing      int
 	answers      answers
 
-	window, aliases int // that the client takes
+	window, aliases int // the client's limits for unacknowledged messages and topic aliases
 	subscriptions   subscriptions
 	sources         map[string]*source
 	retained        []retainedRun
 	mailbox         deque.Deque[arrival] // messages that need no acknowledgement
 	mailboxBytes    int
 	dropped         int64
-	arrivals        deque.Deque[arrival] // the others
+	arrivals        deque.Deque[arrival] // messages that need an acknowledgement
 	unsettled       door.Deliveries
 	deliveries      uint64
 	ready           deque.Deque[prepared]
-	missing         *outgoing.Parked // is next, and has to be loaded
+	missing         *outgoing.Parked // the next message, if it has to be loaded from disk first
 	loaded          loading
 	flights         flights
-	settlements     []settlement // for the writer to pass on
+	settlements     []settlement // for the writer to pass on to the channel
 }
 
-// phase is how far the connection is.
+// phase is the stage of a connection's life.
 type phase uint8
 
 const (
 	greeting   phase = iota // the client has not shown that it speaks MQTT
-	connecting              // it waits for its CONNACK
+	connecting              // the client waits for its CONNACK
 	connected
 	closing // the writer has yet to send the last packets
 	closed
 )
 
-// arrival is a message that waits for its turn.
+// arrival is a message that waits to be sent.
 type arrival struct {
 	held
-	from        *source // nil: the device has offered it
+	from        *source // its queue; nil for a subscriber without a queue
 	delivery    uint64  // its tag in outbox.unsettled; 0: none
-	position    uint64  // in its queue
+	position    uint64  // its position in its queue
 	redelivered bool
 }
 
@@ -85,17 +85,19 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// is asks one of the following under the lock.
+// is evaluates a condition, such as hasRoom, under the lock.
 func (o *outbox) is(ok func(*outbox) bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return ok(o)
 }
 
-func (o *outbox) hasRoom() bool  { return len(o.control) <= maxControlBytes && o.storing <= maxStoring }
+func (o *outbox) hasRoom() bool { return len(o.control) <= maxControlBytes && o.storing <= maxStoring }
+
+// hidesOwn reports whether the client has a subscription with the option No Local.
 func (o *outbox) hidesOwn() bool { return o.subscriptions.noLocal > 0 }
 
-// change runs f under the lock, and has the writer look at what follows.
+// change runs f under the lock, and then wakes the writer if there is work.
 func (o *outbox) change(f func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -103,7 +105,7 @@ func (o *outbox) change(f func()) {
 	o.wake()
 }
 
-// wake starts the writer if it has something to do. It needs the lock.
+// wake starts the writer if it has something to do. The caller holds the lock.
 func (o *outbox) wake() {
 	if !o.running && o.phase != closed && o.hasWork() {
 		o.running = true
@@ -111,7 +113,8 @@ func (o *outbox) wake() {
 	}
 }
 
-// push needs the lock. A packet that is too large for the client loses its properties, as the standard wants.
+// push queues a control packet. A packet that is too large for the client loses its properties, as the standard requires. The caller holds
+// the lock.
 func (o *outbox) push(p *packet.Packet) {
 	if o.phase >= closing {
 		return
@@ -126,14 +129,15 @@ func (o *outbox) push(p *packet.Packet) {
 
 func (o *outbox) send(p *packet.Packet) { o.change(func() { o.push(p) }) }
 
-// sendWhenStored returns what the device calls when it has stored a change. Without that change the session cannot go on.
+// sendWhenStored returns a callback for a change of the session's stored state, which sends p once the change is stored. If storing fails,
+// the callback closes the connection, because the session cannot continue without the change.
 func (o *outbox) sendWhenStored(p *packet.Packet) func(ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.whenStored(func() { o.push(p) })
 }
 
-// whenStored is sendWhenStored for any step, which runs under the lock. It needs the lock.
+// whenStored is like sendWhenStored, but runs then, under the lock. The caller holds the lock.
 func (o *outbox) whenStored(then func()) func(ok bool) {
 	o.storing++
 	return func(ok bool) {
@@ -149,7 +153,7 @@ func (o *outbox) whenStored(then func()) func(ok bool) {
 	}
 }
 
-// expectConnAck says that a refusal is to be told from now on.
+// expectConnAck records that a failure must from now on be reported in a CONNACK.
 func (o *outbox) expectConnAck() {
 	o.change(func() { o.phase = max(o.phase, connecting) })
 }
@@ -164,7 +168,7 @@ func (o *outbox) prefetch() uint16 {
 	return uint16(o.window)
 }
 
-// accept sends the CONNACK, and then whatever the session has.
+// accept sends the CONNACK, and then the session's pending PUBRELs and messages.
 func (o *outbox) accept(connAck *packet.Packet) {
 	o.change(func() {
 		o.push(connAck)
@@ -173,7 +177,7 @@ func (o *outbox) accept(connAck *packet.Packet) {
 	})
 }
 
-// close has the writer tell why the connection ends, as far as the client's version can be told, and hang up.
+// close makes the writer report the failure, as far as the client's version allows, and then close the connection.
 func (o *outbox) close(failure *packet.Error) {
 	why := packet.Properties{{ID: packet.ReasonString, Text: reasonText(failure.Text)}}
 	o.change(func() {
@@ -190,7 +194,7 @@ func (o *outbox) close(failure *packet.Error) {
 
 func (o *outbox) pause() { o.change(func() { o.paused = true }) }
 
-// subscribed ends a pause with a SUBACK. The retained messages of the subscriptions come before all others.
+// subscribed sends a SUBACK and resumes the paused deliveries. The retained messages of the new subscriptions are sent before all others.
 func (o *outbox) subscribed(subAck *packet.Packet, retained []retainedRun) {
 	o.change(func() {
 		o.push(subAck)
@@ -204,7 +208,7 @@ func (o *outbox) subscribed(subAck *packet.Packet, retained []retainedRun) {
 	})
 }
 
-// subscription is nil if the session has none of that name; count is how many it has.
+// subscription returns the session's subscription with a name, or nil, and the total number of subscriptions.
 func (o *outbox) subscription(name string) (s *subscription, count int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -220,7 +224,7 @@ func (o *outbox) remove(s *subscription) {
 	})
 }
 
-// expect takes the deliveries of a source from now on, until forget.
+// expect makes the outbox accept the deliveries of a source, until forget is called.
 func (o *outbox) expect(from *source) {
 	o.change(func() {
 		if o.sources == nil {
@@ -238,7 +242,7 @@ func (o *outbox) consumers() int {
 	return len(o.sources)
 }
 
-// groups are the queues of the session's shared subscriptions.
+// groups returns the queues of the session's shared subscriptions.
 func (o *outbox) groups() (queues []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -277,13 +281,13 @@ func (o *outbox) Deliver(ds []door.Delivery) {
 	o.wake()
 }
 
-// post needs the lock.
+// post adds a message to the mailbox. The caller holds the lock.
 func (o *outbox) post(a arrival) {
 	o.mailbox.Push(a)
 	o.mailboxBytes += a.bytes()
 }
 
-// Offer implements door.DeviceSink.
+// Offer implements door.DeviceSink. It accepts a message for a subscriber without a queue, or drops it if the mailbox is full.
 func (o *outbox) Offer(s *outgoing.Shared) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -9,13 +9,14 @@ import (
 	"warren/dataplane/door/outgoing"
 )
 
-// Retained messages pass through no queue that could deliver them again. So a lasting session has marks that name the
-// subscriptions whose retained messages its client has not acknowledged (docs/design/mqtt.md, Retained messages that are owed).
+// This file tracks the retained messages that a persistent session is still "owed". Retained messages pass through no queue that could
+// redeliver them. So the session has marks: bindings that route nothing, and name the subscriptions whose retained messages the client has
+// not acknowledged (docs/design/mqtt.md, Retained messages that are owed).
 
 // keysPerMark keeps a mark well within the limit of a binding's arguments.
 const keysPerMark = 128
 
-// owedKeys are the keys of the subscriptions that a binding marks; nil if it is no such mark.
+// owedKeys returns the keys of the subscriptions that a mark names, or nil if the binding is no such mark.
 func owedKeys(b door.Binding) (keys []string) {
 	all, _ := b.Arguments[argumentRetained].([]any)
 	for _, one := range all {
@@ -26,7 +27,7 @@ func owedKeys(b door.Binding) (keys []string) {
 	return keys
 }
 
-// needsAnswers reports whether the run may have a message with QoS 1 or 2.
+// needsAnswers reports whether the run may contain a message that is sent with QoS 1 or 2.
 func (r *retainedRun) needsAnswers() bool {
 	return r.subscription.qos > 0 && (!r.last || slices.ContainsFunc(r.page, func(p *outgoing.Parked) bool {
 		shared := p.Get()
@@ -38,6 +39,7 @@ func (r *retainedRun) needsAnswers() bool {
 	}))
 }
 
+// owedBy returns the keys of the subscriptions whose runs need acknowledgements.
 func owedBy(runs []retainedRun) map[string]bool {
 	keys := map[string]bool{}
 	for i := range runs {
@@ -48,7 +50,7 @@ func owedBy(runs []retainedRun) map[string]bool {
 	return keys
 }
 
-// owed takes the lock, and returns the keys of the subscriptions whose retained messages are not all acknowledged.
+// owed returns the keys of the subscriptions whose retained messages are not all acknowledged. It locks the outbox.
 func (o *outbox) owed() map[string]bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -61,7 +63,7 @@ func (o *outbox) owed() map[string]bool {
 
 func (o *outbox) owesNothing() bool { return len(o.retained) == 0 && len(o.flights.retained) == 0 }
 
-// markOwed adds marks for the keys that have none, which it leaves in the set.
+// markOwed adds marks for the keys that have none yet. It removes the already marked keys from the set.
 func (c *conn) markOwed(ctx context.Context, keys map[string]bool) error {
 	s := &c.session
 	if len(keys) == 0 || s.expiry == 0 || s.queues[1] == nil || !c.device.RoutesByTopic(c.cfg.Exchange) {
@@ -88,7 +90,8 @@ func (c *conn) markOwed(ctx context.Context, keys map[string]bool) error {
 	return nil
 }
 
-// updateOwed makes the marks name exactly what is owed. The outdated ones go last, so that a crash loses nothing.
+// updateOwed makes the marks name exactly the subscriptions that are still owed messages. It removes outdated marks last, so that a crash
+// loses nothing.
 func (c *conn) updateOwed() {
 	keys := c.out.owed()
 	var outdated []door.Binding
@@ -112,16 +115,16 @@ func (c *conn) updateOwed() {
 	}
 }
 
-// unmarkIfPaid follows each packet.
+// unmarkIfPaid removes the marks once all retained messages are acknowledged. It is called after each packet.
 func (c *conn) unmarkIfPaid() {
 	if len(c.session.owed) == 0 || !c.out.is((*outbox).owesNothing) {
 		return
 	}
 	c.flush()
-	_ = aside(func() error { c.updateOwed(); return nil })
+	_ = onFreshStack(func() error { c.updateOwed(); return nil })
 }
 
-// resumeOwed has the marked subscriptions get their retained messages again, before all others.
+// resumeOwed sends the retained messages of the marked subscriptions again, before all other messages.
 func (c *conn) resumeOwed() {
 	o := &c.out
 	for _, mark := range c.session.owed {

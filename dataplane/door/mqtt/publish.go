@@ -11,6 +11,7 @@ import (
 // receiveMaximum is how many of a client's messages with QoS 1 or 2 may be unanswered. Beyond it the client is not read.
 const receiveMaximum = 1024
 
+// publish handles a PUBLISH from the client. A duplicate of an unreleased QoS 2 message is only acknowledged again.
 func (c *conn) publish(p *packet.Packet) error {
 	key, err := c.keyOfPublish(p)
 	if err != nil {
@@ -70,7 +71,7 @@ func (c *conn) awaitRoom(wait <-chan struct{}) error {
 	}
 }
 
-// keyOfPublish is the routing key of a PUBLISH, which may have a topic alias.
+// keyOfPublish returns the routing key of a PUBLISH, and resolves or records its topic alias.
 func (c *conn) keyOfPublish(p *packet.Packet) (string, error) {
 	property, aliased := p.Properties.Find(packet.TopicAlias)
 	alias := uint16(property.Number)
@@ -92,7 +93,8 @@ func (c *conn) keyOfPublish(p *packet.Packet) (string, error) {
 	return key, err
 }
 
-// acceptMessage has the door check a PUBLISH or a will. A deferred one reaches its queues from the device's memory.
+// acceptMessage converts a PUBLISH or a will, and has the door check it. A deferred message is stored in the session's state, and reaches
+// its queues only when it is released.
 func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accepted door.Accepted, err error) {
 	if err := c.client.CheckSize(uint64(len(p.Payload))); err != nil {
 		return accepted, packet.Errorf(packet.TooLarge, "%v", err)
@@ -113,7 +115,7 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 		if accepted, err = ch.Accept(publish, claims); err != nil || !publish.Retain {
 			return err
 		}
-		return ch.Check(&accepted) // a user who may not publish it must not cause a table
+		return ch.Check(&accepted) // a user who may not publish must not trigger the creation of the retained store
 	})
 	if err == nil && publish.Retain {
 		err = c.device.ProvideRetained(c.ctx)
@@ -124,7 +126,8 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 	return accepted, nil
 }
 
-// mayShow refuses a message that subscribers would get under a topic which its publisher may not write.
+// mayShow checks the publisher's permission for the topic that subscribers will see, if that differs from the routing key because asTopic
+// replaces characters.
 func mayShow(ch *door.Channel, p door.Publish) error {
 	if isTopic(p.Message.RoutingKey) {
 		return nil
@@ -137,22 +140,22 @@ func mayShow(ch *door.Channel, p door.Publish) error {
 	return ch.Check(&shown)
 }
 
-// retains is false for a key that no row can have.
+// retains reports whether a message changes the retained message of its key. An empty key, or one with a zero byte, cannot be stored.
 func (c *conn) retains(p *packet.Packet, key string) bool {
 	return p.Retain && (!c.cfg.RetainsNothing || len(p.Payload) == 0) && key != "" && !strings.Contains(key, "\x00")
 }
 
-// checksum tells a repeated message from another one that has its identifier.
+// checksum distinguishes a duplicate from a new message with the same packet identifier.
 func checksum(key string, payload []byte) uint32 {
 	return crc32.Update(crc32.ChecksumIEEE([]byte(key+"\x00")), crc32.IEEETable, payload)
 }
 
-// releaseEarlier stands in for the PUBREL of a client that has gone on to its next message with the same identifier.
+// releaseEarlier releases an earlier QoS 2 message, as its PUBREL would, if the client has reused its identifier for a new message.
 func (c *conn) releaseEarlier(id uint16) error {
 	if _, open := c.received[id]; !open {
 		return nil
 	}
-	// A refusal of the earlier message goes by its identifier, so it must not come after the new one.
+	// A refusal is recorded by identifier, so the earlier message must be answered before the new one is registered.
 	if err := c.await((*outbox).allAnswered); err != nil {
 		return err
 	}
@@ -164,7 +167,8 @@ func (c *conn) releaseEarlier(id uint16) error {
 	return nil
 }
 
-// noteReceived refuses a client of MQTT 5 that releases too few messages. It cannot be made to wait: its PUBRELs would wait, too.
+// noteReceived registers a QoS 2 message until its PUBREL. It fails if a client of MQTT 5 has too many unreleased messages. Blocking the
+// reader instead would also block the PUBRELs.
 func (c *conn) noteReceived(id uint16, sum uint32) error {
 	if err := c.releaseEarlier(id); err != nil {
 		return err
@@ -182,7 +186,7 @@ func (c *conn) noteReceived(id uint16, sum uint32) error {
 	return nil
 }
 
-// release takes a PUBREL. That of a lasting session may be about a message that another node has received.
+// release handles a PUBREL. In a persistent session, the message may have been received by another node.
 func (c *conn) release(id uint16) {
 	_, known := c.received[id]
 	delete(c.received, id)

@@ -10,28 +10,30 @@ import (
 	"warren/dataplane/door/outgoing"
 )
 
-// Which message is sent next, and how. Every method of the outbox here needs its lock.
+// This file decides which message is sent to the client next, and with which QoS and flags. The caller of an outbox method here holds the
+// outbox's lock.
 
 // batchSize is how many messages are prepared at a time.
 const batchSize = 64
 
-// prepared is a message whose turn has come.
+// prepared is a message that is ready for the writer.
 type prepared struct {
 	arrival
 	extras extras
 	terms
 	flight  *flight // nil with QoS 0
-	key     string  // the routing key as the client can take it
+	key     string  // the routing key, made valid as a topic
 	retain  bool
-	skipped bool // it only gives its consumer's window back
+	skipped bool // the message is not sent, and only reopens its consumer's window
 }
 
-// retainedRun is the retained messages that a new subscription has yet to get.
+// retainedRun holds the retained messages that a new subscription has yet to receive. They are fetched one page at a time; next is the key
+// at which the following page starts.
 type retainedRun struct {
 	subscription *subscription
 	page         []*outgoing.Parked
 	next         string
-	last         bool // page is
+	last         bool // page is the final page
 }
 
 func (o *outbox) dropRetained(name string) {
@@ -64,20 +66,20 @@ func (o *outbox) headIsReady() bool {
 	return f == nil || !f.noting
 }
 
-// needsPage reports whether the writer has to fetch retained messages. It may wait for memory then, so it first sends
-// what is ready, which the node cannot take from it.
+// needsPage reports whether the writer has to fetch a page of retained messages. Fetching may wait for memory, so the writer first sends
+// the prepared messages, whose memory the node cannot reclaim.
 func (o *outbox) needsPage() bool {
 	return o.sendsMessages() && o.ready.Len() == 0 && len(o.retained) > 0 && len(o.retained[0].page) == 0
 }
 
-// needsLoad is needsPage for a message in the spool.
+// needsLoad is like needsPage, for a message that has to be read back from disk.
 func (o *outbox) needsLoad() bool { return o.sendsMessages() && o.ready.Len() == 0 && o.missing != nil }
 
 func (o *outbox) mayPrepare() bool {
 	switch {
 	case o.ready.Len() >= batchSize || o.missing != nil:
 		return false
-	case len(o.retained) > 0: // a newer message of the same topic must not overtake them
+	case len(o.retained) > 0: // retained messages first, so that a newer message of their topic cannot overtake them
 		run := &o.retained[0]
 		return len(run.page) > 0 && (run.subscription.qos == 0 || o.hasWindow())
 	}
@@ -102,7 +104,7 @@ func (o *outbox) prepare() {
 	}
 }
 
-// tookPage gives a run the page that the writer has fetched, unless the subscription has ended meanwhile.
+// tookPage stores the page that the writer has fetched for a run, unless the subscription has ended meanwhile.
 func (o *outbox) tookPage(of retainedRun, page []*outgoing.Parked, next string) {
 	if len(o.retained) == 0 || o.retained[0].subscription != of.subscription {
 		releaseAll(page)
@@ -149,6 +151,8 @@ func (o *outbox) prepareRetained() {
 	o.ready.Push(out)
 }
 
+// prepareArrival matches a message against the subscriptions, and adds it to ready. A redelivered QoS 2 message continues the handshake
+// (flight) that an earlier connection has left unfinished.
 func (o *outbox) prepareArrival(a arrival) {
 	if a.from != nil && a.message.RoutingKey == a.from.queue && !isTopic(a.from.queue) {
 		a.message = withTopic(*a.message)
@@ -170,13 +174,13 @@ func (o *outbox) prepareArrival(a arrival) {
 	case out.flight != nil:
 		out.qos, out.redelivered = 2, true
 		o.launch(out.flight, a.delivery)
-	case !wanted: // QoS 0 goes out even with the flag redelivered, which a failover gives to a whole backlog
+	case !wanted: // redelivered is no reason to skip QoS 0, because a failover sets that flag on a whole backlog
 		o.skip(&out, door.Acked)
 	case out.key == "":
 		o.conn.client.Log.Debug("message rejected", "client_id", o.conn.id, "reason", "its routing key is empty")
 		o.skip(&out, door.Rejected)
 	case out.qos > 0:
-		if out.qos == 2 && !a.redelivered { // all that earlier connections have sent stood before it in the queue
+		if out.qos == 2 && !a.redelivered { // all messages that earlier connections sent were ahead of this one in the queue
 			o.giveUpLeftOver()
 		}
 		if a.from == nil || !a.from.own {
@@ -188,8 +192,8 @@ func (o *outbox) prepareArrival(a arrival) {
 	o.ready.Push(out)
 }
 
-// fingerprint tells a message with QoS 2 from all others. Its identity alone does not: a shovel or an application passes that on with
-// the headers, under another topic or with another body.
+// fingerprint identifies a QoS 2 message by its identity and a checksum. The identity alone is not unique, because a shovel or an
+// application may republish the headers under another topic or with another body.
 func (out *prepared) fingerprint() string {
 	if out.extras.identity == "" {
 		return ""
@@ -198,12 +202,13 @@ func (out *prepared) fingerprint() string {
 	return string(binary.BigEndian.AppendUint32([]byte(out.extras.identity), sum))
 }
 
-// isTopic is false for a key for which a client would close its connection, and then again at each redelivery.
+// isTopic reports whether a routing key is a valid topic. An invalid one would make a client close its connection, and again at each
+// redelivery.
 func isTopic(key string) bool {
 	return key != "" && packet.IsText(key) && !strings.ContainsAny(key, "+#")
 }
 
-// safeKey makes a topic of any key but the empty one. A client that has subscribed to that very text can take it as it is.
+// safeKey turns any non-empty key into a valid topic. If the client has subscribed to exactly that text, the key stays unchanged.
 func (o *outbox) safeKey(key string) string {
 	if isTopic(key) || o.subscriptions.byName[key] != nil && !slices.Contains(strings.Split(key, "."), "#") && !strings.Contains(key, "/") {
 		return key
@@ -218,7 +223,7 @@ func (o *outbox) skip(out *prepared, outcome door.Outcome) {
 		o.dropped++
 	}
 	switch {
-	case out.flight != nil && out.flight.resumed: // the client may hold its identifier
+	case out.flight != nil && out.flight.resumed: // the client may still have the identifier in use, so it needs a PUBREL
 		o.settlements = append(o.settlements, o.settleFlight(out.flight, outcome))
 		o.releaseFlight(out.flight)
 	case out.flight != nil:

@@ -11,24 +11,27 @@ import (
 	"warren/dataplane/door/mqtt/packet"
 )
 
-// shortestExpiry is that of the queues of a resumed session that ends with its connection. It holds only if the node dies.
+// shortestExpiry is the queue expiry of a resumed session that ends with its connection. It matters only if the node dies, because the
+// connection otherwise deletes the queues.
 const shortestExpiry = time.Second
 
-// session is what the reader knows of the client's session.
+// session is the reader's state of the client's MQTT session. The session's messages wait in up to two queues, whose bindings are its
+// subscriptions. Its QoS 2 state and its will are stored through door.Device. A mark is a binding that routes nothing, and only records a
+// fact about the session.
 type session struct {
-	expiry uint32 // seconds for which it outlasts the connection, or Forever
-	// lasting: it is in replicated queues and in the device's memory. So is one that was resumed, also if it has no expiry now.
+	expiry uint32 // seconds for which the session outlasts the connection, or Forever
+	// lasting is set if the session's queues and state are replicated. That includes a resumed session, even if its expiry is now 0.
 	lasting    bool
-	queues     [2]*source // by QoS; nil where it has none
-	claiming   bool       // a silent node may still have an older connection
+	queues     [2]*source // for QoS 0 and for higher QoS; nil if that queue does not exist
+	claiming   bool       // an unresponsive node may still have an older connection of the client
 	remembered bool       // rememberSession has run
 	subscribes bool       // the client has sent a SUBSCRIBE
-	incomplete [2]bool    // by QoS: the CONNACK has told of that queue's lost subscription
-	// owed are the marks of retained messages that the client has not acknowledged.
+	incomplete [2]bool    // by QoS: the queue has lost a subscription, which the CONNACK has reported
+	// owed holds the marks for retained messages that the client has not acknowledged.
 	owed []door.Binding
 }
 
-// life is the session's expiry as the device takes it.
+// life returns the session's expiry in the form that door.Device expects.
 func (s *session) life() time.Duration {
 	if s.expiry == Forever {
 		return door.NeverExpires
@@ -36,7 +39,7 @@ func (s *session) life() time.Duration {
 	return time.Duration(s.expiry) * time.Second
 }
 
-// queueExpiry is the session's expiry as a queue takes it.
+// queueExpiry returns the expiry for the session's queues, where 0 means never.
 func (s *session) queueExpiry() time.Duration {
 	if s.expiry == Forever {
 		return 0
@@ -50,15 +53,15 @@ func (c *conn) mayQueue(permission, name string) error {
 	return c.device.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
 }
 
-// beginSession takes the client's session from any other connection, and resumes or ends it.
-// A client without a will of which nothing is stored does not wait for silent nodes; see completeClaim.
+// beginSession takes the client's session over from any other connection, and resumes or discards it. A client without a will and without
+// stored state does not wait for unresponsive nodes; see completeClaim.
 func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
 	hasQueues, err := c.maySeize(clean)
 	if err != nil {
 		return false, err
 	}
 	mayDisplace := c.mayInherit
-	if hasQueues { // their permissions have decided already
+	if hasQueues { // maySeize has already checked the permissions on the queues
 		mayDisplace = func() error { return nil }
 	}
 	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() }, mayDisplace)
@@ -80,9 +83,9 @@ func (c *conn) hasStoredQueues() bool {
 	})
 }
 
-// completeClaim comes before each packet. It waits only before those that an older connection on a silent node could
-// disturb: subscriptions and stored state. The client has been told that it has no session, so what that connection has
-// left meanwhile is discarded.
+// completeClaim finishes a takeover that beginSession has left open. It runs before each packet, but waits only before those that an older
+// connection on an unresponsive node could disturb: subscriptions and changes of stored state. The client has been told that it has no
+// session, so any state that the older connection has left meanwhile is discarded.
 func (c *conn) completeClaim(p *packet.Packet) error {
 	stores := c.session.lasting && (p.Type == packet.PubRel || p.Type == packet.Publish && p.QoS == 2)
 	if !c.session.claiming || p.Type != packet.Subscribe && !stores && !c.device.Claimed() {
@@ -100,12 +103,12 @@ func (c *conn) completeClaim(p *packet.Packet) error {
 	return nil
 }
 
-// takeSession resumes or ends what other connections have left.
+// takeSession resumes or discards the session that earlier connections have left. present is the CONNACK's Session Present flag.
 func (c *conn) takeSession(clean bool) (present bool, err error) {
-	if _, err := c.maySeize(clean); err != nil { // again: now this node knows all queues
+	if _, err := c.maySeize(clean); err != nil { // checked again, because this node now knows all of the session's queues
 		return false, err
 	}
-	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time
+	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time, so RabbitMQ's delayed will is cancelled
 		return false, err
 	}
 	memory, err := c.device.Recall(c.ctx, clean, c.mayInherit)
@@ -124,7 +127,8 @@ func (c *conn) takeSession(clean bool) (present bool, err error) {
 			kept[qos], present, c.session.incomplete[qos] = &q, true, q.Incomplete
 		}
 	}
-	// A session that has lost a queue or a binding must not seem to be present: its client would not subscribe again. What is left of it is kept.
+	// A session that has lost a queue or a binding must not be reported as present, or its client would not subscribe again. Its remaining
+	// parts are kept.
 	resumed := present
 	present = present && c.isWhole(kept) || !present && !clean && memory.Known && !memory.Subscribed
 	if memory.Known && !present {
@@ -143,23 +147,23 @@ func (c *conn) takeSession(clean bool) (present bool, err error) {
 	return present, err
 }
 
-// rememberSession makes a lasting session without queues present at its next CONNECT. A client that heard otherwise would drop
-// its unanswered messages. It comes with the first PUBLISH or PINGREQ, or the connection's end, and so costs a client nothing that
-// subscribes first.
+// rememberSession stores a persistent session that has no queues, so that its next CONNECT finds it present. Otherwise the client would
+// drop its unacknowledged messages. It runs at the first PUBLISH or PINGREQ, or at the connection's end, and so costs nothing for a client
+// that subscribes first.
 func (c *conn) rememberSession() {
 	s := &c.session
 	if s.remembered || s.claiming || s.expiry == 0 || s.hasQueues() {
 		return
 	}
 	s.remembered = true
-	// A user who may not publish must not cause a table.
+	// A user who may not publish must not trigger the creation of the session store.
 	if c.device.May(door.Question{Kind: door.KindExchange, Permission: "write", Name: c.cfg.Exchange}) == nil {
 		c.device.Remember(c.ctx)
 	}
 }
 
-// isWhole reports whether a session still has its bindings, and all queues that its own ones name. Each expires by itself, and a failover starts the
-// expiry of some anew.
+// isWhole reports whether a session still has all its bindings, and all queues that its marks name. Each queue expires separately, and a
+// failover restarts the expiry of some.
 func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
 	for qos, q := range kept {
 		if q == nil {
@@ -182,7 +186,8 @@ func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
 	return true
 }
 
-// mendSession follows a SUBSCRIBE that has worked. Until then each CONNACK tells the client that it has to subscribe anew.
+// mendSession clears the queues' incomplete flags after a successful SUBSCRIBE. Until then, each CONNACK tells the client to subscribe
+// again.
 func (c *conn) mendSession() error {
 	for qos, incomplete := range c.session.incomplete {
 		if !incomplete {
@@ -196,7 +201,7 @@ func (c *conn) mendSession() error {
 	return nil
 }
 
-// markPair notes at one of the session's queues whether it has the other.
+// markPair adds or removes the mark on one of the session's queues which says that the other queue exists.
 func (c *conn) markPair(qos byte, paired bool) error {
 	b := door.Binding{
 		Source: c.cfg.Exchange, Destination: SessionQueue(c.id, qos), RoutingKey: sharedMark, Arguments: door.Table{argumentPaired: true},
@@ -204,14 +209,14 @@ func (c *conn) markPair(qos byte, paired bool) error {
 	return c.device.Mark(c.ctx, b, paired)
 }
 
-// mayInherit refuses a user who may not take a connection or a session without queues from another user. The session becomes the new
-// user's own, who can then end it.
+// mayInherit refuses a user who may not take over another user's connection, or session without queues. It requires the permissions for the
+// session's queue, because the new user then owns the session and can end it.
 func (c *conn) mayInherit() error {
 	name := SessionQueue(c.id, 1)
 	return cmp.Or(c.mayQueue("read", name), c.mayQueue("configure", name))
 }
 
-// maySeize refuses a user who may not resume or end the session, before its connection is disturbed. It reports whether the
+// maySeize refuses a user who may not resume or end the session, before the existing connection is disturbed. It reports whether the
 // session has queues, without which there is nothing to check.
 func (c *conn) maySeize(clean bool) (hasQueues bool, _ error) {
 	for qos := range byte(2) {
@@ -235,7 +240,7 @@ func (c *conn) maySeize(clean bool) (hasQueues bool, _ error) {
 	return hasQueues, nil
 }
 
-// resumeQueue takes up the subscriptions that are the bindings of a queue.
+// resumeQueue consumes from a queue of a resumed session, and restores the subscriptions from its bindings.
 func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 	from := &source{queue: SessionQueue(c.id, qos), qos: qos, own: true}
 	if err := c.consume(from); err != nil {
@@ -265,14 +270,15 @@ func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 				return err
 			}
 		}
-		if err := c.replace(s); err != nil { // a node that died within a SUBSCRIBE may have left two bindings
+		if err := c.replace(s); err != nil { // a node that died during a SUBSCRIBE may have left two bindings
 			return err
 		}
 	}
 	return nil
 }
 
-// unpairIfAlone makes a session whole again whose client is being told that it has to subscribe anew.
+// unpairIfAlone removes the mark of a second queue that no longer exists. The client is being told to subscribe again, so the session
+// counts as complete afterwards.
 func (c *conn) unpairIfAlone(qos byte) error {
 	if _, exists := c.device.SessionQueue(SessionQueue(c.id, 1-qos)); exists {
 		return nil
@@ -287,7 +293,7 @@ func (c *conn) consume(from *source) error {
 	})
 }
 
-// ownQueue finds or makes the session's queue for a QoS.
+// ownQueue returns the session's queue for a QoS, and creates it if necessary.
 func (c *conn) ownQueue(qos byte) (*source, error) {
 	qos = min(qos, 1)
 	if from := c.session.queues[qos]; from != nil {
@@ -297,7 +303,8 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 	var err error
 	if c.session.lasting {
 		err = c.device.Provide(c.ctx, from.queue, c.cfg.Quorum && qos > 0, c.session.queueExpiry())
-		if err == nil && c.session.queues[1-qos] != nil && c.device.RoutesByTopic(c.cfg.Exchange) { // other types have rules for a binding's key
+		// other exchange types may refuse the mark's binding key
+		if err == nil && c.session.queues[1-qos] != nil && c.device.RoutesByTopic(c.cfg.Exchange) {
 			err = cmp.Or(c.markPair(0, true), c.markPair(1, true))
 		}
 	} else {
@@ -316,12 +323,12 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 	return from, c.consume(from)
 }
 
-// lastSteps bounds what has to be done although the connection ends.
+// lastSteps returns a context for clean-up that must run although the connection is ending. It ends after CloseTimeout.
 func (c *conn) lastSteps() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(c.ctx), c.client.Limits().CloseTimeout)
 }
 
-// changeExpiry takes the expiry of a DISCONNECT.
+// changeExpiry applies the session expiry that a DISCONNECT sets.
 func (c *conn) changeExpiry(seconds uint32) (err error) {
 	s := &c.session
 	if s.expiry == 0 && seconds > 0 {
@@ -350,9 +357,10 @@ func (c *conn) changeExpiry(seconds uint32) (err error) {
 	return err
 }
 
-// endSession closes what openVHost has opened. The device's claim ends last, so the next connection finds everything in order.
+// endSession closes the channel, the door's session and the device. The device, which holds the claim to the client identifier, closes
+// last, so that the next connection finds a consistent state.
 func (c *conn) endSession() {
-	if c.open && !c.session.subscribes { // after a SUBSCRIBE that failed, the client must hear that it has to repeat it
+	if c.open && !c.session.subscribes { // after a failed SUBSCRIBE, the next CONNACK must say that no session is present
 		c.rememberSession()
 	}
 	if c.channel != nil {
@@ -375,7 +383,8 @@ func (c *conn) endSession() {
 	}
 }
 
-// settledWait is how long the end of a connection waits to forget its last deliveries with QoS 2.
+// settledWait is how long a closing connection waits until its last QoS 2 acknowledgements are safe, so that it can delete their stored
+// state.
 const settledWait = 200 * time.Millisecond
 
 func (c *conn) awaitSettled() {

@@ -9,8 +9,8 @@ import (
 	"warren/dataplane/door/mqtt/packet"
 )
 
-// The members of a shared subscription consume from one queue. A member with a persistent session notes that in a binding to its
-// own queue, and the group's queue lives at least as long as that session.
+// This file implements shared subscriptions, whose members consume from one queue. A member with a persistent session records its
+// membership in a mark, a binding to its own queue that routes nothing. The group's queue lives at least as long as that session.
 
 // groupExpiry is how long the queue of a group of clean sessions outlasts its last member: long enough for a failover.
 const groupExpiry = 10 * time.Second
@@ -19,8 +19,8 @@ func (c *conn) subscribeShared(s, old *subscription) error {
 	if !c.device.RoutesByTopic(c.cfg.Exchange) {
 		return packet.Errorf(packet.NoSharing, "shared subscriptions need a topic exchange as mqtt.exchange")
 	}
-	// What one member leaves unfinished goes to another, so "exactly once" cannot be promised. What it passed over
-	// as its own, no other would get.
+	// An unfinished delivery goes to another member, so QoS 2 cannot be promised. No Local is ignored, because a message that its publisher
+	// skipped would reach no other member.
 	s.qos, s.noLocal = min(s.qos, 1), false
 	if old != nil {
 		s.from = old.from
@@ -36,7 +36,7 @@ func (c *conn) subscribeShared(s, old *subscription) error {
 	return c.mark(s, true)
 }
 
-// resumeShared makes the subscription of a mark.
+// resumeShared restores a shared subscription from its mark.
 func (c *conn) resumeShared(s *subscription, filter string) error {
 	if err := c.parse(s, filter); err != nil {
 		return err
@@ -67,7 +67,8 @@ func (c *conn) joinGroup(s *subscription) error {
 	return c.consume(s.from)
 }
 
-// provideGroup has a group's queue last at least as long as the session. It never shortens that: other members may need more.
+// provideGroup makes a group's queue last at least as long as the session. It never shortens the expiry, because other members may need a
+// longer one.
 func (c *conn) provideGroup(ctx context.Context, queue string) error {
 	expires := c.session.queueExpiry()
 	if expires != 0 {
@@ -87,7 +88,8 @@ func (c *conn) mark(s *subscription, on bool) error {
 	return c.device.Mark(c.ctx, c.markOf(s), on)
 }
 
-// leaveGroup deletes the group's queue after its last member, or else that would fill until it expires.
+// leaveGroup ends a shared subscription. It deletes the group's queue after its last member, because the queue would otherwise keep filling
+// until it expires.
 func (c *conn) leaveGroup(s *subscription) error {
 	if err := c.mark(s, false); err != nil {
 		return err
@@ -100,7 +102,8 @@ func (c *conn) leaveGroup(s *subscription) error {
 	if c.device.Marked(others) {
 		return nil
 	}
-	_ = c.ask(func(ch *door.Channel) error { // it is refused while members are connected; without the right, the queue expires
+	// fails while other members are connected, or without the permission; the queue then expires later
+	_ = c.ask(func(ch *door.Channel) error {
 		_, err := ch.QueueDelete(c.ctx, door.QueueDelete{Name: s.from.queue, IfUnused: true})
 		return err
 	})

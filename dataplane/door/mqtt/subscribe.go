@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/door/mqtt/packet"
 )
 
-// subscribe holds all messages back until the SUBACK is sent, and the retained ones. As in RabbitMQ, a refusal ends the connection,
-// but not that of a filter which RabbitMQ would have taken.
+// subscribe handles a SUBSCRIBE. It pauses all deliveries until the SUBACK and the retained messages are sent. As in RabbitMQ, a refusal
+// closes the connection. The exception is a filter that only Warren finds invalid.
 func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	c.flush()
 	c.out.pause()
@@ -45,7 +45,8 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 		return err
 	}
 	runs := c.readRetained(retained, someNew)
-	// Many clients subscribe again at each connect. Their queues have had these messages, so they cost no write here.
+	// Many clients subscribe again at each connect. Their queues have already received these messages, so a repeated subscription needs no
+	// write of a mark.
 	if someNew {
 		if err := c.markOwed(c.ctx, owedBy(runs)); err != nil {
 			releaseRuns(runs)
@@ -56,8 +57,8 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	return nil
 }
 
-// announce has messages let these subscriptions go first, until done. It comes before any wait: a client's next PUBLISH, on another
-// connection, is only microseconds behind.
+// announce makes matching publishes on this node wait for these subscriptions, until done is called. It must run before anything that
+// blocks, because the client's next PUBLISH, on another connection, may be only microseconds behind.
 func (c *conn) announce(filters []packet.Filter) (done func()) {
 	var ends []func()
 	for _, f := range filters {
@@ -72,11 +73,11 @@ func (c *conn) announce(filters []packet.Filter) (done func()) {
 	}
 }
 
-// readAheadBytes is after how many bytes of retained messages a SUBSCRIBE leaves the rest to the writer.
+// readAheadBytes is how many bytes of retained messages a SUBSCRIBE reads itself. The writer fetches the rest.
 const readAheadBytes = 1 << 20
 
-// readRetained is firstPages, but a new subscription misses no retained message that was on its way to the table. The reading must
-// not begin before the wait has ended: a message may be stored after the reading and before its node is asked.
+// readRetained is like firstPages, but for a new subscription it first waits until the retained messages in transit are stored. The read
+// must not overlap that wait, or it could miss a message that is stored after the read and before its node is asked.
 func (c *conn) readRetained(subscriptions []*subscription, someNew bool) []retainedRun {
 	if someNew {
 		c.device.AwaitRetained(c.ctx)
@@ -90,15 +91,15 @@ func releaseRuns(runs []retainedRun) {
 	}
 }
 
-// firstPages reads retained messages before the SUBACK. One that is published after the SUBACK would otherwise come twice,
-// as a retained and as a live message.
+// firstPages reads the first retained messages of each subscription before the SUBACK is sent. Otherwise a message that is published after
+// the SUBACK would arrive twice, as a retained and as a live message.
 func (c *conn) firstPages(subscriptions []*subscription) (runs []retainedRun) {
 	room := readAheadBytes
 	for _, s := range subscriptions {
 		run := retainedRun{subscription: s}
 		if room > 0 {
 			page, next, err := c.device.Retained(c.ctx, s.key, "", false)
-			if err != nil { // the writer tries again, and waits for memory or ends the connection with the reason
+			if err != nil { // the writer retries, and then waits for memory or closes the connection with the error
 				room = 0
 			} else {
 				run = retainedRun{s, page, next, next == ""}
@@ -134,7 +135,7 @@ func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew b
 	return s, old == nil, err
 }
 
-// parse gives a subscription the key of a filter.
+// parse sets a subscription's binding key, and its shared filter if any, from a topic filter.
 func (c *conn) parse(s *subscription, filter string) (err error) {
 	inner, err := sharedFilter(filter)
 	switch {
@@ -147,7 +148,8 @@ func (c *conn) parse(s *subscription, filter string) (err error) {
 	return err
 }
 
-// maySubscribe asks for all rights first, so that a refusal leaves no queue. They are the same without a queue.
+// maySubscribe checks all permissions in advance, so that a refusal leaves no queue behind. A subscription without a queue needs the same
+// permissions.
 func (c *conn) maySubscribe(queue string, declares bool, key string) error {
 	questions := []door.Question{
 		{Kind: door.KindQueue, Permission: "write", Name: queue}, {Kind: door.KindQueue, Permission: "read", Name: queue},
@@ -165,6 +167,8 @@ func (c *conn) maySubscribe(queue string, declares bool, key string) error {
 	return nil
 }
 
+// subscribeAlone sets up a subscription that is not shared. With QoS 0 in a clean session it needs no queue, if the exchange routes by
+// topic.
 func (c *conn) subscribeAlone(s *subscription) (err error) {
 	queue := SessionQueue(c.id, s.qos)
 	if err := c.maySubscribe(queue, c.session.queues[min(s.qos, 1)] == nil, s.key); err != nil {
@@ -184,7 +188,8 @@ func (c *conn) binding(s *subscription) door.Binding {
 	return door.Binding{Source: c.cfg.Exchange, Destination: s.from.queue, RoutingKey: s.key, Arguments: s.arguments}
 }
 
-// replace makes a subscription the one of its name. The old one's binding goes last, so that no message falls between them.
+// replace installs a subscription in place of any with the same name. It removes the old binding last, so that no message is missed in
+// between.
 func (c *conn) replace(s *subscription) error {
 	old, _ := c.out.subscription(s.name())
 	c.out.put(s)
@@ -210,7 +215,7 @@ func (c *conn) unsubscribe(p *packet.Packet) error {
 	answer := packet.Packet{Type: packet.UnsubAck, ID: p.ID}
 	for _, f := range p.Filters {
 		reason, err := c.unsubscribeFrom(f.Text)
-		if err != nil && c.version < packet.V5 { // its UNSUBACK could only say that all is well
+		if err != nil && c.version < packet.V5 { // before MQTT 5, an UNSUBACK cannot report a failure
 			return c.reasonOf(err)
 		}
 		if err != nil {

@@ -12,45 +12,47 @@ import (
 	"warren/metadata/state"
 )
 
-// maxSubscriptions is how many a session may have.
+// maxSubscriptions limits the subscriptions of one session.
 const maxSubscriptions = 10_000
 
-// subscription is immutable. A session with queues keeps it as a binding, whose arguments are its options.
+// subscription is one subscription of a session. It is immutable. A session with queues stores it as a binding, whose arguments hold its
+// options.
 type subscription struct {
-	key    string // of its binding
+	key    string // the binding key
 	shared string // the whole filter of a shared subscription, else empty
 	options
-	// from is the queue that brings its messages; nil: the device listens.
+	// from is the queue that delivers its messages, or nil for a subscription without a queue.
 	from *source
-	// arguments are those of its binding, which another broker may have made.
+	// arguments are those of its binding, which another broker may have created.
 	arguments door.Table
 }
 
 type options struct {
 	qos                        byte
 	noLocal, retainAsPublished bool
-	id                         uint32 // 0: none
+	id                         uint32 // the subscription identifier; 0: none
 }
 
 // source is a queue that the connection consumes from. Its name is the consumer's tag.
 type source struct {
 	queue string
-	qos   byte // of messages that match no subscription any more; with 0 the broker does not wait for acknowledgements
-	own   bool // the session's, not a group's
+	qos   byte // used for messages that no longer match a subscription; with 0, deliveries need no acknowledgement
+	own   bool // the session's own queue, not that of a shared subscription
 }
 
-// The arguments of a subscription's binding. Each is left out where it says what RabbitMQ's plain binding does.
+// The arguments of a subscription's binding. Each is omitted if it has the value that RabbitMQ's plain binding implies.
 const (
 	argumentQoS               = "x-mqtt-qos"
 	argumentNoLocal           = "x-mqtt-no-local"
 	argumentRetainAsPublished = "x-mqtt-retain-as-published"
 	argumentID                = "x-mqtt-subscription-id"
-	// argumentShared is in a binding with the key sharedMark, which only notes that the session is in a group.
+	// A binding with the key sharedMark is a mark: it routes nothing, and records a fact about the session. argumentShared marks membership
+	// in a shared subscription.
 	argumentShared = state.ArgMarkShared
 	sharedMark     = state.MarkKey
-	// argumentPaired is in such a binding of each queue of a session that has two.
+	// argumentPaired marks each queue of a session that has two.
 	argumentPaired = state.ArgMarkPaired
-	// argumentRetained is in such a binding while retained messages are owed.
+	// argumentRetained marks the subscriptions whose retained messages the client has not acknowledged.
 	argumentRetained = state.ArgMarkRetained
 )
 
@@ -75,7 +77,7 @@ func (o options) table(queueQoS byte) door.Table {
 	return t
 }
 
-// optionsOf is the opposite of table.
+// optionsOf is the inverse of table.
 func optionsOf(t door.Table, queueQoS byte) options {
 	o := options{qos: queueQoS, noLocal: t[argumentNoLocal] == true, retainAsPublished: t[argumentRetainAsPublished] == true}
 	if qos, ok := t[argumentQoS].(int64); ok && queueQoS > 0 && qos >= 0 && qos <= 2 {
@@ -87,7 +89,8 @@ func optionsOf(t door.Table, queueQoS byte) options {
 	return o
 }
 
-// name tells a subscription from the others of its session. No binding key has a slash, and every shared filter has.
+// name identifies a subscription within its session. The two kinds cannot collide, because no binding key has a slash and every shared
+// filter has one.
 func (s *subscription) name() string {
 	if s.shared != "" {
 		return s.shared
@@ -95,18 +98,19 @@ func (s *subscription) name() string {
 	return s.key
 }
 
-// isExact reports whether the subscription is found by a message's routing key.
+// isExact reports whether the subscription can be looked up directly by a message's routing key.
 func (s *subscription) isExact() bool { return s.shared == "" && !strings.ContainsAny(s.key, "*#") }
 
-// hides reports whether the standard keeps a message from a subscription although their keys match.
+// hides reports whether a message must be withheld although it matches: the standard excludes topics that begin with $ from filters that
+// begin with a wildcard.
 func (s *subscription) hides(m *message.Message) bool {
 	return exchange.Reserved(m.RoutingKey) && exchange.BeginsWithWildcard(s.key)
 }
 
-// subscriptions are those of a session.
+// subscriptions indexes the subscriptions of a session. noLocal counts those with the option No Local.
 type subscriptions struct {
 	byName  map[string]*subscription
-	inexact exchange.Patterns // under their names
+	inexact exchange.Patterns // the keys of the subscriptions that are not exact, mapped to their names
 	noLocal int
 }
 
@@ -138,14 +142,15 @@ func (all *subscriptions) remove(name string) {
 	}
 }
 
-// terms are those on which a message is sent: the best of all subscriptions that it matches.
+// terms are the options with which a message is sent, combined from all subscriptions that it matches.
 type terms struct {
 	qos               byte
 	retainAsPublished bool
 	ids               []uint32
 }
 
-// termsOf finds the terms of a message from a source; wanted is false if the client must not get it. own: it has published it.
+// termsOf returns the terms for a message from a source. own says that this client has published the message. wanted is false if the client
+// must not receive it.
 func (all *subscriptions) termsOf(m *message.Message, from *source, own bool) (t terms, wanted bool) {
 	matched := false
 	consider := func(s *subscription) {
@@ -173,7 +178,7 @@ func (all *subscriptions) termsOf(m *message.Message, from *source, own bool) (t
 	case from == nil:
 		return t, !exchange.Reserved(m.RoutingKey)
 	}
-	t.qos = from.qos // as in RabbitMQ, whatever is in a session's queue goes to its client
+	t.qos = from.qos // as in RabbitMQ, every message in a session's queue goes to its client
 	return t, true
 }
 
@@ -191,17 +196,17 @@ func (all *subscriptions) describe(cfg *Config) []any {
 	return list
 }
 
-// IsNote reports whether a binding to a session's queue stands for no subscription.
+// IsNote reports whether a binding to a session's queue is only a mark, and represents no subscription.
 func IsNote(key string, arguments door.Table) bool {
 	return marksPair(key, arguments) || key == sharedMark && arguments[argumentRetained] != nil
 }
 
-// marksPair reports whether such a binding notes that the session has two queues.
+// marksPair reports whether a binding is the mark that the session has two queues.
 func marksPair(key string, arguments door.Table) bool {
 	return key == sharedMark && arguments[argumentPaired] != nil
 }
 
-// SubscriptionOf is the subscription that a binding to a session's queue for a QoS stands for.
+// SubscriptionOf returns the filter and the QoS of the subscription that a binding to a session's queue represents.
 func (cfg *Config) SubscriptionOf(key string, arguments door.Table, queueQoS byte) (filter string, qos byte) {
 	qos = optionsOf(arguments, queueQoS).qos
 	if shared, marks := arguments[argumentShared].(string); marks && key == sharedMark {

@@ -15,7 +15,7 @@ import (
 const (
 	// maxKey is the longest routing key, and the longest name of a queue, in bytes.
 	maxKey = 255
-	// maxClientID leaves room for the rest of its queues' names.
+	// maxClientID is the longest client identifier that still fits into the names of its queues.
 	maxClientID = maxKey - len(state.SessionPrefix) - len("qos0")
 
 	sharePrefix = "$share/"
@@ -27,7 +27,7 @@ var (
 	sparkplugKey   = regexp.MustCompile(`^(sp[AB]v\d+)___(\d+/)`)
 )
 
-// keyOf is the routing key of a topic, or the binding key of a filter. As in RabbitMQ nothing is escaped.
+// keyOf converts a topic to a routing key, or a filter to a binding key. As in RabbitMQ, nothing is escaped.
 func (cfg *Config) keyOf(topic string) string {
 	if cfg.Sparkplug {
 		topic = sparkplugTopic.ReplaceAllString(topic, "${1}___${2}")
@@ -47,7 +47,7 @@ func (cfg *Config) TopicOf(key string) string {
 // filterOf is the topic filter of a binding key.
 func (cfg *Config) filterOf(key string) string { return strings.ReplaceAll(cfg.TopicOf(key), "*", "+") }
 
-// publishKey is keyOf for a topic that a client publishes to. As in RabbitMQ, any text is one.
+// publishKey is keyOf for the topic of a PUBLISH. As in RabbitMQ, any text is accepted if it is short enough.
 func (cfg *Config) publishKey(topic string) (string, error) {
 	key := cfg.keyOf(topic)
 	if len(key) > maxKey {
@@ -56,7 +56,8 @@ func (cfg *Config) publishKey(topic string) (string, error) {
 	return key, nil
 }
 
-// FilterKey is keyOf for a filter that is not empty. As in RabbitMQ, the key decides what is a wildcard: each whole word between dots.
+// FilterKey is keyOf for a filter, which must not be empty. As in RabbitMQ, wildcards are recognised in the key, where they must be whole
+// words between dots.
 func (cfg *Config) FilterKey(filter string) (string, error) {
 	key := cfg.keyOf(filter)
 	if key == "" || len(key) > maxKey {
@@ -65,8 +66,8 @@ func (cfg *Config) FilterKey(filter string) (string, error) {
 	return key, nil
 }
 
-// asTopic replaces the characters for which a client would close its connection, and then again at each redelivery. It
-// takes U+FFFD, which no ordinary topic has, so that the result does not pass for another topic.
+// asTopic replaces the characters that would make a client close its connection, and again at each redelivery. It uses U+FFFD, which no
+// ordinary topic contains, so that the result cannot be mistaken for another topic.
 func asTopic(key string) string {
 	return strings.Map(func(r rune) rune {
 		if isTopic(string(r)) {
@@ -90,8 +91,9 @@ func sharedFilter(text string) (string, error) {
 	return filter, nil
 }
 
-// knownID is the name under which the broker knows a client: its identifier, if that makes the name of a queue that is the
-// client's alone. Permissions see this name, too, so a client gains nothing that it could not get by sending it.
+// knownID returns the name under which the broker knows a client. That is its identifier, escaped or shortened with a hash if necessary to
+// give the client's queues valid names of their own. Permissions are checked against this name too, so a client gains nothing that it could
+// not get by sending the name directly.
 func knownID(id string) string {
 	var b strings.Builder
 	for at := 0; at < len(id); {
@@ -111,7 +113,7 @@ func knownID(id string) string {
 	return strings.ToValidUTF8(b.String()[:maxClientID-len(suffix)], "") + suffix
 }
 
-// SessionQueue is RabbitMQ's name of the queue of a client's subscriptions with a QoS. QoS 2 shares that of QoS 1.
+// SessionQueue returns RabbitMQ's name for the queue of a client's subscriptions with a QoS. QoS 2 shares the queue of QoS 1.
 func SessionQueue(clientID string, qos byte) string {
 	if qos == 0 {
 		return state.SessionPrefix + clientID + "qos0"
@@ -119,7 +121,7 @@ func SessionQueue(clientID string, qos byte) string {
 	return state.SessionPrefix + clientID + "qos1"
 }
 
-// ClientOf is the opposite of SessionQueue.
+// ClientOf is the inverse of SessionQueue.
 func ClientOf(queue string) (clientID string, ok bool) {
 	rest, _ := strings.CutPrefix(queue, state.SessionPrefix)
 	clientID = rest[:max(0, len(rest)-len("qos0"))]
@@ -127,5 +129,5 @@ func ClientOf(queue string) (clientID string, ok bool) {
 	return clientID, own && knownID(clientID) == clientID
 }
 
-// sharedQueue is the queue of a shared subscription. Its name falls under the permissions that sessions' queues need.
+// sharedQueue returns the queue name of a shared subscription. It has the same prefix as sessions' queues, so the same permissions apply.
 func sharedQueue(text string) string { return state.SessionPrefix + text }

@@ -9,14 +9,15 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// will is one that the device has stored.
+// will is the message that is published if the connection ends abnormally. It is stored in the replicated session state (door.Device), so
+// that it survives this node.
 type will struct {
 	message door.Accepted
 	delay   time.Duration
 	retain  bool
 }
 
-// keepWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose will cannot be published is let in.
+// keepWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose will cannot be published is still admitted.
 func (c *conn) keepWill(p *packet.Packet) error {
 	if p == nil {
 		return nil
@@ -41,7 +42,8 @@ func (c *conn) keepWill(p *packet.Packet) error {
 	return c.device.KeepWill(c.ctx, w.message.Message(), w.retain, c.willDelay())
 }
 
-// restampWill stores the will again if the node stamps messages: its time is to say when the client went, not when it came.
+// restampWill stores the will again if the node adds timestamps to messages, so that its timestamp says when the client left, not when it
+// connected.
 func (c *conn) restampWill() {
 	if c.client.Limits().Stamp == nil {
 		return
@@ -62,7 +64,7 @@ func (c *conn) restampWill() {
 	}
 }
 
-// willDelay ends with the session at the latest.
+// willDelay returns the will's delay, but at most the session's expiry.
 func (c *conn) willDelay() time.Duration { return min(c.will.delay, c.session.life()) }
 
 func (c *conn) mayPublish(w *will) error {
@@ -76,9 +78,9 @@ func (c *conn) dropWill() {
 	}
 }
 
-// sendWill comes when a connection ends that has not withdrawn its will.
+// sendWill publishes the will, after its delay, when a connection ends without having withdrawn it.
 func (c *conn) sendWill() {
-	if c.will == nil || !c.open || c.client.Ticket.Sealed() { // the client is not gone, but sent to another site
+	if c.will == nil || !c.open || c.client.Ticket.Sealed() { // a sealed cluster sends the client to another site, so the client is not gone
 		c.dropWill()
 		return
 	}

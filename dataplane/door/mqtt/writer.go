@@ -14,14 +14,14 @@ type writer struct {
 	*conn
 	buf   door.SendBuffer
 	batch []prepared
-	// settled: the channel has settlements that are not flushed.
+	// settled is set while the channel has settlements that are not flushed.
 	settled bool
 }
 
-// writers have the batches of those at work, so that an idle connection has none.
+// writers pools the writers and their batches, so that an idle connection holds none.
 var writers = sync.Pool{New: func() any { return new(writer) }}
 
-// write sends what the outbox has, until that is nothing.
+// write is the writer's goroutine. It runs until the outbox has nothing more to send.
 func (c *conn) write() {
 	w := writers.Get().(*writer)
 	w.conn, w.buf = c, door.NewSendBuffer(c.client.Socket)
@@ -33,7 +33,7 @@ func (c *conn) write() {
 	writers.Put(w)
 }
 
-// step reports whether the writer goes on.
+// step sends one batch, and loads further messages if necessary. It reports whether there is more work.
 func (w *writer) step() bool {
 	o := &w.out
 	o.mu.Lock()
@@ -92,7 +92,7 @@ func (w *writer) passSettlements() {
 // hangUp ends the sending side, and wakes the reader.
 func (w *writer) hangUp() {
 	switch {
-	case w.buf.Err() != nil && w.ctx.Err() == nil: // the reader may still find a DISCONNECT before the end
+	case w.buf.Err() != nil && w.ctx.Err() == nil: // wait a little, because the reader may still find a DISCONNECT
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.failure == nil {
@@ -101,10 +101,11 @@ func (w *writer) hangUp() {
 	case w.buf.Err() != nil || w.failed() == hungUp || w.buf.Writes() == 0 || w.client.Socket.CloseWrite() != nil:
 		w.client.Cut()
 	default:
-		_ = w.client.Socket.SetReadDeadline(time.Now()) // a socket that is closed fails the read
+		_ = w.client.Socket.SetReadDeadline(time.Now()) // on a closed socket the read fails too
 	}
 }
 
+// fetch reads the next page of a subscription's retained messages.
 func (w *writer) fetch(run retainedRun) {
 	page, next, err := w.device.Retained(w.ctx, run.subscription.key, run.next, true)
 	if err != nil {
@@ -135,7 +136,7 @@ func (w *writer) sendBatch() {
 	w.batch = w.batch[:0]
 }
 
-// noteSent gives windows back.
+// noteSent reopens the consumers' windows for the messages of the batch, and counts those that were sent without a queue.
 func (w *writer) noteSent() {
 	unqueued, run, bytes := 0, 0, int64(0)
 	for i := range w.batch {
@@ -158,7 +159,7 @@ func (w *writer) noteSent() {
 	}
 }
 
-// publish writes a message, or gathers it. One that is larger than the client takes is rejected, as the standard says.
+// publish adds a PUBLISH to the send buffer. A message that exceeds the client's maximum packet size is rejected, as the standard requires.
 func (w *writer) publish(out *prepared) {
 	m := out.message
 	p := packet.Packet{Type: packet.Publish, Topic: w.cfg.TopicOf(out.key), Payload: m.Body, QoS: out.qos, Retain: out.retain}
@@ -171,7 +172,7 @@ func (w *writer) publish(out *prepared) {
 		for _, id := range out.ids {
 			p.Properties = append(p.Properties, packet.Property{ID: packet.SubscriptionID, Number: id})
 		}
-		isNew = w.abbreviate(&p)
+		isNew = w.applyTopicAlias(&p)
 	}
 	before := len(w.buf.Bytes)
 	w.buf.Bytes = packet.AppendHead(w.buf.Bytes, &p, w.version)
@@ -180,7 +181,7 @@ func (w *writer) publish(out *prepared) {
 		w.out.change(func() { w.out.skip(out, door.Rejected) })
 		return
 	}
-	if out.delivery != 0 && out.flight == nil { // before the client can have it and leave: QoS 0 is at most once
+	if out.delivery != 0 && out.flight == nil { // QoS 0 is at most once, so acknowledge before the client can receive it
 		w.out.change(func() { w.out.skip(out, door.Acked) })
 		w.passSettlements()
 	}
@@ -190,8 +191,9 @@ func (w *writer) publish(out *prepared) {
 	w.buf.AddBody(m.Body, "")
 }
 
-// abbreviate gives the first topics that a client gets an alias each, as RabbitMQ does. It reports whether the alias is new.
-func (w *writer) abbreviate(p *packet.Packet) (isNew bool) {
+// applyTopicAlias assigns topic aliases to the first topics that a client receives, as RabbitMQ does, and applies them to p. It reports whether
+// p introduces a new alias.
+func (w *writer) applyTopicAlias(p *packet.Packet) (isNew bool) {
 	alias, known := w.ownAliases[p.Topic]
 	switch {
 	case known:

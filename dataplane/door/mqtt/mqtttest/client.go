@@ -16,7 +16,7 @@ import (
 // backlog is how many packets of each kind the client reads ahead of its test.
 const backlog = 4096
 
-// ErrClosed: the connection has ended.
+// ErrClosed reports that the connection has ended.
 var ErrClosed = errors.New("the connection is closed")
 
 // Client is one connection. Send may be called from any goroutine.
@@ -33,7 +33,7 @@ type Client struct {
 	lastID  uint16
 }
 
-// New reads a connection until Close.
+// New returns a client that reads from conn until Close.
 func New(conn net.Conn, v packet.Version) *Client {
 	c := &Client{
 		Messages: make(chan *packet.Packet, backlog), Answers: make(chan *packet.Packet, backlog),
@@ -84,7 +84,7 @@ func (c *Client) Close() {
 	c.reading.Wait()
 }
 
-// Send writes a packet. One that needs an identifier and has none gets the next.
+// Send writes a packet. If the packet needs an identifier and has none, Send assigns the next one.
 func (c *Client) Send(p *packet.Packet) error {
 	c.sending.Lock()
 	defer c.sending.Unlock()
@@ -96,7 +96,7 @@ func (c *Client) Send(p *packet.Packet) error {
 	return err
 }
 
-// Answer waits for a packet that is no PUBLISH. A refusal comes as a *packet.Error, beside its packet.
+// Answer waits for a packet other than PUBLISH. A refusal is returned as a *packet.Error, together with its packet.
 func (c *Client) Answer(ctx context.Context, want packet.Type) (*packet.Packet, error) {
 	select {
 	case p, open := <-c.Answers:
@@ -134,7 +134,7 @@ func (c *Client) Ask(ctx context.Context, p *packet.Packet, want packet.Type) (*
 	return c.Answer(ctx, want)
 }
 
-// Publish returns when the exchange of a message is complete.
+// Publish sends a message, and returns when its QoS handshake is complete.
 func (c *Client) Publish(ctx context.Context, p *packet.Packet) (err error) {
 	p.Type = packet.Publish
 	switch p.QoS {
@@ -150,7 +150,7 @@ func (c *Client) Publish(ctx context.Context, p *packet.Packet) (err error) {
 	return err
 }
 
-// Acknowledge completes the exchange of a message that the client has received.
+// Acknowledge completes the QoS handshake of a message that the client has received.
 func (c *Client) Acknowledge(ctx context.Context, m *packet.Packet) error {
 	switch m.QoS {
 	case 0:

@@ -9,7 +9,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// Upgrade opens a WebSocket for MQTT with a URL over a connection.
+// Upgrade opens a WebSocket for MQTT to url over an existing connection.
 func Upgrade(ctx context.Context, nc net.Conn, url string) (net.Conn, error) {
 	dial := func(context.Context, string, string) (net.Conn, error) { return nc, nil }
 	socket, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{
@@ -21,7 +21,7 @@ func Upgrade(ctx context.Context, nc net.Conn, url string) (net.Conn, error) {
 	return upgraded{websocket.NetConn(context.Background(), socket, websocket.MessageBinary), nc}, nil
 }
 
-// upgraded closes without the handshake, as a tab does that is killed.
+// upgraded is a WebSocket that closes without the closing handshake, like a browser tab that is killed.
 type upgraded struct {
 	net.Conn
 	below net.Conn

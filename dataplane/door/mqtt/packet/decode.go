@@ -13,7 +13,7 @@ type Head struct {
 	Size  int
 }
 
-// Whole is the size of the packet with its head.
+// Whole returns the size of the packet including its fixed header.
 func (h Head) Whole() int { return 1 + len(appendVarint(make([]byte, 0, 4), uint32(h.Size))) + h.Size }
 
 // ReadHead reads a fixed header. It returns io.EOF only between packets.
@@ -37,12 +37,11 @@ func ReadHead(from io.ByteReader) (Head, error) {
 	return h, err
 }
 
-// Decode reads the rest of a packet. A payload is a part of body. A CONNECT has its own version, which its Login tells as far as
-// it was read, also after an error. The error is an *Error. Like RabbitMQ, it passes over the flags and properties that mean
-// nothing where they stand.
+// Decode decodes the body of a packet. The payload aliases body. A CONNECT carries its own version, which its Login reports even after an
+// error, if it was read. The error is an *Error. Like RabbitMQ, Decode ignores flags and properties that have no meaning in their packet.
 func Decode(h Head, body []byte, v Version) (Packet, error) {
 	r, p := reader{rest: body}, Packet{Type: h.Type}
-	if h.Type == Connect && h.flags != 0 { // such as the first byte of TLS
+	if h.Type == Connect && h.flags != 0 { // for example the first byte of a TLS handshake
 		r.fail(Malformed, "its flags are 0x%X", h.flags)
 	}
 	switch h.Type {
@@ -81,7 +80,7 @@ func (r *reader) propertiesOf(t Type, v Version) Properties {
 	return r.properties(t)
 }
 
-// outcome reads a reason and properties, which may both be left out.
+// outcome reads a reason code and properties, both of which are optional.
 func (r *reader) outcome(p *Packet, v Version) {
 	if v == V5 && len(r.rest) > 0 {
 		p.Reason = Reason(r.byte())
@@ -108,6 +107,7 @@ func (r *reader) publish(p *Packet, flags byte, v Version) {
 	p.Payload = r.take(len(r.rest))
 }
 
+// list reads a SUBSCRIBE, UNSUBSCRIBE, SUBACK or UNSUBACK.
 func (r *reader) list(p *Packet, v Version) {
 	p.ID = r.short()
 	p.Properties = r.propertiesOf(p.Type, v)
@@ -117,7 +117,7 @@ func (r *reader) list(p *Packet, v Version) {
 		}
 		return
 	}
-	// What follows the last whole filter is passed over: some clients end an UNSUBSCRIBE with a QoS.
+	// Bytes after the last whole filter are ignored, because some clients end an UNSUBSCRIBE with a QoS.
 	for r.hasFilter(p.Type) {
 		f := Filter{Text: r.text()}
 		if p.Type == Subscribe {

@@ -2,10 +2,10 @@ package packet
 
 import "slices"
 
-// Append writes a packet.
+// Append appends an encoded packet to b.
 func Append(b []byte, p *Packet, v Version) []byte { return append(AppendHead(b, p, v), p.Payload...) }
 
-// AppendHead writes all of a packet but its payload.
+// AppendHead appends an encoded packet without its payload.
 func AppendHead(b []byte, p *Packet, v Version) []byte {
 	first := byte(p.Type)<<4 | fixedFlags(p.Type)
 	if p.Type == Publish {
@@ -35,7 +35,8 @@ func AppendHead(b []byte, p *Packet, v Version) []byte {
 	return setLength(b, start, len(p.Payload))
 }
 
-// setLength writes the length of what follows the byte at start into that byte, and makes room if it needs more.
+// setLength stores the length of the bytes after b[start], plus stillToCome, as a variable-length integer at b[start]. It inserts more
+// bytes if one is not enough.
 func setLength(b []byte, start, stillToCome int) []byte {
 	var room [5]byte
 	length := appendVarint(room[:0], uint32(len(b)-start-1+stillToCome))

@@ -52,7 +52,7 @@ func (r *reader) varint() (n uint32) {
 	return 0
 }
 
-// text takes any bytes, as RabbitMQ does. What other clients are sent goes through AsText.
+// text reads a string without validating it, as RabbitMQ does. Text that is forwarded to other clients goes through AsText.
 func (r *reader) text() string { return string(r.binary()) }
 
 // IsText reports whether a string may be sent to a client as text.
@@ -60,7 +60,7 @@ func IsText(s string) bool {
 	return len(s) <= 0xFFFF && utf8.ValidString(s) && !strings.ContainsFunc(s, isDisallowed)
 }
 
-// AsText replaces what IsText objects to: a line break or a tab by a space, and anything else by an underscore.
+// AsText replaces the characters that IsText refuses: a line break or a tab by a space, and anything else by an underscore.
 func AsText(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -73,8 +73,8 @@ func AsText(s string) string {
 	}, strings.ToValidUTF8(s, "_"))
 }
 
-// isDisallowed is true for the code points at which a client may close its connection (MQTT 5, section 5.4.9). Mosquitto's library
-// does, at each redelivery, so one such message would block a persistent session for good.
+// isDisallowed is true for the code points that may make a client close its connection (MQTT 5, section 5.4.9). Mosquitto's library does so
+// at each redelivery, so one such message would block a persistent session for good.
 func isDisallowed(r rune) bool {
 	return unicode.IsControl(r) || unicode.Is(unicode.Noncharacter_Code_Point, r)
 }

@@ -1,4 +1,4 @@
-// Package packet reads and writes the packets of MQTT 3.1, 3.1.1 and 5, in both directions. It is pure.
+// Package packet encodes and decodes the packets of MQTT 3.1, 3.1.1 and 5, in both directions. It keeps no state.
 package packet
 
 import "fmt"
@@ -33,7 +33,7 @@ const (
 	PingResp
 	Disconnect
 	Auth
-	// will is where the properties of a will stand. No packet has this type.
+	// will is a pseudo-type for the properties of a will. No packet has this type.
 	will
 )
 
@@ -100,7 +100,8 @@ type Packet struct {
 	Type       Type
 	ID         uint16
 	Properties Properties
-	// Reason is that of MQTT 5. Earlier versions have only a CONNACK's, which Append translates and Decode does not.
+	// Reason is the reason code of MQTT 5. Earlier versions have a code only in a CONNACK; Append translates to it, but Decode does not
+	// translate back.
 	Reason Reason
 
 	// PUBLISH
@@ -115,10 +116,10 @@ type Packet struct {
 	SessionPresent bool     // CONNACK
 }
 
-// Login is what a CONNECT says besides its properties.
+// Login holds the fields of a CONNECT, apart from its properties.
 type Login struct {
 	Version              Version
-	Bridge               bool // the client is another broker, and says so as Mosquitto does
+	Bridge               bool // the client is another broker, flagged in Mosquitto's way
 	ClientID             string
 	Clean                bool
 	KeepAlive            uint16 // seconds

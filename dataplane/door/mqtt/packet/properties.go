@@ -52,7 +52,7 @@ type Property struct {
 // Properties are in the order of their packet.
 type Properties []Property
 
-// AsText makes the properties safe to send: it applies the function of that name to their texts.
+// AsText makes the properties safe to send, by applying the function AsText to their texts.
 func (ps Properties) AsText() {
 	for i, p := range ps {
 		if form := rules[p.ID].form; form == text || form == pair {
@@ -79,7 +79,7 @@ func (ps Properties) Number(id PropertyID, absent uint32) uint32 {
 	return absent
 }
 
-// form is how a property's value is written. Those of numbers are their sizes.
+// form is the encoding of a property's value. For fixed-size numbers, the constant equals the size in bytes.
 type form byte
 
 const (
@@ -92,7 +92,7 @@ const (
 	pair
 )
 
-// rule says where a property has a meaning, and with which numbers.
+// rule gives a property's encoding, the packet types in which it is valid, and the range of its number.
 type rule struct {
 	form      form
 	in        uint32 // a bit for each Type
@@ -136,14 +136,15 @@ var rules = [...]rule{
 	MaximumPacketSize:   {fourBytes, in(Connect, ConnAck), 1, math.MaxUint32},
 }
 
-// properties reads those of a packet of a type, with their length. Of one that is wrongly repeated, the last counts.
+// properties reads the length-prefixed properties of a packet of the given type. It drops those that are invalid there. If a property is
+// wrongly repeated, the last one counts.
 func (r *reader) properties(of Type) (ps Properties) {
 	size := r.varint()
 	if size > MaxProperties {
 		r.fail(TooLarge, "its properties have %d bytes, more than %d", size, MaxProperties)
 	}
 	inner := reader{rest: r.take(int(size))}
-	var places [len(rules)]int // in ps, from 1
+	var places [len(rules)]int // each property's index in ps, plus one
 	for len(inner.rest) > 0 {
 		p := inner.property()
 		repeats := p.ID == UserProperty || p.ID == SubscriptionID && of == Publish
@@ -162,6 +163,7 @@ func (r *reader) properties(of Type) (ps Properties) {
 	return ps
 }
 
+// means reports whether the property is valid in a packet of the type, and its number is in range.
 func (p *Property) means(in Type) bool {
 	rule := &rules[p.ID]
 	return rule.in&(1<<in) != 0 && rule.low <= p.Number && p.Number <= rule.high
@@ -188,7 +190,7 @@ func (r *reader) property() Property {
 	return p
 }
 
-// DecodeMessageProperties reads what Properties.Append has written of a PUBLISH.
+// DecodeMessageProperties decodes the properties of a PUBLISH that Properties.Append has encoded.
 func DecodeMessageProperties(b []byte) (ps Properties, ok bool) {
 	r := reader{rest: b}
 	ps = r.properties(Publish)

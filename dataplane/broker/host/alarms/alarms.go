@@ -1,5 +1,5 @@
 // Package alarms raises memory and disk alarms, which block publishers on every node while one node is short of either, as in RabbitMQ.
-// Consumers continue, so that what is short can come back.
+// Consumers continue, so that they can free the resource. The package also divides the node's memory limit, the watermark, into pools.
 package alarms
 
 import (
@@ -24,7 +24,7 @@ import (
 	"warren/dataplane/storage/store"
 )
 
-// How often the resources are looked at; more often when a limit is near.
+// The resources are measured every interval, or every hurried when a limit is near.
 const (
 	interval = time.Second
 	hurried  = 100 * time.Millisecond
@@ -50,59 +50,59 @@ type Links interface {
 	HandleFrame(kind link.FrameKind, h func(from link.PeerID, body []byte))
 }
 
-// Config of Alarms.
+// Config configures Alarms.
 type Config struct {
 	Self    string
 	Machine machine.Machine
 	Log     *slog.Logger
 	Store   Store
 	Links   Links
-	// Up says whether the cluster counts on an incarnation.
+	// Up reports whether the cluster counts an incarnation (life) of a peer as up.
 	Up func(link.PeerID) bool
 	// Memory and DiskFree are the limits, until an operator sets others.
 	Memory, DiskFree config.Limit
-	// Flood has something when bodies come faster than they are paged out, or the disk fills fast: a look in a second would be too
-	// late.
+	// Flood is signalled when message bodies arrive faster than they are paged out, or the disk fills fast, so that the next regular
+	// measurement would be too late.
 	Flood <-chan struct{}
-	// Pools come from NewPools, and follow the memory limit. Spool, which may be nil, takes what clients do not read.
+	// Pools come from NewPools, and follow the memory limit. Spool, which may be nil, holds the output that clients do not read on disk.
 	Pools memory.Pools
 	Spool spool.Disk
-	// Changed is called when another Set is in effect than before. It must not wait.
+	// Changed is called when the alarms of any node have changed. It must not block.
 	Changed func()
-	// Event tells operators who watch; fields are names and values in turn.
+	// Event publishes an event for operators. fields alternates names and values.
 	Event func(name string, fields ...any)
 }
 
-// Alarms knows which nodes are short of something. Its methods may be called from any goroutine.
+// Alarms tracks which nodes are short of memory or disk space. Its methods may be called from any goroutine.
 type Alarms struct {
-	// Pools and Pager are the node's plan for its memory (docs/design/memory.md).
+	// Pools and Pager bound the node's memory (docs/design/memory.md).
 	Pools memory.Pools
 	Pager *outgoing.Pager
 
 	cfg      Config
-	allowed  func() uint64 // measures total
+	allowed  func() uint64 // measures the value for total
 	total    atomic.Uint64 // bytes of memory that the node may use
-	planned  uint64        // the watermark that the pools follow; under measuring
+	planned  uint64        // the memory limit for which the pools are sized; guarded by measuring
 	headroom atomic.Int64  // see Afford
-	refused  atomic.Uint64 // by Afford
-	alarmed  chan struct{} // to runBrake
+	refused  atomic.Uint64 // how many requests Afford has refused
+	alarmed  chan struct{} // wakes runBrake
 
 	mu               sync.Mutex
 	byNode           map[string]Set
-	since            time.Time // byNode has not been empty
+	since            time.Time // since when byNode has had an alarm
 	memory, diskFree config.Limit
 
 	diskUnwatched atomic.Bool
 	diskReports   watchdog.Guard
 
-	measuring vfs.DiskLock // one at a time; before mu
-	telling   sync.Mutex   // so that the newest Set is sent last; before mu
+	measuring vfs.DiskLock // allows one measurement at a time; taken before mu
+	telling   sync.Mutex   // Ensures that the newest Set is sent last; taken before mu.
 
-	hearing  sync.Mutex      // guards unlinked; before mu
-	unlinked map[string]loss // the peers that have said nothing since their link ended
+	hearing  sync.Mutex      // guards unlinked; taken before mu
+	unlinked map[string]loss // the peers that have sent no Set since their link ended
 }
 
-// New makes the alarms of a node and takes those of other nodes from the links.
+// New makes the alarms of a node, and registers the handler for the alarms of other nodes.
 func New(cfg Config) *Alarms {
 	a := &Alarms{cfg: cfg, byNode: map[string]Set{}, unlinked: map[string]loss{}, memory: cfg.Memory, diskFree: cfg.DiskFree}
 	a.Pools, a.allowed = cfg.Pools, func() uint64 { return Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total}) }
@@ -116,7 +116,7 @@ func New(cfg Config) *Alarms {
 	return a
 }
 
-// Run looks at this node's resources until ctx ends.
+// Run monitors this node's resources until ctx ends.
 func (a *Alarms) Run(ctx context.Context) {
 	a.limitCollector(a.MemoryLimit())
 	var helpers sync.WaitGroup
@@ -155,8 +155,8 @@ func (a *Alarms) MemoryLimit() uint64 {
 	return Bytes(memory)
 }
 
-// SetMemoryLimit sets the memory above which this node blocks publishers, until it restarts; the pools
-// follow. A limit of nothing blocks them at once.
+// SetMemoryLimit sets the memory above which this node blocks publishers, until it restarts. The pools are resized accordingly. A limit of
+// zero blocks publishers at once.
 func (a *Alarms) SetMemoryLimit(l config.Limit) {
 	l.Total = a.cfg.Memory.Total
 	a.set(&a.memory, l)
@@ -170,8 +170,8 @@ func (a *Alarms) SetDiskFreeLimit(l config.Limit) {
 	a.cfg.Log.Info("free disk space limit set by an operator", "bytes", Bytes(l))
 }
 
-// SetDiskMonitoring says whether the limit of free disk space counts, until the node restarts. The room that the store needs to go on
-// counts in any case.
+// SetDiskMonitoring switches the limit of free disk space on or off, until the node restarts. The space that the store needs in order to
+// work is always monitored.
 func (a *Alarms) SetDiskMonitoring(on bool) {
 	a.diskUnwatched.Store(!on)
 	a.measure()
@@ -184,7 +184,7 @@ func (a *Alarms) set(limit *config.Limit, l config.Limit) {
 	a.measure()
 }
 
-// measure looks at this node's resources and says what it is short of; hurry says that a limit is near.
+// measure measures this node's resources and updates its alarms. hurry says that a limit is near.
 func (a *Alarms) measure() (hurry bool) {
 	a.measuring.Lock()
 	defer a.measuring.Unlock()
@@ -211,7 +211,7 @@ func (a *Alarms) usage(memoryLimit uint64) usage {
 	u := usage{flooded: a.cfg.Store.Flooded(), noRoom: a.cfg.Store.NoRoom() != nil}
 	used, err := a.memoryHeld(memoryLimit)
 	if err == nil && used > memoryLimit {
-		// Memory that is free but was not given back yet is no shortage.
+		// Free memory that was not returned to the system yet is no shortage.
 		a.cfg.Machine.ReturnMemory()
 		used, err = a.cfg.Machine.MemoryUsed()
 	}
@@ -227,7 +227,7 @@ func (a *Alarms) usage(memoryLimit uint64) usage {
 	return u
 }
 
-// take notes what a node is short of.
+// take records a node's alarms, and announces any change.
 func (a *Alarms) take(node string, now Set) {
 	a.mu.Lock()
 	before := a.byNode[node]
@@ -262,7 +262,7 @@ func (a *Alarms) take(node string, now Set) {
 	a.cfg.Changed()
 }
 
-// All is what any of the nodes is short of.
+// All returns the resources that any node is short of.
 func (a *Alarms) All() (sum Set) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -272,7 +272,7 @@ func (a *Alarms) All() (sum Set) {
 	return sum
 }
 
-// Block says why all publishers wait, and since when; "" if they do not.
+// Block returns why all publishers are blocked, and since when. The reason is empty if they are not.
 func (a *Alarms) Block() (reason string, since time.Time) {
 	reason = a.All().Reason()
 	a.mu.Lock()
@@ -280,14 +280,14 @@ func (a *Alarms) Block() (reason string, since time.Time) {
 	return reason, a.since
 }
 
-// Own is what this node is short of.
+// Own returns the resources that this node is short of.
 func (a *Alarms) Own() Set {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.byNode[a.cfg.Self]
 }
 
-// Alarm is a resource that a node is short of: Memory or Free disk space.
+// Alarm is a resource that a node is short of. Resource is MemoryName or DiskName.
 type Alarm struct{ Node, Resource string }
 
 // List is the alarms in effect that this node knows of, by node.
@@ -307,24 +307,24 @@ type Resources struct {
 	Memory, MemoryLimit     uint64
 	DiskFree, DiskFreeLimit uint64
 	DiskUnmeasured          error // why DiskFree is unknown
-	// DiskReclaimable is how many bytes of removed messages have yet to come back, during a disk alarm.
+	// DiskReclaimable is how many bytes of removed messages the store has yet to free, during a disk alarm.
 	DiskReclaimable uint64
 }
 
 var errDiskHangs = errors.New("the disk does not respond")
 
-// Plan is how the node's plan for its memory stands.
+// Plan is the current state of the node's memory pools and related limits.
 type Plan struct {
 	Pools []PoolUsage
 	// Spooled is how many bytes wait on disk for slow clients.
 	Spooled int64
 	// SpoolFault is outgoing.Pager.Fault.
 	SpoolFault error
-	// AdmissionLimit is the memory beyond which newcomers are turned away, and Refused how many were.
+	// AdmissionLimit is the memory beyond which new connections, channels and consumers are refused, and Refused is how many were.
 	AdmissionLimit, Refused uint64
 }
 
-// Plan looks at the pools.
+// Plan returns the current state of the memory pools.
 func (a *Alarms) Plan() Plan {
 	return Plan{
 		Pools: a.poolUsage(), Spooled: a.Pager.Spooled(), SpoolFault: a.Pager.Fault(),
@@ -332,8 +332,8 @@ func (a *Alarms) Plan() Plan {
 	}
 }
 
-// Resources measures now. A disk that hangs leaves its figure unknown, so that it holds up neither a report nor the
-// node's stop.
+// Resources measures the resources now. If the disk hangs, its free space is reported as unknown, so that it delays neither a report nor
+// the node's stop.
 func (a *Alarms) Resources() (Resources, error) {
 	memory, err := a.cfg.Machine.MemoryUsed()
 	if err != nil {

@@ -12,34 +12,36 @@ import (
 )
 
 const (
-	// bodiesShare is the part of the watermark that the bodies in queues may take before they are paged out.
+	// The watermark is the node's memory limit, above which publishers are blocked. bodiesShare is the part of it that the message bodies
+	// in queues may take before they are paged out.
 	bodiesShare = 0.3
-	// leastPlanned is the least watermark from which pools are cut. A lower one is there to block publishers, and
-	// consumers have to go on.
+	// leastPlanned is the lowest watermark for which the pools are sized. A lower watermark is only meant to block publishers, and
+	// consumers must still work.
 	leastPlanned = 128 << 20
-	// admittedShare is the part of all its memory up to which a node takes new connections, channels and consumers.
+	// admittedShare is the part of all its memory up to which a node accepts new connections, channels and consumers.
 	admittedShare = 0.75
-	// admittedStep is how many bytes newcomers may be promised before the memory is measured again.
+	// admittedStep is how many bytes Afford may grant before it measures the memory again.
 	admittedStep = 2 << 20
-	// collectShare is the part of the memory limit from which on the garbage collector works harder.
+	// collectShare is the part of the memory limit above which the garbage collector works harder.
 	collectShare = 0.8
-	// collectLeast is the least memory limit, in bytes, that the garbage collector strives for.
+	// collectLeast is the lowest memory limit, in bytes, that the garbage collector is told to keep to.
 	collectLeast = 32 << 20
 )
 
-// planned is one row of the plan.
+// planned is the size of one memory pool.
 type planned struct {
 	name    string
 	percent int64 // of the watermark
-	most    int64 // bytes, where more would do no good; 0: no such bound
+	most    int64 // upper bound in bytes, where more would do no good; 0 for none
 	pool    func(*memory.Pools) **memory.Pool
 }
 
-// QueuesPool is the name under which the store's bodies stand beside the pools. The store pages them out, so nobody
-// waits there.
+// QueuesPool is the name under which the store's message bodies are listed beside the pools. The store pages them out, so nobody waits for
+// this pool.
 const QueuesPool = "queues"
 
-// plan cuts the pools from the watermark. With bodiesShare they add up to it. docs/reference/limits.md shows the same table.
+// plan divides the watermark among the pools. Together with bodiesShare, the percentages add up to 100. docs/reference/limits.md shows the
+// same table.
 var plan = []planned{
 	{"incoming", 10, 0, func(p *memory.Pools) **memory.Pool { return &p.Incoming }},
 	{"fan_out", 5, 64 << 20, func(p *memory.Pools) **memory.Pool { return &p.FanOut }},
@@ -66,7 +68,7 @@ func (p planned) bytes(watermark uint64) int64 {
 	return bytes
 }
 
-// NewPools makes the pools of a node with a watermark in bytes.
+// NewPools makes the pools of a node for a watermark in bytes.
 func NewPools(watermark uint64) (pools memory.Pools) {
 	for _, p := range plan {
 		*p.pool(&pools) = memory.NewPool(p.bytes(watermark))
@@ -75,8 +77,8 @@ func NewPools(watermark uint64) (pools memory.Pools) {
 	return pools
 }
 
-// followWatermark returns the watermark, and has all that is cut from it follow. An operator moves it, and so does a
-// new limit of the control group.
+// followWatermark returns the watermark, and resizes everything that depends on it if it has changed. It changes at an operator's command,
+// or with a new limit of the control group.
 func (a *Alarms) followWatermark() uint64 {
 	a.total.Store(a.allowed())
 	watermark := a.MemoryLimit()
@@ -92,7 +94,7 @@ func (a *Alarms) followWatermark() uint64 {
 	return watermark
 }
 
-// PoolUsage is how one pool stands.
+// PoolUsage is the current use of one pool.
 type PoolUsage struct {
 	Name string
 	memory.Usage
@@ -107,17 +109,18 @@ func (a *Alarms) poolUsage() []PoolUsage {
 	return all
 }
 
-// admissionLimit is the memory beyond which a node turns newcomers away. It always lies well above the watermark, at
-// which consumers must still be able to come.
+// admissionLimit returns the memory beyond which a node refuses new connections, channels and consumers. It always lies well above the
+// watermark, because consumers must still be able to connect during an alarm.
 func admissionLimit(watermark, total uint64) uint64 {
-	if watermark >= total { // the operator knows better how much there is
+	if watermark >= total { // the operator has set a limit above the measured total, and knows better
 		return math.MaxInt64
 	}
 	return max(uint64(admittedShare*float64(total)), watermark+(total-watermark)/2)
 }
 
-// runBrake keeps the brake on while the node's memory is more than halfway from the watermark to the admission limit.
-// Deliveries are quick, so it looks often, but only during a memory alarm.
+// runBrake keeps the brake on while the node's memory is more than halfway from the watermark to the admission limit. The brake stops
+// deliveries to consumers with many unacknowledged messages. Deliveries are quick, so runBrake measures often, but only during a memory
+// alarm.
 func (a *Alarms) runBrake(ctx context.Context) {
 	for {
 		var again <-chan time.Time
@@ -143,16 +146,15 @@ func (a *Alarms) runBrake(ctx context.Context) {
 	}
 }
 
-// Afford says why the node cannot spare so many bytes for a new connection, channel or consumer; nil if it can. A crowd
-// comes faster than the alarms measure, so its members count until the next measurement. With 0 bytes it only
-// looks.
+// Afford returns an error if the node cannot spare the given bytes for a new connection, channel or consumer. Many clients can arrive
+// between two measurements, so the granted bytes are counted until the next one. With 0 bytes it only checks.
 func (a *Alarms) Afford(bytes int64) error {
 	if a.headroom.Add(-bytes) > 0 {
 		return nil
 	}
 	used, err := a.cfg.Machine.MemoryUsed()
 	if err != nil {
-		return nil // measure has logged it, and no client is turned away on a guess
+		return nil // measure has logged the error, and no client is refused on a guess
 	}
 	limit := admissionLimit(a.MemoryLimit(), a.total.Load())
 	if used+uint64(bytes) > limit {
@@ -173,7 +175,7 @@ func (a *Alarms) MeasureMemory() {
 	}
 }
 
-// Bytes is what a limit comes to on this machine.
+// Bytes converts a limit, which may be relative, to bytes on this machine.
 func Bytes(l config.Limit) uint64 {
 	if l.Absolute > 0 {
 		return l.Absolute
@@ -184,17 +186,19 @@ func Bytes(l config.Limit) uint64 {
 	return uint64(float64(store.MemoryTotal()) * l.Relative)
 }
 
-// BodiesBytes is how much memory the store may use for bodies, of a node with this memory limit in bytes.
+// BodiesBytes returns how much memory the store may use for message bodies, on a node with this memory limit in bytes.
 func BodiesBytes(memoryLimit uint64) int64 { return int64(bodiesShare * float64(memoryLimit)) }
 
-// limitCollector lets garbage take a quarter of the watermark, but never the room in which a node has to brake.
+// limitCollector configures the garbage collector for a watermark. Garbage may take a quarter of the watermark, but never so much that the
+// brake would come on.
 func (a *Alarms) limitCollector(watermark uint64) {
 	above := max(admissionLimit(watermark, a.total.Load()), watermark) - watermark
 	a.cfg.Machine.CollectFrom(collectorLimit(watermark), min(watermark/4, above/2))
 }
 
-// memoryHeld is the memory in use. Beyond the watermark, it leaves out what the collector may let gather: to look at that
-// would take a collection. An alarm ends only when the process is below the watermark.
+// memoryHeld returns the memory in use. Above the watermark it leaves out the garbage that the collector may let accumulate, because
+// checking that would take a collection. During an alarm nothing is left out, so the alarm ends only when the whole process is below the
+// watermark.
 func (a *Alarms) memoryHeld(watermark uint64) (uint64, error) {
 	used, err := a.cfg.Machine.MemoryUsed()
 	if used > watermark && a.Own()&Memory == 0 {
@@ -203,8 +207,8 @@ func (a *Alarms) memoryHeld(watermark uint64) (uint64, error) {
 	return used, err
 }
 
-// collectorLimit is the memory from which on the collector works harder. A limit below what a node needs without messages, 0 above
-// all, is there to block publishers: the collector could not reach it however hard it worked.
+// collectorLimit returns the memory above which the garbage collector works harder. It returns no limit if memoryLimit is below what a node
+// needs without messages, as 0 is. Such a limit is only meant to block publishers, and the collector could never reach it.
 func collectorLimit(memoryLimit uint64) int64 {
 	if memoryLimit < collectLeast || memoryLimit > math.MaxInt64 {
 		return math.MaxInt64

@@ -8,26 +8,29 @@ import (
 	"warren/dataplane/link"
 )
 
-// FrameAlarm is the kind of the frame by which a node tells its Set, one byte.
+// FrameAlarm is the kind of the frame by which a node announces its alarms, as a Set in one byte.
 const FrameAlarm link.FrameKind = 36
 
-// relinkTime is how long a link may take to come back on another route. A peer that stays away for longer could not say that its alarm is over.
+// relinkTime is how long a peer's alarm outlasts its link, which may come back on another route. After that the alarm is dropped, because
+// an absent peer could not announce its end.
 const relinkTime = 3 * time.Second
 
-// loss is the end of a link.
+// loss records when the link to a peer has ended.
 type loss struct {
 	peer link.PeerID
 	at   time.Time
 }
 
-// LinkUp tells a peer what this node is short of. A link that cannot take it is about to end, and the next one begins with it.
+// LinkUp sends this node's alarms to a peer. An error is ignored, because a link that cannot take the frame is about to end, and the next
+// link begins with it.
 func (a *Alarms) LinkUp(to link.PeerID) {
 	a.telling.Lock()
 	defer a.telling.Unlock()
 	_ = a.cfg.Links.SendTo(to, FrameAlarm, []byte{byte(a.Own())})
 }
 
-// LinkDown notes that a peer's word is getting old. Its alarm holds meanwhile, since a link also ends when it changes its route.
+// LinkDown records that the link to a peer has ended. The peer's alarm stays in effect for now, since a link also ends when it changes its
+// route.
 func (a *Alarms) LinkDown(from link.PeerID) {
 	a.hearing.Lock()
 	if _, known := a.unlinked[from.Node]; !known {
@@ -37,7 +40,8 @@ func (a *Alarms) LinkDown(from link.PeerID) {
 	a.forgetGone()
 }
 
-// forgetGone ends the alarms of the peers that are down or stay without a link. They say them again when they are back.
+// forgetGone ends the alarms of the peers that are down, or have had no link for relinkTime. They announce their alarms again when they are
+// back.
 func (a *Alarms) forgetGone() {
 	a.hearing.Lock()
 	defer a.hearing.Unlock()
@@ -49,6 +53,7 @@ func (a *Alarms) forgetGone() {
 	}
 }
 
+// told handles a FrameAlarm from a peer.
 func (a *Alarms) told(from link.PeerID, body []byte) {
 	if len(body) != 1 {
 		a.cfg.Log.Warn("cannot read an alarm of a peer", "peer", from.Node)

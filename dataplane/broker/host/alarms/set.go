@@ -2,17 +2,17 @@ package alarms
 
 import "strings"
 
-// Set is a set of resources that a node is short of. It crosses the links as one byte.
+// Set is a set of resources that a node is short of. It is sent between nodes as one byte.
 type Set byte
 
 const (
-	// Memory: the node uses more than its limit.
+	// Memory means that the node uses more memory than its limit.
 	Memory Set = 1 << iota
-	// Disk: the file system of its data directory has less free space than its limit, or refuses writes for lack of room.
+	// Disk means that the file system of the node's data directory has less free space than its limit, or refuses writes for lack of room.
 	Disk
 )
 
-// Reason is what connection.blocked says (RabbitMQ's words); "" without an alarm.
+// Reason returns the reason for connection.blocked, in RabbitMQ's words, or "" without an alarm.
 func (s Set) Reason() string {
 	if s == 0 {
 		return ""
@@ -27,7 +27,7 @@ func (s Set) Reason() string {
 	return "low on " + strings.Join(low, " & ")
 }
 
-// names are how lists call the alarms ("Memory alarm on node …").
+// names returns the names of the alarms as lists show them ("Memory alarm on node …").
 func (s Set) names() (names []string) {
 	if s&Memory != 0 {
 		names = append(names, MemoryName)
@@ -38,17 +38,17 @@ func (s Set) names() (names []string) {
 	return names
 }
 
-// usage is what a node uses; what could not be measured is not known.
+// usage is a measurement of a node's memory and free disk space. memoryKnown and freeKnown are false if the measurement has failed.
 type usage struct {
 	memory, free           uint64
 	memoryKnown, freeKnown bool
-	needed                 uint64 // free space without which messages are refused
-	flooded                bool   // bodies come faster than they are paged out
-	noRoom                 bool   // the disk refuses writes whatever is free, as without inodes or beyond a quota
+	needed                 uint64 // free space below which the store needs publishers blocked
+	flooded                bool   // message bodies arrive faster than they are paged out
+	noRoom                 bool   // The disk refuses writes whatever it reports as free, as without inodes or beyond a quota.
 }
 
-// judge decides what a node with these limits, in bytes, is short of; hurry says that a limit is near, so that the next look must
-// come soon.
+// judge returns the alarms of a node with these limits, in bytes. hurry says that a limit is near, so that the next measurement must come
+// soon.
 func (u usage) judge(memoryLimit, diskFreeLimit uint64) (now Set, hurry bool) {
 	if u.memoryKnown {
 		if u.memory > memoryLimit {

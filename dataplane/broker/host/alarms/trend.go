@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// A disk counts as filling if its free space has fallen in each third of some period. So one large file raises no
-// warning. A short period says little about the far future, so each has its own horizon.
+// trendPeriods are the periods over which a Trend looks for a filling disk. A disk counts as filling if its free space has fallen in each
+// third of some period, so one large file raises no warning. A short period says little about the far future, so each period has its own
+// horizon, the furthest time for which it forecasts.
 var trendPeriods = []time.Duration{
 	30 * time.Second, 90 * time.Second, 5 * time.Minute, 20 * time.Minute, 72 * time.Minute, 6 * time.Hour, 72 * time.Hour,
 }
 
 const (
-	horizonFactor = 20 // times the period
+	horizonFactor = 20 // the horizon is this many times the period
 	maxHorizon    = 24 * time.Hour
-	// sampleDensity: samples are thinned until two are at most this part of their age apart.
+	// Old samples are thinned out until the gap between two is about 1/sampleDensity of their age.
 	sampleDensity = 16
 )
 
@@ -23,27 +24,27 @@ const (
 type DiskSample struct {
 	At   time.Time
 	Free int64
-	// Own is what the node's files took at OwnAt. That is zero if they have never been measured.
+	// Own is the size of the node's own files at the time OwnAt, which is zero if they have never been measured.
 	Own   int64
 	OwnAt time.Time
 }
 
 // Filling is the forecast for a disk that will soon raise the alarm.
 type Filling struct {
-	Left   time.Duration // until the alarm
+	Left   time.Duration // time until the alarm
 	Period time.Duration // over which the rates were measured
-	// Rate is the bytes a second by which the free space falls, and OwnRate those by which the node's files grow.
+	// Rate is how many bytes a second the free space falls, and OwnRate how many the node's own files grow.
 	Rate, OwnRate float64
 	OwnKnown      bool
 }
 
-// Trend foresees the disk alarm. It reads no clock, and its methods may be called from any goroutine.
+// Trend predicts the disk alarm from samples of the free space. It reads no clock, and its methods may be called from any goroutine.
 type Trend struct {
 	mu      sync.Mutex
 	samples []DiskSample // oldest first
 }
 
-// Add takes a sample that is newer than the others.
+// Add adds a sample, which must be newer than all others.
 func (t *Trend) Add(s DiskSample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -59,7 +60,7 @@ func (t *Trend) Add(s DiskSample) {
 	t.samples = append(kept, s)
 }
 
-// Forecast says when the free space will fall to a limit, if that is soon.
+// Forecast predicts when the free space will fall to a limit. It returns false unless that is soon.
 func (t *Trend) Forecast(limit int64) (Filling, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,7 +97,7 @@ func (t *Trend) over(period time.Duration) (f Filling, falls bool) {
 		first = t.samples[i]
 	}
 	mean := fallRate(first, last)
-	f = Filling{Period: period, Rate: min(mean, 2*slowest)} // a burst must not pass for the trend
+	f = Filling{Period: period, Rate: min(mean, 2*slowest)} // capped, so that a burst is not mistaken for the trend
 	f.OwnKnown = !first.OwnAt.IsZero() && last.OwnAt.After(first.OwnAt)
 	if f.OwnKnown {
 		share := float64(last.Own-first.Own) / last.OwnAt.Sub(first.OwnAt).Seconds() / mean

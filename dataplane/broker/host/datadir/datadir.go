@@ -1,5 +1,5 @@
-// Package datadir stores a node's identity and the addresses of its peers in its data directory. The metadata and the messages are beside
-// it, in files of their own packages.
+// Package datadir stores a node's identity and the addresses of its peers in its data directory. The metadata and the messages are in the
+// same directory, in files that their own packages manage.
 package datadir
 
 import (
@@ -21,54 +21,59 @@ import (
 // format is the version of the data directory's layout. A node refuses a directory of a newer one.
 const format = 1
 
-// Identity is what a data directory remembers of its node, in the file "node".
+// Identity is what a data directory remembers of its node, in the file "node". An incarnation is one life of the node as a member of its
+// cluster, and has a number that grows.
 type Identity struct {
 	Format      int    `json:"format"`
 	Node        string `json:"node"`
-	Incarnation uint64 `json:"incarnation"` // the newest one that was used
-	// Up is the newest incarnation that was proposed to the cluster from this disk. A cluster that knows a newer one has seen
-	// the node on another disk, or on this one at a later time. 0: none was.
+	Incarnation uint64 `json:"incarnation"` // the newest incarnation that was used
+	// Up is the newest incarnation that was proposed to the cluster from this disk, or 0. A cluster that knows a newer one has seen the
+	// node on another disk, or on this one at a later time.
 	Up uint64 `json:"up,omitempty"`
-	// Messages is the newest incarnation that the message store has on its disk, which may be another volume. 0: not known.
+	// Messages is the newest incarnation that the message store has recorded on its own disk, which may be another volume. It is 0 if
+	// unknown.
 	Messages uint64 `json:"messages,omitempty"`
-	// Above: the next incarnation has to be above this one, which the cluster has seen on another disk.
+	// Above is an incarnation that the cluster has seen on another disk. The next incarnation must be higher.
 	Above uint64 `json:"above,omitempty"`
 	// Cluster is the id of the cluster that the data belong to.
 	Cluster string `json:"cluster,omitempty"`
 	// TimeAhead is by how many milliseconds the cluster's time was ahead of this machine's clock.
 	TimeAhead int64 `json:"time_ahead,omitempty"`
-	// TimeReached is how far that time had come, so that a clock which is behind at the next start does not set it back.
+	// TimeReached is the latest cluster time that was stored, so that a clock which is behind at the next start does not set that time
+	// back.
 	TimeReached clock.Even `json:"time_reached,omitempty"`
-	// Joining: the node was let into a cluster by join_cluster and waits for that cluster's leader. It says so until it is up.
+	// Joining says that join_cluster has admitted the node to a cluster, and that it waits for that cluster's leader. It stays set until
+	// the node is up.
 	Joining bool `json:"joining,omitempty"`
-	// Identified: the node was up in a cluster that the first release cannot join, so the metadata's files have checksums.
+	// Identified says that the node was up in a cluster that the first release cannot join, so the metadata's files have checksums.
 	Identified bool `json:"identified,omitempty"`
-	// Closed: the newest incarnation's process closed the message store before it ended.
+	// Closed says that the newest incarnation's process closed the message store before it ended.
 	Closed bool `json:"closed,omitempty"`
 	// Boot is the machine's boot id in the newest incarnation.
 	Boot string `json:"boot,omitempty"`
-	// PowerLost is the last incarnation that may have ended with its machine; 0: none has.
+	// PowerLost is the last incarnation that may have ended with a failure of its machine, or 0.
 	PowerLost uint64 `json:"power_lost,omitempty"`
-	// OutdatedBefore is the index of the metadata at which the node returned on a store that was older than itself. The
-	// copies that have not entered a view since then may lack anything. 0: that has never happened.
+	// OutdatedBefore is the index of the metadata at which the node returned with an outdated store, such as a restored backup, or 0 if
+	// that has never happened. Its copies of queues that have not rejoined their queues since then may lack any message.
 	OutdatedBefore uint64 `json:"outdated_before,omitempty"`
-	// OldMetadata: the metadata are older than the node, too, and are set aside at its next start.
+	// OldMetadata says that the metadata are outdated too, and are set aside at the node's next start.
 	OldMetadata bool `json:"old_metadata,omitempty"`
-	// Retiring: the node is in maintenance because it is about to leave its cluster, so a restart does not put it back into service.
+	// Retiring says that the node is in maintenance because it is about to leave its cluster, so a restart does not put it back into
+	// service.
 	Retiring bool `json:"retiring,omitempty"`
-	// Fresh: the directory was found empty, and since then the node has neither been with other nodes nor been reset or recovered. It may
-	// be the new disk of a member of some cluster.
+	// Fresh says that the directory was found empty, and that the node has since neither been in a cluster with other nodes nor been reset
+	// or recovered. The directory may be the new disk of a member of some cluster.
 	Fresh bool `json:"fresh,omitempty"`
-	// Callers are the nodes that have called the fresh node as a member of their cluster.
+	// Callers are the nodes that have connected to the fresh node because they count it as a member of their cluster.
 	Callers []Caller `json:"callers,omitempty"`
-	// Shunned are the nodes that its cluster was recovered without.
+	// Shunned are the nodes without which the cluster was recovered.
 	Shunned []string `json:"shunned,omitempty"`
 }
 
-// ErrInUse: another process has the data directory open.
+// ErrInUse means that another process has the data directory open.
 var ErrInUse = errors.New("data directory is in use by another process, which has to be stopped first")
 
-// Dir is a node's data directory, held while it is open. Its methods may be called from any goroutine.
+// Dir is a node's data directory, which is locked while it is open. Its methods may be called from any goroutine.
 type Dir struct {
 	files vfs.FS
 	now   func() time.Time
@@ -78,17 +83,19 @@ type Dir struct {
 
 	before  atomic.Uint64
 	crashed atomic.Bool
-	writing vfs.DiskLock // held while the disk is waited for; mu is not
+	writing vfs.DiskLock // held while waiting for the disk, which mu never is
 	mu      sync.Mutex
 	id      Identity
 }
 
-// Open creates or opens a data directory for the node called name; now is the machine's clock. Error: ErrInUse.
+// Open creates or opens the data directory of the node called name. now reads the machine's clock. It returns ErrInUse if another process
+// has the directory open.
 func Open(files vfs.FS, now func() time.Time, path, name string) (*Dir, error) {
 	if err := files.MkdirAll(path); err != nil {
 		return nil, fmt.Errorf("create the data directory: %w", err)
 	}
-	// A crash must not take the directory with all that is durable in it. Who may not open the parent did not create it.
+	// Sync the parent, or a crash could lose the directory with everything in it. A user who may not open the parent did not create the
+	// directory either.
 	if err := files.SyncDir(filepath.Dir(path)); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, fmt.Errorf("make the data directory durable: %w", err)
 	}
@@ -113,7 +120,7 @@ func (d *Dir) Identity() Identity {
 	return d.id
 }
 
-// Found is the newest incarnation that was on the disk when it was opened; 0: the directory is new.
+// Found returns the newest incarnation that was on the disk when the directory was opened, or 0 if the directory is new.
 func (d *Dir) Found() uint64 { return d.found }
 
 func (d *Dir) file() string { return filepath.Join(d.path, "node") }
@@ -136,7 +143,7 @@ func (d *Dir) load(name string) error {
 	return d.id.BelongsTo(name, d.path)
 }
 
-// update changes what the directory remembers; it is on disk when update returns.
+// update changes the identity. The change is on disk when update returns.
 func (d *Dir) update(change func(*Identity)) (Identity, error) {
 	d.writing.Lock()
 	defer d.writing.Unlock()
@@ -158,8 +165,8 @@ func (d *Dir) update(change func(*Identity)) (Identity, error) {
 	return next, nil
 }
 
-// NextIncarnation makes and remembers an incarnation above every earlier one. It looks like the start time in seconds, as
-// the creation number in RabbitMQ's process identifiers does.
+// NextIncarnation chooses and stores an incarnation above every earlier one. It is usually the start time in seconds, like the creation
+// number in RabbitMQ's process identifiers.
 func (d *Dir) NextIncarnation() (uint64, error) {
 	last := d.Identity()
 	crashed, boot := last.Incarnation != 0 && last.Incarnation == d.found && !last.Closed, vfs.BootOf(d.files)
@@ -175,23 +182,23 @@ func (d *Dir) NextIncarnation() (uint64, error) {
 		return 0, fmt.Errorf("begin a new incarnation: %w", err)
 	}
 	d.before.Store(last.Incarnation)
-	if last.Up == 0 && last.Above > 0 { // the cluster knows such numbers from another disk only, whose process may still run
+	if last.Up == 0 && last.Above > 0 { // The previous number may belong to a process on another disk, which may still run.
 		d.before.Store(0)
 	}
 	d.crashed.Store(crashed)
 	return id.Incarnation, nil
 }
 
-// Before is the newest incarnation before the present one, 0 if there was none. It has ended, since it held this directory.
+// Before returns the incarnation before the current one, or 0 if there was none. That incarnation has certainly ended, since it held this
+// directory's lock.
 func (d *Dir) Before() uint64 { return d.before.Load() }
 
-// Crashed says whether the process that had the directory before this one ended without SetClosed. What it noted without
-// waiting for the disk, such as which messages were delivered, may be missing then. It is false again after the next
-// incarnation has begun.
+// Crashed reports whether the previous process on this directory ended without SetClosed. Data that it wrote without waiting for the disk,
+// such as which messages were delivered, may then be missing. Crashed is false again once a further incarnation has begun.
 func (d *Dir) Crashed() bool { return d.crashed.Load() }
 
-// SetClosed remembers that the message store was closed; the node does nothing any more. A crash stays remembered if the
-// node has not been up since: nobody has dealt with it.
+// SetClosed records that the message store was closed cleanly, as the node's last action. It keeps the record of an earlier crash if the
+// node has not been up since, because nothing has dealt with that crash yet.
 func (d *Dir) SetClosed() error {
 	if id := d.Identity(); d.Crashed() && id.Up != id.Incarnation {
 		return nil
@@ -212,7 +219,7 @@ func (d *Dir) SetUp(incarnation uint64) error {
 	return err
 }
 
-// SetMessages remembers an incarnation that the message store has on its disk.
+// SetMessages remembers an incarnation that the message store has recorded on its own disk.
 func (d *Dir) SetMessages(incarnation uint64) error {
 	_, err := d.update(func(id *Identity) { id.Messages = max(id.Messages, incarnation) })
 	return err
@@ -224,7 +231,7 @@ func (d *Dir) SetCluster(cluster string) error {
 	return err
 }
 
-// SetJoining remembers that the node waits for the cluster that let it in.
+// SetJoining remembers that the node is waiting for the cluster that has admitted it.
 func (d *Dir) SetJoining(cluster string) error {
 	_, err := d.update(func(id *Identity) {
 		id.Joining, id.Identified, id.Cluster = true, false, cluster
@@ -239,7 +246,7 @@ func (d *Dir) SetMember() error {
 	return err
 }
 
-// SetRecovered remembers that the node is a cluster of its own, and which nodes that was recovered without.
+// SetRecovered remembers that the node was recovered as a cluster of its own, and without which nodes.
 func (d *Dir) SetRecovered(cluster string, without []string) error {
 	_, err := d.update(func(id *Identity) {
 		id.Cluster, id.Shunned, id.Retiring = cluster, without, false
@@ -248,7 +255,7 @@ func (d *Dir) SetRecovered(cluster string, without []string) error {
 	return err
 }
 
-// Retiring is Identity's.
+// Retiring returns Identity.Retiring.
 func (d *Dir) Retiring() bool { return d.Identity().Retiring }
 
 // SetRetiring remembers whether the node is about to leave its cluster.
@@ -257,5 +264,5 @@ func (d *Dir) SetRetiring(retiring bool) error {
 	return err
 }
 
-// Close lets others open the directory.
+// Close unlocks the directory, so that other processes can open it.
 func (d *Dir) Close() { _ = d.lock.Close() }

@@ -1,6 +1,7 @@
 package datadir
 
-// Caller is a node that has asked a fresh node for a link.
+// Caller is a node that has tried to link to a fresh node, one that started with an empty directory and has not found its cluster yet. The
+// caller's cluster may be the one that the fresh node belonged to before it lost its disk.
 type Caller struct {
 	Node    string `json:"node"`
 	Address string `json:"address"`
@@ -9,7 +10,7 @@ type Caller struct {
 
 func (id *Identity) settle() { id.Fresh, id.Callers = false, nil }
 
-// Settle remembers that the node has found its cluster: it is not fresh any more.
+// Settle remembers that the node has found its cluster, so that it is no longer fresh.
 func (d *Dir) Settle() error {
 	_, err := d.update((*Identity).settle)
 	return err
@@ -25,8 +26,9 @@ func (d *Dir) SetCallers(callers []Caller) error {
 	return err
 }
 
-// Abandon deletes the cluster that a fresh node has formed alone, and keeps its callers. Nothing else may use the directory. The identity
-// goes first: after a crash in between, the node finds its cluster in the metadata and abandons it again.
+// Abandon deletes the cluster that a fresh node has formed alone, and keeps its callers. Nothing else may be using the directory. The
+// identity is changed before the data are deleted. After a crash in between, the node finds its cluster in the metadata and abandons it
+// again.
 func (d *Dir) Abandon() error {
 	if _, err := d.update(func(id *Identity) { id.Identified, id.Cluster, id.Up = false, "", 0 }); err != nil {
 		return err

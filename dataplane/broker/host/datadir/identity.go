@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// ReadIdentity reads whose a data directory is, without opening or changing it.
+// ReadIdentity reads the identity of a data directory, without locking or changing the directory.
 func ReadIdentity(path string) (id Identity, _ error) {
 	b, err := os.ReadFile(filepath.Join(path, "node"))
 	if err == nil {
@@ -22,7 +22,7 @@ func ReadIdentity(path string) (id Identity, _ error) {
 	return id, nil
 }
 
-// BelongsTo refuses the data directory at path to a node of another name.
+// BelongsTo returns an error unless the data directory at path belongs to the node called name.
 func (id Identity) BelongsTo(name, path string) error {
 	if id.Node != name {
 		return fmt.Errorf("data directory %s belongs to node %s, not to %s: a node cannot be renamed", path, id.Node, name)

@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
-// membersFile is the file "members": whom the node knew, for when the metadata are closed.
+// membersFile is the content of the file "members". It lists the cluster's members for times when the metadata are not open.
 type membersFile struct {
 	Format  int      `json:"format"`
 	Members []Member `json:"members"`
@@ -21,13 +21,14 @@ type Member struct {
 	Node    string `json:"node"`
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
-	// Incarnation is the newest one that the metadata knew; the node says so to one whose disk may be older.
+	// Incarnation is the member's newest incarnation (life) that the metadata knew. The node reports it to a member that checks whether its
+	// own disk is outdated.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 }
 
 func (d *Dir) membersPath() string { return filepath.Join(d.path, "members") }
 
-// Members are those that the node knew when it stored them, itself among them; none if it belongs to no cluster.
+// Members returns the members that the node last stored, including itself. It returns none if the node belongs to no cluster.
 func (d *Dir) Members() ([]Member, error) {
 	b, err := vfs.ReadFile(d.files, d.membersPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -54,8 +55,8 @@ func (d *Dir) SetMembers(members []Member) error {
 	return nil
 }
 
-// Wipe empties a data directory that nothing else uses; the node's name, its incarnation and its quarantined messages stay.
-// The metadata go first: without them, messages are set aside at the next start rather than served.
+// Wipe empties a data directory that nothing else is using. The node's name, its incarnation and its quarantined messages stay. The
+// metadata are deleted first, because without them any remaining messages are quarantined at the next start rather than served.
 func (d *Dir) Wipe() error {
 	if err := d.removeData(); err != nil {
 		return err
@@ -68,10 +69,10 @@ func (d *Dir) Wipe() error {
 	return err
 }
 
-// History is the subdirectory with the cluster's charts and events, which go with the cluster's other data.
+// History is the subdirectory with the cluster's charts and events. It is deleted with the cluster's other data.
 const History = "history"
 
-// Parts are the entries of a data directory that a running node never replaces and cannot do without, parents first.
+// Parts returns the entries of a data directory that a running node never replaces and cannot do without, parents first.
 func Parts() []string {
 	return []string{
 		"raft", "raft/raft.db", "raft/snapshots", "queues", "queues/journal", "queues/digests", "queues/queues", "queues/aside",
@@ -92,14 +93,14 @@ func (d *Dir) removeData() error {
 	return nil
 }
 
-// Quarantine is the directory of the quarantined messages, and whether it may hold any.
+// Quarantine returns the directory of the quarantined messages, and whether it may hold any.
 func (d *Dir) Quarantine() (path string, holds bool) {
 	path = filepath.Join(d.path, "queues", "aside")
 	sets, err := d.files.ReadDir(path)
 	return path, len(sets) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
 }
 
-// allButQuarantine names the parts of the message store, without the quarantined messages: no other node has those.
+// allButQuarantine returns the paths of the message store's parts, except for the quarantined messages, which no other node has.
 func (d *Dir) allButQuarantine() (names []string, _ error) {
 	if _, kept := d.Quarantine(); !kept {
 		return []string{"queues"}, nil
@@ -118,8 +119,8 @@ func ReadMembers(files vfs.FS, path string) ([]Member, error) {
 	return (&Dir{files: files, path: path}).Members()
 }
 
-// Unused says that the directory was found empty and has never been in a cluster, so its metadata hold nothing. A crash
-// during the first start may have left them unfinished.
+// Unused reports whether the directory was found empty and has never been in a cluster, so that its metadata hold nothing. A crash during
+// the first start may have left them unfinished.
 func (id Identity) Unused() bool {
 	return id.Fresh && id.Up == 0 && id.Cluster == "" && id.Incarnation > 0
 }

@@ -8,28 +8,30 @@ import (
 	"path/filepath"
 )
 
-// A disk is outdated if its node has run on another one since (docs/design/recovery.md, An outdated store).
+// A disk is outdated if its node has run on another disk since, as after the restore of an old snapshot (docs/design/recovery.md, An
+// outdated store).
 
-// unknownIndex is Identity.OutdatedBefore until the node has caught up with the metadata.
+// unknownIndex is the value of Identity.OutdatedBefore until the node has caught up with the metadata.
 const unknownIndex = math.MaxUint64
 
-// oldMetadata is where metadata are kept that were older than their node.
+// oldMetadata is the directory in which outdated metadata are kept.
 const oldMetadata = "raft.outdated"
 
-// StoreSetBackText tells operators what follows from StoreSetBack.
+// StoreSetBackText tells operators the consequence when StoreSetBack is true.
 const StoreSetBackText = "the message store is older than the rest of the data directory; " +
 	"its copies continue only the queues that have no other copy"
 
-// StoreSetBack says whether the message store is from before the node's last start; begun is what store.LastBegun says of it.
+// StoreSetBack reports whether the message store is from before the node's last start. begun is the result of store.LastBegun.
 func (id Identity) StoreSetBack(begun uint64) bool { return begun != 0 && begun < id.Messages }
 
-// SetStoreOutdated remembers that no copy in the message store may pass for a whole one.
+// SetStoreOutdated remembers that no copy of a queue in the message store may count as complete.
 func (d *Dir) SetStoreOutdated() error {
 	_, err := d.update(func(id *Identity) { id.OutdatedBefore = unknownIndex })
 	return err
 }
 
-// SetOutdated is SetStoreOutdated for the whole directory. The cluster has seen that incarnation on another disk.
+// SetOutdated is SetStoreOutdated for the whole directory, including the metadata. known is the incarnation that the cluster has seen on
+// another disk.
 func (d *Dir) SetOutdated(known uint64) error {
 	_, err := d.update(func(id *Identity) {
 		id.OutdatedBefore, id.OldMetadata, id.Above = unknownIndex, true, max(id.Above, known)
@@ -37,7 +39,8 @@ func (d *Dir) SetOutdated(known uint64) error {
 	return err
 }
 
-// SetCaughtUp tells an outdated store the index of the metadata, before the node is up.
+// SetCaughtUp stores the current index of the metadata as Identity.OutdatedBefore, if the store was found outdated. It is called before the
+// node is up.
 func (d *Dir) SetCaughtUp(index uint64) error {
 	_, err := d.update(func(id *Identity) {
 		if id.OutdatedBefore == unknownIndex {
@@ -47,14 +50,14 @@ func (d *Dir) SetCaughtUp(index uint64) error {
 	return err
 }
 
-// SetOldMetadataAside completes SetOutdated while the metadata are closed. The node then returns as on a new disk: it
-// has no vote until the others have sent it the metadata.
+// SetOldMetadataAside completes SetOutdated by moving the metadata away, which must be closed. The node then returns as if on a new disk,
+// and has no vote until the other nodes have sent it the metadata.
 func (d *Dir) SetOldMetadataAside() error {
 	if !d.Identity().OldMetadata {
 		return nil
 	}
 	from, to := filepath.Join(d.path, "raft"), filepath.Join(d.path, oldMetadata)
-	if _, err := d.files.ReadDir(from); !errors.Is(err, fs.ErrNotExist) { // an earlier start may have come so far
+	if _, err := d.files.ReadDir(from); !errors.Is(err, fs.ErrNotExist) { // an earlier start may have moved the directory already
 		if err := errors.Join(d.files.RemoveAll(to), d.files.Rename(from, to), d.files.SyncDir(d.path)); err != nil {
 			return fmt.Errorf("set the outdated metadata aside: %w", err)
 		}

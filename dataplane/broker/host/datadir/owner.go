@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// AsOwner runs a command that changes the data directory of a stopped node, and leaves the files with the directory's owner: a node cannot
-// open what root has made. Root does not take the owner's identity instead, because the owner of a container's volume often cannot reach it
-// from the host. Other users are refused, since they cannot give files away.
+// AsOwner runs a command that changes the data directory of a stopped node. If root runs it, the new files are given to the directory's
+// owner afterwards, because the node could not open root's files. Root does not switch to the owner's identity instead, because the owner
+// of a container's volume often cannot reach it from the host. Other users are refused, since they cannot give files away.
 func AsOwner(path string, change func() error) error {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -20,7 +20,8 @@ func AsOwner(path string, change func() error) error {
 	}
 	owner := info.Sys().(*syscall.Stat_t)
 	switch self := os.Geteuid(); {
-	case self == int(owner.Uid), self != 0 && owner.Uid == 0: // a volume of root's that the node writes to through its group
+	// The second case is a volume of root's to which the node writes through its group.
+	case self == int(owner.Uid), self != 0 && owner.Uid == 0:
 		return change()
 	case self != 0:
 		return fmt.Errorf("data directory %s belongs to user %d: run the command as that user, or as root", path, owner.Uid)

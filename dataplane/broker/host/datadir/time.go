@@ -10,16 +10,18 @@ import (
 )
 
 const (
-	// timeStep is a change of the clock that is remembered. It is less than nodes may differ by, so that a restart adds little to that.
+	// timeStep is the smallest change in the offset between the cluster's time and this machine's clock that is stored. It is less than
+	// nodes may differ by, so that a restart adds little to that difference.
 	timeStep = 100 * time.Millisecond
-	// timePoll is how often FollowTime looks at the time.
+	// timePoll is how often FollowTime checks the time.
 	timePoll = time.Second
-	// timeStride is how far Identity.TimeReached may lag after a crash. Each stride costs an idle node two syncs.
+	// timeStride is how often Identity.TimeReached is stored, and so how far it may lag after a crash. Each write costs an idle node two
+	// syncs.
 	timeStride = 5 * time.Minute
 )
 
-// SetTime remembers the cluster's time, unless that is 0, and how far it is from this machine's clock. Small changes, as they happen
-// all the time, are not written.
+// SetTime stores the cluster's time, unless that is 0, and its offset from this machine's clock. Small changes, which happen all the time,
+// are not written.
 func (d *Dir) SetTime(cluster clock.Even) error { return d.setTime(cluster, timeStride) }
 
 func (d *Dir) setTime(cluster clock.Even, stride time.Duration) error {

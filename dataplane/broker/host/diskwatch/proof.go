@@ -13,14 +13,15 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
-// A node that has nothing to write would not learn that its disk has failed until the others need it. So it proves that
-// it can write: it makes a small file, syncs it and removes it. Each such write costs the disk several blocks, so a
-// node that nobody asks, and that has seen no failure, tries its directories in turn.
+// A node that has nothing to write would not learn that its disk has failed until the other nodes need it. So it regularly makes a test
+// write, called a proof: it creates a small file, syncs it and removes it. Each proof costs the disk several blocks. So unless Prove is
+// called or a failure has been seen, the node tests only one of its directories at a time, in turn.
 
 const (
-	// ProofFile ends like the remains of a dropped journal file, which a start of any version removes without a warning.
+	// ProofFile is the name of the test file. It has the suffix of a dropped journal file, which a start of any version removes without a
+	// warning.
 	ProofFile = "write-test.dropped"
-	// proofSize is too large for a file system to keep it in the inode.
+	// proofSize is large enough that no file system keeps the content in the inode.
 	proofSize = 4 << 10
 
 	proofInterval = 15 * time.Second
@@ -32,7 +33,7 @@ const (
 // ErrSlow is the error of Prove on a disk that may be hanging.
 var ErrSlow = errors.New("a small write has not finished after " + proofTimeout.String())
 
-// RunProofs tries the disk at intervals and for Prove, until ctx ends. A disk that hangs shows in Stalled.
+// RunProofs tests the disk at intervals, and whenever Prove asks for it, until ctx ends. A disk that hangs shows in Stalled.
 func (s *Storage) RunProofs(ctx context.Context) {
 	dirs := s.proofDirs()
 	for turn := 0; ; {
@@ -53,7 +54,7 @@ func (s *Storage) RunProofs(ctx context.Context) {
 		if len(tried) == len(dirs) {
 			s.shareProof(done)
 		}
-		if s.failure.Load() == nil { // otherwise Recover tries the disk
+		if s.failure.Load() == nil { // otherwise Recover tests the disk
 			began := time.Now()
 			s.noteProof(s.tryDirs(tried))
 			s.noteProofTime(time.Since(began))
@@ -66,7 +67,7 @@ func (s *Storage) proofDirs() []string {
 	return append([]string{s.cfg.Dir + "/journal", s.cfg.Dir}, s.cfg.OtherDirs...)
 }
 
-// shareProof lets all who wait for a proof have the one that begins.
+// shareProof lets all waiting callers of Prove share the proof that is about to begin.
 func (s *Storage) shareProof(done <-chan struct{}) {
 	for {
 		select {
@@ -77,7 +78,8 @@ func (s *Storage) shareProof(done <-chan struct{}) {
 	}
 }
 
-// Prove is Unwritable after a write that began during the call.
+// Prove makes a test write that begins during the call, and then returns the result of Unwritable. It returns ErrSlow if the write takes
+// too long.
 func (s *Storage) Prove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, proofTimeout, ErrSlow)
 	defer cancel()
@@ -95,7 +97,7 @@ func (s *Storage) Prove(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// Unwritable is why the disk took no write when it was last tried; nil if it did.
+// Unwritable returns why the last write to the disk has failed, or nil if it succeeded.
 func (s *Storage) Unwritable() error {
 	if f := s.failing(); f != nil {
 		return f.err
@@ -103,20 +105,21 @@ func (s *Storage) Unwritable() error {
 	return s.NoRoom()
 }
 
-// NoRoom is why the disk takes nothing new although it works, whatever it reports as free; nil if it has room.
+// NoRoom returns an error if the disk works but is too full for new data, whatever it reports as free.
 func (s *Storage) NoRoom() error {
-	if f := s.disproof.Load(); f != nil && noRoom(f.err) {
+	if f := s.proofFailure.Load(); f != nil && noRoom(f.err) {
 		return f.err
 	}
 	return s.Store().Full()
 }
 
-// failing is the failure of the store or of the last proof. A lack of room is none, since consumers have to go on.
+// failing returns the failure of the store or of the last proof, or nil. A lack of room does not count as a failure, since consumers have
+// to go on.
 func (s *Storage) failing() *failure {
 	if f := s.failure.Load(); f != nil {
 		return f
 	}
-	if f := s.disproof.Load(); f != nil && !noRoom(f.err) {
+	if f := s.proofFailure.Load(); f != nil && !noRoom(f.err) {
 		return f
 	}
 	return nil
@@ -125,19 +128,19 @@ func (s *Storage) failing() *failure {
 func noRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 func (s *Storage) noteProof(err error) {
-	before := s.disproof.Load()
+	before := s.proofFailure.Load()
 	switch {
 	case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE), errors.Is(err, unix.ENOMEM):
 		return // these say nothing about the disk
 	case err == nil && before == nil:
 		return
 	case err == nil:
-		s.disproof.Store(nil)
+		s.proofFailure.Store(nil)
 		s.cfg.Log.Info("the disk takes a test write again")
 	case before != nil && noRoom(before.err) == noRoom(err):
 		return
 	default:
-		s.disproof.Store(&failure{err, time.Now()})
+		s.proofFailure.Store(&failure{err, time.Now()})
 		s.cfg.Log.Error("the disk refuses a test write", "error", err)
 		if noRoom(err) {
 			s.Store().NoteNoRoom(proofSize)
@@ -148,24 +151,25 @@ func (s *Storage) noteProof(err error) {
 
 func (s *Storage) tryDisk() error { return s.tryDirs(s.proofDirs()) }
 
-// tryDirs writes in some directories at once. The result is the worst error.
+// tryDirs makes a test write in each of the directories, concurrently, and returns the worst error.
 func (s *Storage) tryDirs(dirs []string) (worst error) {
 	errs := make([]error, len(dirs))
 	var trying sync.WaitGroup
 	for i, dir := range dirs {
 		trying.Go(func() {
 			errs[i] = s.tryDir(dir)
-			if errs[i] != nil { // one error alone takes no node out of service
+			if errs[i] != nil { // Retry, so that a single error takes no node out of service.
 				errs[i] = s.tryDir(dir)
 			}
 		})
 	}
 	trying.Wait()
-	if err := s.inPlace(); err != nil { // after the writes, which are watched in case the disk hangs
+	if err := s.inPlace(); err != nil { // Checked after the writes, because those are watched in case the disk hangs.
 		return err
 	}
 	for i, err := range errs {
-		// Not every machine keeps its metadata in these files. On one that does, inPlace reports their absence.
+		// A simulated machine may keep its metadata elsewhere, so these directories may be absent. Where they are needed, inPlace reports
+		// their absence.
 		absent := errors.Is(err, fs.ErrNotExist) && slices.Contains(s.cfg.OtherDirs, dirs[i])
 		if err != nil && !absent && (worst == nil || noRoom(worst)) {
 			worst = err
@@ -177,7 +181,7 @@ func (s *Storage) tryDirs(dirs []string) (worst error) {
 func (s *Storage) tryDir(dir string) error {
 	name := dir + "/" + ProofFile
 	err := vfs.WriteFile(s.cfg.Files, name, make([]byte, proofSize))
-	if errors.Is(err, fs.ErrExist) { // a crash has left it
+	if errors.Is(err, fs.ErrExist) { // a crash has left the file
 		if err = vfs.Forget(s.cfg.Files, name); err == nil {
 			err = vfs.WriteFile(s.cfg.Files, name, make([]byte, proofSize))
 		}

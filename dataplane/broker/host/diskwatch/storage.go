@@ -1,5 +1,5 @@
-// Package diskwatch keeps a node's message store over failures of its disk: it knows when the disk hangs or has failed, so that the others can
-// go on without the node, and opens the store anew when the disk works again.
+// Package diskwatch carries a node's message store through failures of its disk. It detects when the disk hangs or has failed, so that the
+// other nodes can go on without this one, and opens the store again when the disk works.
 package diskwatch
 
 import (
@@ -27,44 +27,45 @@ const (
 	pauseMax = 30 * time.Second
 )
 
-// Config of a Storage.
+// Config configures a Storage.
 type Config struct {
-	Dir   string // of the messages
+	Dir   string // the directory of the messages
 	Files *vfs.Watched
 	Log   *slog.Logger
 	Pools memory.Pools
-	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
+	// JournalFileSize bounds the files of messages, in bytes. If it is 0, it follows from the size of the disk.
 	JournalFileSize int64
 	// OtherDirs are the other directories in which the node has to be able to write.
 	OtherDirs []string
 	// InPlace fails while the directories are not those that the node opened; see vfs.Anchored.Check. It may be nil.
 	InPlace func() error
-	// Low is called when bodies come faster than they are paged out, or the room on the disk changes fast. It must not wait.
+	// Low is called when message bodies arrive faster than they are paged out, or the free disk space changes fast. It must not block.
 	Low func()
 	// Synced is told how long each commit took. It must not wait, and may be nil unless RunTimings is used.
 	Synced func(took time.Duration, bytes int)
 }
 
-// Storage is a node's message store. Its methods may be called from any goroutine, but for Open, Failed, Recover and Close, which are for
-// the one that runs the node.
+// Storage is a node's message store, which it reopens after a failure of the disk. Open, Failed, Recover and Close are only for the
+// goroutine that runs the node. The other methods may be called from any goroutine.
 type Storage struct {
 	cfg     Config
 	store   atomic.Pointer[store.Store]
-	fatal   <-chan error            // why the present store has failed
-	failure atomic.Pointer[failure] // nil: the disk works
+	fatal   <-chan error            // receives the error with which the current store fails
+	failure atomic.Pointer[failure] // nil while the disk works
 
-	disproof atomic.Pointer[failure] // of the last test write; nil: it succeeded
-	proofs   chan (<-chan struct{})  // receiving begins a test write, whose end closes what was received
-	sluggish chan struct{}           // has a value after a test write that was slow
+	proofFailure atomic.Pointer[failure] // the failure of the last test write; nil if it succeeded
+	proofs       chan (<-chan struct{})  // A receive starts a test write. The received channel is closed when the write ends.
+	sluggish     chan struct{}           // signalled after a slow test write
 }
 
-// failure is why a disk does not work, and since when.
+// failure records why a disk does not work, and since when.
 type failure struct {
 	err   error
 	since time.Time
 }
 
-// DiskError ends an incarnation: a write or a sync has failed, and nobody knows what of the last messages is on disk.
+// DiskError ends the node's current incarnation (life) because a write or a sync has failed, so it is unknown which of the last messages
+// are on disk.
 type DiskError struct{ Err error }
 
 // Error implements error.
@@ -79,19 +80,19 @@ func IsDisk(err error) bool {
 	return errors.As(err, &disk) || errors.Is(err, backingqueue.ErrFatal)
 }
 
-// New makes a Storage; Open has to follow.
+// New makes a Storage. The caller must call Open next.
 func New(cfg Config) *Storage {
 	return &Storage{cfg: cfg, proofs: make(chan (<-chan struct{})), sluggish: make(chan struct{}, 1)}
 }
 
-// Open opens the store, whose bodies may use budget bytes of memory.
+// Open opens the store, whose message bodies may use budget bytes of memory.
 func (s *Storage) Open(budget int64) error {
 	opening, fatal := time.Now(), make(chan error, 1)
 	opened, err := store.Open(store.Options{
 		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Burst: store.DefaultBurst, Log: s.cfg.Log,
 		OnFatal: func(err error) { fatal <- err }, OnSynced: s.cfg.Synced,
 		OnFlood: s.cfg.Low, OnLow: s.cfg.Low, Pools: s.cfg.Pools, JournalFileSize: s.cfg.JournalFileSize,
-		Format: record.Version1, // until the metadata have reached the floor
+		Format: record.Version1, // the oldest format, until the cluster's feature flags allow a newer one
 	})
 	if err != nil {
 		return err
@@ -102,13 +103,13 @@ func (s *Storage) Open(budget int64) error {
 	return nil
 }
 
-// Store is the present store, nil before Open. After a failure it is another one.
+// Store returns the current store, or nil before Open. The store is replaced after a failure.
 func (s *Storage) Store() *store.Store { return s.store.Load() }
 
-// Failed has why the present store has failed, once it has.
+// Failed returns a channel that receives the error when the current store fails.
 func (s *Storage) Failed() <-chan error { return s.fatal }
 
-// Note notes that the disk does not work, so that the node falls silent.
+// Note records that the disk does not work, so that the node stops sending heartbeats.
 func (s *Storage) Note(cause error) {
 	if disk := (*DiskError)(nil); errors.As(cause, &disk) {
 		cause = disk.Err
@@ -116,7 +117,7 @@ func (s *Storage) Note(cause error) {
 	s.failure.CompareAndSwap(nil, &failure{cause, time.Now()})
 }
 
-// Failure says why the disk has failed; "" if it has not.
+// Failure returns why the disk has failed, or "" if it has not.
 func (s *Storage) Failure() string {
 	if f := s.failing(); f != nil {
 		return "its disk failed: " + f.err.Error()
@@ -124,16 +125,16 @@ func (s *Storage) Failure() string {
 	return ""
 }
 
-// Hangs says whether closing the node's files would wait for nobody knows how long.
+// Hangs reports whether the disk hangs, so that closing the node's files could block indefinitely.
 func (s *Storage) Hangs(stalled time.Duration) bool {
 	return s.failing() == nil && stalled > Timeout || s.cfg.Files.Stalled() > Timeout
 }
 
-// AwaitClosing runs closeAll and waits for it, but gives up once the disk hangs: the end of the process, which follows, need not wait.
+// AwaitClosing runs closeAll and waits for it. It gives up once the disk hangs, because the process is about to end anyway.
 func (s *Storage) AwaitClosing(stalled func() time.Duration, closeAll func() error) error {
 	closed := make(chan error, 1)
 	go func() { closed <- closeAll() }()
-	// A disk that has failed counts as stalled ever since. Whether it hangs as well shows only in how long the closing takes.
+	// A disk that has failed counts as stalled ever since. Whether it also hangs shows only in how long the closing takes.
 	for began := time.Now(); !s.Hangs(stalled()) && min(stalled(), time.Since(began)) <= Timeout; {
 		select {
 		case err := <-closed:
@@ -149,7 +150,8 @@ var errHangs = errors.New("the disk does not respond: exiting without closing it
 // stopTimeout is how long one call to the disk may hold up a node that was told to stop.
 const stopTimeout = 30 * time.Second
 
-// AwaitStop runs a node that stops when ctx ends, and gives up if a disk that hangs keeps it from that, as one can during its start.
+// AwaitStop calls run, which runs a node that stops when ctx ends. It gives up waiting if a hanging disk keeps the node from stopping, as
+// can happen during the node's start.
 func (s *Storage) AwaitStop(ctx context.Context, run func() error) error {
 	ended := make(chan error, 1)
 	go func() { ended <- run() }()
@@ -168,7 +170,7 @@ func (s *Storage) AwaitStop(ctx context.Context, run func() error) error {
 	return errHangs
 }
 
-// Stalled is for how long nothing could be written to the node's files.
+// Stalled returns for how long nothing could be written to the node's files.
 func (s *Storage) Stalled() time.Duration {
 	if f := s.failing(); f != nil {
 		return time.Since(f.since)
@@ -176,8 +178,8 @@ func (s *Storage) Stalled() time.Duration {
 	return s.cfg.Files.Stalled()
 }
 
-// Recover opens the store again after a failure, as after a crash, and calls renew, which may fail as well. It tries until the disk lets it
-// (true), or ctx ends.
+// Recover opens the store again after a failure, as after a crash, and then calls renew, which may fail as well. It retries until both
+// succeed, and returns false if ctx ends first.
 func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64, renew func() error) bool {
 	s.Note(cause)
 	s.cfg.Log.Error("this node's copies of queues are closed until its disk works again", "error", cause)
@@ -208,8 +210,8 @@ func (s *Storage) Recover(ctx context.Context, cause error, budget func() int64,
 	return true
 }
 
-// awaitDirectory waits while the data directory is not the one that was opened: a store in another would be empty or old.
-// The result is false if ctx has ended.
+// awaitDirectory waits while the data directory is not the one that was opened, because a store in another directory would be empty or old.
+// It returns false if ctx has ended.
 func (s *Storage) awaitDirectory(ctx context.Context) bool {
 	for told := ""; ; {
 		var displaced *vfs.DisplacedError
@@ -234,7 +236,7 @@ func (s *Storage) inPlace() error {
 	return s.cfg.InPlace()
 }
 
-// Close closes the store. clean: everything is on disk.
+// Close closes the store. clean says that everything is on disk.
 func (s *Storage) Close() (clean bool, err error) {
 	opened := s.Store()
 	if opened == nil {
@@ -268,8 +270,8 @@ func (s *Storage) ExpireAsides(expires func(*store.AsideSet) bool) { s.Store().E
 // OpenAside implements quarantine.Store.
 func (s *Storage) OpenAside(name string) (*store.Aside, error) { return s.Store().OpenAside(name) }
 
-// While is a context that ends once the disk could do something for as long as limit: time in which it hangs does not count, unless running
-// has ended, that is, the node is to stop. stalled is for how long the disk has not answered.
+// While returns a context with a timeout of limit, towards which the time when the disk hangs does not count. Once running has ended, which
+// means that the node is to stop, all time counts. stalled returns for how long the disk has not answered.
 func While(running context.Context, limit time.Duration, stalled func() time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {

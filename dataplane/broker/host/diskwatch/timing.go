@@ -10,10 +10,11 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A node whose mirrors were left out for its slow disk commits nothing, so nobody would know whether that disk is still
-// slow. A test write cannot tell, since making a file takes several commits. But a slow one is a reason to time some.
+// This file measures a slow disk's latency. A node whose mirrors were dropped because of its slow disk commits nothing, so nobody would
+// know whether that disk is still slow. The regular test write (proof.go) cannot tell, since creating a file takes several commits. But a
+// slow test write triggers the timing of single commits.
 
-// timingFile ends as ProofFile does, for the same reason.
+// timingFile is the name of the test file. Like ProofFile, it has a suffix that makes every start remove it.
 const timingFile = "time-test.dropped"
 
 func (s *Storage) noteProofTime(took time.Duration) {
@@ -41,7 +42,7 @@ func (s *Storage) RunTimings(ctx context.Context) {
 	}
 }
 
-// timeCommits overwrites a block as the journal does, once in each period, until that is quick.
+// timeCommits overwrites a block as the journal does, once in each period, and reports each duration, until a write is quick.
 func (s *Storage) timeCommits(ctx context.Context) (err error) {
 	name, block := s.cfg.Dir+"/journal/"+timingFile, vfs.Buffer(0)[:vfs.Block]
 	defer func() { err = errors.Join(err, vfs.Forget(s.cfg.Files, name)) }()
@@ -50,7 +51,7 @@ func (s *Storage) timeCommits(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := vfs.WriteSync(f, 0, false, block); err != nil { // the first write also allocates
+	if err := vfs.WriteSync(f, 0, false, block); err != nil { // not timed, because the first write also allocates
 		return err
 	}
 	for {

@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The boot-time clock costs a system call, and every batch of every queue reads it; Go's own clocks cost none. The boot-time clock gains on
-// the monotonic one only while the computer sleeps, and then the wall clock gains as much. So it is read anew when those two have parted.
+// The boot-time clock, which keeps running while the computer sleeps, costs a system call, and every batch of every queue reads it. Go's
+// own clocks cost none. The boot-time clock gains on the monotonic clock only during a sleep, and then the wall clock gains as much. So the
+// boot time is derived from the monotonic clock, and read anew only when the wall clock's lead has changed.
 
 // clockSlack is by how much two readings of the wall clock's lead may differ without a sleep between them.
 const clockSlack = 100 * time.Microsecond
@@ -19,7 +20,7 @@ type bootClock struct {
 	leads atomic.Pointer[leads]
 }
 
-// leads is how far two clocks are ahead of the monotonic one.
+// leads holds how far the wall clock and the boot-time clock are ahead of the monotonic clock.
 type leads struct{ wall, boot time.Duration }
 
 // at returns the boot time. now reads the wall clock and the monotonic one.
@@ -48,7 +49,7 @@ var (
 	realBootClock = bootClock{read: func() time.Duration {
 		var ts unix.Timespec
 		if err := readBootClock(&ts); err != nil {
-			// The clock has been there since Linux 2.6.39; without it no lease can be reckoned.
+			// The clock has existed since Linux 2.6.39, and no lease can be timed without it.
 			panic("read the boot-time clock: " + err.Error())
 		}
 		return time.Duration(ts.Nano())

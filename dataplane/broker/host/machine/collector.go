@@ -9,31 +9,33 @@ import (
 	"time"
 )
 
-// Go collects garbage when the heap has grown by a share of what is alive. But a collection costs in proportion to the pointers, and most
-// of a node's heap may be bodies and files, which have none. So the share is set anew after each collection.
+// This file tunes the garbage collector. Go collects when the heap has grown by a percentage of the live data. But a collection costs in
+// proportion to the pointers, and most of a node's heap may be message bodies and file contents, which have none. So the percentage is set
+// anew after each collection.
 const (
-	// leastGarbage is how many bytes may gather however cheap a collection is, up to mostPercent.
+	// leastGarbage is how many bytes of garbage may accumulate however cheap a collection is, up to mostPercent.
 	leastGarbage = 64 << 20
 	leastPercent = 25
 	// mostPercent is four times Go's default, which saves a node with short queues a tenth of its processor time for some 20 MB.
 	mostPercent = 400
-	// A large heap, as of many queues, may double while the node works, and grow by restingPercent once it has not needed a collection for
-	// restingAfter: the runtime gives back only the memory that is beyond that.
+	// A heap above largeHeap, as with many queues, may double while the node works. Once it has not needed a collection for restingAfter,
+	// it may grow only by restingPercent, because the runtime returns only the memory beyond that target to the system.
 	largeHeap      = 512 << 20
 	restingPercent = 10
 	restingAfter   = 100 * time.Second
 )
 
-// collectPercent is how much garbage may gather, in per cent of the live bytes, of which a collection reads scanned.
+// collectPercent returns how much garbage may accumulate, in per cent of the live bytes. scanned is how many bytes a collection has to
+// read.
 func collectPercent(live, scanned uint64) int {
 	return int(min(max(100*max(leastGarbage, min(2*scanned, max(largeHeap, live)))/max(live, 1), leastPercent), mostPercent))
 }
 
-// A memory limit that the live data nearly fill has the collector run without a pause, and frees nothing. So the limit
-// gives way: half of what a collection reads may always gather, up to the slack.
+// memoryLimit is the requested soft limit for the runtime. A limit that the live data nearly fill would make the collector run without a
+// pause and free nothing. So the limit gives way: garbage of half the scanned size may always accumulate, up to slack bytes.
 var memoryLimit struct {
 	sync.Mutex
-	wanted int64 // 0: none was asked for
+	wanted int64 // 0 if no limit was requested
 	slack  uint64
 }
 
@@ -61,11 +63,11 @@ func limitCollector(h heap) {
 	}
 }
 
-// heap is in bytes.
+// heap is a measurement of the process's memory, in bytes.
 type heap struct {
 	live, scanned uint64 // at the last collection
 	needed        uint64 // live, with the stacks and the runtime's own memory
-	uncollected   uint64 // what the process has beyond that
+	uncollected   uint64 // the garbage and free memory that the process holds beyond needed
 }
 
 func (h heap) leastGarbage(slack uint64) uint64 { return min(h.scanned/2, slack) }
@@ -83,10 +85,11 @@ func measureHeap() heap {
 	return h
 }
 
-// PaceCollector sets how often garbage is collected for the rest of the process's life, as far as GOGC does not say it. Call it once.
+// PaceCollector tunes how often garbage is collected, for the rest of the process's life. A GOGC in the environment takes precedence. Call
+// it once.
 func PaceCollector() { pace(time.Now()) }
 
-// pace runs after each collection; before is when the one before it ended.
+// pace runs after each collection. before is when the previous collection ended.
 func pace(before time.Time) {
 	h := measureHeap()
 	percent := collectPercent(h.live, h.scanned)
@@ -97,5 +100,5 @@ func pace(before time.Time) {
 		debug.SetGCPercent(percent)
 	}
 	limitCollector(h)
-	runtime.AddCleanup(new([64]byte), pace, time.Now()) // garbage at once, so this runs after the next collection
+	runtime.AddCleanup(new([64]byte), pace, time.Now()) // The array is garbage at once, so its cleanup runs after the next collection.
 }

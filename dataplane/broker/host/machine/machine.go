@@ -30,14 +30,14 @@ type Machine interface {
 	// BootTime is the time since the computer was started. It goes on while the process is stopped and while the computer
 	// sleeps, which time.Now's monotonic reading does not (metadata.md, never two masters).
 	BootTime() time.Duration
-	// MemoryUsed is what the process has in RAM, in bytes.
+	// MemoryUsed returns the resident memory of the process, in bytes.
 	MemoryUsed() (uint64, error)
 	// Usage measures the process for its status. It costs much more than MemoryUsed.
 	Usage() Usage
-	// ReturnMemory gives back what is free.
+	// ReturnMemory returns free memory to the operating system.
 	ReturnMemory()
-	// CollectFrom sets from how many bytes on the garbage collector works harder. Where collections are expensive, it
-	// may let up to slack bytes gather all the same. Uncollected is how many of those MemoryUsed includes.
+	// CollectFrom sets the memory, in bytes, above which the garbage collector works harder. Where collections are expensive, it may still
+	// let up to slack bytes of garbage accumulate. Uncollected returns how many of those bytes MemoryUsed includes.
 	CollectFrom(bytes int64, slack uint64)
 	Uncollected() uint64
 }
@@ -50,8 +50,8 @@ func Or(m Machine) Machine {
 	return m
 }
 
-// IsReal says whether m is this computer. Only then may a node look at what Machine does not offer, such as the
-// process's threads and environment: a simulated history must depend on nothing but its seed.
+// IsReal reports whether m is this computer. Only then may a node look at things that Machine does not offer, such as the process's threads
+// and environment, because a simulated run must depend on nothing but its seed.
 func IsReal(m Machine) bool { return m == Real{} }
 
 // Real is this computer.

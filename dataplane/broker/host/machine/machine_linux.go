@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readBootClock reads the clock that also runs while the machine sleeps. An ordinary system call would wake Go's monitor.
+// readBootClock reads the clock that also runs while the machine sleeps. It makes a raw system call, because an ordinary one would wake the
+// Go runtime's monitor thread.
 func readBootClock(ts *unix.Timespec) error {
 	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(ts)), 0); errno != 0 {
 		return errno

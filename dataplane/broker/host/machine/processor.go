@@ -11,7 +11,8 @@ import (
 	"warren/dataplane/base/memory/cgroup"
 )
 
-// ProcessorUse is what this computer has counted for the process. Only Linux tells.
+// ProcessorUse returns the processor time, scheduling delay and throttling that this computer has counted for the process. Only Linux
+// provides them.
 func ProcessorUse() vitals.ProcessorUse {
 	limits := cgroup.Throttled(os.DirFS("/"))
 	u := vitals.ProcessorUse{

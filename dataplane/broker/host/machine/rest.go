@@ -7,24 +7,27 @@ import (
 	"time"
 )
 
-// The runtime keeps the memory that a burst of work has needed for minutes, and for good as much as it would let garbage take.
+// The Go runtime keeps the memory that a burst of work has needed for minutes, and keeps as much as it would allow for garbage for ever. So
+// this file returns free memory to the system when the process comes to rest, which it checks every restInterval.
 const (
 	restInterval = 5 * time.Second
 	// restingBytes is the most that a process at rest allocates in an interval.
 	restingBytes = 4 << 20
-	// restingBytesEach is what it may allocate besides for each goroutine: an idle connection has one, and its figures are still gathered.
+	// restingBytesEach is how much more it may allocate for each goroutine. An idle connection has one, and its statistics are still
+	// gathered.
 	restingBytesEach = 4 << 10
-	// leastWork is how many bytes it must have allocated since memory was last given back, and leastWorkEach how many per goroutine.
+	// Memory is returned only after the process has allocated leastWork bytes since the last time, and leastWorkEach for each goroutine.
 	leastWork     = 32 << 20
 	leastWorkEach = 6 << 10
-	// restShare limits the time that giving back takes, which grows with the heap, to one part in so many.
+	// restShare limits the time spent on returning memory, which grows with the heap, to 1/restShare of all time.
 	restShare = 50
 )
 
-// rest decides when a process has come to rest after work. It counts in bytes that the process has allocated in its life.
+// rest decides when a process has come to rest after work. Its fields are the total bytes that the process had allocated at the last check
+// (seen), and when memory was last returned (returned).
 type rest struct{ seen, returned uint64 }
 
-// due is called once in each interval.
+// due reports whether memory should be returned now. It is called once in each interval.
 func (r *rest) due(allocated, live, goroutines uint64) bool {
 	resting := allocated-r.seen <= restingBytes+goroutines*restingBytesEach
 	r.seen = allocated

@@ -13,11 +13,11 @@ import (
 // self finds this process in /proc. It does so once, because the alarms read the process's memory several times a second.
 var self = sync.OnceValues(procfs.Self)
 
-// Usage is what a process takes of its computer.
+// Usage is the resources that a process uses on its computer.
 type Usage struct {
 	PID, Processors int
 	Goroutines      uint64
-	// Files are the open descriptors, of which Sockets are a part. FileLimit is ulimit -n.
+	// Files counts the open descriptors, including the Sockets. FileLimit is ulimit -n.
 	Files, Sockets, FileLimit uint64
 	// The parts of the memory that Go's runtime holds, in bytes.
 	HeapInUse, HeapIdle, Stacks, Runtime uint64

@@ -29,8 +29,8 @@ func (a *Alarms) LinkUp(to link.PeerID) {
 	_ = a.cfg.Links.SendTo(to, FrameAlarm, []byte{byte(a.Own())})
 }
 
-// LinkDown records that the link to a peer has ended. The peer's alarm stays in effect for now, since a link also ends when it changes its
-// route.
+// LinkDown records that the link to a peer has ended. The peer's alarm stays in effect for up to relinkTime, since a link also ends when it
+// changes its route.
 func (a *Alarms) LinkDown(from link.PeerID) {
 	a.hearing.Lock()
 	if _, known := a.unlinked[from.Node]; !known {

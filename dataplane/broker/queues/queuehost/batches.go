@@ -16,7 +16,9 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// The messages that an operator moves travel as dead letters, so their targets recognise a repeat (see package messageadmin).
+// This file moves or deletes single messages at an operator's request, on their queue's master. Moved messages travel as dead letters
+// (letters), so their target queues recognise a repeat (see package messageadmin). A barrier marks a point in the master's operations, and
+// shows when the copies have stored everything before it.
 
 // TargetTimeout is how long a batch waits for its targets, which may be failing over.
 const TargetTimeout = 20 * time.Second

@@ -9,6 +9,9 @@ import (
 )
 
 // convertAtOnce is how many segments one step of the conversion takes at most, so that the janitor's other jobs get their turns.
+//
+// The janitor, which frees disk space in the background, converts a store from the older layout to the newer one in steps. In the older
+// layout each queue has segment files of its own, and in the newer one all queues share files called packs.
 const convertAtOnce = 256
 
 // oldSegment is a segment that has yet to be converted.

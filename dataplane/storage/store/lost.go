@@ -172,8 +172,8 @@ func (q *queue) condemnIn(file uint32, holes []record.Hole) error {
 	return err
 }
 
-// rewriteFromMemory writes a message from memory to the journal once more, because its record on disk is damaged, and points the index to
-// the new record. The caller holds the queue's lock.
+// again writes a message from memory to the journal once more, because its record on disk is damaged, and points the index to the new
+// record. The caller holds the queue's lock.
 func (q *queue) again(seq uint64, it item) error {
 	e := *it.ram
 	e.Delivered = it.delivered

@@ -85,7 +85,7 @@ func (s *Store) start() error {
 // bootFile names the file that records the machine's boot ID at the time the store was last opened.
 const bootFile = "BOOT"
 
-// sameBoot reports whether the machine has not restarted since the store was last opened. If so, no power failure can have torn a write.
+// kept reports whether the machine has not restarted since the store was last opened. If so, no power failure can have torn a write.
 func (s *Store) kept() bool {
 	boot := vfs.BootOf(s.fs)
 	was, err := vfs.ReadFile(s.fs, s.dir(bootFile))

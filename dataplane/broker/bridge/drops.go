@@ -9,14 +9,15 @@ import (
 	"warren/dataplane/door/amqp/amqpclient"
 )
 
-// With the modes on-publish and no-ack, the source forgets a message whatever the destination does with it. A run still
-// asks for confirms, and does not wait for them: they tell it what has arrived and what is lost.
+// In the ack modes on-publish and no-ack, the source forgets a message whatever the destination does with it. A run still asks for
+// confirms, without waiting for them, in order to count which messages have arrived and which were dropped. Such an unanswered publish is
+// called watched.
 
-// maxWatched bounds the publishes of those modes that have no answer yet. The run waits when it is reached.
+// maxWatched limits the watched publishes that have no answer yet. The run waits at that limit.
 const maxWatched = 1 << 16
 
-// A job that has dropped a message counts as blocked for dropsShownAtLeast, so that a destination which takes only some
-// is noticed. That ends when the destination has taken a later message, or else after dropsShownAtMost.
+// A job that has dropped a message shows as blocked for at least dropsShownAtLeast, so that a destination which accepts only some messages
+// is noticed. After that, the status ends when the destination has accepted a later message, or else after dropsShownAtMost.
 const (
 	dropsShownAtLeast = 5 * time.Second
 	dropsShownAtMost  = 10 * time.Minute
@@ -43,7 +44,7 @@ func (r *run) readWatched() {
 			r.taken++
 		}
 	}
-	returned := r.to.TakeReturns() // after the verdicts, since a return comes before its confirm
+	returned := r.to.TakeReturns() // read after the confirms, because a return arrives before its confirm
 	r.taken -= returned
 	r.queueGone = r.queueGone || returned > 0 && r.Depth != nil
 	r.Progress.dropped(returned, errUnroutable)
@@ -79,12 +80,12 @@ func (r *run) abandonWatched() {
 	r.Progress.dropped(r.watched, cause)
 }
 
-// drops are the messages of a job that the source has forgotten and the destination has not confirmed.
+// drops counts a job's messages that the source has forgotten and the destination has not confirmed.
 type drops struct {
 	count  uint64
-	cause  error     // of the last one
-	last   time.Time // zero: they do not show in the state any more
-	mended bool      // the destination has taken a later message
+	cause  error     // the cause of the last drop
+	last   time.Time // when the last drop happened; zero if the drops were dismissed
+	mended bool      // the destination has accepted a later message
 }
 
 // shown reports whether the drops are recent enough to make the job's status blocked.
@@ -127,7 +128,7 @@ func (p *Progress) readDrops() drops {
 	return p.drops
 }
 
-// dismissDrops takes the drops out of the job's state after an operator's restart. Their count stays.
+// dismissDrops removes the drops from the job's state after an operator's restart, but keeps their count.
 func (p *Progress) dismissDrops() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,23 +13,23 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// stragglerTime is how long a queue that was unbound waits for the messages that were routed to it before.
+// stragglerTime is how long to wait for messages that were routed to a queue just before it was unbound.
 const stragglerTime = 200 * time.Millisecond
 
-// settingsEvery is how often the emptying of a job's earlier queue looks whether the job was edited again.
+// settingsEvery is how often a job that empties its old queue checks whether it was edited again.
 const settingsEvery = 250 * time.Millisecond
 
-// These are from a Clean that has messages left to move. It is repeated for as long as the node runs.
+// A Job.Clean returns these errors while its queue still has messages to move. It is then repeated for as long as the node runs.
 var (
 	ErrEmptying = errors.New("its messages are being moved")
 	ErrNotEmpty = errors.New("its messages cannot be moved now")
 )
 
-// Backlog is what a queue that is retired still holds.
+// Backlog describes the messages left in a queue that is being retired, that is, emptied and deleted.
 type Backlog struct {
 	Source *amqpclient.Channel
 	Ready  int64
-	got    []amqpclient.Received // taken on Source already
+	got    []amqpclient.Received // messages already fetched on Source
 }
 
 // Retire empties a queue that gets no more messages, and deletes it. It calls move for as long as the queue has messages.
@@ -41,7 +41,7 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 		if err != nil {
 			return err
 		}
-		if q.Consumers > 0 { // it may hold messages
+		if q.Consumers > 0 { // the consumer may hold unacknowledged messages
 			return fmt.Errorf("queue '%s' is to be replaced, and still has a consumer", name)
 		}
 		left := Backlog{Ready: int64(q.Messages)}
@@ -84,8 +84,8 @@ func (c *Connection) RetireWhole(ctx context.Context, name string, p *Progress, 
 	}
 }
 
-// straggler takes a message from a queue that was counted as empty, if it has one. Messages may still have been on their
-// way to it, and RabbitMQ gives 0 as the length of a quorum queue that is slow to answer.
+// straggler fetches a message from a queue that was reported as empty, if it has one after all. Messages may still have been in flight to
+// it, and RabbitMQ reports the length 0 for a quorum queue that is slow to answer.
 func straggler(in *amqpclient.Channel, queue string) ([]amqpclient.Received, error) {
 	time.Sleep(stragglerTime)
 	d, ok, err := in.Get(queue)
@@ -98,9 +98,9 @@ func straggler(in *amqpclient.Channel, queue string) ([]amqpclient.Received, err
 	return nil, err
 }
 
-// Empty runs the flow until the backlog has been moved, or the queue has delivered nothing for a second. The consumer stays
-// until its messages have arrived: without it the queue could expire, or look empty to the next node, while this run holds
-// them.
+// Empty runs the flow until the backlog has been moved, or the queue has delivered nothing for a second. The consumer stays attached until
+// its messages have reached the destination. Without a consumer, the queue could expire, or look empty to the job's next node, while this
+// run holds the messages.
 func (f *Flow) Empty(ctx context.Context, left Backlog) error {
 	ready := left.Ready
 	f.Got, f.OwnQueue = left.got, true
@@ -117,7 +117,7 @@ func (f *Flow) Empty(ctx context.Context, left Backlog) error {
 	return f.Run(ctx)
 }
 
-// Beside runs work, and watch for as long as that lasts. If watch returns first, work is stopped, and watch's error counts.
+// Beside runs work and watch concurrently. When either returns, the other's context is cancelled. An error from watch takes precedence.
 func Beside(ctx context.Context, watch, work func(context.Context) error) error {
 	run, stop := context.WithCancel(ctx)
 	defer stop()
@@ -131,8 +131,8 @@ func Beside(ctx context.Context, watch, work func(context.Context) error) error 
 	return cmp.Or(<-watched, err)
 }
 
-// EmptyUntil is the part of a Clean that moves messages. It ends with ErrEmptying as soon as the job has been edited
-// again, because the queue may then be in use, or unwanted.
+// EmptyUntil runs move, the part of a Job.Clean that moves messages. It ends with ErrEmptying as soon as the job has been edited again,
+// because the queue may then be in use again, or its messages may be unwanted.
 func EmptyUntil(ctx context.Context, edited func() bool, move func(context.Context) error) error {
 	err := Beside(ctx, func(ctx context.Context) error {
 		for retry.Sleep(ctx, settingsEvery) {

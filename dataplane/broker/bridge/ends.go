@@ -10,7 +10,8 @@ import (
 	"warren/dataplane/door/amqp/amqpclient"
 )
 
-// end is what both ends of a Flow have. The methods here and below are those of amqpclient.Channel.
+// end has the methods that the source and the destination of a Flow share. The methods of these three interfaces are those of
+// amqpclient.Channel.
 type end interface {
 	Connection() *amqpclient.Conn
 	News() <-chan struct{}
@@ -44,7 +45,8 @@ func (f *Flow) inspectSource() (door.QueueInfo, error) {
 	return door.QueueInfo{}, errors.New("AMQP 1.0 cannot tell the length of a queue")
 }
 
-// openDestination opens a channel or link to the destination that answers each publish with a verdict.
+// openDestination opens a channel or link to the destination, on which each publish is answered with a verdict: a confirm, a nack or a
+// return.
 func (f *Flow) openDestination() (destination, error) {
 	if f.Attach != nil {
 		return f.Attach()
@@ -78,8 +80,8 @@ func (r *run) refusalOr(usual error) error {
 	return usual
 }
 
-// hasCredit reports whether the destination takes a publish now, which is always so with AMQP 0-9-1. A run must not wait
-// within a publish, because it could not acknowledge the confirmed messages meanwhile.
+// hasCredit reports whether the destination accepts a publish now, which is always so with AMQP 0-9-1. A run must not block inside a
+// publish, because it could not acknowledge the confirmed messages meanwhile.
 func (r *run) hasCredit() bool {
 	s, ok := r.to.(*Sender)
 	if !ok {

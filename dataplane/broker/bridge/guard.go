@@ -7,8 +7,8 @@ import (
 
 var errRedefined = errors.New("the shovel or link has been defined anew")
 
-// Guard makes MayRemove and DeleteQueue on c fail once the job's definition was edited. A clean-up can be delayed by a slow
-// source or a silent node, and by then a new definition may use the queue again on another node.
+// Guard makes MayRemove and DeleteQueue on c fail once the definition of the job (a shovel or federation link) has been edited. A clean-up
+// can be delayed by a slow source or a silent node, and by then a new definition may use the queue again on another node.
 func (d Dialer) Guard(ctx context.Context, c *Connection, edited func() bool) {
 	c.guard = func() error {
 		if d.CatchUp != nil {

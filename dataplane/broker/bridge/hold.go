@@ -10,10 +10,10 @@ import (
 
 // hold carries the current value of Job.Held, the reason why a job must not run, to the job's goroutine.
 type hold struct {
-	changed chan struct{} // has room for one
+	changed chan struct{} // has a buffer of one
 	mu      sync.Mutex
 	reason  string
-	obeyed  atomic.Bool // the job waits for its release
+	obeyed  atomic.Bool // the job has stopped, and waits to be released
 }
 
 func newHold(reason string) *hold { return &hold{changed: make(chan struct{}, 1), reason: reason} }
@@ -43,7 +43,7 @@ func (h *hold) take() string {
 	return h.reason
 }
 
-// awaitRelease returns when the job is not held, and says whether it is still wanted.
+// awaitRelease waits until the job is no longer held. It returns false if ctx has ended.
 func (now *running) awaitRelease(ctx context.Context) bool {
 	defer now.hold.obeyed.Store(false)
 	for reason := now.hold.take(); reason != ""; reason = now.hold.take() {

@@ -12,8 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// LeadsTo reports whether addresses lead to the very queue that c has. The names of clusters cannot tell: two clusters may share
-// one, and each node of a RabbitMQ that was given none announces its own.
+// LeadsTo reports whether the addresses in all lead to the same queue that c reaches under this name. Comparing cluster names is not
+// enough: two clusters may share a name, and each node of an unnamed RabbitMQ cluster announces its own.
 func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, c *Connection, queue string) (bool, error) {
 	other, err := d.DialAny(ctx, all, 0, vhost, "Warren")
 	if err != nil {
@@ -33,7 +33,8 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 		return true, nil
 	}
 	same, err := c.locksOut(other, queue)
-	if amqpclient.Refused(err, door.AccessRefused) || amqpclient.Refused(err, door.PreconditionFailed) { // by a permission or a limit
+	// the probe was refused by a permission or a limit
+	if amqpclient.Refused(err, door.AccessRefused) || amqpclient.Refused(err, door.PreconditionFailed) {
 		return c.looksLike(other, queue)
 	}
 	return same, err
@@ -79,7 +80,7 @@ func (c *Connection) looksLike(other *Connection, queue string) (_ bool, err err
 	before, there, after := seen[0], seen[1], seen[2]
 	sameConsumers := between(there.Consumers, before.Consumers, after.Consumers)
 	sameLength := between(there.Messages, before.Messages, after.Messages)
-	consumed := before.Consumers+after.Consumers > 0 // then its length rises and falls
+	consumed := before.Consumers+after.Consumers > 0 // with consumers, the length rises and falls between readings
 	return sameConsumers && (consumed || sameLength), nil
 }
 

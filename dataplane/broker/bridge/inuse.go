@@ -13,11 +13,12 @@ import (
 // redialEvery is how often a run that has lost its source tries to reach it again.
 const redialEvery = 2 * time.Second
 
-// keeper keeps a source queue from expiring while a run waits without a consumer: before it has one, or after it has lost it by a
-// consumer timeout or with the connection. A new consumer would be given the same messages, and use up their delivery limit.
+// keeper keeps a source queue from expiring (x-expires) while a run waits without a consumer: before the consumer starts, or after it was
+// lost to a consumer timeout or with the connection. Starting a new consumer instead would redeliver the same messages, and use up their
+// delivery limit.
 type keeper struct {
 	flow *Flow
-	// consuming is the run's window while it takes itself for a consumer.
+	// consuming is the run's memory window while the run believes that it has a consumer, and nil otherwise.
 	consuming atomic.Pointer[amqpclient.Window]
 	spare     *Connection
 	dialled   time.Time
@@ -30,7 +31,7 @@ func (k *keeper) touch(ctx context.Context) {
 		return
 	}
 	window := k.consuming.Load()
-	deaf := window != nil && window.Starved() // its connection is not read, so the end of the channel would go unnoticed
+	deaf := window != nil && window.Starved() // the connection is not being read, so the end of the channel would go unnoticed
 	if window != nil && !deaf && k.flow.Source.Err() == nil {
 		return
 	}
@@ -68,7 +69,7 @@ func (k *keeper) close() {
 
 // start calls touch every second, until stop is called.
 func (k *keeper) start(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a run that is to end may still wait in a write
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a cancelled run may still be blocked in a write
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

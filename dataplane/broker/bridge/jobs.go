@@ -30,24 +30,24 @@ const (
 // node.
 type Job struct {
 	Key Key
-	// Version tells a job from an earlier one of the same key, which it replaces.
+	// Version distinguishes a job from an earlier one with the same key, which it replaces.
 	Version string
 	// About is passed on unchanged in the job's Status.
 	About any
-	// Held, if not empty, is why the job makes no attempt for now. It stays the same job, and keeps what it knows.
+	// Held, if not empty, is the reason why the job must make no attempts at present. A held job stays the same job, and keeps its state.
 	Held string
 	// Wait delays the first attempt, because another node may still be at work on the job.
 	Wait time.Duration
 	// Retry is the wait after a failure; 0: the first failure ends the job.
 	Retry time.Duration
-	// Run is one attempt. It returns nil when there is nothing left to do, for ever.
+	// Run makes one attempt. It returns nil when the job is finished for good.
 	Run func(ctx context.Context, p *Progress) error
 	// Done is called after Run has returned nil, and is repeated until it succeeds.
 	Done func(ctx context.Context) error
-	// Clean, if not nil, is called when the job has been replaced or taken from this node. It finds out whether what the job has declared at
-	// a broker is still needed, and removes it otherwise. It is repeated for a while if it fails.
-	// The next job of the key waits for the first call, so Clean moves no messages until it has returned ErrEmptying. From
-	// then on it is called with the progress of the emptying, and has no time limit.
+	// Clean, if not nil, is called when the job has been replaced or taken from this node. It checks whether the queue and bindings that
+	// the job has declared at a broker are still needed, and removes them if not. It is repeated for a while if it fails. The next job with
+	// the same key waits for the first call, so Clean must move no messages until it has once returned ErrEmptying. From then on it is
+	// called with a non-nil emptying, and has no time limit.
 	Clean func(ctx context.Context, emptying *Progress) error
 
 	// Set by After.
@@ -62,28 +62,28 @@ type Job struct {
 type Status struct {
 	Key     Key
 	State   string
-	Reason  string // of the last failure, or why it ended
+	Reason  string // the last failure, or why the job ended
 	Changed time.Time
 	// From and To are the addresses in use, without passwords; empty while there is no connection.
 	From, To string
 	Moved    uint64 // messages since the job began on this node
-	About    any    // the job's
+	About    any    // a copy of Job.About
 }
 
-// Progress is how an attempt tells what it does. Its methods may be called from any goroutine.
+// Progress is where an attempt reports its state and its counts, for the job's Status. Its methods may be called from any goroutine.
 type Progress struct {
 	log    *slog.Logger
 	mu     sync.Mutex
 	status Status
-	logged string // the last refusal
+	logged string // the last refusal that was logged
 	drops  drops
-	// unbound is why the source exchange sends the job nothing; nil if it does.
+	// unbound is the reason why the job's queue is not bound to the source exchange, or nil if it is bound.
 	unbound error
 	shared  error               // not nil while somebody else reads the job's queue
 	kept    map[*run]keptStatus // of the runs that keep unroutable messages
 }
 
-// Unwatched is the progress of work that has no status and no log.
+// Unwatched returns a Progress for work whose status is neither shown nor logged.
 func Unwatched() *Progress { return &Progress{log: slog.New(slog.DiscardHandler)} }
 
 // Set changes the state.
@@ -94,7 +94,7 @@ func (p *Progress) Connected(from, to string) {
 	p.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Running, "", from, to })
 }
 
-// Refused says why messages wait although both ends are open; nil: they move again.
+// Refused reports why messages wait although both ends are open. A nil error means that they move again.
 func (p *Progress) Refused(why error) {
 	p.change(func(s *Status) {
 		if why == nil {
@@ -112,10 +112,10 @@ func (p *Progress) Refused(why error) {
 // Warn logs something that does not hold the job up.
 func (p *Progress) Warn(event string, cause error) { p.log.Warn(event, "error", cause) }
 
-// Recount has the count of messages begin anew.
+// Recount resets the count of moved messages to zero.
 func (p *Progress) Recount() { p.change(func(s *Status) { s.Moved = 0 }) }
 
-// Moved counts messages.
+// Moved adds n to the count of moved messages.
 func (p *Progress) Moved(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -155,12 +155,12 @@ type Runner struct {
 	log  *slog.Logger
 	mu   sync.Mutex
 	jobs map[Key]*running
-	last map[Key]chan struct{} // closed when the newest job of the key has ended, whether it is still among jobs or not
+	last map[Key]chan struct{} // closed when the key's newest job has ended, even if it is no longer in jobs
 	end  bool
 	all  sync.WaitGroup
 
 	leftovers map[Key][]leftover
-	sources   map[sourceKey]int // how many jobs here have yet to clean each
+	sources   map[sourceKey]int // for each source, how many of this node's jobs have yet to clean it
 
 	life context.Context // ends with Close
 	stop context.CancelFunc
@@ -171,7 +171,7 @@ type running struct {
 	Job
 	progress Progress
 	cancel   context.CancelFunc
-	again    chan struct{} // has room for one: begin anew
+	again    chan struct{} // signals a restart; has a buffer of one
 	hold     *hold
 }
 
@@ -184,7 +184,8 @@ func NewRunner(log *slog.Logger) *Runner {
 	}
 }
 
-// Set says which jobs this node has now. Others are stopped, without waiting for them; the same job goes on.
+// Set replaces the set of this node's jobs. A job with the same key and version keeps running. Other jobs are stopped, without waiting for
+// them.
 func (r *Runner) Set(jobs []Job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -212,7 +213,7 @@ func (r *Runner) Set(jobs []Job) {
 	}
 }
 
-// newRunning is called with mu held. If the job has a Clean, Runner.clean follows.
+// newRunning makes the state of a job that starts. The caller holds mu. If the job has a Clean, the caller must later call Runner.clean.
 func (r *Runner) newRunning(j Job, cancel context.CancelFunc) *running {
 	now := &running{Job: j, cancel: cancel, again: make(chan struct{}, 1), hold: newHold(j.Held)}
 	now.progress.status = Status{Key: j.Key, State: Starting, Changed: time.Now(), About: j.About}
@@ -307,7 +308,7 @@ func (r *Runner) work(ctx context.Context, now *running) {
 		now.progress.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Terminated, err.Error(), "", "" })
 		wait := now.Retry
 		if wait == 0 {
-			wait = forever // until an operator has it begin anew
+			wait = forever // until an operator restarts the job
 		}
 		if !retry.SleepOr(ctx, wait, now.again) {
 			return
@@ -342,7 +343,7 @@ func (r *Runner) finish(ctx context.Context, now *running, log *slog.Logger) {
 	}
 }
 
-// Restart has a job begin anew at once; false if this node has none of that key.
+// Restart makes a job start a new attempt at once. It returns false if this node has no job with that key.
 func (r *Runner) Restart(key Key) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -357,7 +358,7 @@ func (r *Runner) Restart(key Key) bool {
 	return ok
 }
 
-// Statuses are those of this node's jobs of some kinds, by virtual host and name.
+// Statuses returns the statuses of this node's jobs of the given kinds, sorted by virtual host and name.
 func (r *Runner) Statuses(kinds ...string) (all []Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -372,7 +373,7 @@ func (r *Runner) Statuses(kinds ...string) (all []Status) {
 	return all
 }
 
-// Close stops all jobs and returns when they have ended. None begins any more.
+// Close stops all jobs and waits until they have ended. No job starts afterwards.
 func (r *Runner) Close() {
 	r.mu.Lock()
 	r.end = true

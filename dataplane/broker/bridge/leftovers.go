@@ -10,10 +10,10 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// leftover is the queue that a replaced job still has at its source, for as long as its Clean goes on. Its troubles show in
-// the status of the next job of the key.
+// leftover is the queue that a replaced job (a shovel or federation link) still has at its source, for as long as the job's Clean goes on.
+// Problems with it show in the status of the next job with the same key.
 type leftover struct {
-	// progress is that of moving its messages, and Blocked while they do not move.
+	// progress tracks the moving of the queue's messages. It is Blocked while they cannot be moved.
 	progress *Progress
 	gone     chan struct{}
 }
@@ -50,7 +50,7 @@ func (r *Runner) withLeftovers(s Status) Status {
 
 const endsAfterLeftovers = "the shovel ends when the queue at its earlier source has been reached and emptied"
 
-// awaitLeftovers waits until the job's leftovers are gone. A finished job removes its definition, which would give up their
+// awaitLeftovers waits until the job's leftovers are gone, because a finished job removes its definition, which would abandon their
 // messages. It returns false if ctx has ended.
 func (r *Runner) awaitLeftovers(ctx context.Context, now *running) bool {
 	r.mu.Lock()
@@ -70,7 +70,7 @@ func (r *Runner) awaitLeftovers(ctx context.Context, now *running) bool {
 const (
 	cleanTimeout  = 5 * time.Second
 	cleanAttempts = 13
-	// longestEmptyingPause is up to which the waits after ErrNotEmpty double.
+	// longestEmptyingPause caps the doubling waits after ErrNotEmpty.
 	longestEmptyingPause = 30 * time.Second
 )
 
@@ -89,7 +89,7 @@ func (r *Runner) clean(now *running, ended func()) {
 			return
 		}
 		ended()
-		down := amqpclient.QueueDown(err) // it may hold messages, so it is awaited like one that does
+		down := amqpclient.QueueDown(err) // a queue that is down may hold messages, so it is treated as if it did
 		firstDown := down && emptying == nil
 		if errors.Is(err, ErrEmptying) || firstDown {
 			if emptying == nil {

@@ -15,33 +15,34 @@ import (
 )
 
 const (
-	// finishTimeout is how long a run that is to end goes on with what it was given, so that nothing comes twice.
+	// finishTimeout is how long a stopped run keeps moving the messages that it has already received, so that they are not delivered twice.
 	finishTimeout = 5 * time.Second
-	// ackDelay is how long the last acknowledgements of a count wait for the rest of its messages.
+	// ackDelay is how long a run with a Count withholds its last acknowledgements while it waits for the remaining messages.
 	ackDelay = 100 * time.Millisecond
-	// owedTimeout is how long a run that is to end waits for deliveries that it has asked for.
+	// owedTimeout is how long a stopped run waits for deliveries that it has asked for.
 	owedTimeout = time.Second
 	// maxKinds bounds how many combinations of exchange and user a run remembers.
 	maxKinds = 256
 )
 
-// Letter is a message as it is published.
+// Letter is an outgoing message: a delivery from the source, in the form in which it is published to the destination.
 type Letter struct {
 	amqpclient.Content
 	Drop      bool // acknowledge it, and do not publish it
-	Mandatory bool // it must reach a queue, also through an exchange
-	// StoredApart: the destination stores it apart from the letters without this mark, and a crash may keep the one kind and lose the other.
-	// What is published again would then come behind newer messages, so the two kinds are never unconfirmed together.
+	Mandatory bool // it must reach a queue, even if it is published to an exchange
+	// StoredApart marks a letter that the destination stores separately from unmarked letters, so that a crash may keep one kind and lose
+	// the other. The lost letters would then be published again behind newer messages. The two kinds are therefore never unconfirmed at the
+	// same time.
 	StoredApart bool
-	// Via is for Flow.Prepare.
+	// Via is a value that Flow.Address passes to Flow.Prepare.
 	Via string
 	// Err is why the message cannot be published.
 	Err error
 	// Resume is for Flow.Passed: the position from which a stream delivers this message again.
 	Resume StreamPosition
 
-	size int64        // of its delivery in the run's window
-	kept *keptMessage // not nil if the letter is a kept message that is published again
+	size int64        // the bytes that its delivery takes in the run's window
+	kept *keptMessage // set if the letter is the retry of a kept unroutable message
 }
 
 // StreamPosition is the offset of the next message to read, and a fingerprint of the message before it, or 0 if that is unknown.
@@ -50,21 +51,24 @@ type StreamPosition struct {
 	Last uint64
 }
 
-// Flow is a run from a queue to a destination.
+// Flow describes how to move messages from a source queue to a destination. One call of Flow.Run is called a run. A kept message is one
+// that the destination cannot route; it stays unacknowledged at the source while later messages are moved.
 type Flow struct {
-	// Source is an open channel or link. The run consumes Queue on it, with Tag and Arguments, and has at most Window messages under way.
-	// An amqpclient.Window bounds their bytes.
+	// Source is an open channel or link. The run consumes Queue on it, with Tag and Arguments, and has at most Window messages in flight.
+	// An amqpclient.Window limits their bytes.
 	Source     Source
 	Queue, Tag string
 	Arguments  door.Table
 	Window     int
-	// Sizes, if not nil, are those of the job's earlier messages. Such a job's bodies may be spooled, so Address leaves them as they are.
+	// Sizes, if not nil, holds the sizes of the job's earlier messages. The bodies of such a job may be spooled to disk, so Address must
+	// leave them unchanged.
 	Sizes *Sizes
-	// CaughtUp: the source is a stream that has nothing new.
+	// CaughtUp is set if the source is a stream that has no new messages.
 	CaughtUp bool
-	// Got are messages that were taken on Source before the run. They come first.
+	// Got holds messages that were fetched on Source before the run. They are moved first.
 	Got []amqpclient.Received
-	// Open makes the destination's channel: at the start, and when that was closed or has lost its queue. The run closes it.
+	// Open opens the destination's channel: at the start, and again when the channel was closed or its queue was lost. The run closes the
+	// channel.
 	Open func() (*amqpclient.Channel, error)
 	// Attach, if not nil, takes the place of Open and Prepare for a destination of AMQP 1.0.
 	Attach func() (*Sender, error)
@@ -74,27 +78,29 @@ type Flow struct {
 	RetryOpen bool
 	// Attempts, if not 0, is how often a message may be refused before the run ends with a *Stuck.
 	Attempts int
-	// Depth, if not nil, counts the ready messages of the queue that the destination is.
+	// Depth, if not nil, returns the number of ready messages in the destination queue.
 	Depth func() (int, error)
-	// Unroutable must be AwaitQueue unless Mode is OnConfirm. Kept messages count towards Count, and Idle does not end their run.
+	// Unroutable must be AwaitQueue unless Mode is OnConfirm. Kept messages count towards Count, and Idle does not end a run that keeps
+	// any.
 	Unroutable Unroutable
 
 	Mode  transfer.Mode
 	Count int64 // messages to move; negative: no limit
-	// Idle, if not 0, ends the run without an error when nothing is under way and nothing has come from an empty queue for so long.
+	// Idle, if not 0, ends the run without an error when no message is in flight, the source queue is empty, and nothing has arrived for
+	// this long.
 	Idle time.Duration
 	// Drained, if not nil, says for Idle whether the queue is empty.
 	Drained func() (bool, error)
-	// Recount, if not 0, is how often the run asks for the queue's length, to end without an error when that is 0.
-	// Counted messages can vanish, and a publisher that makes up for them slowly never lets the run be idle.
+	// Recount, if not 0, is how often the run asks for the source queue's length, to end without an error when that is 0. Count and Idle
+	// may not suffice: counted messages can vanish, and a slow publisher can keep the run from ever being idle.
 	Recount time.Duration
-	// CancelReorders: the source puts the deliveries that cross a cancel behind all others. A run that ends by Recount
-	// then leaves its consumer to the closing of the channel, which returns them in order.
+	// CancelReorders is set if the source requeues deliveries that are in flight during a cancel behind all other messages. A run that ends
+	// by Recount then does not cancel its consumer, but lets the closing of the channel return the deliveries in order.
 	CancelReorders bool
-	// OwnQueue: the job has declared the source queue, and any node may Retire it once it looks unused and empty. So a run that is
-	// stopped leaves its consumer there for as long as it holds messages.
+	// OwnQueue is set if the job has declared the source queue, so that any node may Retire it once it looks unused and empty. A stopped
+	// run therefore leaves its consumer attached for as long as it holds messages.
 	OwnQueue bool
-	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved or kept.
+	// Pause, when it is closed, ends the run without an error as soon as all delivered messages have been moved or kept.
 	Pause <-chan struct{}
 
 	// Address turns a delivery into the letter that is published. Prepare, if not nil, is called before each publish.
@@ -102,7 +108,7 @@ type Flow struct {
 	Prepare func(*amqpclient.Channel, *Letter) error
 	// Started, if not nil, is called when both ends are open.
 	Started func()
-	// Moved is called with how many more messages the source has been told to forget.
+	// Moved is called with the number of further messages that were acknowledged to the source.
 	Moved func(int)
 	// Passed, if not nil, is called before Moved with how many more deliveries have been moved or kept, in the order of their
 	// delivery. oldestKept is the Letter.Resume of the oldest message that the run still keeps, or nil.
@@ -123,11 +129,11 @@ var (
 	errKeyNotUTF8 = errors.New("its routing key is not UTF-8, which Warren refuses")
 )
 
-// Run moves messages until the count is reached (nil), ctx ends, or an end fails. The caller closes the source's channel, and the source
-// delivers again what was not acknowledged.
+// Run moves messages until the count is reached (nil), ctx ends, or the source or destination fails. The caller closes the source's
+// channel, and the source then redelivers the unacknowledged messages.
 //
-// A source may count how often it gets a message back, and drop it in the end. So the run takes no more than it will move, moves what it was
-// given before it ends, and keeps a message that the destination refuses.
+// A source may count how often it gets a message back, and finally drop it. The run therefore takes no more messages than it will move,
+// moves those it has received before it ends, and holds on to a message that the destination refuses.
 func (f *Flow) Run(ctx context.Context) error {
 	r := &run{Flow: f, transfer: transfer.New[Letter](f.Mode, f.Count, f.Window)}
 	r.alarm.refused, r.recount = f.Refused, time.Tick(f.Recount)
@@ -185,7 +191,7 @@ type run struct {
 	transfer   *transfer.Transfer[Letter]
 	held       *amqpclient.Window
 	to         destination
-	consumer   string // its tag; "" when there is none any more
+	consumer   string // the consumer's tag; "" if there is no consumer
 	prefetch   int
 	passed     int64 // deliveries that were acknowledged in their turn, or kept
 	kept       keptMessages
@@ -195,20 +201,21 @@ type run struct {
 	lastRepeat uint64 // the tag of the last redelivery, until that is acknowledged; see sendAcks
 	ending     bool
 	recount    <-chan time.Time
-	abandoned  bool // the consumer is left to the closing of the channel, with all further deliveries
-	overflowed bool // the window has thrown away deliveries behind those that were taken
+	abandoned  bool // the consumer and further deliveries are ignored until the channel closes
+	overflowed bool // the window has discarded deliveries that came after the accepted ones
 	alarm      alarmWatch
 	answered   func() // see amqpclient.Budget.Ask
-	// watched are the publishes without an answer that the source has forgotten. taken are those confirmed and not counted
-	// yet; it is negative while returned ones lack their confirms. queueGone: the destination queue has to be declared again.
+	// watched counts the unanswered publishes whose messages the source has already forgotten. taken counts those that are confirmed and
+	// not yet added to Progress; it is negative while returned ones lack their confirms. queueGone is set if the destination queue has to
+	// be declared again.
 	watched, taken int
 	queueGone      bool
-	// turnWanted is since when the next letter waits for memory; zero if it does not.
+	// turnWanted is the time since which the next letter has waited for memory, or zero.
 	turnWanted time.Time
 	// These describe what has been published on the destination's channel.
 	largestBody, largestProperties int
 	kinds                          map[[2]string]bool
-	storedApart                    bool // the last letter
+	storedApart                    bool // the mark of the last letter
 }
 
 // open opens the destination, and forgets what was published on the previous channel.
@@ -247,8 +254,8 @@ func (r *run) subscribe() error {
 	return err
 }
 
-// awaitOwed lets the source fill the window of a counted run, so that nothing is on its way when the consumer is cancelled. A quorum queue of
-// RabbitMQ would put such messages behind all others.
+// awaitOwed waits until the source has filled the prefetch of a run with a Count, so that no delivery is in flight when the consumer is
+// cancelled. A quorum queue of RabbitMQ would requeue such deliveries behind all other messages.
 func (r *run) awaitOwed() {
 	timeout := time.After(owedTimeout)
 	for r.consumer != "" && !r.fromStream() {
@@ -294,7 +301,7 @@ func (r *run) loop(ctx context.Context) error {
 		switch {
 		case r.consumer == "" && r.transfer.UnderWay() == 0 && !r.awaitsRoutes():
 			r.awaitWatched(ctx)
-			if r.held.Overflowed() { // a later acknowledgement on the channel would include what was thrown away
+			if r.held.Overflowed() { // a later acknowledgement on the channel would include the discarded deliveries
 				return errOverflow
 			}
 			return nil
@@ -341,12 +348,12 @@ func (r *run) advance() error {
 	if err := r.acknowledge(); err != nil {
 		return err
 	}
-	// A message that was refused is tried until it arrives, even if the source has timed out: the next run would take it in vain.
+	// A refused message is retried until it arrives, even if the source has timed out, because the next run would only be refused again.
 	if err := r.Source.Err(); err != nil && r.failures == 0 && r.refusal == nil {
 		return closed("source", err)
 	}
 	_, unsent := r.transfer.Peek()
-	onlyCopy := unsent && r.fromStream() && r.Mode == transfer.OnConfirm // if the stream was deleted
+	onlyCopy := unsent && r.fromStream() && r.Mode == transfer.OnConfirm // the run may hold the only copy if the stream was deleted
 	if cancelled && !onlyCopy && r.failures == 0 && r.refusal == nil && r.transfer.Unanswered() == 0 {
 		return errCancelled
 	}
@@ -467,7 +474,7 @@ func (r *run) endIfCaughtUp() error {
 	}
 	q, err := r.inspectSource()
 	switch {
-	case err != nil || q.Messages > 0 || q.Consumers == 0: // RabbitMQ answers with zeroes while a leader is slow
+	case err != nil || q.Messages > 0 || q.Consumers == 0: // RabbitMQ reports no messages and no consumers while a leader is slow
 		return closed("source", err)
 	case !r.CancelReorders:
 		return r.unsubscribe()
@@ -476,7 +483,8 @@ func (r *run) endIfCaughtUp() error {
 	return nil
 }
 
-// abandon takes the deliveries that have come, and leaves the consumer and all further ones to the closing of the channel.
+// abandon takes the deliveries that have arrived, and then ignores the consumer. Closing the channel ends it and returns any further
+// deliveries.
 func (r *run) abandon() {
 	deliveries, _ := r.Source.Deliveries() // a cancel by the source ends the run no sooner
 	r.take(deliveries, true)
@@ -540,7 +548,7 @@ func (r *run) hidesMissingQueue(l Letter) bool {
 // findQueue marks the destination as broken, so that the retry opens it again.
 func (r *run) findQueue() bool {
 	if _, err := r.Depth(); !amqpclient.Refused(err, door.NotFound) {
-		return true // the publish meets any other failure, too
+		return true // the publish will report any other failure
 	}
 	if r.transfer.Unanswered() == 0 {
 		r.refusal, r.broken = errUnroutable, true
@@ -548,8 +556,8 @@ func (r *run) findQueue() bool {
 	return false
 }
 
-// novel reports whether the destination might close the channel for a message because it is unlike those before it. Such a message waits for
-// their confirms: these would be lost with the channel, and the messages would come twice.
+// novel reports whether a letter is larger than, or of another kind than, those published before, so that the destination might close the
+// channel because of it. Such a letter waits for the earlier confirms, which would be lost with the channel and cause duplicates.
 func (r *run) novel(l Letter) bool {
 	return l.Err != nil || l.BodySize() > r.largestBody || len(l.Properties) > r.largestProperties ||
 		len(r.kinds) < maxKinds && !r.kinds[kindOf(l)]

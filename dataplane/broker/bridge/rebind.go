@@ -10,17 +10,17 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// Bindings are made again after rebindEvery, or after rebindEach for each of them if that is longer.
+// A job repeats its bindings every rebindEvery, or every rebindEach per binding if that is longer.
 const (
 	rebindEvery = 5 * time.Second
 	rebindEach  = 100 * time.Millisecond
 )
 
-// renewEvery is how often a queue that waits for its turn is declared again.
+// renewEvery is how often a queue that has no consumer yet is declared passively, so that it does not expire.
 const renewEvery = 500 * time.Millisecond
 
-// Rebinder makes a job's bindings at its source again from time to time. An exchange that is deleted takes them along,
-// and AMQP tells nobody. One goroutine uses it, and closes it.
+// Rebinder periodically repeats the bindings of a job (a shovel or federation link) at its source. Deleting an exchange removes its
+// bindings, and AMQP notifies nobody. Only one goroutine may use a Rebinder, and must close it.
 type Rebinder struct {
 	Source   *Connection
 	Dial     func(context.Context) (*Connection, error) // opens a second connection to the source
@@ -30,12 +30,12 @@ type Rebinder struct {
 	last    time.Time
 	renewed time.Time
 	logged  string
-	unbound bool // Progress says so
-	// rivalsSeen is how many looks in a row have found another consumer.
+	unbound bool // Progress currently reports a missing binding
+	// rivalsSeen counts the consecutive checks that have found another consumer on the job's queue.
 	rivalsSeen int
 }
 
-// Due reports whether it is time to make so many bindings again.
+// Due reports whether it is time to repeat the given number of bindings.
 func (r *Rebinder) Due(bindings int) bool {
 	if r.last.IsZero() {
 		r.last = time.Now()
@@ -103,7 +103,7 @@ func (r *Rebinder) KeepRenewing(ctx context.Context, queues []string) {
 // on the first one, the answer would come behind deliveries, and reading those could overflow the window.
 func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
 	if r.aside != nil && r.aside.Err() != nil {
-		r.closeAside()
+		r.closeSecond()
 	}
 	if r.aside == nil && (r.Source.budget == nil || r.Source.budget.Used() == 0) {
 		return r.Source, nil
@@ -114,14 +114,14 @@ func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
 	return r.aside, err
 }
 
-// Close closes the second connection. Whoever binds next finds out anew what is missing.
+// Close closes the second connection, and clears the warnings in the job's status. The next Rebinder detects any problems anew.
 func (r *Rebinder) Close() {
 	r.Bound()
 	r.forgetRivals()
-	r.closeAside()
+	r.closeSecond()
 }
 
-func (r *Rebinder) closeAside() {
+func (r *Rebinder) closeSecond() {
 	if r.aside != nil {
 		r.aside.Close()
 		r.aside = nil

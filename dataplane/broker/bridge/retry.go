@@ -18,17 +18,17 @@ const (
 	lastRetry  = 5 * time.Second
 )
 
-// costlyRetries are the waits where each refusal may leave a dead letter, or a copy in the other queues of an exchange. After the last, the
-// message waits for room in the destination queue, or for an operator.
+// costlyRetries are the waits between attempts at a destination where each refusal may leave a dead letter, or a copy in the exchange's
+// other queues. After the last one, the message waits for room in the destination queue, or for an operator.
 var costlyRetries = []time.Duration{200 * time.Millisecond, 3 * time.Second, 15 * time.Second, time.Minute, 10 * time.Minute}
 
 var (
-	// ErrNacked is the cause of a *Stuck whose message may be accepted later as it is.
+	// ErrNacked is the cause of a *Stuck whose message the destination may accept later unchanged.
 	ErrNacked     = errors.New("the destination refused it: its queue is full or down, or too few of its mirrors are in sync")
 	errUnroutable = errors.New("the destination queue does not exist any more, or takes no messages from clients")
 )
 
-// Stuck says which message is in the way, and why.
+// Stuck is the error for a message that the destination refuses, and that blocks the messages behind it.
 type Stuck struct {
 	Queue, Message string
 	Cause          error
@@ -51,15 +51,16 @@ func (r *run) stuck(l Letter, cause error) *Stuck {
 	return &Stuck{Queue: r.Queue, Message: about, Cause: cause}
 }
 
-// retries is the state of a run whose destination refuses.
+// retries is the state of a run while its destination refuses messages.
 type retries struct {
-	refusal  error // why a message is to be published again, until the wait for that begins
-	broken   bool  // the destination's channel is of no more use
-	failures int   // since the last confirm
+	refusal  error // why a message must be published again; nil once the wait is over
+	broken   bool  // the destination's channel must be reopened
+	failures int   // refusals since the last confirm
 }
 
-// readVerdicts applies the destination's verdicts to the transfer. A confirmed letter gives up its room in the window, and
-// Flow.Unroutable decides about a returned one. Any other is to be published again, also one whose channel has ended without a verdict.
+// readVerdicts applies the destination's answers (confirms, nacks and returns) to the transfer. A confirmed message frees its room in the
+// window, and Flow.Unroutable decides about a returned one. Any other message is published again, including one whose channel closed
+// without an answer.
 func (r *run) readVerdicts() {
 	for r.transfer.Unanswered() > 0 {
 		ended := r.to.Err() // first, so that no verdict is missed that came before the end
@@ -103,7 +104,7 @@ func (r *run) unsent(cause error) {
 func (r *run) retry(ctx context.Context) error {
 	l, _ := r.transfer.Peek()
 	stuck := r.stuck(l, r.refusal)
-	if r.transfer.Acknowledgeable() && r.Source.Err() == nil { // they must not wait as long as this message may
+	if r.transfer.Acknowledgeable() && r.Source.Err() == nil { // withheld acknowledgements must not wait for this message
 		if err := errors.Join(r.subscribe(), r.acknowledge()); err != nil {
 			return err
 		}
@@ -152,7 +153,7 @@ func (r *run) awaitRoom(ctx context.Context, stuck *Stuck) {
 	for backoff := (retry.Backoff{First: firstRetry, Max: time.Second}); r.to.Err() == nil; {
 		if r.Depth != nil {
 			n, err := r.Depth()
-			if err != nil { // it may have been deleted
+			if err != nil { // the queue may have been deleted
 				n = math.MinInt
 			}
 			if n < longest {

@@ -8,8 +8,9 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A job's queue at another broker is named after its cluster. So a cluster of the same site (see Site), or a restored copy of this one,
-// reads the same queue, and each gets only a part of the messages.
+// The queue that a shovel or federation link declares at another broker is named after its own cluster. A cluster with the same name (see
+// Site), or a restored copy of this one, therefore consumes from the same queue, and each gets only part of the messages. This file detects
+// such rival consumers.
 
 // leavingTime is how long a broker may still count a consumer whose connection has closed.
 const leavingTime = time.Second
@@ -18,8 +19,8 @@ func sharedError(queue string) error {
 	return fmt.Errorf("queue '%s' has another consumer, such as a cluster of the same name or a restored copy", queue)
 }
 
-// FindRivals shows in the job's state whether its queue has more consumers than this cluster's own. One look is no proof, since a job
-// starts a new consumer before it cancels the last.
+// FindRivals reports in the job's status if its queue has more consumers than this cluster's own. It needs two consecutive checks, because
+// a job starts a new consumer before it cancels the old one.
 func (r *Rebinder) FindRivals(ctx context.Context, queue string, own int) {
 	c, err := r.connection(ctx)
 	if err != nil {
@@ -56,8 +57,8 @@ func (c *Connection) DeleteUnshared(ctx context.Context, queue string) error {
 	return c.DeleteQueue(queue)
 }
 
-// AwaitUnused gives the consumers of a queue a moment to leave, and fails if one stays. A queue that cannot be inspected, such as
-// one that is down, has none.
+// AwaitUnused gives the consumers of a queue a moment to leave, and fails if one stays. A queue that cannot be inspected, such as one that
+// is down, counts as unused.
 func (c *Connection) AwaitUnused(ctx context.Context, queue string) error {
 	for end := time.Now().Add(leavingTime); ; {
 		if q, err := c.Inspect(queue); err != nil || q.Consumers == 0 {

@@ -8,21 +8,22 @@ import (
 )
 
 const (
-	// missedHeartbeats is after how many intervals of silence RabbitMQ and Warren have closed a connection.
+	// missedHeartbeats is the number of silent heartbeat intervals after which RabbitMQ and Warren have certainly closed a connection.
 	missedHeartbeats = 3
-	// withoutHeartbeat stands in for a broker's timeout of a connection that has no heartbeats.
+	// withoutHeartbeat is the assumed time after which a broker notices the loss of a connection that has no heartbeats.
 	withoutHeartbeat = 2 * time.Minute
 )
 
-// LostConnection is a connection to a source that may have ended unnoticed by it. The source holds its unacknowledged
-// messages until it notices: no length includes them, and later messages would overtake them.
+// LostConnection is a connection to a source broker that was lost at the time At, possibly without the source noticing. Until it notices,
+// the source holds the connection's unacknowledged messages. The queue's length does not include them, and later messages would overtake
+// them.
 type LostConnection struct {
 	At time.Time
-	// Grace is for how long after that a node that was declared down may still have used it.
+	// Grace is how long after At a node that was declared down may still have used the connection.
 	Grace time.Duration
 }
 
-// ClosedBy is when a source at any of these addresses has taken back what the connection held.
+// ClosedBy returns the time by which a source at any of these addresses has requeued the connection's messages.
 func (l LostConnection) ClosedBy(source ...parameter.URI) time.Time {
 	var longest time.Duration
 	for _, u := range source {

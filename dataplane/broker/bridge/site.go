@@ -10,20 +10,21 @@ import (
 	"warren/metadata/state"
 )
 
-// Site is the name that stands for this cluster in the names of the queues that a job declares at other brokers. The
-// metadata record it with the job. Its methods may be called from any goroutine.
+// Site is the name that stands for this cluster in the names of the queues that a job (a shovel or federation link) declares at other
+// brokers. It is the cluster's name, usually with a tag that distinguishes clusters of the same name. The metadata record it with the job.
+// Its methods may be called from any goroutine.
 type Site struct {
 	record *state.Parameter
 	mu     sync.Mutex
 	name   string
 }
 
-// NewSite is the site of a parameter's job that begins in a cluster of this name.
+// NewSite returns the site for the job of a runtime parameter: the one recorded there, or else the cluster's name.
 func NewSite(p *state.Parameter, cluster string) *Site {
 	return &Site{record: p, name: cmp.Or(p.Site, cluster)}
 }
 
-// Name is the site as it was when Follow last looked.
+// Name returns the site as of the last call of Follow.
 func (s *Site) Name() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

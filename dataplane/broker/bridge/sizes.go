@@ -13,11 +13,12 @@ import (
 
 var errOverflow = errors.New("the source has sent more large messages than may be held; it gets the rest back")
 
-// Sizes remembers how large the messages of a job are, from one run to the next.
+// Sizes keeps the average size of a job's messages from one run to the next, so that a run can choose a prefetch that fits its memory
+// window.
 //
-// RabbitMQ sends as many messages as the prefetch allows, and closes a connection that has not been read for 30 seconds.
-// It then counts a delivery for each of them, as does any broker for those that overflow a window. So after the
-// first time, a run asks for no more than its window holds.
+// RabbitMQ sends as many messages as the prefetch allows, and closes a connection that has not been read for 30 seconds. It then counts a
+// delivery attempt for each of those messages, as does any broker for messages that overflow a window. After the first run, a job therefore
+// asks for no more than its window holds.
 type Sizes struct{ mean int64 }
 
 // note adds the size of a message to the moving average. A nil Sizes ignores it.
@@ -53,7 +54,7 @@ func (r *run) widen() error {
 	return r.subscribe()
 }
 
-// turnStallLimit is how long a letter waits for memory before the run counts as blocked.
+// turnStallLimit is how long an outgoing message may wait for memory before the run counts as blocked.
 const turnStallLimit = 10 * time.Second
 
 var errNoTurn = errors.New("a large message waits for memory, which other shovels and links of this node hold")
@@ -71,7 +72,7 @@ func (r *run) prepareSource(ctx context.Context) (answered func()) {
 		return func() {}
 	}
 	q, err := r.inspectSource()
-	if err != nil || q.Messages == 0 { // the consumer meets the error, too
+	if err != nil || q.Messages == 0 { // the consumer will report the error
 		return func() {}
 	}
 	return source.Budget().Ask(ctx)
@@ -91,7 +92,8 @@ func (r *run) consumerArguments() door.Table {
 // limitsBytes reports whether the run's consumers have a prefetch in bytes.
 func (r *run) limitsBytes() bool {
 	source := r.Source.Connection()
-	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil // until the source has delivered all
+	// such a run withholds acknowledgements until the source has delivered everything
+	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil
 	return r.Sizes != nil && source.Budget() != nil && amqpclient.TakesResends(source.Server) && !holdsAcksBack
 }
 

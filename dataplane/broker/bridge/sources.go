@@ -12,14 +12,15 @@ import (
 	"warren/metadata/state"
 )
 
-// Sources has the cluster remember where jobs have queues, so that any node can empty those after an edit (metadata.md, Jobs).
+// Sources records in the metadata where jobs (shovels and federation links) have declared queues, so that any node can empty those queues
+// after an edit (metadata.md, Jobs).
 type Sources struct {
 	View func(func(*state.State))
 	// Propose may be nil; nothing is remembered then.
 	Propose func(context.Context, state.Command) (state.Result, error)
 }
 
-// sourceCheck is how often a job looks whether its source is noted, and repeats a note that has failed.
+// sourceCheck is how often a job checks that its source is recorded, and repeats a record that has failed.
 const sourceCheck = 30 * time.Second
 
 // Record returns the job extended so that it records its source in the metadata before it runs. The record is removed when
@@ -115,7 +116,7 @@ func (r *Runner) releaseSource(now *running) {
 	if now.noteSource != nil && r.life.Err() == nil {
 		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
 		defer cancel()
-		_ = now.noteSource(ctx, true) // otherwise it is inherited, and found clean
+		_ = now.noteSource(ctx, true) // if this fails, a later Inherit finds nothing to clean
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

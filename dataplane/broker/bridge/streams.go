@@ -13,13 +13,13 @@ import (
 	"warren/dataplane/stream"
 )
 
-// StreamTimeout is how long a message of a stream is waited for that is known to be there.
+// StreamTimeout is how long to wait for a stream's message that is known to exist.
 const StreamTimeout = 5 * time.Second
 
 // ErrSilentStream means that a stream's end is unknown. The stream is slow, or has lost its last message.
 var ErrSilentStream = errors.New("the stream has messages, and does not deliver its last one")
 
-// Offset is the place of a delivery in its stream; ok is false if it does not name one.
+// Offset returns a delivery's offset in its stream. ok is false if the delivery has no offset header.
 func Offset(d *amqpclient.Received) (offset int64, ok bool) {
 	return field.Integer(property.Header(d.Properties, stream.OffsetHeader))
 }
@@ -27,7 +27,7 @@ func Offset(d *amqpclient.Received) (offset int64, ok bool) {
 // IsStream finds out whether a queue is a stream. AMQP has no method for that, but other queues refuse a consumer that
 // names an offset.
 func (c *Connection) IsStream(name string) (bool, error) {
-	if !c.hasStreams() { // it would ignore the offset, and deliver a message
+	if !c.hasStreams() { // such a broker would ignore the offset, and deliver a message
 		return false, nil
 	}
 	err := c.Do(func(ch *amqpclient.Channel) error {
@@ -52,8 +52,8 @@ func (c *Connection) hasStreams() bool {
 	return amqpclient.TakesResends(c.Server) || c.Server["product"] == "RabbitMQ" && recent
 }
 
-// StreamEnd returns the offset after a stream's last message. RabbitMQ's count of messages may be old, so even a stream
-// that it calls empty gets the duration doubt to deliver a message.
+// StreamEnd returns the offset after a stream's last message. RabbitMQ's count of messages may be out of date, so even for a stream that it
+// reports as empty, StreamEnd waits for the duration doubt for a message.
 func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Duration) (end int64, err error) {
 	q, err := c.Inspect(name)
 	if err != nil || q.Messages == 0 && amqpclient.TakesResends(c.Server) {
@@ -79,7 +79,8 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 	return 0, nil
 }
 
-// StreamStart returns the offset at which a consumer with an x-stream-offset begins now; end if it has nothing to read yet.
+// StreamStart returns the offset at which a consumer with the x-stream-offset start would begin now, or end if there is nothing to read
+// yet.
 func (c *Connection) StreamStart(ctx context.Context, name string, start any, end int64) (int64, error) {
 	var got []amqpclient.Received
 	err := c.Do(func(ch *amqpclient.Channel) (err error) {
@@ -127,7 +128,7 @@ func messagesFrom(
 			return nil, ctx.Err()
 		}
 	}
-	// RabbitMQ sends a whole chunk, whatever the prefetch, and before it answers this.
+	// RabbitMQ sends a whole chunk regardless of the prefetch, and does so before it answers the cancel.
 	if err := ch.Cancel(tag); err != nil {
 		return nil, err
 	}

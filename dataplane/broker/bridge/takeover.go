@@ -9,10 +9,11 @@ import (
 	"warren/metadata/state"
 )
 
-// A job whose site has a tag (state.TaggedSite) may find a queue with the plain name of its cluster at its source. That queue may
-// be left by a cluster that this one replaces, and its messages are then this job's. But it may also belong to a running cluster of
-// the same name, which is without a consumer whenever that cluster reconnects. So a job decides only once, before it declares its
-// own queue. An empty queue at the source, the marker, records the decision until the plain queue has been emptied and deleted.
+// The queue that a job (a shovel or federation link) declares at its source is named after the job's cluster, with a tag that tells
+// clusters of the same name apart (state.TaggedSite). The job may also find a "plain" queue there, named without the tag. That queue may be
+// left by a cluster that this one replaces, and its messages are then this job's. But it may also belong to a running cluster of the same
+// name, which has no consumer whenever it reconnects. So a job decides only once whether to take the plain queue over, before it declares
+// its own. An empty queue at the source, the marker, records the decision until the plain queue has been emptied and deleted.
 
 func markerOf(own string) string { return FitName(own + " (takeover)") }
 

@@ -17,7 +17,7 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// copiesEvery is how often a job that waits for a copy of its queue asks again.
+// copiesEvery is how often a job checks again whether its source queue still awaits lost messages from another copy.
 const copiesEvery = 2 * time.Second
 
 // QueueExpiry is the x-expires of a queue that a job declares for itself. It outlasts a long outage, and still removes the queue of
@@ -27,7 +27,7 @@ const QueueExpiry = 30 * 24 * time.Hour
 // MayMirror reports whether the broker is a Warren, where the argument state.ArgMirrored gives a classic queue a mirror on every node.
 func (c *Connection) MayMirror() bool { return amqpclient.TakesResends(c.Server) }
 
-// Do runs f on a channel of its own, which a refusal may close.
+// Do runs f on a new channel, so that a refusal closes only that channel.
 func (c *Connection) Do(f func(*amqpclient.Channel) error) error {
 	ch, err := c.Channel()
 	if err != nil {
@@ -52,7 +52,8 @@ func (c *Connection) Inspect(name string) (door.QueueInfo, error) {
 	return q, nil
 }
 
-// Existing returns those of some queues that the broker has, each once. A queue that the user may not see was never declared.
+// Existing returns those of the named queues that exist at the broker, without duplicates. A queue that the user may not access counts as
+// never declared.
 func (c *Connection) Existing(names ...string) (found []string, err error) {
 	for _, name := range names {
 		if slices.Contains(found, name) {
@@ -75,7 +76,7 @@ var ErrAwaitsCopy = errors.New("it may get lost messages back from a copy that i
 // InspectWhole is Inspect for callers that rely on the length being all that the queue will deliver. It returns
 // ErrAwaitsCopy if a mirror may still bring lost messages back.
 func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
-	q, err := c.Inspect(name) // this waits for a master
+	q, err := c.Inspect(name) // unlike the declaration below, this waits for a master
 	if err != nil || !amqpclient.TakesResends(c.Server) {
 		return q, err
 	}
@@ -89,7 +90,7 @@ func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
 	return q, nil
 }
 
-// AwaitCopies waits until a queue expects no lost messages from another copy, and reports whether it had to.
+// AwaitCopies waits until a queue expects no lost messages from another copy, and reports whether it had to wait.
 func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Progress) (waited bool, err error) {
 	for {
 		_, err := c.InspectWhole(name)
@@ -107,7 +108,7 @@ func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Pro
 	}
 }
 
-// EnsureQueue finds a queue, or declares a durable one unless it has to be there already.
+// EnsureQueue inspects a queue, and declares it as durable if it is missing, unless predeclared is set.
 func (c *Connection) EnsureQueue(name string, predeclared bool, args map[string]any) (door.QueueInfo, error) {
 	q, err := c.Inspect(name)
 	if predeclared || !amqpclient.Refused(err, door.NotFound) {
@@ -130,7 +131,7 @@ func (c *Connection) DeleteQueue(name string) error {
 	return nil
 }
 
-// FitName shortens a name that AMQP cannot carry. Different names stay different.
+// FitName shortens a name that exceeds AMQP's limit of 255 bytes. A hash keeps different names different.
 func FitName(name string) string {
 	if len(name) <= math.MaxUint8 {
 		return name
@@ -138,7 +139,7 @@ func FitName(name string) string {
 	return fmt.Sprintf("%s %.8x", strings.ToValidUTF8(name[:230], ""), sha256.Sum256([]byte(name)))
 }
 
-// Table makes arguments of a decoded JSON object. Whole numbers become longs, others doubles.
+// Table converts a decoded JSON object to AMQP arguments. Whole numbers become longs, and other numbers doubles.
 func Table(object map[string]any) door.Table {
 	t := door.Table{}
 	for name, v := range object {
@@ -154,7 +155,7 @@ func fieldOf(v any) any {
 		if n, err := v.Int64(); err == nil {
 			return n
 		}
-		f, _ := v.Float64() // JSON's numbers are Go's
+		f, _ := v.Float64() // every JSON number is valid syntax for Go
 		return f
 	case []any:
 		list := make([]any, len(v))

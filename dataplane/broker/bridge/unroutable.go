@@ -14,15 +14,16 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A run can keep the messages that its destination cannot route, and go on with those behind them.
-// A kept message stays unacknowledged at the source, and the run publishes a copy of it again from time to time.
+// A run, which moves messages from a source queue to a destination, can keep the messages that the destination cannot route, and go on with
+// those behind them. A kept message stays unacknowledged at the source. The run stores a copy in a temporary file, the shelf, and publishes
+// the copies again in periodic rounds.
 
 // Unroutable says what a run in the mode on-confirm does with a message that reaches no queue at the destination.
 type Unroutable uint8
 
 const (
-	// AwaitQueue is for messages that all go to the same queue. A message that the destination returns is published again before
-	// any other. An exchange returns only letters that are Mandatory, and drops the others.
+	// AwaitQueue is for messages that all go to the same queue. A message that the destination returns is published again before any other.
+	// An exchange returns only messages marked Letter.Mandatory, and drops the others.
 	AwaitQueue Unroutable = iota
 	// KeepUnroutable keeps the message until the destination can route it, and moves other messages meanwhile.
 	KeepUnroutable
@@ -31,7 +32,7 @@ const (
 )
 
 const (
-	// maxKept is the number of kept messages from which a run asks its source for no further ones. Each takes about 200 bytes of memory.
+	// maxKept is the number of kept messages at which a run stops taking deliveries. Each takes about 200 bytes of memory.
 	maxKept = 250_000
 	// maxRepeatedBytes bounds the kept messages that are under way to the destination, apart from the first one.
 	maxRepeatedBytes = 1 << 20
@@ -52,7 +53,7 @@ type keptMessage struct {
 	exchange, key string
 	resume        StreamPosition
 	shelved       amqpclient.Shelved
-	// inWindow is the letter itself if the shelf has not taken it. Such a letter keeps its room in the window.
+	// inWindow holds the message itself if it could not be put on the shelf. It then keeps its room in the run's memory window.
 	inWindow *Letter
 	arrived  bool
 }
@@ -60,9 +61,10 @@ type keptMessage struct {
 // keptMessages is the state of a run that keeps unroutable messages.
 type keptMessages struct {
 	shelf *amqpclient.Shelf
-	// all are in the order of their delivery. The first one has not arrived, and others that have arrived go when their round ends.
+	// all holds the kept messages in the order of their delivery. The first one has not reached the destination yet. Later ones that have
+	// are removed when their round ends.
 	all   []*keptMessage
-	count int // of those that have not arrived
+	count int // how many have not reached the destination
 	// shelvedBytes and windowBytes are the sizes of the messages on the shelf and in the window.
 	shelvedBytes, windowBytes int64
 	// toAcknowledge are the tags of the messages that have arrived, until the source is told.
@@ -70,7 +72,7 @@ type keptMessages struct {
 
 	// sinceSubscribe counts the messages that were kept since the present consumer began. They use up its prefetch.
 	sinceSubscribe int
-	// allowedBytes is what the present consumer's prefetch in bytes has on top for the messages on the shelf.
+	// allowedBytes is the extra allowance for shelved messages that the present consumer's prefetch in bytes includes.
 	allowedBytes int64
 
 	round      *round // nil during a pause
@@ -82,10 +84,10 @@ type keptMessages struct {
 type round struct {
 	began time.Time
 	left  []*keptMessage
-	// returned are the routes for which a message has come back in this round. Other messages of these routes are passed over.
+	// returned holds the routes for which a message was returned in this round. Other messages with these routes are skipped.
 	returned map[uint64]bool
-	// underWay are the messages without a verdict, with their bodies if these are on disk. Their number starts at one, and may
-	// grow by one with each verdict, so a round costs a single publish if all messages have the same route.
+	// underWay holds the messages that await the destination's answer, with their bodies if these are on disk. The allowed number starts at
+	// one and grows by one with each answer, so a round costs a single publish if all messages have the same route.
 	underWay      map[*keptMessage]*amqpclient.Spooled
 	underWayBytes int64
 	answered      int
@@ -104,7 +106,7 @@ func routeOf(l Letter) uint64 {
 
 // mandatory reports whether the destination is asked to return a letter that reaches no queue.
 func (r *run) mandatory(l *Letter) bool {
-	if l.Mandatory || l.Exchange == "" { // what goes to a queue by its name must find that queue
+	if l.Mandatory || l.Exchange == "" { // a message for the default exchange must reach the queue that it names
 		return true
 	}
 	if r.Unroutable != KeepUnroutable {
@@ -223,8 +225,8 @@ func (r *run) repeatKept() error {
 	return nil
 }
 
-// mayConfuse reports whether a message under way has the routing key and the body of m, but another route. A return of one of them
-// may be taken for both, and the other one would then arrive again in every round.
+// mayConfuse reports whether a message in flight has the same routing key and body as m, but another route. A return of one of them could
+// be attributed to both, and the other one would then be duplicated in every round.
 func (now *round) mayConfuse(m *keptMessage) bool {
 	for other := range now.underWay {
 		if other.bodySum == m.bodySum && other.key == m.key && other.route != m.route {

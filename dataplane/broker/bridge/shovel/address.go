@@ -9,10 +9,10 @@ import (
 	"warren/metadata/parameter"
 )
 
-// address says where a message goes, and with which properties.
+// address builds the outgoing message for a delivery, with the exchange, routing key and properties that the shovel's settings prescribe.
 func (s *shovel) address(d *amqpclient.Received) bridge.Letter {
 	l, to := bridge.Letter{Content: d.Content}, s.Destination
-	if to.Address != "" { // see editSections
+	if to.Address != "" { // a destination of AMQP 1.0; see editSections
 		return l
 	}
 	if to.Exchange != nil {
@@ -50,7 +50,7 @@ func (s *shovel) unroutable() bridge.Unroutable {
 	return bridge.KeepUnroutable
 }
 
-// entry is what the header x-shovelled says of this shovel.
+// entry returns this shovel's entry for the header x-shovelled.
 func (s *shovel) entry() door.Table {
 	from, to := s.uris()
 	t := door.Table{

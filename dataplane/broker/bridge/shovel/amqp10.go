@@ -44,7 +44,7 @@ func (s *shovel) attachDestination(ctx context.Context) (*bridge.Sender, error) 
 	return out, nil
 }
 
-// uris are those in use, as they are shown.
+// uris returns the source and destination URIs in use, without passwords.
 func (s *shovel) uris() (from, to string) {
 	if s.receiver != nil {
 		from = s.receiver.URI.Redacted()
@@ -57,7 +57,8 @@ func (s *shovel) uris() (from, to string) {
 	return from, s.to.URI.Redacted()
 }
 
-// editSections keeps the bytes of the sections for which the shovel has no settings.
+// editSections applies the shovel's annotations and properties to an encoded message of AMQP 1.0. Sections for which the shovel has no
+// settings are copied unchanged.
 func (s *shovel) editSections(encoded []byte) ([]byte, error) {
 	m, err := amqp10wire.ParseMessage(encoded)
 	if err != nil {

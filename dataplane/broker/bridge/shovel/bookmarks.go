@@ -12,8 +12,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Bookmarks are the offsets of a node's static shovels. Each node runs its own, so they are files in
-// its data directory, and not in the metadata. A file has a state.Position in msgpack, and its SHA-256 in front.
+// Bookmarks stores the stream offsets of a node's static shovels, which are those of its configuration file. Each node runs its own static
+// shovels, so the offsets are files in its data directory, and not in the metadata. A file holds a SHA-256 checksum followed by a
+// state.Position in msgpack.
 type Bookmarks struct {
 	Files vfs.FS
 	Dir   string
@@ -24,7 +25,7 @@ func (b *Bookmarks) file(shovel string) string {
 }
 
 func (b *Bookmarks) write(shovel string, at state.Position) error {
-	if at.Source == "" { // it reads no stream
+	if at.Source == "" { // the shovel reads no stream
 		return nil
 	}
 	at.Moved = 0 // as in RabbitMQ, a restart begins the count again
@@ -51,7 +52,7 @@ func (b *Bookmarks) read(shovel string) (at state.Position, err error) {
 	return at, err
 }
 
-// openBookmark begins a static shovel where it has stopped.
+// openBookmark loads the position at which a static shovel stopped.
 func (s *shovel) openBookmark() {
 	if s.Bookmarks == nil {
 		return

@@ -19,7 +19,8 @@ import (
 	"warren/metadata/state"
 )
 
-// BufferPrefix begins the name of the queue in which a shovel from an exchange has its messages wait.
+// BufferPrefix begins the name of a buffer: the queue that a shovel binds to its source exchange, and in which the messages wait to be
+// moved. The name also contains a site, which identifies the shovel's cluster (see bridge.Site).
 const BufferPrefix = "shovel: "
 
 const (
@@ -27,7 +28,7 @@ const (
 	localSite = "(local)"
 	// earlierExpiry is the x-expires of the buffers that releases before 0.8 have declared.
 	earlierExpiry = 7 * 24 * time.Hour
-	// siteEvery is how often a shovel looks whether it needs another buffer.
+	// siteEvery is how often a shovel checks whether its site has changed, so that it needs a new buffer.
 	siteEvery = time.Second
 )
 
@@ -35,9 +36,9 @@ const (
 type buffer struct {
 	name      string
 	exclusive bool
-	// earlier are the queues that it has replaced. They are unbound, and their messages come first.
+	// earlier names the buffers that this one has replaced. They are unbound, and their messages are moved first.
 	earlier []string
-	// claimed is the one of those that has the cluster's plain name, or ""; see bridge.Connection.ClaimPlainQueue.
+	// claimed is the earlier buffer that is named after the cluster without a tag, or ""; see bridge.Connection.ClaimPlainQueue.
 	claimed string
 }
 
@@ -53,13 +54,13 @@ func bindingOf(source parameter.End, queue string) door.Binding {
 	return b
 }
 
-// presentSite stands for this cluster in the name that the buffer should have now.
+// presentSite returns the site that the buffer's name should contain now.
 func (s *shovel) presentSite() (site string) {
 	s.View(func(st *state.State) { site = s.site.Follow(st) })
 	return site
 }
 
-// followExchange moves what is published to the source exchange.
+// followExchange moves the messages that are published to the source exchange.
 func (s *shovel) followExchange(ctx context.Context) error {
 	chosen := s.presentSite()
 	b, err := s.bindBuffer(ctx, buffer{})
@@ -97,7 +98,8 @@ func (s *shovel) followBuffers(ctx context.Context, b buffer, chosen *string, ba
 	}
 }
 
-// moveBuffer moves the messages of a buffer until the shovel ends, or another site has brought it a successor.
+// moveBuffer moves the messages of a buffer until the shovel ends, or until a change of the site makes a new buffer necessary, which it
+// returns.
 func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *string) (next *buffer, err error) {
 	if err := s.noteLacking(b.name); err != nil {
 		return nil, s.atSource(err)
@@ -129,8 +131,8 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *string) (next
 	return next, err
 }
 
-// awaitSuccessor binds the next buffer as soon as the site changes, also while the destination holds messages up.
-// Until then it keeps the present one bound.
+// awaitSuccessor binds a new buffer as soon as the site changes, even while the destination is blocking messages. Until then it keeps the
+// present buffer bound.
 func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *string) (*buffer, error) {
 	again := s.rebinder()
 	defer again.Close()
@@ -165,7 +167,8 @@ func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder
 	}
 }
 
-// mayLack looks a binding up in this cluster. Another broker cannot be asked.
+// mayLack reports whether the binding should be repeated. In this cluster it looks the binding up. Another broker cannot be asked, so there
+// the binding is repeated periodically.
 func (s *shovel) mayLack(want door.Binding, again *bridge.Rebinder) (lacks bool) {
 	if !s.from.URI.Local {
 		return again.Due(1)
@@ -178,8 +181,8 @@ func (s *shovel) mayLack(want door.Binding, again *bridge.Rebinder) (lacks bool)
 	return lacks
 }
 
-// bindBuffer binds the best buffer that the shovel can have to the source exchange, and unbinds those before it. present
-// is the one in use, if there is one.
+// bindBuffer declares the best buffer that the shovel is allowed, binds it to the source exchange, and unbinds the earlier buffers. present
+// is the buffer in use, if there is one.
 func (s *shovel) bindBuffer(ctx context.Context, present buffer) (b buffer, err error) {
 	claimed, err := s.claimPlainQueue(ctx)
 	if err != nil {
@@ -210,8 +213,8 @@ func (s *shovel) bindBuffer(ctx context.Context, present buffer) (b buffer, err 
 	})
 }
 
-// claimPlainQueue returns the queue with the cluster's plain name that a shovel with a tagged site takes over at another broker,
-// or "".
+// claimPlainQueue returns the name of a buffer at another broker that is named after the cluster without the site's tag, if this shovel
+// takes it over. Otherwise it returns "".
 func (s *shovel) claimPlainQueue(ctx context.Context) (string, error) {
 	site, tagged := s.site.Plain()
 	if !tagged || s.from.URI.Local {
@@ -224,8 +227,8 @@ func (s *shovel) claimPlainQueue(ctx context.Context) (string, error) {
 	return plain, nil
 }
 
-// declareBuffer gives a user who may declare only queues that the broker names an exclusive one, as RabbitMQ's shovels
-// have.
+// declareBuffer declares a durable buffer. If the user may declare only server-named queues, it declares an exclusive one instead, as
+// RabbitMQ's shovels do.
 func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 	var q door.QueueInfo
 	err := s.site.Declare(s.progress, func(site string) (err error) {
@@ -243,9 +246,9 @@ func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 	return buffer{name: q.Name, exclusive: true}, err
 }
 
-// declareDurable makes a queue that, in this cluster or in another Warren, outlasts any single node. It is mirrored, because a
-// quorum queue without a majority would hold up all publishers of the exchange.
-// An existing queue is used with the arguments that it has.
+// declareDurable declares a buffer that, in this cluster or in another Warren, survives the loss of any single node. It prefers a mirrored
+// queue, because a quorum queue without a majority would block all publishers of the exchange. An existing queue is used with the arguments
+// that it has.
 func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 	ensure := func(site string, defaults map[string]any) (door.QueueInfo, error) {
 		args := map[string]any{"x-expires": bridge.QueueExpiry.Milliseconds()}
@@ -269,7 +272,7 @@ func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 	if amqpclient.Refused(err, door.PreconditionFailed) { // src-queue-args are those of another type
 		q, err = ensure(localSite, map[string]any{state.ArgQueueType: "quorum"})
 	}
-	if !amqpclient.Refused(err, door.AccessRefused) { // the user's permissions may spell the name out
+	if !amqpclient.Refused(err, door.AccessRefused) { // the user's permissions may name the buffer with the cluster's site
 		return q, err
 	}
 	q, err = ensure(clusterSite, map[string]any{state.ArgQueueType: "quorum"})
@@ -279,8 +282,8 @@ func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 	return q, err
 }
 
-// checkUnused refuses a queue of this cluster that somebody has declared in the shovel's place, with arguments that may
-// drop or divert its messages. One that the shovel has bound before is its own, whatever was edited since.
+// checkUnused refuses a local queue that somebody else has declared under the buffer's name, with arguments that may drop or divert the
+// shovel's messages. A queue that was once bound to the source exchange is the shovel's own, whatever has been edited since.
 func (s *shovel) checkUnused(name string, want door.Table) (err error) {
 	if !s.from.URI.Local {
 		return nil
@@ -304,7 +307,7 @@ func (s *shovel) checkUnused(name string, want door.Table) (err error) {
 	return err
 }
 
-// predecessors are the queues that the shovel had before the one of this name.
+// predecessors returns the buffers that the shovel used before the one with this name.
 func (s *shovel) predecessors(name string) (found []string) {
 	if s.from.URI.Local {
 		s.View(func(st *state.State) { found = s.localBuffers(st, name) })
@@ -316,7 +319,8 @@ func (s *shovel) predecessors(name string) (found []string) {
 	if !s.from.URI.Local && s.hasLocalBuffer(s.from) {
 		found = append(found, s.bufferName(localSite))
 	}
-	// A queue of the name that this cluster has here was the shovel's for sure. Any other that is in use is not.
+	// A local queue named after this cluster's site was certainly the shovel's. Any other queue that has consumers belongs to somebody
+	// else.
 	return slices.DeleteFunc(found, func(other string) bool {
 		if s.from.URI.Local && other == s.bufferName(s.site.Name()) {
 			return false
@@ -336,10 +340,9 @@ func (s *shovel) hasLocalBuffer(c *bridge.Connection) (has bool) {
 	return has
 }
 
-// localBuffers finds the shovel's other queues in this cluster. Nothing records the names that the cluster had under
-// earlier releases, so a queue with any name in their place counts if it looks as they made it: a quorum queue. It might
-// still be that of another cluster's shovel of the same name. So it is taken only at the shovel's first start with this
-// buffer, or if it was unbound then.
+// localBuffers finds the shovel's other buffers in this cluster. The names that the cluster had under earlier releases are not recorded. A
+// queue with any site in its name therefore counts if it is a quorum queue, as those releases made it. It might still belong to another
+// cluster's shovel of the same name, so it is taken only at the shovel's first start with the present buffer, or if it was unbound then.
 func (s *shovel) localBuffers(st *state.State, name string) (found []string) {
 	bound := map[string]bool{}
 	for _, b := range st.BindingsFrom(s.from.VHost, *s.Source.Exchange) {

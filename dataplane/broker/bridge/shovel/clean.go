@@ -14,15 +14,16 @@ import (
 	"warren/metadata/state"
 )
 
-// cleaner is a shovel that has ended.
+// cleaner cleans up after a shovel from an exchange that was edited or deleted. It unbinds, empties or deletes the shovel's buffers, which
+// are the queues that the shovel has bound to its source exchange.
 type cleaner struct {
 	shovel
 	emptying *bridge.Progress // nil until messages may be moved
-	// finite: as last seen, the shovel deletes itself when it is done.
+	// finite is set if the shovel, in its last known definition, deletes itself when it is done.
 	finite  bool
 	present *state.Parameter // nil if the shovel was deleted
-	// elsewhere are addresses that do not lead to the buffer. Once the shovel runs there, a cluster of the same name looks
-	// like this one.
+	// elsewhere remembers addresses that were found not to lead to the buffer. The check cannot be repeated: once the shovel runs there, a
+	// cluster of the same name looks like this one.
 	elsewhere []parameter.URI
 }
 
@@ -37,7 +38,7 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 			return nil
 		}
 		s.finite = next.WholeQueue || next.Count >= 0
-	} else if s.finite { // it may have finished on another node, and nobody has given these messages up
+	} else if s.finite { // it may have finished on another node, so nobody chose to discard these messages
 		return nil
 	}
 	c, err := s.dial(ctx, s.Source.URIs)
@@ -55,15 +56,16 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	}
 	for _, name := range names {
 		err := s.cleanBuffer(ctx, c, name, now)
-		if err != nil && !amqpclient.Refused(err, door.AccessRefused) && !amqpclient.Missing(err) { // then it was never declared
+		// these two errors mean that the buffer was never declared
+		if err != nil && !amqpclient.Refused(err, door.AccessRefused) && !amqpclient.Missing(err) {
 			return fmt.Errorf("queue '%s' at %s: %w", name, c.URI.Redacted(), err)
 		}
 	}
 	return nil
 }
 
-// cleanBuffer deletes the buffer of a shovel that is gone. If the shovel has the source now, it gives up the old binding,
-// and a buffer that it does not find there is emptied and deleted.
+// cleanBuffer deletes the buffer if the shovel was deleted (now is nil). Otherwise now is the shovel's new source, and the old binding is
+// removed. If the new source does not lead to this buffer, the buffer is also emptied and deleted.
 func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name string, now *parameter.End) error {
 	if now == nil {
 		return c.DeleteUnshared(ctx, name)
@@ -79,7 +81,7 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 	if err := c.MayRemove(); err != nil {
 		return err
 	}
-	if used { // what both bindings match must always find one; the shovel reports it if this one cannot be made
+	if used { // bind first, so that no message matching both bindings is lost; the shovel reports a failure
 		_ = c.Do(func(ch *amqpclient.Channel) error { return ch.QueueBind(bindingOf(*now, name), false) })
 	}
 	err := c.Do(func(ch *amqpclient.Channel) error { return ch.QueueUnbind(was) })
@@ -89,7 +91,7 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 	return s.empty(ctx, c, name)
 }
 
-// finds reports whether a shovel from a source would find a buffer that c has.
+// finds reports whether a shovel with the given source would use the buffer that c reaches under this name.
 func (s *cleaner) finds(ctx context.Context, source parameter.End, c *bridge.Connection, name string) (bool, error) {
 	if source.Exchange == nil || reflect.DeepEqual(source.URIs, s.elsewhere) {
 		return false, nil
@@ -101,7 +103,7 @@ func (s *cleaner) finds(ctx context.Context, source parameter.End, c *bridge.Con
 	return found, err
 }
 
-// empty moves what a buffer holds to the destination that it was meant for, and then deletes the buffer.
+// empty moves a buffer's messages to their original destination, and then deletes the buffer.
 func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) (err error) {
 	if s.emptying == nil {
 		err := c.Retire(name, func(bridge.Backlog) (bool, error) { return false, bridge.ErrEmptying })

@@ -11,8 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// unbindFormer removes the bindings that the buffer had before edits. The job that an edit has ended does that, too, but only if it
-// reaches the source before its node stops.
+// unbindFormer removes the bindings that the shovel's queue at its source exchange (the buffer) had before the shovel was edited. The job
+// that an edit has ended also does that, but only if it reaches the source before its node stops.
 func (s *shovel) unbindFormer(ctx context.Context, buffer string) error {
 	p, own := s.Find(s.key.VHost, s.key.Name), bindingOf(s.Source, buffer)
 	if p == nil || len(p.Former) == 0 || state.SourceBindingOf(p.Value) != (state.SourceBinding{Exchange: own.Source, Key: own.RoutingKey}) {
@@ -39,7 +39,7 @@ func (s *shovel) unbindFormer(ctx context.Context, buffer string) error {
 		if err = fmt.Errorf("unbind queue '%s' from exchange '%s' with key '%s': %w", buffer, b.Exchange, b.Key, err); !amqpclient.Refused(err, door.AccessRefused) {
 			return err
 		}
-		// It may be gone already, or have been made by another user at another broker.
+		// The binding may be gone already, or have been made by another user at another broker.
 		s.progress.Warn("shovel may not remove a former binding; remove it if it exists", err)
 		note.Unbound = false
 	}

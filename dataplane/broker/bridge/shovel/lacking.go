@@ -9,14 +9,14 @@ import (
 	"warren/dataplane/stream"
 )
 
-// A queue's length leaves out the messages that its disks have lost, although another copy may bring them back. So a
-// shovel that is to move a queue's length ends only when no such copy is left.
+// A queue's length leaves out the messages that its disks have lost, although another copy of the queue may bring them back. A shovel with
+// src-delete-after = queue-length (WholeQueue) therefore ends only when no such copy is left.
 
 func (s *shovel) awaitsCopies() bool {
 	return s.WholeQueue && s.ConsumerArgs[stream.AwaitCopies] != false
 }
 
-// noteLacking is called before the queue is counted.
+// noteLacking records whether the queue awaits lost messages from another copy. It is called before the queue is counted.
 func (s *shovel) noteLacking(queue string) error {
 	if !s.awaitsCopies() {
 		return nil
@@ -31,7 +31,8 @@ func (s *shovel) noteLacking(queue string) error {
 	return nil
 }
 
-// awaitLacking is called when the shovel has moved what it had counted.
+// awaitLacking waits until no other copy can bring lost messages back. It is called when the shovel has moved all the messages that it had
+// counted.
 func (s *shovel) awaitLacking(ctx context.Context, queue string) error {
 	if !s.awaitsCopies() {
 		return nil

@@ -8,14 +8,14 @@ import (
 	"warren/metadata/state"
 )
 
-// Memory remembers which of a node's shovels have begun to move a queue's length. That outlasts
-// an edit, and a time without a majority. Its methods may be called from any goroutine, and on nil.
+// Memory remembers which of a node's shovels with src-delete-after = queue-length have already begun to move messages. This knowledge
+// survives an edit of the shovel, and a period without a majority. Its methods may be called from any goroutine, and on nil.
 type Memory struct {
 	mu       sync.Mutex
 	counting map[tenure]bool // see countsAgain
 }
 
-// tenure is the time for which a shovel is this node's.
+// tenure identifies the period for which a shovel is assigned to this node.
 type tenure struct {
 	key  bridge.Key
 	term uint64
@@ -26,8 +26,8 @@ func (t tenure) over(find func(vhost, name string) *state.Parameter) bool {
 	return p == nil || p.Term != t.term
 }
 
-// countsAgain notes that a job begins to move a queue's length, and reports whether one has done so before in this
-// tenure: before an edit, or before a time without a majority.
+// countsAgain records that a shovel begins to move as many messages as its queue holds. It reports whether the shovel has done so before in
+// this tenure, that is, before an edit or a period without a majority.
 func (m *Memory) countsAgain(t tenure, find func(vhost, name string) *state.Parameter) bool {
 	if m == nil {
 		return false

@@ -21,25 +21,25 @@ import (
 )
 
 const (
-	// noteEvery is how often a position that has changed is replicated. What was moved since comes twice after a crash.
+	// noteEvery is how often a changed position is replicated. Messages moved since the last time are moved again after a crash.
 	noteEvery = time.Second
-	// lastNoteTimeout is how long a shovel that ends tries to leave its position to the next node.
+	// lastNoteTimeout is how long a stopping shovel tries to replicate its position for the next node.
 	lastNoteTimeout = 2 * time.Second
-	// emptyStreamDoubt is how long a stream has to deliver a message although RabbitMQ calls it empty.
+	// emptyStreamDoubt is how long the shovel waits for a message from a stream that RabbitMQ reports as empty.
 	emptyStreamDoubt = 2 * time.Second
-	// unknownEnd stands for the end of a stream that has lost its last message. No position is behind it.
+	// unknownEnd stands for the end of a stream that has lost its last message. No position is beyond it.
 	unknownEnd = math.MaxInt64
 )
 
-// position is how far a shovel has come, over all attempts of this node.
+// position is a shovel's progress over all its attempts on this node: its offset in a source stream, and how many messages it has moved.
 type position struct {
-	// note replicates it, or writes the bookmark of a static shovel. It may be nil.
+	// note replicates the position, or writes the bookmark of a static shovel. It may be nil.
 	note func(context.Context, state.Position) error
-	// tenure names it in the node's Memory.
+	// tenure is the shovel's key in the node's Memory.
 	tenure tenure
-	// loaded: the position of the nodes before has been read.
+	// loaded is set once the position left by earlier nodes has been read.
 	loaded bool
-	// noStream: the source was found to be another kind of queue, and has not been consumed since.
+	// noStream is set if the source was found not to be a stream, and has not been consumed since.
 	noStream bool
 
 	mu        sync.Mutex
@@ -75,7 +75,7 @@ func (p *position) replicate(ctx context.Context) error {
 	return nil
 }
 
-// keepReplicated replicates the position from time to time, and once more when the result is called.
+// keepReplicated replicates the position periodically, and once more when stop is called.
 func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
 	running, cancel := context.WithCancel(ctx)
 	var noting sync.WaitGroup
@@ -100,8 +100,8 @@ func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
 	}
 }
 
-// loadPosition begins where the nodes before have stopped. It is called when the source is open: by then this node has
-// their last notes.
+// loadPosition resumes from the position that earlier nodes have replicated. It is called once the source is open, because by then this
+// node has their last updates.
 func (s *shovel) loadPosition() {
 	if s.position.loaded || s.Type == Static {
 		return
@@ -122,7 +122,7 @@ func (s *shovel) loadPosition() {
 // countsMessages reports whether src-delete-after is a number.
 func (s *shovel) countsMessages() bool { return s.Count >= 0 && !s.WholeQueue }
 
-// isStream asks the metadata about a queue of this cluster, and otherwise the source.
+// isStream reports whether the source queue is a stream. For a local queue it reads the metadata, and otherwise it asks the source broker.
 func (s *shovel) isStream(queue string) (is bool, err error) {
 	if _, named := s.ConsumerArgs[stream.OffsetHeader]; named {
 		return true, nil
@@ -134,7 +134,7 @@ func (s *shovel) isStream(queue string) (is bool, err error) {
 		})
 		return is, nil
 	}
-	if s.position.noStream { // the source logs each question as an error
+	if s.position.noStream { // cached, because the source logs each such probe as an error
 		return false, nil
 	}
 	is, err = s.from.IsStream(queue)
@@ -149,8 +149,8 @@ func (s *shovel) declaresSource(queue string) bool {
 	return !s.Source.Predeclared && (!wasStream || s.Source.QueueArgs[state.ArgQueueType] == "stream")
 }
 
-// streamName is state.Position.Source. It has three lines: the stream with its first offset, its cluster's name, and
-// that cluster's addresses.
+// streamName returns the value of state.Position.Source, which identifies the stream. It has three lines: the stream with the configured
+// start, its cluster's name, and that cluster's addresses.
 func (s *shovel) streamName(queue string) string {
 	var hosts []string
 	for _, u := range s.Source.URIs {
@@ -160,8 +160,8 @@ func (s *shovel) streamName(queue string) string {
 	return fmt.Sprintf("%q %q %q\n%q\n%q", s.from.VHost, queue, start, s.from.Cluster(), hosts)
 }
 
-// sameStream compares two results of streamName. A cluster may get another name or other addresses; with both, only
-// the messages can tell (claimPosition).
+// sameStream reports whether two results of streamName mean the same stream. The cluster's name or its addresses may have changed. If both
+// have, only the messages can show it (see claimPosition).
 func sameStream(a, b string) bool {
 	x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
 	return sameStart(a, b) && (x[1] == y[1] || x[2] == y[2])
@@ -181,25 +181,26 @@ func explicit(line string) string {
 	return line
 }
 
-// streamCursor follows the offsets of an attempt that reads a stream.
+// streamCursor tracks the offsets during one attempt that reads a stream.
 type streamCursor struct {
 	name     string
 	due      int64 // the offset that should come next; 0: any
 	caughtUp bool  // it began at the stream's end
-	// received is the position behind the last delivery, and passed is that behind the last one that was moved or kept.
-	// underWay are the positions behind the deliveries in between.
+	// received is the position after the last delivery, and passed is the position after the last delivery that was moved or kept. underWay
+	// holds the positions after the deliveries in between.
 	received, passed bridge.StreamPosition
 	underWay         []bridge.StreamPosition
 }
 
-// fingerprint is never 0. It leaves out the headers, which a broker may encode differently each time.
+// fingerprint returns a checksum of a message's body and ID, which is never 0. It leaves out the headers, which a broker may encode
+// differently each time.
 func fingerprint(d *amqpclient.Received) uint64 {
 	id := property.Edit(d.Properties).Text(property.MessageID)
 	return 1<<32 | uint64(crc32.Update(d.BodySum(), crc32.IEEETable, []byte(id)))
 }
 
-// checkPosition returns a position in the stream as it is now. A stream that was deleted and declared again is
-// shorter than the position, or has another message before it. AMQP offers no other way to tell.
+// checkPosition checks that a stored position still fits the stream, and otherwise resets it to the beginning. A stream that was deleted
+// and declared again is shorter than the position, or has another message just before it. AMQP offers no other way to detect that.
 func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Position, end int64) (state.Position, error) {
 	var replaced error
 	if at.Next > end {
@@ -225,9 +226,9 @@ func (s *shovel) checkPosition(ctx context.Context, queue string, at state.Posit
 	return at, nil
 }
 
-// claimPosition decides on a position that was noted under another cluster name and other addresses. That may have been
-// this cluster. A start that moves on with the stream or the time would then skip messages, so the position is given up
-// only if the stream contradicts it. Any other start repeats messages at worst.
+// claimPosition decides whether to keep a position that was recorded under another cluster name and other addresses, which may still mean
+// the same cluster. With a start relative to the stream's end or the current time, starting anew would skip messages, so the position is
+// kept unless the stream contradicts it. With any other start, starting anew at worst repeats messages.
 func (s *shovel) claimPosition(ctx context.Context, queue string, at state.Position, end int64) (state.Position, error) {
 	if sameStream(at.Source, s.cursor.name) || !sameStart(at.Source, s.cursor.name) {
 		return at, nil
@@ -255,12 +256,13 @@ func (s *shovel) claimPosition(ctx context.Context, queue string, at state.Posit
 	return at, nil
 }
 
-// enterStream returns the arguments of a consumer that starts at the shovel's position. A shovel without a position whose
-// start moves on with the stream or the time replicates its offset first, or its next attempt would skip messages.
+// enterStream returns the arguments of a consumer that starts at the shovel's position. If the shovel has no position, and its start is
+// relative to the stream's end or the current time, it first resolves and replicates the offset. Otherwise its next attempt would skip
+// messages.
 func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, error) {
 	args := bridge.Table(s.ConsumerArgs)
 	if _, chosen := args[stream.AwaitCopies]; !chosen && amqpclient.TakesResends(s.from.Server) {
-		args[stream.AwaitCopies] = true // it never comes back to an offset that it has passed
+		args[stream.AwaitCopies] = true // the shovel never returns to an offset that it has passed
 	}
 	s.cursor = &streamCursor{name: s.streamName(queue)}
 	end, err := s.from.StreamEnd(ctx, queue, emptyStreamDoubt)
@@ -285,7 +287,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 	offset, numbered := start.(int64)
 	atEnd := start == nil || start == "next" || named && start != "first" && end == 0
 	switch {
-	case unknown && (start == nil || named): // these starts move on with the stream or with the time
+	case unknown && (start == nil || named): // these starts are relative to the stream's end or the current time
 		at.Next, at.Last = 0, 0
 	case !sameStream(at.Source, s.cursor.name) && atEnd && end != unknownEnd:
 		at.Next, at.Last = end, 0
@@ -305,7 +307,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 	case !sameStream(at.Source, s.cursor.name) && numbered && offset >= 0 && offset <= end && end != unknownEnd:
 		at.Next, at.Last = offset, 0 // from now on a stream that is declared again is recognised
 	case !sameStream(at.Source, s.cursor.name):
-		return args, nil // the first delivery tells where that is
+		return args, nil // the first delivery reveals the offset
 	}
 	if at, err = s.checkPosition(ctx, queue, at, end); err != nil {
 		return nil, err
@@ -319,8 +321,8 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 	return args, s.position.replicate(ctx)
 }
 
-// nearEnd returns an offset that is not behind the end of a stream that has lost its last message. It is before the end
-// by as many messages as are lost, so the shovel may copy that many old ones, and skips none.
+// nearEnd estimates the end of a stream that has lost its last message. The result is too low by the number of lost messages, so the shovel
+// may copy that many old messages, but skips none.
 func (s *shovel) nearEnd(ctx context.Context, queue string) (int64, error) {
 	first, err := s.from.StreamStart(ctx, queue, "first", unknownEnd)
 	if err != nil {
@@ -360,7 +362,7 @@ func (s *shovel) delivered(ctx context.Context, d *amqpclient.Received) (before 
 	return before
 }
 
-// noteGap logs the offsets that the stream has passed over. RabbitMQ uses single offsets for records of its own.
+// noteGap warns if the stream has skipped offsets. A single offset is no gap at RabbitMQ, which uses those for records of its own.
 func (s *shovel) noteGap(offset int64) {
 	due := s.cursor.due
 	s.cursor.due = offset + 1
@@ -381,7 +383,7 @@ func (s *shovel) passed(n int, oldestKept *bridge.StreamPosition) {
 	s.position.change(func(p *state.Position) { p.Next, p.Last = at.Next, at.Last })
 }
 
-// moved counts messages that have arrived.
+// moved counts n messages that have reached the destination.
 func (s *shovel) moved(n int) {
 	if s.count.left > 0 {
 		s.count.left -= int64(n)

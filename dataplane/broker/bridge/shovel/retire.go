@@ -9,14 +9,15 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// retirements empty the earlier buffers that have unroutable messages, while the shovel goes on with its present buffer.
+// retirements tracks the background tasks that empty a shovel's earlier buffers with unroutable messages, while the shovel goes on with its
+// present buffer. A buffer is the queue that the shovel binds to its source exchange. To retire a buffer is to empty and delete it.
 type retirements struct {
 	running sync.WaitGroup
 	fail    context.CancelCauseFunc // ends the shovel's attempt
 }
 
-// retireEarlier retires the queues that a buffer has replaced. That lasts for as long as the destination refuses, so
-// meanwhile it keeps the buffer bound, and the waiting queues from expiring.
+// retireEarlier retires the queues that the buffer b has replaced. That can last for as long as the destination refuses messages, so
+// meanwhile it keeps b bound, and keeps the waiting queues from expiring.
 func (s *shovel) retireEarlier(ctx context.Context, b buffer, background *retirements) error {
 	for i, name := range b.earlier {
 		waiting := append([]string{b.name}, b.earlier[i+1:]...)
@@ -65,13 +66,13 @@ func (s *shovel) retireUntilKept(ctx context.Context, b buffer, name string, bac
 // retire moves the messages of one of a buffer's predecessors, and deletes that queue.
 func (s *shovel) retire(ctx context.Context, b buffer, name string) error {
 	err := s.from.RetireWhole(ctx, name, s.progress, s.emptier(ctx, name))
-	if err == nil && name == b.claimed && !s.count.reached() { // at its count, the shovel may have left messages there
+	if err == nil && name == b.claimed && !s.count.reached() { // a shovel that has reached its count may have left messages there
 		s.from.EndTakeover(b.name)
 	}
 	return err
 }
 
-// emptier moves the backlog of an earlier buffer.
+// emptier returns the function that moves the backlog of an earlier buffer.
 func (s *shovel) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
 	return func(left bridge.Backlog) (more bool, err error) {
 		s.progress.Warn("shovel empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))

@@ -8,14 +8,15 @@ import (
 	"warren/dataplane/broker/bridge"
 )
 
-// A queue's length leaves out what its broker holds for a connection that has fallen silent, and AMQP offers no way to
-// ask for that. So a shovel that is to move a queue's length counts for the last time only when the source must have
-// given up the shovel's former connections.
+// A queue's length leaves out the unacknowledged messages of a connection that has fallen silent, and AMQP offers no way to ask for them. A
+// shovel with src-delete-after = queue-length therefore counts the queue for the last time only when the source must have closed the
+// shovel's former connections.
 
-// awaitReturns is called when a shovel that was interrupted has moved what it had counted.
+// awaitReturns waits until the source must have requeued the messages of a lost connection. It is called when a shovel that was interrupted
+// has moved all the messages that it had counted.
 func (s *shovel) awaitReturns(ctx context.Context, lost bridge.LostConnection) error {
 	until := lost.ClosedBy(s.Source.URIs...).Add(drainedAfter)
-	if s.cursor != nil || !time.Now().Before(until) { // a stream holds nothing for its readers
+	if s.cursor != nil || !time.Now().Before(until) { // a stream requeues nothing
 		return nil
 	}
 	s.progress.Refused(fmt.Errorf("the source may hold messages for a lost connection until %s", until.UTC().Format(time.RFC3339)))

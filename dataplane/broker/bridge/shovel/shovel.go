@@ -26,9 +26,9 @@ type Config struct {
 	Cluster string
 	// OwnSite is the cluster's state.OwnSite.
 	OwnSite string
-	// Remove takes a shovel that is done out of the parameters.
+	// Remove deletes the runtime parameter of a shovel that has finished.
 	Remove func(context.Context, *state.Parameter) error
-	// Doubt is for how long a node that was declared down may still be at work.
+	// Doubt is how long a node that was declared down may still be running a shovel.
 	Doubt time.Duration
 	// Find returns the present parameter of a shovel; nil if there is none.
 	Find func(vhost, name string) *state.Parameter
@@ -36,12 +36,12 @@ type Config struct {
 	View func(func(*state.State))
 	// Note replicates a shovel's progress.
 	Note bridge.Note
-	// Memory outlasts the jobs.
+	// Memory holds the state that survives the replacement of a job.
 	Memory  *Memory
 	Sources bridge.Sources
 	// Bookmarks keep the positions of static shovels. It may be nil.
 	Bookmarks *Bookmarks
-	// Clock dates the messages; nil: this machine's does.
+	// Clock provides the timestamps for messages. If it is nil, the machine's clock is used.
 	Clock clock.Source
 }
 
@@ -52,26 +52,26 @@ func (c Config) now() clock.Real {
 	return clock.Read(c.Clock).Real
 }
 
-// Types of shovels: of a runtime parameter, or of a node's configuration file.
+// A dynamic shovel is defined by a runtime parameter, and a static one by a node's configuration file.
 const (
 	Dynamic = "dynamic"
 	Static  = "static"
 )
 
-// A shovel that is to move a queue's length ends early when it has had nothing to do for drainedAfter, and the queue is
-// empty. After a failure the source may take until drainedAfterFailure to take back what the last connection held.
+// A shovel with src-delete-after = queue-length ends early when it has been idle for drainedAfter and the queue is empty. After a failure
+// it waits for drainedAfterFailure, because the source may take that long to requeue the messages of the last connection.
 const (
 	drainedAfter        = 2 * time.Second
 	drainedAfterFailure = 2 * time.Minute
 )
 
-// Definition is what the status of a shovel's job is about.
+// Definition is a shovel's settings and type. It is the About of the shovel's bridge.Job, and so appears in its status.
 type Definition struct {
 	parameter.Shovel
 	Type string
 }
 
-// Job is the shovel of a parameter.
+// Job returns the job that runs the shovel of a runtime parameter.
 func (c Config) Job(p *state.Parameter) bridge.Job {
 	j := bridge.Job{
 		Key: bridge.Key{Kind: parameter.ComponentShovel, VHost: p.Vhost, Name: p.Name}, Version: fmt.Sprint(p.Version, " ", p.Term),
@@ -102,7 +102,7 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 	})
 }
 
-// Ended are the jobs of a parameter's earlier values that may have left a queue.
+// Ended returns the jobs of a parameter's earlier values, which may have left a queue at their source.
 func (c Config) Ended(p *state.Parameter) (jobs []bridge.Job) {
 	for _, source := range p.Sources {
 		if earlier := *p; source.Value != p.Value {
@@ -124,7 +124,7 @@ func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
 	return complete(j, first, false)
 }
 
-// complete gives a job its attempts, each of which begins as a copy of first. takenOver: another node has run it before.
+// complete sets a job's Run, in which each attempt begins as a copy of first. takenOver says that another node has run the job before.
 func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 	settings := first.Definition
 	j.Retry, j.About = settings.ReconnectDelay, settings
@@ -179,12 +179,12 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 // count is how many messages are left to move, over all attempts of this node.
 type count struct {
 	left  int64 // negative: no limit
-	known bool  // false: it is what is in the queue, up to most
+	known bool  // if false, left is yet to be taken from the queue's length, up to most
 	most  int64
-	// short: the queue is counted once more at the end. Its length leaves out what the node before still held, and after a failure
-	// messages whose acknowledgements were lost count twice.
+	// short is set if the count may be too low, so that the queue is counted once more at the end. The queue's length leaves out the
+	// messages that the previous node still held, and after a failure, messages whose acknowledgements were lost are counted twice.
 	short bool
-	// lacking: the queue has waited for lost messages since it was counted, so it is counted again when they are back.
+	// lacking is set if the queue has awaited lost messages from another copy since it was counted. It is counted again when they are back.
 	lacking bool
 }
 
@@ -197,7 +197,7 @@ func (c *count) learn(q door.QueueInfo) {
 
 func (c *count) reached() bool { return c.known && c.left == 0 }
 
-// shovel is one attempt.
+// shovel is the state of one attempt to run a shovel.
 type shovel struct {
 	Config
 	Definition
@@ -210,9 +210,9 @@ type shovel struct {
 	sizes      *bridge.Sizes
 	cursor     *streamCursor // nil unless the source is a stream
 	from, to   *bridge.Connection
-	receiver   *bridge.Receiver // in the place of from, with AMQP 1.0
-	sender     *bridge.Sender   // in that of to
-	properties property.List    // that replace those of the messages
+	receiver   *bridge.Receiver // replaces from for a source of AMQP 1.0
+	sender     *bridge.Sender   // replaces to for a destination of AMQP 1.0
+	properties property.List    // the properties that override those of the messages
 	kept       func()           // see bridge.Flow.Kept; it may be nil
 }
 
@@ -244,7 +244,7 @@ func (s *shovel) closeDestination() {
 	}
 }
 
-// atSource says where an error comes from.
+// atSource wraps an error with the source's address.
 func (s *shovel) atSource(err error) error {
 	if err == nil {
 		return nil
@@ -305,13 +305,13 @@ func (s *shovel) streamLength(ctx context.Context, name string) (uint32, error) 
 		return 0, err
 	}
 	first, err := s.from.StreamStart(ctx, name, "first", end)
-	if first == end { // it is slow, and too large a count ends at the stream's end
+	if first == end { // the stream was slow to deliver; too large a count is harmless
 		first = 0
 	}
 	return uint32(min(end-first, math.MaxUint32)), err
 }
 
-// flow leads from a queue at the source to the destination.
+// flow returns the bridge.Flow from a queue at the source to the shovel's destination.
 func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *bridge.Flow {
 	flow := &bridge.Flow{
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
@@ -360,7 +360,8 @@ func (s *shovel) dial(ctx context.Context, all []parameter.URI) (*bridge.Connect
 	return s.Dialer.DialAny(ctx, all, s.attempt, "/", "Shovel "+s.key.Name)
 }
 
-// openDestination connects again if the connection was lost. The source keeps its consumer meanwhile, and gets no message back.
+// openDestination opens a channel to the destination, and reconnects if the connection was lost. The source's consumer stays attached
+// meanwhile, so no message is requeued.
 func (s *shovel) openDestination(ctx context.Context) (*amqpclient.Channel, error) {
 	if s.to == nil || s.to.Err() != nil {
 		to, err := s.dial(ctx, s.Destination.URIs)
@@ -382,7 +383,8 @@ func (s *shovel) openDestination(ctx context.Context) (*amqpclient.Channel, erro
 	return ch, nil
 }
 
-// declared opens a channel and makes declarations on it. It returns the last queue, which is what the name "" stands for.
+// declared opens a channel and makes the declarations on it. It also returns the name of the last queue declared, for which the name ""
+// stands in AMQP.
 func declared(c *bridge.Connection, all []parameter.Declaration) (ch *amqpclient.Channel, last string, err error) {
 	if ch, err = c.Channel(); err != nil {
 		return nil, "", err

@@ -14,29 +14,29 @@ import (
 )
 
 const (
-	// lookInterval is how often the pager looks at the connections while memory is short, and idleInterval how often
-	// if it finds nothing that it could move.
+	// lookInterval is how often the pager checks the connections while memory is short. idleInterval applies instead if it finds nothing to
+	// move.
 	lookInterval = 20 * time.Millisecond
 	idleInterval = 250 * time.Millisecond
 	// stalledAfter is the value of Account.stalledChecks at which a connection counts as stalled. It has then released nothing between
 	// two checks.
 	stalledAfter = 2
-	// warnInterval is how often the log says that the spool takes nothing.
+	// warnInterval is how often the log warns that the spool cannot be written.
 	warnInterval = time.Minute
 )
 
 // Config of a Pager.
 type Config struct {
 	Pools memory.Pools
-	// Disk may be nil: then everything stays in memory.
+	// Disk is the space for the spool. If it is nil, everything stays in memory.
 	Disk spool.Disk
-	// Short, if not nil, reports whether the node has a memory alarm. Pager.Wake has to follow when one begins.
+	// Short, if not nil, reports whether the node has a memory alarm. The owner must call Pager.Wake when an alarm begins.
 	Short func() bool
 	Log   *slog.Logger
 }
 
-// Pager moves what clients do not read from memory to the spool while a pool of deliveries is full. Its methods may be
-// called from any goroutine.
+// Pager frees memory while a pool of deliveries is full, by moving the messages that clients do not read to the spool on disk. It diverts
+// the output of stalled connections (see Conn), and pages out Parked messages. Its methods may be called from any goroutine.
 type Pager struct {
 	pools  [classes]*memory.Pool
 	spool  *spool.Spool
@@ -44,11 +44,11 @@ type Pager struct {
 	short  func() bool
 	log    *slog.Logger
 	wake   chan struct{}
-	failed atomic.Pointer[error] // why the spool has refused the last write, if it has
+	failed atomic.Pointer[error] // the error of the last write to the spool, or nil
 	warned atomic.Int64          // when that refusal was last logged, in nanoseconds since 1970
 
 	mu       sync.Mutex
-	accounts list.List                  // of *Account: at least those that hold something
+	accounts list.List                  // of *Account: includes all that hold messages
 	places   map[*Account]*list.Element // each account's element in accounts
 	parked   [classes]list.List         // of *Parked that are in memory, the oldest first
 	known    map[fingerprint]*Parked    // the messages of ParkOnce
@@ -88,7 +88,8 @@ func (p *Pager) Spool() *spool.Spool { return p.spool }
 // Spooled is how many bytes wait on disk for their clients.
 func (p *Pager) Spooled() int64 { return p.spool.Bytes() }
 
-// Fault says why slow clients keep a pool of deliveries full; it is nil while the spool works or is not needed.
+// Fault returns the spool's write error if that lets slow clients keep a pool of deliveries full. It returns nil while the spool works or
+// is not needed.
 func (p *Pager) Fault() error {
 	if err := p.failed.Load(); err != nil && p.Full() {
 		return *err
@@ -156,14 +157,14 @@ func (p *Pager) look() (found bool) {
 	return found || p.Full()
 }
 
-// holders returns the accounts that hold something, and takes the others off the list.
+// holders returns the accounts that hold messages, and takes the others off the list.
 func (p *Pager) holders() (all []*Account) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for e := p.accounts.Front(); e != nil; {
 		a := e.Value.(*Account)
 		e = e.Next()
-		a.listed.Store(false) // first, so that Hold either is seen here or lists it again
+		a.listed.Store(false) // cleared first, so that a concurrent Hold is either seen here or lists the account again
 		if a.holds(small) || a.holds(large) {
 			a.listed.Store(true)
 			all = append(all, a)
@@ -218,14 +219,14 @@ func (p *Pager) put(b []byte) (spool.Extent, error) {
 // Full reports whether Reserve would wait.
 func (p *Pager) Full() bool { return p.pools[small].Full() || p.pools[large].Full() }
 
-// Reserve waits until messages of so many bytes may be read for a client, from this node or another. The caller counts
-// or parks them, and then calls release.
+// Reserve waits for memory to read messages of the given size for a client, from this node or another. The caller counts or parks the
+// messages, and then calls release.
 func (p *Pager) Reserve(ctx context.Context, bytes int64, who string) (release func(), err error) {
-	if err := p.pools[small].Take(ctx, 0, who); err != nil { // they may be many small ones
+	if err := p.pools[small].Take(ctx, 0, who); err != nil { // the bytes may turn out to be many small messages
 		return nil, err
 	}
 	return p.pools[large].Lease(ctx, bytes, who, ReadTerm)
 }
 
-// ReadTerm is for how long room is kept for an answer of another node.
+// ReadTerm is how long reserved memory is kept while another node's answer is awaited.
 const ReadTerm = 5 * time.Second

@@ -12,7 +12,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Shared is a message that is counted once, however many connections hold it.
+// Shared is a reference-counted message whose memory is charged once, however many connections hold it. A holder is the owner of one
+// reference.
 type Shared struct {
 	Message message.Message
 	pager   *Pager
@@ -20,7 +21,7 @@ type Shared struct {
 	parked  *Parked // under the pager's lock
 }
 
-// Share counts a message. The caller is its first holder.
+// Share charges a message to its memory pool. The caller is its first holder.
 func (p *Pager) Share(m message.Message) *Shared {
 	p.pools[classOf(&m)].Add(sizeOf(&m))
 	return p.counted(m)
@@ -43,8 +44,8 @@ func (s *Shared) Release() {
 	}
 }
 
-// Parked is a message that waits for its client, and that the pager may move to the spool meanwhile. Its fields are
-// guarded by the pager's lock, or never change.
+// Parked is a reference-counted message that waits for its client, and that the pager may move to the spool on disk meanwhile. Its fields
+// are guarded by the pager's lock, or never change.
 type Parked struct {
 	pager *Pager
 	head  message.Message // without properties and body
@@ -53,16 +54,16 @@ type Parked struct {
 	key   fingerprint // zero unless ParkOnce has made it
 
 	holders int
-	shared  *Shared        // nil: it is only in the spool
+	shared  *Shared        // the copy in memory; nil if the message is only in the spool
 	place   *list.Element  // in Pager.parked
-	stored  []spool.Extent // properties and body; nil: it was never moved
+	stored  []spool.Extent // the properties and the body in the spool; nil if never written
 }
 
-// Park takes a message that may have to wait for long. The caller is its first holder.
+// Park registers a message that may have to wait for a long time. The caller is its first holder.
 func (p *Pager) Park(m message.Message) *Parked { return p.Share(m).Park() }
 
-// Park turns the caller's hold on s into a hold on a Parked message, which the pager may move to the spool. All who park the same
-// s get the same Parked.
+// Park turns the caller's reference to s into a reference to a Parked message, which the pager may move to the spool. All callers that park
+// the same s get the same Parked.
 func (s *Shared) Park() *Parked {
 	p := s.pager
 	p.mu.Lock()
@@ -76,7 +77,7 @@ func (s *Shared) Park() *Parked {
 	m := &s.Message
 	k = &Parked{pager: p, head: *m, class: classOf(m), size: sizeOf(m), holders: 1}
 	k.head.Properties, k.head.Body = nil, nil
-	// The names would keep the buffer in which the message came.
+	// Without a copy, the names would keep alive the buffer in which the message arrived.
 	k.head.Exchange, k.head.RoutingKey = strings.Clone(m.Exchange), strings.Clone(m.RoutingKey)
 	k.keep(s)
 	p.mu.Unlock()
@@ -90,7 +91,7 @@ func (k *Parked) keep(s *Shared) {
 	k.place = k.pager.parked[k.class].PushBack(k)
 }
 
-// fingerprint tells a message from all others, by hashes with secret seeds.
+// A fingerprint identifies a message's content, using hashes with secret seeds.
 type (
 	seeds       [2]maphash.Seed
 	fingerprint struct {
@@ -108,7 +109,7 @@ func (s seeds) sum(b []byte) [2]uint64 {
 	return [2]uint64{maphash.Bytes(s[0], b), maphash.Bytes(s[1], b)}
 }
 
-// ParkOnce is Park for a message that other clients may have read for themselves, too: equal ones are held once.
+// ParkOnce is like Park, for a message that other clients may have read separately. Equal messages are stored only once.
 func (p *Pager) ParkOnce(m message.Message) *Parked {
 	key := fingerprint{m.Exchange, m.RoutingKey, m.Expiry, m.Persistent, p.seeds.sum(m.Properties), p.seeds.sum(m.Body)}
 	p.mu.Lock()
@@ -171,9 +172,8 @@ func (k *Parked) Load(ctx context.Context, who string) (*Shared, error) {
 	return s, nil
 }
 
-// LoadPart reads a part of the body from the spool, once its pool has room: at least n bytes starting at from, or all the rest.
-// The part is rounded to whole pieces, and at is its position in the body. The result has nothing but a body. Get must have
-// returned nil.
+// LoadPart reads a part of the body from the spool, once its pool has room: at least n bytes starting at from, or all the rest. The part is
+// rounded to whole pieces, and at is its position in the body. The result contains only a body. Get must have returned nil.
 func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Shared, at int64, err error) {
 	p := k.pager
 	p.mu.Lock()
@@ -249,8 +249,8 @@ func (k *Parked) forget() *Shared {
 	return s
 }
 
-// pageOut moves the oldest parked message of a class out of memory, and writes it to the spool unless it is there from before. It
-// returns false if there is no such message, or the disk does not take it.
+// pageOut moves the oldest parked message of a class out of memory, and writes it to the spool unless it is already there. It returns false
+// if there is no such message, or the write fails.
 func (p *Pager) pageOut(class int) bool {
 	p.mu.Lock()
 	oldest := p.parked[class].Front()

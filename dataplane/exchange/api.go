@@ -8,13 +8,14 @@ const (
 	Fanout  = "fanout"
 	Topic   = "topic"
 	Headers = "headers"
-	// ConsistentHash is RabbitMQ's plugin's; the binding key is a weight (see Weight).
+	// ConsistentHash is the type of RabbitMQ's consistent-hash plugin. The binding key is a weight (see Weight).
 	ConsistentHash = "x-consistent-hash"
 	// ModulusHash spreads routing keys evenly over the bindings, whatever their keys are.
 	ModulusHash = "x-modulus-hash"
-	// Random is a plugin's, too: each message goes to one of the bindings, whatever their keys are (Scratch.Pick).
+	// Random is the type of RabbitMQ's random exchange plugin. Each message goes to one of the bindings, whatever their keys are (see
+	// Scratch.Pick).
 	Random = "x-random"
-	// LocalRandom is Random among the queues that Message.Local names. RabbitMQ has it since 4.0.
+	// LocalRandom is like Random, but chooses among the queues that Message.Local accepts. RabbitMQ has it since 4.0.
 	LocalRandom = "x-local-random"
 )
 
@@ -27,8 +28,8 @@ func ValidType(typ string) bool {
 	return false
 }
 
-// Exchange is what routing needs to know of an exchange. The argument "alternate-exchange", a string, names where a message
-// goes that this exchange routes nowhere.
+// Exchange describes an exchange for routing. The string argument "alternate-exchange" names the exchange that gets the messages which this
+// one cannot route.
 type Exchange struct {
 	Name string
 	Type string
@@ -42,36 +43,36 @@ type Binding struct {
 	ToExchange  bool // Destination is an exchange, not a queue
 	Key         string
 	Args        map[string]any
-	// SkipsReserved: at a topic exchange, the binding matches no key that is Reserved.
+	// SkipsReserved makes a binding of a topic exchange ignore the keys that are Reserved.
 	SkipsReserved bool
 }
 
-// Reserved tells whether a key begins with $, which MQTT hides from a filter that begins with a wildcard.
+// Reserved reports whether a key begins with $. MQTT hides such keys from filters that begin with a wildcard.
 func Reserved(key string) bool { return key != "" && key[0] == '$' }
 
 func (b Binding) target() target { return target{b.Destination, b.ToExchange} }
 
-// Message is what routing looks at.
+// Message holds the parts of a message that routing needs.
 type Message struct {
 	Exchange string
 	// Key is the routing key; More are further keys of the same message (CC and BCC).
 	Key  string
 	More []string
-	// Headers gives the message's headers; it is called at most once per Route, and only if an exchange asks for them. nil
-	// is no headers.
+	// Headers returns the message's headers. It is called at most once per Route, and only if an exchange needs them. A nil function means
+	// no headers.
 	Headers func() map[string]any
 	// Property gives message_id, correlation_id or timestamp as text, "" if it is not there.
 	Property func(name string) string
-	// Local reports whether a queue's master is on the node that routes the message; nil: none is.
+	// Local reports whether a queue's master is on the node that routes the message. If it is nil, no queue is local.
 	Local func(queue string) bool
 }
 
-// UnknownExchangeError is what Declare, Bind and Route return for an exchange that the table does not hold.
+// UnknownExchangeError is returned by Bind and Route for an exchange that is not in the table.
 type UnknownExchangeError struct{ Name string }
 
 func (e *UnknownExchangeError) Error() string { return fmt.Sprintf("no exchange %q", e.Name) }
 
-// UnknownTypeError is what Declare returns for a type that is not ValidType.
+// UnknownTypeError is returned by Declare for a type that ValidType refuses.
 type UnknownTypeError struct{ Type string }
 
 func (e *UnknownTypeError) Error() string { return fmt.Sprintf("unknown exchange type %q", e.Type) }

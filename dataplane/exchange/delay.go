@@ -2,15 +2,15 @@ package exchange
 
 import "strconv"
 
-// Delayed is the type of exchanges that hold back messages with an x-delay header, and else route as the type in the argument
-// x-delayed-type does (RabbitMQ's delayed message exchange plugin).
+// Delayed is the type of exchanges that hold back messages with an x-delay header. Otherwise they route like the type in their argument
+// x-delayed-type (RabbitMQ's delayed message exchange plugin).
 const Delayed = "x-delayed-message"
 
 // MaxDelay is the longest delay in milliseconds. As in the plugin, a message with a longer one is not delayed at all.
 const MaxDelay = 1<<32 - 1
 
-// Delay is how many milliseconds a message with these headers is held back; 0: it is not. As in the plugin, a number may also be text or
-// have a fraction, and a negative one says that the message has been held back before.
+// Delay returns how many milliseconds a message with these headers is held back, or 0 if it is not. As in the plugin, the number may also
+// be a string or have a fraction, and a negative one means that the message has already been delayed.
 func Delay(headers map[string]any) int64 {
 	var ms int64
 	switch v := headers["x-delay"].(type) {
@@ -35,7 +35,7 @@ func Delay(headers map[string]any) int64 {
 	case float64:
 		ms = whole(v)
 	case string:
-		ms, _ = strconv.ParseInt(v, 10, 64) // what is no number delays nothing
+		ms, _ = strconv.ParseInt(v, 10, 64) // a string that is no number means no delay
 	}
 	if ms < 0 || ms > MaxDelay {
 		return 0
@@ -43,6 +43,7 @@ func Delay(headers map[string]any) int64 {
 	return ms
 }
 
+// whole truncates a delay to whole milliseconds, and returns 0 if it is out of range.
 func whole(v float64) int64 {
 	if v >= 0 && v <= MaxDelay {
 		return int64(v)
@@ -50,15 +51,15 @@ func whole(v float64) int64 {
 	return 0
 }
 
-// holds notes that a delayed exchange keeps the message, if it does.
+// holds reports whether a delayed exchange holds the message back, and if so records the exchange for Held.
 func (s *Scratch) holds(e *entry, m *Message) bool {
 	if !e.delayed {
 		return false
 	}
-	if !s.asked && m.Headers != nil {
+	if !s.headersLoaded && m.Headers != nil {
 		s.headers = m.Headers()
 	}
-	s.asked = true
+	s.headersLoaded = true
 	if Delay(s.headers) == 0 {
 		return false
 	}
@@ -66,5 +67,5 @@ func (s *Scratch) holds(e *entry, m *Message) bool {
 	return true
 }
 
-// Held are the exchanges that hold back the message that was routed last.
+// Held returns the exchanges that hold back the message that was routed last.
 func (s *Scratch) Held() []string { return s.held }

@@ -1,7 +1,7 @@
-// Package exchange routes: given the exchanges and bindings of one vhost, it tells which queues a message goes to.
+// Package exchange routes messages: given the exchanges and bindings of one vhost, it finds the queues to which a message goes.
 //
-// It is pure: a [Table] holds no lock, no clock and no network, and is changed only by its caller. Build one per vhost,
-// change it as the metadata changes ([Table.Declare], [Table.Bind], …: each costs about the size of the change), and ask
-// [Table.Route]. Route only reads, so any number of goroutines may call it at once, each with a [Scratch] of its own, while
-// nobody changes the table: the owner guards it with a sync.RWMutex or the like.
+// A [Table] uses no lock, clock or network, and only its caller changes it. Build one per vhost, update it as the metadata change
+// ([Table.Declare], [Table.Bind], …, each at a cost proportional to the change), and call [Table.Route]. Route only reads, so any number
+// of goroutines may call it at once, each with its own [Scratch], as long as nobody changes the table. The owner guards the table with a
+// sync.RWMutex or similar.
 package exchange

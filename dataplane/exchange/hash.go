@@ -8,18 +8,19 @@ import (
 	"strconv"
 )
 
-// A consistent-hash exchange (RabbitMQ's plugin rabbitmq_consistent_hash_exchange) sends each message to one of its bindings, by
-// a hash of the routing key, or of what the argument hash-header or hash-property names. A binding's key is its weight: its share of the
-// messages. A binding that comes or goes moves only what falls to it. Of several bindings of one target the heaviest counts: the plugin
-// takes the earliest, but bindings have no order that all nodes know after a restart.
+// A consistent-hash exchange (RabbitMQ's plugin rabbitmq_consistent_hash_exchange) sends each message to one of its bindings. It hashes the
+// routing key, or the header or property that the argument hash-header or hash-property names. A binding's key is its weight, which sets
+// its share of the messages. Adding or removing a binding moves only the keys that map to that binding. If a target has several bindings,
+// the heaviest counts. The plugin takes the earliest instead, but here bindings have no order that all nodes know after a restart.
 //
-// The targets are drawn by weighted rendezvous hashing: each gets a random time for the message's key, shorter the heavier it is, and the
-// first one wins. So a binding costs the same whatever its weight, and a message costs some 20 ns per binding.
+// The target is chosen by weighted rendezvous hashing: each target draws a pseudo-random time from the message's key, which tends to be
+// shorter for a higher weight, and the shortest wins. So a binding costs the same whatever its weight, and a message costs about 20 ns per
+// binding.
 
-// share is a target's part in the draw.
+// share is a target with its weight in the draw.
 type share struct {
 	to     target
-	seed   uint64 // of its name
+	seed   uint64 // the hash of the target's name
 	weight float64
 }
 
@@ -38,7 +39,8 @@ func hashOf(s string) uint64 {
 	return mix(h.Sum64())
 }
 
-// mix spreads what is left close together: by FNV of short inputs, or by the difference of two hashes.
+// mix scrambles the bits of x. It separates values that are close together, such as the FNV hashes of short inputs, or the XOR of two
+// hashes.
 func mix(x uint64) uint64 {
 	x ^= x >> 33
 	x *= 0xff51afd7ed558ccd
@@ -50,7 +52,7 @@ func mix(x uint64) uint64 {
 // Hashes says whether exchanges of a type send each key to one binding.
 func Hashes(typ string) bool { return typ == ConsistentHash || typ == ModulusHash }
 
-// setShare gives a target the weight of its bindings, or takes it out.
+// setShare recomputes a target's weight from its bindings, and removes the target if the weight is 0.
 func (e *entry) setShare(to target) {
 	weight := 0
 	for _, b := range e.bindings {
@@ -69,20 +71,20 @@ func (e *entry) setShare(to target) {
 	}
 }
 
-// routeHash adds the one target that the message falls to.
+// routeHash adds the one target that wins the draw for the message.
 func (e *entry) routeHash(s *Scratch, m *Message) bool {
 	if len(e.shares) == 0 {
 		return false
 	}
 	key, args := m.Key, e.Args
-	if e.Type == ModulusHash { // it has no arguments
+	if e.Type == ModulusHash { // this type ignores the hash arguments
 		args = nil
 	}
 	if name, ok := args["hash-header"].(string); ok {
-		if !s.asked && m.Headers != nil {
+		if !s.headersLoaded && m.Headers != nil {
 			s.headers = m.Headers()
 		}
-		s.asked = true
+		s.headersLoaded = true
 		key = fmt.Sprint(s.headers[name])
 	} else if name, ok := args["hash-property"].(string); ok && m.Property != nil {
 		key = m.Property(name)

@@ -30,7 +30,7 @@ func newHeadersRule(b Binding, id string) headersRule {
 	return r
 }
 
-// matches: a field without a value (nil) only asks that the header is there.
+// matches reports whether the headers satisfy the rule. A field with the value nil only requires that the header exists.
 func (r *headersRule) matches(headers map[string]any) bool {
 	for _, f := range r.fields {
 		v, there := headers[f.name]

@@ -4,16 +4,16 @@ package exchange
 // recent history exchange plugin).
 const History = "x-recent-history"
 
-// remember notes that an exchange adds the message to its history, unless the publisher has said not to.
+// remember records that an exchange adds the message to its history, unless the publisher has opted out with a header.
 func (s *Scratch) remember(e *entry, m *Message) {
-	if !s.asked && m.Headers != nil {
+	if !s.headersLoaded && m.Headers != nil {
 		s.headers = m.Headers()
 	}
-	s.asked = true
+	s.headersLoaded = true
 	if s.headers["x-recent-history-no-store"] != true {
 		s.remembered = append(s.remembered, e.Name)
 	}
 }
 
-// Remembered are the exchanges that add the message that was routed last to their history.
+// Remembered returns the exchanges that add the most recently routed message to their history.
 func (s *Scratch) Remembered() []string { return s.remembered }

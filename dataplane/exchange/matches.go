@@ -5,7 +5,7 @@ import "strings"
 // Matches reports whether a binding key of a topic exchange matches a routing key, as a Table with that one binding would.
 func Matches(pattern, key string) bool {
 	wanted, have := splitWords(pattern), splitWords(key)
-	var afterHash, skipped wordList // where to go on if the last # has to take one more word
+	var afterHash, skipped wordList // where to resume if the last # has to consume one more word
 	hashed := false
 	for have.any {
 		switch word, rest := wanted.cut(); {
@@ -34,7 +34,8 @@ func BeginsWithWildcard(pattern string) bool {
 	return first == "#" || first == "*"
 }
 
-// wordList are words with dots between them. It tells no word from one that is empty.
+// wordList is a sequence of words that are separated by dots. any is false for an empty list, which differs from a list with one empty
+// word.
 type wordList struct {
 	text string
 	any  bool

@@ -1,7 +1,7 @@
 package exchange
 
-// Patterns finds those of many binding keys that match a routing key, as a topic exchange does. Each key has a name. It
-// has one user at a time, and the zero value is ready.
+// Patterns finds the binding keys that match a routing key, as a topic exchange does. Each key is added under a name. It is not safe for
+// concurrent use. The zero value is ready.
 type Patterns struct {
 	trie    trie
 	matcher matcher
@@ -10,7 +10,7 @@ type Patterns struct {
 // Add adds a binding key under a name.
 func (p *Patterns) Add(key, name string) { p.trie.add(key, target{name: name}) }
 
-// Remove takes back one Add.
+// Remove undoes one Add.
 func (p *Patterns) Remove(key, name string) { p.trie.remove(key, target{name: name}) }
 
 // Match calls each with the names of the keys that match.

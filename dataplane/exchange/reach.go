@@ -1,8 +1,8 @@
 package exchange
 
-// Reach is Route for messages of which only the exchange is known, and the routing key if hasKey. It returns the queues
-// that such a message may go to; a queue's value says whether every such message does. A delay counts as passed. Without a
-// key, the default exchange may lead to any queue, and Reach names none.
+// Reach is like Route, for messages of which only the exchange is known, and the routing key if hasKey is set. It returns the queues that
+// such a message may reach; a queue's value is true if every such message does. Delays are ignored. Without a key, the default exchange may
+// lead to any queue, and Reach returns none.
 func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
 	queues, visited := map[string]bool{}, map[string]bool{}
 	var visit func(to target, certain bool)
@@ -28,7 +28,7 @@ func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
 	return queues
 }
 
-// candidates are the targets of the bindings that may match. exact says that they all do, whatever else a message has.
+// candidates returns the targets of the bindings that may match. exact is true if they all do match, whatever the rest of the message is.
 func (e *entry) candidates(key string, hasKey bool) (targets []target, exact bool) {
 	byKey := e.Type == Direct || e.Type == Topic
 	if exact = e.Type == Fanout || e.Type == History || (byKey && hasKey); !exact {

@@ -1,22 +1,22 @@
 package exchange
 
-// Scratch is the working memory of Route, so that routing allocates nothing once it is warm. One user at a time; the zero
+// Scratch is the working memory of Route. Reusing it lets routing run without allocations. It is not safe for concurrent use. The zero
 // value is ready.
 type Scratch struct {
-	// Pick decides where chance does. The caller gives it another value for each message; one that is routed again after a failure needs
-	// the same value, so that it goes the same way.
+	// Pick is the random number for exchanges that choose a binding by chance. The caller sets a new value for each message. A message that
+	// is routed again after a failure needs the same value, so that it takes the same route.
 	Pick uint64
 
-	queues  []string
-	seen    map[string]struct{} // of queues, once they are many
-	visited []string            // exchanges
-	headers map[string]any
-	asked   bool
-	pending []string // exchanges to go through
-	held    []string // exchanges
-	matcher matcher
+	queues        []string
+	seen          map[string]struct{} // an index of queues, once there are many
+	visited       []string            // the exchanges that the message has reached
+	headers       map[string]any
+	headersLoaded bool
+	pending       []string // the visited exchanges that have yet to route the message
+	held          []string // see Remembered
+	matcher       matcher
 
-	remembered []string // exchanges
+	remembered []string // see Held
 	picked     bool
 }
 
@@ -26,13 +26,14 @@ func (s *Scratch) Picked() bool { return s.picked }
 // Indirect reports whether the message that was routed last has passed more than one exchange.
 func (s *Scratch) Indirect() bool { return len(s.visited) > 1 }
 
-// smallSet is up to how many queues a linear search for duplicates is quicker than a map.
+// smallSet is the number of queues up to which a linear search for duplicates is faster than a map.
 const smallSet = 16
 
-// Route gives the queues that the message goes to, each once, in an order that follows from the table's changes: by the bindings, through exchanges bound
-// to exchanges (each is visited once, so cycles end), and, for an exchange that routes nowhere, through its alternate
-// exchange. The result is good until the next use of s. UnknownExchangeError: the message's exchange is not there; other
-// exchanges that are missing on the way lead nowhere.
+// Route returns the queues to which the message goes, each once, in an order that depends only on the sequence of the table's changes. It
+// follows bindings, including those between exchanges, and the alternate exchange of an exchange that finds no match. Each exchange is
+// visited once, so cycles end. The result is valid until the next use of s.
+//
+// Route returns UnknownExchangeError if the message's own exchange is missing. Other missing exchanges are skipped.
 func (t *Table) Route(s *Scratch, m Message) ([]string, error) {
 	s.reset()
 	if !t.Has(m.Exchange) {
@@ -63,10 +64,10 @@ func (t *Table) Route(s *Scratch, m Message) ([]string, error) {
 func (s *Scratch) reset() {
 	s.queues, s.visited, s.pending, s.held = s.queues[:0], s.visited[:0], s.pending[:0], s.held[:0]
 	clear(s.seen)
-	s.headers, s.asked, s.remembered, s.picked = nil, false, s.remembered[:0], false
+	s.headers, s.headersLoaded, s.remembered, s.picked = nil, false, s.remembered[:0], false
 }
 
-// visit has an exchange gone through, unless it was already.
+// visit schedules an exchange for routing, unless it was visited already.
 func (s *Scratch) visit(name string) {
 	for _, v := range s.visited {
 		if v == name {
@@ -109,7 +110,7 @@ func (s *Scratch) addTarget(to target) {
 	}
 }
 
-// addTargets reports whether there are any.
+// addTargets adds all targets, and reports whether there were any.
 func (s *Scratch) addTargets(ts *targets) bool {
 	for i := range ts.list {
 		s.addTarget(ts.list[i].target)
@@ -117,7 +118,7 @@ func (s *Scratch) addTargets(ts *targets) bool {
 	return len(ts.list) > 0
 }
 
-// route adds where e's bindings lead and reports whether any matched.
+// route adds the targets of e's matching bindings, and reports whether any matched.
 func (e *entry) route(s *Scratch, m *Message) bool {
 	switch e.Type {
 	case Fanout:
@@ -185,10 +186,10 @@ func (s *Scratch) addMatches(t *trie, key string) bool {
 }
 
 func (e *entry) routeHeaders(s *Scratch, m *Message) bool {
-	if !s.asked && m.Headers != nil && len(e.rules) > 0 {
+	if !s.headersLoaded && m.Headers != nil && len(e.rules) > 0 {
 		s.headers = m.Headers()
 	}
-	s.asked = s.asked || len(e.rules) > 0
+	s.headersLoaded = s.headersLoaded || len(e.rules) > 0
 	found := false
 	for i := range e.rules {
 		if e.rules[i].matches(s.headers) {

@@ -1,8 +1,8 @@
 package exchange
 
-// Table holds the exchanges and bindings of one vhost. The default exchange "" is always there and routes to the queue of the
-// key's name; whether such a queue exists is the caller's to know. Not safe for changes alongside other calls (see the
-// package's documentation).
+// Table holds the exchanges and bindings of one vhost. The default exchange "" always exists, and routes to the queue that the key names;
+// the caller must check whether that queue exists. A change must not run concurrently with any other call (see the package's
+// documentation).
 type Table struct {
 	exchanges map[string]*entry
 }
@@ -13,11 +13,11 @@ type bindingID struct {
 	args string
 }
 
-// entry is one exchange with what its type needs for routing.
+// entry is one exchange, with the index of its bindings that its type needs for routing.
 type entry struct {
 	Exchange
 	alternate string
-	delayed   bool // Type is that of x-delayed-type
+	delayed   bool // a delayed exchange; Type then holds its x-delayed-type
 	bindings  map[bindingID]Binding
 
 	all        targets             // fanout, x-random
@@ -31,8 +31,8 @@ type entry struct {
 // NewTable makes a table that holds the default exchange only.
 func NewTable() *Table { return &Table{exchanges: make(map[string]*entry)} }
 
-// Declare adds an exchange; if one of the name is there, its arguments are replaced and its bindings stay, provided that
-// the type is the same (else it begins anew). It fails with UnknownTypeError.
+// Declare adds an exchange. If one with that name and type exists, its arguments are replaced and its bindings stay. With another type, it
+// starts without bindings. Declare fails with UnknownTypeError.
 func (t *Table) Declare(x Exchange) error {
 	if !ValidType(x.Type) {
 		return &UnknownTypeError{x.Type}
@@ -54,15 +54,14 @@ func (t *Table) Declare(x Exchange) error {
 	return nil
 }
 
-// Delete drops an exchange with the bindings of which it is the source. Bindings that lead to it are the caller's to
-// unbind; until then they lead nowhere.
+// Delete drops an exchange with the bindings of which it is the source. The caller must remove the bindings that lead to it; until then
+// they lead nowhere.
 func (t *Table) Delete(name string) { delete(t.exchanges, name) }
 
 // Has tells whether the exchange is there; the default exchange always is.
 func (t *Table) Has(name string) bool { return name == "" || t.exchanges[name] != nil }
 
-// Bind adds a binding; one that is there already stays as it is. The source must be there (UnknownExchangeError); the
-// destination need not.
+// Bind adds a binding, unless it exists already. The source must exist (UnknownExchangeError); the destination need not.
 func (t *Table) Bind(b Binding) error {
 	e := t.exchanges[b.Source]
 	if e == nil {
@@ -98,7 +97,7 @@ func (e *entry) trieOf(b Binding) *trie {
 	return &e.topic
 }
 
-// Unbind takes a binding away and tells whether it was there.
+// Unbind removes a binding, and reports whether it existed.
 func (t *Table) Unbind(b Binding) bool {
 	e := t.exchanges[b.Source]
 	if e == nil {

@@ -1,16 +1,16 @@
 package exchange
 
-// target is where a binding leads.
+// target is the destination of a binding: a queue or an exchange.
 type target struct {
 	name       string
 	toExchange bool
 }
 
-// targets is a set of targets in an order that follows from the changes alone. It counts, per target, the bindings that
-// lead there (several may: with different arguments).
+// targets is a set of targets whose order depends only on the sequence of changes. It counts the bindings that lead to each target, because
+// several with different arguments may.
 type targets struct {
 	list  []counted
-	index map[target]int // where in list; only once the list is long
+	index map[target]int // positions in list; built only once the list is long
 }
 
 type counted struct {
@@ -18,7 +18,7 @@ type counted struct {
 	n int
 }
 
-// indexFrom is how long a list is searched without an index.
+// indexFrom is the longest list that is searched without an index.
 const indexFrom = 16
 
 func (t *targets) len() int { return len(t.list) }

@@ -9,7 +9,7 @@ type trie struct{ root node }
 type node struct {
 	children map[string]*node
 	targets  targets
-	// hash: the node is a "#"; nested: and another "#" is above it, so that it can be reached more than once.
+	// hash is set if the node's word is "#". nested is set if an ancestor is a "#" too, so that the node can be reached more than once.
 	hash, nested bool
 }
 
@@ -29,7 +29,7 @@ func (t *trie) add(key string, to target) {
 	n.targets.add(to)
 }
 
-// words are those of a key; an empty one has none, as with RabbitMQ.
+// words splits a key at its dots. As in RabbitMQ, an empty key has no words.
 func words(key string) []string {
 	if key == "" {
 		return nil
@@ -37,7 +37,7 @@ func words(key string) []string {
 	return strings.Split(key, ".")
 }
 
-// remove takes one binding away, and the nodes that nothing else needs.
+// remove removes one binding, and prunes the nodes that become empty.
 func (t *trie) remove(key string, to target) {
 	path := []*node{&t.root}
 	words := words(key)
@@ -56,16 +56,16 @@ func (t *trie) remove(key string, to target) {
 
 func (n *node) empty() bool { return len(n.children) == 0 && n.targets.len() == 0 }
 
-// matcher walks a trie along the words of a key, at all nodes at once that the words so far lead to. A "#" that was reached
-// stays. A node is never held twice, so the work is at most nodes times words, whatever the patterns.
+// matcher matches a routing key against a trie, word by word. It tracks all nodes that the words so far lead to. A "#" node stays active
+// once it is reached. No node is tracked twice, so the work is at most nodes times words, whatever the patterns are.
 type matcher struct {
-	at     []*node // reached by exactly the words so far
+	at     []*node // the nodes reached by exactly the words so far
 	next   []*node
-	hashes []*node // reached "#"
+	hashes []*node // the "#" nodes reached so far
 	nested map[*node]struct{}
 }
 
-// match leaves what matches in m.at and m.hashes.
+// match leaves the nodes that match the key in m.at and m.hashes.
 func (m *matcher) match(t *trie, key string) {
 	m.at, m.hashes = append(m.at[:0], &t.root), m.hashes[:0]
 	clear(m.nested)
@@ -87,7 +87,7 @@ func (m *matcher) match(t *trie, key string) {
 	}
 }
 
-// step goes from n over one word.
+// step adds the children of n that match one word to m.next.
 func (m *matcher) step(n *node, word string) {
 	if len(n.children) == 0 {
 		return
@@ -100,7 +100,7 @@ func (m *matcher) step(n *node, word string) {
 	}
 }
 
-// reach adds the "#" that n leads to without a word.
+// reach adds the "#" nodes that follow n without consuming a word.
 func (m *matcher) reach(n *node) {
 	for h := n.children["#"]; h != nil; h = h.children["#"] {
 		if h.nested {

@@ -11,8 +11,8 @@ import (
 
 func sortedKeys(m map[string]any) []string { return slices.Sorted(maps.Keys(m)) }
 
-// equal compares two field values as RabbitMQ does: numbers by value, whatever their types, and texts and octets alike; what is
-// within lists and tables, and everything else, by type and value.
+// equal compares two field values as RabbitMQ does. Numbers are compared by value, whatever their types, and strings equal byte strings
+// with the same content. All other values, including the elements of lists and tables, must have the same type and value.
 func equal(a, b any) bool {
 	an, aSigned, aInt := integer(a)
 	bn, bSigned, bInt := integer(b)
@@ -88,14 +88,14 @@ func integer(v any) (bits uint64, negative, ok bool) {
 	case uint64:
 		return v, false, true
 	}
-	if r := reflect.ValueOf(v); r.Kind() == reflect.Uint64 { // a time is an integer too
+	if r := reflect.ValueOf(v); r.Kind() == reflect.Uint64 { // a timestamp counts as an integer
 		return r.Uint(), false, true
 	}
 	return 0, false, false
 }
 
-// identity is a binding's arguments in a canonical form. It tells types apart as the metadata do: if two of their bindings were
-// one here, the removal of either would end both.
+// identity returns a binding's arguments in a canonical form. It distinguishes types as the metadata do. If two bindings in the metadata
+// had the same identity here, removing either would remove both.
 func identity(args map[string]any) string {
 	if len(args) == 0 {
 		return ""

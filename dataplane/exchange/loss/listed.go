@@ -16,7 +16,7 @@ func TopologyOf(queues map[string]*Queue, exchanges []info.Exchange, bindings []
 			args[name] = value
 		}
 		if table.Declare(exchange.Exchange{Name: x.Name, Type: x.Type, Args: args}) != nil {
-			// Any binding of a plugin's exchange may match, as with headers.
+			// An unknown type belongs to a plugin. Any of its bindings may match, as with a headers exchange.
 			_ = table.Declare(exchange.Exchange{Name: x.Name, Type: exchange.Headers, Args: args})
 		}
 	}

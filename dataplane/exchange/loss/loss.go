@@ -1,6 +1,6 @@
-// Package loss predicts which messages an operation would lose. A tool describes the queues, and the messages that would
-// arrive in them or die there; [Topology.Predict] follows the dead letters, and says where messages end. The package is
-// pure: the facts and the wording are the tool's (docs/reference/rules/messages.md, What commands foresee).
+// Package loss predicts which messages an operation would lose. A tool describes the queues, and the messages that would arrive in them or
+// expire there. [Topology.Predict] follows the resulting dead letters, and reports where messages are lost. The package does no I/O: the
+// tool supplies the facts and words the result (docs/reference/rules/messages.md, What commands foresee).
 package loss
 
 import (
@@ -39,7 +39,8 @@ func (l Limits) Exceeded(by Amount) bool {
 	return least.Messages > 0
 }
 
-// excess is how much of an amount has to go, at least and at most. The sizes of single messages are not known.
+// excess returns lower and upper bounds for the part of an amount that exceeds the limits. Only bounds are possible, because the sizes of
+// single messages are unknown.
 func (l Limits) excess(of Amount) (least, most Amount) {
 	if l.MaxLength != nil && of.Messages > *l.MaxLength {
 		least.Messages = of.Messages - *l.MaxLength
@@ -51,16 +52,17 @@ func (l Limits) excess(of Amount) (least, most Amount) {
 	return least, most
 }
 
-// Queue is what a prediction knows of a queue.
+// Queue describes a queue for a prediction.
 type Queue struct {
 	Limits
-	// Refuses says that the full queue refuses messages. Otherwise messages die to make room.
+	// Refuses is set if the full queue refuses new messages. Otherwise it drops or dead-letters old ones to make room.
 	Refuses bool
-	// Holds is what counts against the limits before the operation.
+	// Holds is the amount that counts against the limits before the operation.
 	Holds Amount
-	// Expires says that all messages which arrive expire in the queue, within the time that the tool looks ahead.
+	// Expires is set if all arriving messages expire in the queue, within the period that the tool considers.
 	Expires bool
-	// DeadLetters is nil without a dead letter exchange. With KeepsLetters, a letter waits until a queue takes it.
+	// DeadLetters is where dead letters are published, or nil without a dead letter exchange. With KeepsLetters, a dead letter waits until
+	// a queue accepts it.
 	DeadLetters  *Address
 	KeepsLetters bool
 	// Keys are all routing keys that the queue's messages can have; nil if they can have any.
@@ -69,7 +71,8 @@ type Queue struct {
 	Shovels []Address
 }
 
-// BoundBy adds to Keys what a binding to the queue lets in. Keys begins with the queue's name, for the default exchange.
+// BoundBy updates Keys for a binding to the queue. A binding that is not for one literal key makes Keys nil. Keys must start with the
+// queue's name, for the default exchange.
 func (q *Queue) BoundBy(exchangeType, key string) {
 	literal := exchangeType == exchange.Direct || (exchangeType == exchange.Topic && !strings.ContainsAny(key, "*#"))
 	if !literal {
@@ -79,7 +82,7 @@ func (q *Queue) BoundBy(exchangeType, key string) {
 	}
 }
 
-// Topology has the queues and bindings. They are looked up, so that a prediction costs only as much as it touches.
+// Topology provides the queues and bindings through lookup functions, so that a prediction pays only for the queues that it touches.
 type Topology struct {
 	// Queue returns nil for a queue that does not exist, or that does not outlast the operation.
 	Queue func(Name) *Queue
@@ -87,48 +90,50 @@ type Topology struct {
 	Reach func(Address) map[string]bool
 }
 
-// Arrival is what an operation does to a queue: messages are published to it or return to it, or they are Dying there.
-// A publish that the queue refuses is no loss, since the publisher still has the message.
+// Arrival is an operation's effect on one queue: messages are published or requeued to it or, if Dying is set, are dead-lettered from it. A
+// publish that the queue refuses is no loss, because the publisher still has the message.
 type Arrival struct {
 	Queue Name
 	Amount
 	Dying bool
 }
 
-// Cause is why messages leave the queue at which they are lost.
+// Cause is the reason why messages are lost at a queue.
 type Cause uint8
 
-// The causes. After Expired and Overflow, no queue gets the dead letters.
+// The causes. Expired and Overflow are losses only if no queue receives the dead letters.
 const (
 	Expired  Cause = iota // the messages expire, or are those of a Dying arrival
 	Overflow              // the queue is too long
 	Refused               // the full queue refuses the dead letters of another
 )
 
-// Loss is the end of up to so many Messages at a Queue, because of the arrival at Origin.
+// Loss says that at most Messages messages are lost at Queue, because of the arrival at Origin.
 type Loss struct {
 	Queue, Origin Name
 	Cause         Cause
 	Messages      int64
-	// Certain says that messages are lost at the queue if the facts are right. Any other loss is possible.
+	// Certain is set if messages will be lost at the queue, provided that the facts are right. Otherwise the loss is only possible.
 	Certain bool
-	// ByRouting marks a possible loss of dead letters that have a route for some keys or headers, and perhaps for all that occur.
+	// ByRouting marks a loss that depends on routing: the dead letters have a route for some keys or headers, perhaps for all that actually
+	// occur.
 	ByRouting bool
 }
 
-// Visit is how much a queue gets at most. From is the queue that has passed messages to it first.
+// Visit is the most that a queue receives from other queues. From is the first queue that passed messages to it.
 type Visit struct {
 	Queue, From Name
 	Amount
 }
 
-// Outcome is a prediction. A Visit stands behind that of its From.
+// Outcome is the result of a prediction. In Visits, a queue comes after its From.
 type Outcome struct {
 	Losses []Loss
 	Visits []*Visit
 }
 
-// Risks are the losses for which a tool refuses. It leaves out those ByRouting, which nearly every dead letter exchange has.
+// Risks returns the losses for which a tool refuses the operation. It omits those with ByRouting, which nearly every dead letter exchange
+// has.
 func (o Outcome) Risks() []Loss {
 	return slices.DeleteFunc(slices.Clone(o.Losses), func(l Loss) bool { return l.ByRouting })
 }

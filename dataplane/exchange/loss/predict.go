@@ -5,42 +5,47 @@ import (
 	"slices"
 )
 
-// mostWays is on how many ways the messages of one arrival are followed into a queue. Beyond it, their number is Unbounded.
-const mostWays = 64
+// maxPaths is the number of paths along which the messages of one arrival are followed into a queue. Beyond that, the queue is assumed to
+// receive an Unbounded amount.
+const maxPaths = 64
 
-// flow is a batch of messages on its way. Its size lies between two bounds.
+// flow is a batch of messages that moves from one queue to another in the prediction. least and most bound its size.
 type flow struct {
 	least, most Amount
-	// diedIn are queues in which each of the messages has died. The broker drops a dead letter that comes to one again.
+	// diedIn lists the queues from which all of the messages were dead-lettered. The broker drops a dead letter that returns to one of
+	// them.
 	diedIn []*station
-	// mixed says that a length limit has pushed the messages out, so that they may have died in further queues before.
+	// mixed is set if a length limit has pushed the messages out. They may then be older messages, which were dead-lettered from further
+	// queues before.
 	mixed bool
 }
 
-// station is a queue during a prediction.
+// station is the simulated state of a queue during a prediction. feeds holds the queues to which it has passed messages.
 type station struct {
 	*Queue
 	name        Name
-	least, most Amount // what the queue has held and got
+	least, most Amount // bounds of the queue's initial content plus all that it has received
 	visit       *Visit
 	feeds       map[*station]bool
 }
 
+// prediction is the state of one Predict. origin is the queue of the current arrival, and paths counts how often that arrival has reached
+// each queue.
 type prediction struct {
 	Topology
 	Outcome
 	stations map[Name]*station
 	origin   Name
-	ways     map[*station]int
-	// unsure says that mixed letters have gone round, or that ways were left out. No loss is certain then.
+	paths    map[*station]int
+	// unsure is set if mixed dead letters have formed a cycle, or maxPaths was exceeded. No loss is certain then.
 	unsure bool
 }
 
-// Predict says what becomes of the arrivals. They share the room of the queues in their order.
+// Predict simulates the arrivals in order, so that earlier ones use up the queues' room first, and returns the resulting losses.
 func (t Topology) Predict(arrivals ...Arrival) Outcome {
 	p := prediction{Topology: t, stations: map[Name]*station{}}
 	for _, a := range arrivals {
-		p.origin, p.ways = a.Queue, map[*station]int{}
+		p.origin, p.paths = a.Queue, map[*station]int{}
 		switch s, f := p.station(a.Queue), (flow{least: a.Amount, most: a.Amount}); {
 		case s == nil:
 		case a.Dying:
@@ -69,7 +74,8 @@ func (p *prediction) lose(at *station, cause Cause, f flow, certain, byRouting b
 	p.Losses = append(p.Losses, Loss{at.name, p.origin, cause, f.most.Messages, certain && f.least.Messages > 0, byRouting})
 }
 
-// arrive puts messages into a queue. refusalLoses says that their sender does not keep those that the queue refuses.
+// arrive adds messages to a queue, and follows those that its shovels, its expiry or its length limits move on. refusalLoses is set if the
+// sender does not keep the messages that the queue refuses.
 func (p *prediction) arrive(s *station, f flow, refusalLoses bool) {
 	leastBefore, _ := s.excess(s.least)
 	_, mostBefore := s.excess(s.most)
@@ -100,7 +106,7 @@ func (p *prediction) arrive(s *station, f flow, refusalLoses bool) {
 	}
 }
 
-// follow takes the messages that die in a queue to the queues that get their dead letters, or notes their loss.
+// follow passes the messages that expire or overflow in a queue to the queues that receive its dead letters, or records their loss.
 func (p *prediction) follow(s *station, f flow, cause Cause) {
 	if f.most.Messages == 0 {
 		return
@@ -114,9 +120,9 @@ func (p *prediction) follow(s *station, f flow, cause Cause) {
 			continue
 		}
 		switch {
-		case perhapsCycle && !targets[name] && next.saturated(): // a search for a further cycle is costly, and would change no verdict
+		case perhapsCycle && !targets[name] && next.saturated(): // searching for another cycle is costly, and would not change the result
 			perhapsTaken = true
-		case f.mixed && next.leadsTo(s, map[*station]bool{}): // each letter that gets in may push out another, round after round
+		case f.mixed && next.leadsTo(s, map[*station]bool{}): // a cycle: each dead letter that enters may push out another, without end
 			perhapsCycle, p.unsure = true, true
 			letters.least, letters.most = Amount{}, Amount{Unbounded, Unbounded}
 		case targets[name]:
@@ -138,8 +144,8 @@ func (p *prediction) pass(from, to *station, f flow, refusalLoses bool) {
 		to.visit = &Visit{Queue: to.name, From: from.name}
 		p.Visits = append(p.Visits, to.visit)
 	}
-	p.ways[to]++
-	if p.ways[to] > mostWays {
+	p.paths[to]++
+	if p.paths[to] > maxPaths {
 		f, p.unsure = flow{most: Amount{Unbounded, Unbounded}, mixed: true}, true
 	}
 	if !to.saturated() {
@@ -148,10 +154,10 @@ func (p *prediction) pass(from, to *station, f flow, refusalLoses bool) {
 	}
 }
 
-// saturated reports whether the queue has got an Unbounded number of messages, so that all that can follow has been noted.
+// saturated reports whether the queue has received an Unbounded number of messages, so that all possible consequences are already recorded.
 func (s *station) saturated() bool { return s.visit != nil && s.visit.Messages >= Unbounded }
 
-// leadsTo reports whether messages have been passed from s to another queue, by any way.
+// leadsTo reports whether messages have been passed from s to other, directly or through further queues.
 func (s *station) leadsTo(other *station, seen map[*station]bool) bool {
 	if s.feeds[other] {
 		return true
@@ -165,8 +171,8 @@ func (s *station) leadsTo(other *station, seen map[*station]bool) bool {
 	return false
 }
 
-// Targets returns the queues to which a queue's dead letters may be routed, as Reach does. anywhere says that they go
-// through the default exchange with unknown keys, and so may reach any queue.
+// Targets returns the queues to which a queue's dead letters may be routed, in the form of Reach. anywhere is set if they go through the
+// default exchange with unknown keys, and so may reach any queue.
 func (t Topology) Targets(q *Queue) (targets map[string]bool, anywhere bool) {
 	if q.DeadLetters == nil {
 		return nil, false

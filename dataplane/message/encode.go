@@ -9,11 +9,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Version of the encoding. A reader takes any version that only adds fields behind those it knows; a change that does not
-// get a new number and a feature flag (design/upgrades.md).
+// Version is the version of the encoding. Fields may be added at the end without changing it, because readers skip them. Any other change
+// needs a new number and a feature flag (design/upgrades.md).
 const Version = 1
 
-// ErrVersion: the message was written by a version whose encoding this one does not know.
+// ErrVersion reports that a message has an encoding which this version does not know.
 var ErrVersion = errors.New("unknown message version")
 
 const (
@@ -22,14 +22,14 @@ const (
 	hopsShift      = 2
 )
 
-// Append adds m to b as a msgpack array
+// Append adds m to b as a msgpack array:
 //
-//	[version, flags (1: persistent; from 4 on: hops), priority, expiry, exchange, routing key, properties, body]
+//	[version, flags (bit 0: persistent; from bit 2: hops), priority, expiry, exchange, routing key, properties, body]
 //
-// of which all but properties and body take 8 bytes and the two names for most messages. Decode reads it.
+// For most messages, the fields other than the two names, the properties and the body take 8 bytes. Decode reads the result.
 func Append(b []byte, m *Message) []byte { return bigcopy.Append(AppendHead(b, m), m.Body) }
 
-// InPlace is the size from which on a body is sent from where it is, behind what AppendHead has made: a copy would cost more.
+// InPlace is the size from which a body is not copied, but sent from its own memory after the output of AppendHead.
 const InPlace = 512
 
 // AppendHead is Append without the bytes of the body, which are the end of the encoding.
@@ -49,12 +49,12 @@ func AppendHead(b []byte, m *Message) []byte {
 	return fastmsgpack.AppendBytesHeader(b, len(m.Body))
 }
 
-// Size is at least what Append adds for m, for a buffer of the right size.
+// Size returns an upper bound for the bytes that Append adds for m.
 func Size(m *Message) int {
 	return 40 + len(m.Exchange) + len(m.RoutingKey) + len(m.Properties) + len(m.Body)
 }
 
-// Split returns the body if it is to be sent in place, else nil, and at least the size of the encoding without it.
+// Split returns the body if it is large enough to be sent in place, and otherwise nil. size is an upper bound for the rest of the encoding.
 func Split(m *Message) (inPlace []byte, size int) {
 	if len(m.Body) < InPlace {
 		return nil, Size(m)
@@ -88,7 +88,7 @@ func Decode(r *fastmsgpack.Reader) (Message, error) {
 	return m, nil
 }
 
-// Parse reads a message that is all of b (see Decode).
+// Parse is like Decode, for a buffer that contains exactly one message.
 func Parse(b []byte) (Message, error) {
 	r := fastmsgpack.NewReader(b)
 	m, err := Decode(&r)

@@ -12,20 +12,21 @@ type Message struct {
 	Body       []byte
 	Persistent bool  // delivery-mode 2
 	Priority   uint8 // from the properties
-	// Hops is how often the broker has dead-lettered it since a client last published or rejected it, up to MaxHops.
+	// Hops counts how often the broker has dead-lettered the message since a client last published or rejected it, up to MaxHops.
 	Hops uint8
-	// FansOut: it takes much memory in all the queues that this node is sending it to. That is neither sent nor stored.
+	// FansOut is set if the message's copies for all its target queues take much memory on this node; see For. The flag is neither sent nor
+	// stored.
 	FansOut bool
-	Expiry  clock.Even // 0: never (mirroring.md: expiry travels as an absolute time)
+	Expiry  clock.Even // when the message expires; 0: never (mirroring.md: expiry travels as an absolute time)
 }
 
-// MaxHops stands for that many Hops or more. They are stored in six bits.
+// MaxHops is the value at which Hops stops counting, because it is stored in six bits.
 const MaxHops = 63
 
-// fanOutBytes is the size of all its copies from which on a message for several queues fans out.
+// fanOutBytes is the total size of a message's copies from which FansOut is set.
 const fanOutBytes = 256 << 10
 
-// For returns the message as it is sent to each of so many queues.
+// For returns the message with FansOut set for the given number of target queues.
 func (m Message) For(queues int) Message {
 	m.FansOut = queues > 2 && queues*(len(m.Body)+len(m.Properties)) >= fanOutBytes
 	return m

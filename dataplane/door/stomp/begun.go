@@ -2,14 +2,15 @@ package stomp
 
 import "sync"
 
-// begunMessages counts the messages that the writer has begun to send and has not reported yet. The report gives their windows back,
-// and acknowledges those with ack:auto. The writer reports after each write. When the connection ends in good order, the reader
-// reports the rest before it closes the channel, which takes all other messages back.
+// begunMessages counts the messages that the writer has started to send, and has not yet reported to the channel. The report reopens their
+// consumers' windows, and acknowledges those with ack:auto. The writer reports after each write. When the connection ends in an orderly
+// way, the reader reports the rest before it closes the channel, which requeues all other messages.
 type begunMessages struct {
 	mu      sync.Mutex
 	runs    []run
 	stopped bool
-	// withholds is set once a message was left to its queue. No later one may be written, since a report counts them in their order.
+	// withholds is set once a message was skipped so that it stays in its queue. No later message may be written, because a report only
+	// counts messages, in their order.
 	withholds bool
 }
 
@@ -20,7 +21,7 @@ type run struct {
 	bytes    int64
 }
 
-// begin counts a message, unless it is to stay in its queue because the connection ends.
+// begin counts a message and returns true, unless the connection is ending and the message is to stay in its queue.
 func (b *begunMessages) begin(it *item) (send bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -37,13 +38,14 @@ func (b *begunMessages) begin(it *item) (send bool) {
 	return true
 }
 
-// stop says that the channel is about to close.
+// stop records that the channel is about to close.
 func (b *begunMessages) stop() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.stopped = true
 }
 
+// report passes the counted messages to the channel's Drained.
 func (b *begunMessages) report(c *conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -16,17 +16,17 @@ import (
 	"warren/dataplane/door/websocket"
 )
 
-// Config is how a node serves STOMP. It is a [door.Protocol].
+// Config holds a node's settings for STOMP. It implements [door.Protocol].
 type Config struct {
-	// DefaultUser and DefaultPassword stand for the headers login and passcode where a client leaves them out.
+	// DefaultUser and DefaultPassword are used if a client omits the headers login and passcode.
 	DefaultUser, DefaultPassword string
 	DefaultVHost                 string
-	TopicExchange                string // of /topic
-	NackRequeue                  bool   // unless a NACK says otherwise
+	TopicExchange                string // the exchange behind /topic
+	NackRequeue                  bool   // the default for the requeue header of a NACK
 	ImplicitConnect              bool   // a client over TCP may leave out CONNECT
-	CertLogin                    bool   // a client with a certificate and without the header login is who that names
-	HTTPLogin                    bool   // a client over WebSocket is who its HTTP request names
-	Server                       string // the header server; "": none
+	CertLogin                    bool   // a client without the header login may log in with its certificate
+	HTTPLogin                    bool   // a WebSocket client logs in with the credentials of its HTTP request
+	Server                       string // the value of the header server; "": omitted
 	LoginTimeout                 time.Duration
 	MaxFrame                     int64 // bytes
 }
@@ -39,7 +39,7 @@ func (cfg *Config) Attach(client *door.Client) door.Conn {
 	return c
 }
 
-// conn is one connection.
+// conn is one STOMP connection. The goroutine of Serve is its reader, and carries out the client's frames on one channel of the broker.
 type conn struct {
 	cfg    *Config
 	client *door.Client
@@ -51,32 +51,32 @@ type conn struct {
 	version, session string
 	channel          *door.Channel
 
-	// busy is held by whoever may call the channel: by the reader, except while it waits for the client. So a connection
-	// that fails gives its messages back at once, whatever its client does. The lock guards the following.
+	// busy is the lock for calling the channel, and guards the following fields. The reader holds it except while it waits for input. So a
+	// failing connection can requeue its messages at once, whatever its client does.
 	busy       chan struct{}
 	released   bool
 	readErr    error
 	begun      begunMessages
-	timeout    time.Duration // for a read; 0: none
+	timeout    time.Duration // the read timeout; 0: none
 	loginTimer *time.Timer
 
 	complaints   int
 	prefetch     uint16
-	declared     map[string]*door.QueueDeclare // queues of /queue
+	declared     map[string]*door.QueueDeclare // the /queue destinations that this connection has declared
 	transactions map[string]*transaction
 	uncommitted  door.Uncommitted
-	last         struct { // destination of a SEND
+	last         struct { // caches the last parsed destination
 		text string
 		destination
 	}
 
 	mu       sync.Mutex
-	speaking bool // the handshakes below STOMP are done
+	speaking bool // the TLS and WebSocket handshakes are done, so frames can be sent
 	failure  *door.Error
-	linger   *time.Timer // cuts the connection if the client does not leave
+	linger   *time.Timer // cuts the connection if the client does not close it
 }
 
-// errDisconnect: the client has sent DISCONNECT.
+// errDisconnect ends the reader when the client has sent DISCONNECT.
 var errDisconnect = errors.New("closed by the client")
 
 // Serve implements door.Conn.
@@ -106,7 +106,7 @@ func (c *conn) Serve() {
 	<-c.busy
 	c.client.Cancel()
 	c.hangUp(nil)
-	// Unread bytes would reset the connection, and that could destroy what was sent last.
+	// Closing a socket with unread input would reset the connection, which could destroy the last frames sent.
 	_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
 	tasks.Wait()
 	c.linger.Stop()
@@ -139,7 +139,7 @@ func (c *conn) readFrame(p *parser, f *frame) error {
 			return err
 		}
 	}
-	if f.command == "SEND" && c.channel == nil { // nobody may send a body before the login
+	if f.command == "SEND" && c.channel == nil { // no body is read before the login
 		return complain("Illegal command", "You must log in using CONNECT first")
 	}
 	if f.command == "SEND" {
@@ -150,7 +150,7 @@ func (c *conn) readFrame(p *parser, f *frame) error {
 	return p.readBody(f)
 }
 
-// Read feeds the parser. It limits the wait for the client, but not the time in which the reader is held back.
+// Read fills the parser's buffer. Its timeout covers only the wait for the client, not the time in which the reader is blocked.
 func (c *conn) Read(b []byte) (n int, err error) {
 	if c.channel != nil && !c.released {
 		c.channel.Flush()
@@ -169,7 +169,7 @@ func (c *conn) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// failToRead tells the client why no more of its frames can be read, if it is still there.
+// failToRead reports a read error to the client, if it is still connected, and returns the error.
 func (c *conn) failToRead(err error) error {
 	var (
 		syntax  malformed
@@ -196,7 +196,7 @@ func (c *conn) failToRead(err error) error {
 
 func isConnect(f *frame) bool { return f.command == "CONNECT" || f.command == "STOMP" }
 
-// maxID bounds the headers that name something which the connection has to remember, in bytes.
+// maxID limits the length in bytes of the identifiers that the connection has to store, such as receipts and transaction names.
 const maxID = 512
 
 func (c *conn) handle(f *frame) error {
@@ -243,14 +243,14 @@ func (c *conn) handle(f *frame) error {
 	return complain("Bad command", "Could not interpret command %.80q\n", f.command)
 }
 
-// trim drops the spaces that clients of STOMP 1.0 write behind a colon.
+// trim drops the spaces that clients of STOMP 1.0 write after a header's colon.
 func (f *frame) trim() {
 	for i, h := range f.headers {
 		f.headers[i].value = strings.TrimLeft(h.value, " ")
 	}
 }
 
-// receipted sends the receipt that a frame asks for, unless it has failed.
+// receipted sends the receipt that a frame asks for, unless err is set. It returns err.
 func (c *conn) receipted(f *frame, err error) error {
 	if r := receiptOf(f); err == nil && r.wanted {
 		c.channel.Flush()
@@ -262,7 +262,8 @@ func (c *conn) receipted(f *frame, err error) error {
 // loggedComplaints is how many ERROR frames of a connection are logged as warnings; a client must not fill the log.
 const loggedComplaints = 10
 
-// answer tells the client of a frame's error. It returns an error if the connection ends.
+// answer reports a frame's error to the client. A *complaint only causes an ERROR frame; for any other error, the connection ends and
+// answer returns the error.
 func (c *conn) answer(f *frame, err error) error {
 	var soft *complaint
 	switch {
@@ -275,7 +276,7 @@ func (c *conn) answer(f *frame, err error) error {
 		c.refuse(soft)
 		return err
 	}
-	c.spoil(f)
+	c.failTransaction(f)
 	level := slog.LevelWarn
 	c.complaints++
 	if c.complaints > loggedComplaints {
@@ -286,7 +287,7 @@ func (c *conn) answer(f *frame, err error) error {
 	return nil
 }
 
-// await holds the reader until ok, which is asked under the outbox's lock whenever something has changed.
+// await blocks the reader until ok returns true or late fires. ok is called under the outbox's lock whenever the outbox has changed.
 func (c *conn) await(ok func(*outbox) bool, late <-chan time.Time) error {
 	for !c.out.is(ok) {
 		c.channel.Flush()
@@ -301,5 +302,5 @@ func (c *conn) await(ok func(*outbox) bool, late <-chan time.Time) error {
 	return nil
 }
 
-// Blocked implements door.Conn. STOMP has no frame for it. What came before the wait must not wait, too.
+// Blocked implements door.Conn. STOMP has no frame for it, so it only flushes the earlier work, which must not wait for the alarm.
 func (c *conn) Blocked(string) { c.channel.Flush() }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Kinds of destinations, by what they begin with.
+// The kinds of destinations, named by their prefixes.
 const (
 	toExchange      = "/exchange"
 	toTopic         = "/topic"
@@ -23,13 +23,13 @@ const (
 	maxName = 255
 )
 
-// destination is where a SEND goes, or what a SUBSCRIBE reads. The key of a queue is its name.
+// destination is the parsed target of a SEND, or source of a SUBSCRIBE. For a queue, key is its name.
 type destination struct{ kind, exchange, key string }
 
-// subscribed reports whether each subscriber gets a queue of its own.
+// subscribed reports whether each subscriber to the destination gets a queue of its own.
 func (d destination) subscribed() bool { return d.kind == toTopic || d.kind == toExchange }
 
-// parseDestination reads the header destination. topics is the exchange that stands for amq.topic.
+// parseDestination parses the header destination. topics is the exchange that replaces amq.topic.
 func parseDestination(text, topics string) (destination, error) {
 	d, err := splitDestination(text)
 	if d.exchange == standardTopics {
@@ -38,7 +38,7 @@ func parseDestination(text, topics string) (destination, error) {
 	if err == nil && !(validName(d.exchange) && validName(d.key)) {
 		err = complain("Invalid destination", "Names and routing keys have at most %d bytes\n", maxName)
 	}
-	if d.kind == toQueue { // a declaration drops them, and so must the route
+	if d.kind == toQueue { // declaring a queue strips line breaks, so the routing key must too
 		d.key = withoutLineBreaks(d.key)
 	}
 	if err == nil && d.kind == toQueue && d.key == "" {
@@ -57,7 +57,7 @@ func splitDestination(text string) (destination, error) {
 	if !strings.Contains(text, "/") {
 		return destination{kind: toQueue, key: unescapeName(text)}, nil
 	}
-	if name, ok := strings.CutPrefix(text, toReplyQueue); ok && name != "" { // names that the broker makes may have slashes
+	if name, ok := strings.CutPrefix(text, toReplyQueue); ok && name != "" { // server-generated names may contain slashes
 		return destination{kind: toReplyQueue, key: unescapeName(name)}, nil
 	}
 	for _, kind := range [...]struct{ prefix, name string }{
@@ -82,10 +82,10 @@ func splitDestination(text string) (destination, error) {
 		text, strings.Join([]string{toTempQueue, toExchange, toTopic, toQueue, toExistingQueue, toReplyQueue}, ", "))
 }
 
-// unescapeName knows only the slash, as RabbitMQ does. The result has memory of its own.
+// unescapeName decodes only %2F, as RabbitMQ does. The result shares no memory with name.
 func unescapeName(name string) string { return strings.Clone(strings.ReplaceAll(name, "%2F", "/")) }
 
-// destinationOf is the header destination of a message.
+// destinationOf returns the header destination for a delivered message.
 func destinationOf(exchange, key string) string {
 	switch {
 	case exchange == "":
@@ -115,7 +115,7 @@ func escapeName(name string) string {
 	return string(b)
 }
 
-// replyDestination is the header reply-to of a message: a name that is no destination is a queue's.
+// replyDestination returns the header reply-to for a delivered message. A value that is no destination is treated as a queue's name.
 func replyDestination(replyTo string) string {
 	for _, prefix := range [...]string{toExchange, toTopic, toQueue, toExistingQueue, toReplyQueue} {
 		if strings.HasPrefix(replyTo, prefix) {
@@ -128,8 +128,8 @@ func replyDestination(replyTo string) string {
 // SubscriptionPrefix begins the names of the queues of subscriptions to topics and exchanges.
 const SubscriptionPrefix = "stomp-subscription-"
 
-// durableQueueName is RabbitMQ's name for the queue of a durable subscription, so that a subscriber finds the backlog
-// that was adopted. That is the MD5 of the pair of key and id in Erlang's external term format.
+// durableQueueName returns RabbitMQ's name for the queue of a durable subscription, so that a subscriber finds its backlog after a
+// migration from RabbitMQ. The name contains the MD5 of the pair of key and id in Erlang's external term format.
 func durableQueueName(key, id string) string {
 	const version, smallTuple, emptyList, byteList = 131, 104, 106, 107
 	term := []byte{version, smallTuple, 2}

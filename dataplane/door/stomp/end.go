@@ -14,7 +14,8 @@ import (
 // disconnectWait is how long the receipt of a DISCONNECT waits for the confirms of the messages before it.
 const disconnectWait = 30 * time.Second
 
-// disconnect sends its receipt last: every message is confirmed or refused by then, and exclusive queues are gone.
+// disconnect handles DISCONNECT. It sends the receipt last, when every message is confirmed or refused, and the exclusive queues are
+// deleted.
 func (c *conn) disconnect(f *frame) error {
 	c.begun.stop()
 	var last *frame
@@ -37,7 +38,7 @@ func (c *conn) disconnect(f *frame) error {
 // Fail implements door.Conn.
 func (c *conn) Fail(e *door.Error) { c.failWith(e) }
 
-// failWith ends the connection for an error of the broker, which it names as RabbitMQ does.
+// failWith ends the connection with an ERROR frame for an error of the broker, worded as in RabbitMQ.
 func (c *conn) failWith(err error, more ...header) {
 	e, internal := door.AsError(err)
 	if internal {
@@ -70,7 +71,7 @@ func (c *conn) end(failure *door.Error, last *frame) {
 	c.client.Cancel()
 }
 
-// hangUp has the writer end after what waits and after last, which may be nil. Only the first call counts.
+// hangUp makes the writer stop after the queued frames and last, which may be nil. Only the first call has an effect.
 func (c *conn) hangUp(last *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +101,7 @@ func (c *conn) release() {
 	c.released, c.transactions = true, nil
 	c.begun.stop()
 	if c.channel != nil {
-		// If the socket is sound, the writer finishes what it has begun. Those messages would come again from their queues.
+		// On an intact socket, the writer finishes the messages that it has begun. Without this report, their queues would redeliver them.
 		if c.failed() != nil || errors.Is(c.readErr, errDisconnect) {
 			c.begun.report(c)
 		}
@@ -127,7 +128,7 @@ func (c *conn) release() {
 
 func (c *conn) logRefusal(err error) {
 	level := slog.LevelWarn
-	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // a health check that only connects, every few seconds
+	if errors.Is(err, io.EOF) || c.client.CrowdedOut() { // probably a health check that only connects, every few seconds
 		level = slog.LevelDebug
 	}
 	c.client.Log.Log(c.ctx, level, "handshake failed", "protocol", c.protocol(), "error", err)

@@ -9,7 +9,7 @@ import (
 
 type header struct{ name, value string }
 
-// frame has each header once: of those that a client repeats, the first counts.
+// frame is one STOMP frame. Its header names are unique: if a client repeats a header, the first one counts.
 type frame struct {
 	command string
 	headers []header
@@ -32,10 +32,11 @@ func (f *frame) text(name, otherwise string) string {
 	return otherwise
 }
 
-// flag reads a boolean header. As in RabbitMQ, one with another value counts as absent.
+// flag reads a boolean header. As in RabbitMQ, a value that is no boolean counts as absent.
 func (f *frame) flag(name string, otherwise bool) bool { return boolean(f.text(name, ""), otherwise) }
 
-// boolean also knows True and False, which clients in Python write. 1 is not true: persistent:1 is what a transient MESSAGE says.
+// boolean parses true and false, and also True and False, which Python clients write. 1 does not mean true, because a transient MESSAGE
+// carries persistent:1.
 func boolean(value string, otherwise bool) bool {
 	switch value {
 	case "true", "True":
@@ -48,8 +49,8 @@ func boolean(value string, otherwise bool) bool {
 
 func isBoolean(value string) bool { return boolean(value, true) == boolean(value, false) }
 
-// nearest reads the value of a header for which RabbitMQ takes any integer.
-func nearest(name, value string, least, most int64) (int64, error) {
+// parseClamped parses an integer header, and clamps it to the range from least to most, because RabbitMQ accepts any integer.
+func parseClamped(name, value string, least, most int64) (int64, error) {
 	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
 		return 0, invalidHeader(name, value, fmt.Sprintf("a number from %d to %d", least, most))
@@ -57,10 +58,10 @@ func nearest(name, value string, least, most int64) (int64, error) {
 	return min(max(n, least), most), nil
 }
 
-// complaint is an ERROR frame about one frame. As in RabbitMQ, the connection goes on after it.
+// complaint is a non-fatal error in one frame, which is answered with an ERROR frame. As in RabbitMQ, the connection stays open.
 type complaint struct {
 	message, detail string
-	// reason is a header of its own, for what RabbitMQ's detail leaves out.
+	// reason is sent as an extra header, with information that RabbitMQ's detail text lacks.
 	reason string
 }
 
@@ -76,7 +77,7 @@ func invalidHeader(name, value, want string) *complaint {
 	return complain("Invalid header", "'%s' must be %s, not %.80q\n", name, want, value)
 }
 
-// errorFrame has RabbitMQ's headers, and then those that are given.
+// errorFrame builds an ERROR frame with RabbitMQ's headers, followed by more.
 func errorFrame(message, detail string, more ...header) *frame {
 	headers := []header{{"message", message}, {"content-type", "text/plain"}, {"version", supportedVersions}}
 	return &frame{command: "ERROR", headers: append(headers, more...), body: []byte(detail)}
@@ -86,10 +87,10 @@ func receiptFrame(id string) *frame {
 	return &frame{command: "RECEIPT", headers: []header{{"receipt-id", id}}}
 }
 
-// frameEnd has a line end behind the NUL, as RabbitMQ's frames have.
+// frameEnd ends a frame. As in RabbitMQ, a line feed follows the NUL.
 const frameEnd = "\x00\n"
 
-// appendHead encodes all of a frame that comes before its body.
+// appendHead encodes a frame's command and headers.
 func (f *frame) appendHead(b []byte) []byte {
 	b = append(append(b, f.command...), '\n')
 	for _, h := range f.headers {
@@ -103,7 +104,7 @@ func (f *frame) appendHead(b []byte) []byte {
 	return append(b, '\n')
 }
 
-// appendEscaped escapes in every version, as RabbitMQ does.
+// appendEscaped escapes a header's name or value. Like RabbitMQ, it does so in every version of STOMP.
 func appendEscaped(b []byte, text string) []byte {
 	for i := range len(text) {
 		switch c := text[i]; c {
@@ -115,7 +116,7 @@ func appendEscaped(b []byte, text string) []byte {
 			b = append(b, `\n`...)
 		case '\r':
 			b = append(b, `\r`...)
-		case 0: // it has no escape, and clients would take what follows for a frame of its own
+		case 0: // NUL has no escape, and clients would treat it as the end of the frame
 			b = append(b, "\uFFFD"...)
 		default:
 			b = append(b, c)

@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// textProperty finds the property that a header of text stands for; nil if there is none.
+// textProperty returns the string property that a header maps to, and its flag. field is nil if there is none.
 func textProperty(p *property.List, name string) (field *string, flag uint16) {
 	switch name {
 	case "content-type":
@@ -36,8 +36,8 @@ func textProperty(p *property.List, name string) (field *string, flag uint16) {
 	return nil, 0
 }
 
-// propertiesOf translates the headers of a SEND. Those that are no property become headers of text, as in RabbitMQ,
-// receipt and content-length among them.
+// propertiesOf translates the headers of a SEND to message properties. As in RabbitMQ, headers that map to no property become string
+// headers of the message, including receipt and content-length.
 func propertiesOf(f *frame) (p property.List, err error) {
 	p = property.List{Present: property.Headers, Headers: door.Table{}}
 	if f.flag("persistent", false) {
@@ -50,16 +50,16 @@ func propertiesOf(f *frame) (p property.List, err error) {
 		var n int64
 		switch field, flag := textProperty(&p, h.name); {
 		case field != nil && len(h.value) > maxName && h.name != "user-id" && h.name != "expiration":
-			p.Headers[h.name] = h.value // no property is so long; clients of STOMP see no difference
+			p.Headers[h.name] = h.value // too long for a property; STOMP clients see no difference
 		case field != nil && len(h.value) > maxName:
 			err = invalidHeader(h.name, h.value, "at most 255 bytes long")
 		case field != nil:
 			*field, p.Present = h.value, p.Present|flag
 		case h.name == "priority":
-			n, err = nearest(h.name, h.value, 0, math.MaxUint8)
+			n, err = parseClamped(h.name, h.value, 0, math.MaxUint8)
 			p.Priority, p.Present = uint8(n), p.Present|property.Priority
 		case h.name == "timestamp":
-			n, err = nearest(h.name, h.value, 0, math.MaxInt64)
+			n, err = parseClamped(h.name, h.value, 0, math.MaxInt64)
 			p.Timestamp, p.Present = door.Timestamp(n), p.Present|property.Timestamp
 		case h.name == "message-id":
 			err = complain("Invalid header", "'message-id' is not allowed on 'SEND'.\n")
@@ -72,7 +72,7 @@ func propertiesOf(f *frame) (p property.List, err error) {
 	return p, err
 }
 
-// publishOf makes the message of a SEND, and names what the door has to check.
+// publishOf builds the message of a SEND, and the claims that the door has to check.
 func publishOf(to destination, p property.List, body []byte) (door.Publish, door.Claims, error) {
 	var claims door.Claims
 	if p.Present&property.UserID != 0 {
@@ -88,10 +88,10 @@ func publishOf(to destination, p property.List, body []byte) (door.Publish, door
 	}}, claims, err
 }
 
-// addProperties gives a MESSAGE the headers of a message's properties, in RabbitMQ's order. Only texts and integers of
-// 32 and 64 bits have a form in STOMP. No header replaces one that the frame has, so a publisher cannot forge those.
+// addProperties adds a message's properties and headers to a MESSAGE frame, in RabbitMQ's order. Only strings and 32-bit and 64-bit
+// integers can be represented. Headers that the frame already has are never replaced, so a publisher cannot forge them.
 func (f *frame) addProperties(encoded []byte) {
-	p, _ := property.Decode(property.Visible(encoded)) // they were checked when the message was published
+	p, _ := property.Decode(property.Visible(encoded)) // validated when the message was published
 	own := frame{headers: f.headers}
 	add := func(name, value string) {
 		if name == "reply-to" {
@@ -103,7 +103,7 @@ func (f *frame) addProperties(encoded []byte) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Headers)) {
 		switch name {
-		case "user-id", "ack", "subscription": // the broker vouches for these, also where it leaves them out
+		case "user-id", "ack", "subscription": // only the broker may set these, even where it omits them
 			continue
 		}
 		switch value := p.Headers[name].(type) {

@@ -14,7 +14,7 @@ import (
 
 const supportedVersions = "1.0,1.1,1.2"
 
-// Subprotocols are the names of STOMP in a WebSocket's handshake, the best first.
+// Subprotocols returns the names of STOMP in a WebSocket's handshake, in order of preference.
 func Subprotocols() []string { return []string{"v12.stomp", "v11.stomp", "v10.stomp"} }
 
 func (c *conn) protocol() string {
@@ -71,8 +71,8 @@ func (c *conn) logIn(f *frame) (*frame, error) {
 	return connected, nil
 }
 
-// bestVersion is "" if the client has none in common with the broker. RabbitMQ overlooks a version with a space beside it, so
-// those count last.
+// bestVersion returns the highest version that both sides support, or "" if there is none. RabbitMQ ignores a version with a space beside
+// it, so such versions are considered last.
 func bestVersion(accepted string) string {
 	for _, text := range [...]string{accepted, strings.ReplaceAll(accepted, " ", "")} {
 		for _, version := range slices.Backward(strings.Split(supportedVersions, ",")) {
@@ -84,10 +84,10 @@ func bestVersion(accepted string) string {
 	return ""
 }
 
-// heartBeats are the broker's intervals for those that a client offers: whole seconds, as in RabbitMQ.
+// heartBeats derives the broker's intervals from the client's heart-beat header. As in RabbitMQ, they are whole seconds.
 func heartBeats(offer string) (send, receive time.Duration, err error) {
 	interval := func(text string) time.Duration {
-		ms, invalid := nearest("", text, 0, math.MaxInt32)
+		ms, invalid := parseClamped("", text, 0, math.MaxInt32)
 		if invalid != nil {
 			err = invalidHeader("heart-beat", offer, "two numbers of milliseconds, such as 10000,10000")
 		}
@@ -101,11 +101,11 @@ func heartBeats(offer string) (send, receive time.Duration, err error) {
 	return send, receive, err
 }
 
-// authenticate returns RabbitMQ's word for where the user's name has come from.
+// authenticate logs the client in. source is RabbitMQ's name for where the user name came from.
 func (c *conn) authenticate(f *frame, vhost string) (source string, err error) {
 	login, named := f.header("login")
 	cred := door.Credentials{Mechanism: "PLAIN", Username: c.cfg.DefaultUser, Password: f.text("passcode", c.cfg.DefaultPassword)}
-	if validName(vhost) { // open refuses any other
+	if validName(vhost) { // open refuses an invalid name later
 		cred.VHost = vhost
 	}
 	source = "config"
@@ -155,7 +155,7 @@ func (c *conn) open(vhost string) error {
 	return nil
 }
 
-// front is the connection as the door's channel sees it.
+// front receives the callbacks of the broker's channel for a connection; see door.Front.
 type front struct {
 	*outbox
 	conn *conn

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// maxWeight is how much of receipts and errors a client may leave unread before its next frame waits, in bytes.
+	// maxWeight is how many bytes of receipts and errors may wait for the client before the reader blocks.
 	maxWeight = 1 << 20
-	// frameWeight is what a frame weighs besides its texts.
+	// frameWeight is the estimated size of a frame without its body and header values.
 	frameWeight = 128
 )
 
-// outbox gathers what the client is to be told, in order, from the reader and from the broker. It is the channel's
-// door.Sink, so nothing here blocks. Messages are bounded by their consumers' windows, and all else by maxWeight.
+// outbox collects the frames and messages for the client, in order, from the reader and from the broker. It is the channel's door.Sink, so
+// none of its methods blocks. The consumers' windows limit the messages, and maxWeight limits all other frames.
 type outbox struct {
-	wake           chan struct{} // to the writer
-	changed        chan struct{} // to the reader
+	wake           chan struct{} // wakes the writer
+	changed        chan struct{} // wakes the reader in conn.await
 	maxUnconfirmed int
 	account        *outgoing.Account
 
@@ -31,9 +31,9 @@ type outbox struct {
 	items         []item
 	weight        int
 	closed        bool
-	beat          time.Duration // after which an idle writer sends a heart-beat; 0: never
+	beat          time.Duration // an idle writer sends a heart-beat after this time; 0: never
 	subscriptions map[string]*subscription
-	held          map[string][]*holding // by consumer tag, which a later subscription may use again
+	held          map[string][]*holding // unsettled deliveries by consumer tag, which a later subscription may reuse
 	deliveries    uint64
 	published     uint64
 	returned      bool // see takeReturned
@@ -50,7 +50,7 @@ type item struct {
 	message     message.Message
 }
 
-// holding is what a subscription has not settled. It outlasts an UNSUBSCRIBE.
+// holding holds the unsettled deliveries of one subscription. It outlasts an UNSUBSCRIBE.
 type holding struct {
 	door.Deliveries
 	cumulative bool
@@ -63,7 +63,7 @@ type unconfirmed struct {
 	commit      *outcome // nil outside a transaction
 }
 
-// outcome counts the messages of a COMMIT, under the outbox's lock.
+// outcome counts the unconfirmed and the refused messages of a COMMIT. The outbox's lock guards it.
 type outcome struct{ open, refused int }
 
 func (o *outbox) init(maxUnconfirmed int, account *outgoing.Account) {
@@ -79,7 +79,7 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// is asks one of the following under the lock.
+// is evaluates a condition, such as hasRoom, under the lock.
 func (o *outbox) is(ok func(*outbox) bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -90,7 +90,7 @@ func (o *outbox) hasRoom() bool     { return o.weight <= maxWeight }
 func (o *outbox) mayPublish() bool  { return len(o.unconfirmed) < o.maxUnconfirmed }
 func (o *outbox) allAnswered() bool { return len(o.unconfirmed) == 0 }
 
-// push needs the lock.
+// push queues a frame. The caller holds the lock.
 func (o *outbox) push(f *frame) {
 	if o.closed {
 		return
@@ -109,7 +109,7 @@ func (o *outbox) send(f *frame) {
 	o.push(f)
 }
 
-// close takes nothing after last, which may be nil.
+// close queues last, which may be nil, and makes the outbox drop all later frames.
 func (o *outbox) close(last *frame) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -126,7 +126,7 @@ func (o *outbox) beatEvery(interval time.Duration) {
 	o.beat = interval
 }
 
-// next swaps what waits into the memory of spare.
+// next takes all queued items for the writer, and reuses the memory of spare for new ones.
 func (o *outbox) next(spare []item) (items []item, beat time.Duration, closed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -135,7 +135,7 @@ func (o *outbox) next(spare []item) (items []item, beat time.Duration, closed bo
 	return items, o.beat, o.closed
 }
 
-// expect numbers a publish.
+// expect registers a publish that awaits its confirm, and returns its sequence number.
 func (o *outbox) expect(u unconfirmed) uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -174,8 +174,8 @@ func (o *outbox) Confirm(seqs []uint64, ok bool) {
 	signal(o.changed)
 }
 
-// Return implements door.Sink. It is called within the Publish of a message whose queue does not exist, and keeps the confirm that
-// follows from becoming a receipt.
+// Return implements door.Sink. It is called during the Publish of a message whose queue does not exist, and prevents the following confirm
+// from causing a receipt.
 func (o *outbox) Return(uint16, string, message.Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -194,14 +194,14 @@ func (o *outbox) takeReturned() (returned bool) {
 	return returned
 }
 
-// subscription is nil if there is none with the tag.
+// subscription returns the subscription with a consumer tag, or nil.
 func (o *outbox) subscription(tag string) *subscription {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.subscriptions[tag]
 }
 
-// add holds a subscription's messages back until start, and returns how many others there are.
+// add registers a subscription, whose messages are held back until start. It returns the number of other subscriptions.
 func (o *outbox) add(s *subscription) (others int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -210,6 +210,7 @@ func (o *outbox) add(s *subscription) (others int) {
 	return len(o.subscriptions) - 1
 }
 
+// start queues a subscription's receipt, and then the messages and the cancellation that arrived before it.
 func (o *outbox) start(s *subscription, r receipt) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -238,7 +239,7 @@ func (o *outbox) remove(s *subscription) {
 	o.account.Release(&unsent)
 }
 
-// forgetSettled needs the lock.
+// forgetSettled drops a tag's empty holdings, except that of its current subscription. The caller holds the lock.
 func (o *outbox) forgetSettled(tag string) {
 	s := o.subscriptions[tag]
 	o.held[tag] = slices.DeleteFunc(o.held[tag], func(h *holding) bool { return h.Len() == 0 && (s == nil || s.holding != h) })
@@ -247,7 +248,7 @@ func (o *outbox) forgetSettled(tag string) {
 	}
 }
 
-// holdings needs the lock.
+// holdings iterates over all holdings. The caller holds the lock.
 func (o *outbox) holdings(yield func(*holding) bool) {
 	for _, all := range o.held {
 		for _, h := range all {
@@ -258,7 +259,7 @@ func (o *outbox) holdings(yield func(*holding) bool) {
 	}
 }
 
-// holder is the holding that has a delivery; nil if none has. It needs the lock.
+// holder returns the holding that contains a delivery, or nil. The caller holds the lock.
 func (o *outbox) holder(tag string, delivery uint64) *holding {
 	for _, h := range o.held[tag] {
 		if h.Has(delivery) {
@@ -287,7 +288,7 @@ func (o *outbox) Deliver(ds []door.Delivery) {
 	o.account.Hold(&arrived)
 }
 
-// deliver needs the lock.
+// deliver numbers a delivery and queues it. The caller holds the lock.
 func (o *outbox) deliver(s *subscription, d *door.Delivery) {
 	if o.closed {
 		return
@@ -317,7 +318,7 @@ func (o *outbox) ConsumerCancelled(tag string) {
 	}
 }
 
-// cancelled needs the lock.
+// cancelled removes a subscription that the broker has cancelled, and queues an ERROR frame. The caller holds the lock.
 func (o *outbox) cancelled(s *subscription) {
 	delete(o.subscriptions, s.tag)
 	o.forgetSettled(s.tag)
@@ -325,15 +326,15 @@ func (o *outbox) cancelled(s *subscription) {
 	o.push(errorFrame("Server cancelled subscription", detail, header{"subscription", s.tag[len(namedTag):]}))
 }
 
-// knows reports whether a tag is a subscription's, or has messages to settle.
+// knows reports whether a tag belongs to a subscription, or still has unsettled deliveries.
 func (o *outbox) knows(tag string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.subscriptions[tag] != nil || o.held[tag] != nil
 }
 
-// take returns what an ACK or a NACK settles; nothing if the delivery is unknown. A cumulative one is about its own
-// subscription alone, as the standard says.
+// take removes the deliveries that an ACK or a NACK settles, and returns their tokens; none if the delivery is unknown. As the standard
+// says, a cumulative one covers only its own subscription.
 func (o *outbox) take(tag string, delivery uint64) (tokens []door.Token) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -350,7 +351,7 @@ func (o *outbox) take(tag string, delivery uint64) (tokens []door.Token) {
 	return tokens
 }
 
-// check returns the error that carrying out the settlements in their order would meet.
+// check returns the error that the settlements would cause if they were carried out in order.
 func (o *outbox) check(settlements []settlement) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -378,7 +379,7 @@ func (o *outbox) Waiting(now time.Time) (ages door.Ages) {
 	return ages
 }
 
-// show changes the figures that only the reader knows.
+// show updates the statistics that only the reader knows.
 func (o *outbox) show(change func(*info.Channel)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

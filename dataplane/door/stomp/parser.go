@@ -12,26 +12,26 @@ import (
 	"warren/dataplane/door/incoming"
 )
 
-// Limits of a frame beside Config.MaxFrame (docs/reference/limits.md).
+// The limits of a frame, in addition to Config.MaxFrame (docs/reference/limits.md).
 const (
-	// maxHead bounds the command and the headers, in bytes. As properties they fit into a frame of AMQP 0-9-1.
+	// maxHead limits the command and the headers, in bytes, so that the resulting properties fit into a frame of AMQP 0-9-1.
 	maxHead    = 64 << 10
 	maxHeaders = 256
-	// readSize is the reader's buffer: small, since there may be very many connections that say little.
+	// readSize is the size of the read buffer. It is small because there may be very many connections that send little.
 	readSize = 8 << 10
 )
 
-// malformed is input after which frames cannot be told apart.
+// malformed is the error for input after which the frame boundaries are lost.
 type malformed string
 
 func (m malformed) Error() string { return string(m) }
 
-// tooLarge is a body that has, or would have, at least so many bytes.
+// tooLarge is the error for an oversized body. Its value is the size that was read or announced.
 type tooLarge int64
 
 func (t tooLarge) Error() string { return fmt.Sprintf("a body of %d bytes is too large", int64(t)) }
 
-// parser cuts a stream into frames. It takes no memory for what a client only announces.
+// parser splits a stream into frames. It allocates memory only as the bytes arrive, not for a size that a client merely announces.
 type parser struct {
 	in       *bufio.Reader
 	maxFrame int64
@@ -42,7 +42,7 @@ type parser struct {
 	headSize int64
 }
 
-// readHead reads a frame up to its body. The texts of a frame share their memory: what is kept must be cloned.
+// readHead reads a frame's command and headers. Their strings share one buffer, so a caller that keeps one must clone it.
 func (p *parser) readHead(f *frame) error {
 	if err := p.skipNoise(); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (p *parser) readHead(f *frame) error {
 	return parseHead(f, text)
 }
 
-// skipNoise passes over heart-beats, and over the NULs that some clients send between frames.
+// skipNoise skips heart-beats, and the NULs that some clients send between frames.
 func (p *parser) skipNoise() error {
 	for {
 		c, err := p.in.ReadByte()
@@ -90,7 +90,7 @@ func unexpected(err error) error {
 	return err
 }
 
-// parseHead reads lines that end with an empty one. Its errors quote nothing, since a line may hold a password.
+// parseHead parses the command and the header lines, up to an empty line. Its errors quote no input, because a line may hold a password.
 func parseHead(f *frame, text string) error {
 	clear(f.headers)
 	*f = frame{headers: f.headers[:0]}
@@ -124,7 +124,7 @@ func parseHead(f *frame, text string) error {
 	return nil
 }
 
-// unescape returns a text with an unknown escape as it is.
+// unescape decodes a header's name or value. For an unknown escape it returns the text unchanged, and false.
 func unescape(text string) (plain string, ok bool) {
 	if !strings.Contains(text, `\`) {
 		return text, true
@@ -156,7 +156,7 @@ func (p *parser) readBody(f *frame) (err error) {
 		f.body, err = p.readUntilNUL(most, f.command == "SEND")
 		return err
 	}
-	size, err := nearest("content-length", text, -1, math.MaxInt64)
+	size, err := parseClamped("content-length", text, -1, math.MaxInt64)
 	switch {
 	case err != nil || size < 0:
 		return malformed("content-length is not a number of bytes")
@@ -167,7 +167,7 @@ func (p *parser) readBody(f *frame) (err error) {
 	return err
 }
 
-// waiting returns what has arrived, and waits if that is nothing.
+// waiting returns the buffered input, and blocks while there is none.
 func (p *parser) waiting() ([]byte, error) {
 	if _, err := p.in.Peek(1); err != nil {
 		return nil, unexpected(err)

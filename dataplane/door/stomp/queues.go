@@ -7,10 +7,10 @@ import (
 	"warren/dataplane/door"
 )
 
-// declarationOf reads how a SEND or a SUBSCRIBE wants its queue, but for the name. The defaults are RabbitMQ's, so that
-// a client's declaration fits a queue that was adopted.
+// declarationOf builds a queue declaration, without the name, from the headers of a SEND or a SUBSCRIBE. The defaults are RabbitMQ's, so
+// that a client's declaration matches a queue that was migrated from RabbitMQ.
 func declarationOf(kind string, f *frame) (d door.QueueDeclare, err error) {
-	var durable header // the last of the two
+	var durable header // durable or persistent, whichever comes last
 	for _, h := range f.headers {
 		var n int64
 		switch h.name {
@@ -20,18 +20,19 @@ func declarationOf(kind string, f *frame) (d door.QueueDeclare, err error) {
 			d.Arguments = with(d.Arguments, h.name, strings.Clone(strings.TrimSpace(h.value)))
 		case "x-expires", "x-max-length", "x-max-length-bytes", "x-max-priority", "x-message-ttl",
 			"x-stream-max-segment-size-bytes", "x-stream-filter-size-bytes":
-			n, err = nearest(h.name, h.value, math.MinInt64, math.MaxInt64)
+			n, err = parseClamped(h.name, h.value, math.MinInt64, math.MaxInt64)
 			d.Arguments = with(d.Arguments, h.name, n)
 		}
 		if err != nil {
 			return d, err
 		}
 	}
-	if kind != toQueue && durable.name != "" && !isBoolean(durable.value) { // its client may count on a backlog
+	if kind != toQueue && durable.name != "" && !isBoolean(durable.value) { // refused, because the client may rely on a durable backlog
 		return d, invalidHeader(durable.name, durable.value, "true or false")
 	}
 	d.Durable = boolean(durable.value, kind == toQueue)
-	// In RabbitMQ a value that is no boolean follows from durable, whatever the destination. So auto-delete:0 keeps a backlog.
+	// As in RabbitMQ, a value that is no boolean means the opposite of durable, whatever the destination. So auto-delete:0 keeps a durable
+	// backlog.
 	flag := func(name string, absent bool) bool {
 		if value, present := f.header(name); present {
 			return boolean(value, !d.Durable)
@@ -60,7 +61,7 @@ func isDurable(f *frame) (bool, error) {
 	return durable, nil
 }
 
-// subscriptionQueue is the queue of a subscription to a topic or an exchange; "" if any new name will do.
+// subscriptionQueue returns the queue name for a subscription to a topic or an exchange, or "" if a random name is to be used.
 func subscriptionQueue(to destination, f *frame, durable bool) (string, error) {
 	name, named := f.header("x-queue-name")
 	switch {
@@ -74,7 +75,7 @@ func subscriptionQueue(to destination, f *frame, durable bool) (string, error) {
 	return "", nil
 }
 
-// consumerArguments reads where a subscriber of a stream starts, and what it wants.
+// consumerArguments converts the stream headers of a SUBSCRIBE, its start offset and its filter, to consumer arguments.
 func consumerArguments(f *frame) (args door.Table, err error) {
 	const offset, filter, unfiltered = "x-stream-offset", "x-stream-filter", "x-stream-match-unfiltered"
 	start, err := streamStart(strings.Clone(f.text(offset, "")))
@@ -100,17 +101,17 @@ func consumerArguments(f *frame) (args door.Table, err error) {
 	return args, nil
 }
 
-// streamStart is nil for a text of no known form, which RabbitMQ passes over.
+// streamStart parses the header x-stream-offset. It returns nil for an unknown form, which RabbitMQ ignores.
 func streamStart(text string) (any, error) {
 	if text == "first" || text == "last" || text == "next" {
 		return text, nil
 	}
 	if seconds, ok := strings.CutPrefix(text, "timestamp="); ok {
-		n, err := nearest("", seconds, 0, math.MaxInt64)
+		n, err := parseClamped("", seconds, 0, math.MaxInt64)
 		return door.Timestamp(n), err
 	}
 	digits, announced := strings.CutPrefix(text, "offset=")
-	n, err := nearest("", digits, 0, math.MaxInt64)
+	n, err := parseClamped("", digits, 0, math.MaxInt64)
 	if err != nil && !announced {
 		return nil, nil
 	}

@@ -7,10 +7,10 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// maxDeclared is how many queues of /queue a connection remembers. It declares the others again.
+// maxDeclared is how many declared /queue destinations a connection remembers. Forgotten ones are declared again.
 const maxDeclared = 1024
 
-// receipt is what a frame's header receipt asks for.
+// receipt is a frame's request for a RECEIPT, from its header receipt.
 type receipt struct {
 	id     string
 	wanted bool
@@ -21,7 +21,7 @@ func receiptOf(f *frame) receipt {
 	return receipt{strings.Clone(id), wanted}
 }
 
-// header names the frame that an ERROR is about.
+// header returns the receipt-id header that ties an ERROR to its frame, if a receipt was requested.
 func (r receipt) header() []header {
 	if !r.wanted {
 		return nil
@@ -29,7 +29,7 @@ func (r receipt) header() []header {
 	return []header{{"receipt-id", r.id}}
 }
 
-// destination reads the header of a SEND or a SUBSCRIBE.
+// destination parses the header destination of a SEND or a SUBSCRIBE.
 func (c *conn) destination(f *frame) (destination, error) {
 	text, present := f.header("destination")
 	if !present {
@@ -117,7 +117,7 @@ func (c *conn) publish(m *sending) error {
 	if err := c.offer(m); err != nil || !c.out.takeReturned() {
 		return err
 	}
-	to, _ := parseDestination(m.destination, c.cfg.TopicExchange) // it was checked when the frame came
+	to, _ := parseDestination(m.destination, c.cfg.TopicExchange) // validated when the frame arrived
 	if d := c.declared[to.key]; d != nil && to.kind == toQueue {
 		c.channel.Flush()
 		if _, err := c.channel.QueueDeclare(c.ctx, *d); err != nil {
@@ -131,7 +131,8 @@ func (c *conn) publish(m *sending) error {
 	return nil
 }
 
-// offer asks for a confirm also without a receipt, so that the client learns of a refusal.
+// offer publishes a message, and waits while the broker applies back-pressure. It asks for a confirm even without a receipt, so that the
+// client learns of a refusal.
 func (c *conn) offer(m *sending) error {
 	if err := c.await((*outbox).mayPublish, nil); err != nil {
 		return err
@@ -149,7 +150,7 @@ func (c *conn) offer(m *sending) error {
 	}
 }
 
-// resolveReplyTo replaces a /temp-queue by a queue of this connection, to which it subscribes the client.
+// resolveReplyTo replaces a /temp-queue in reply-to with an exclusive queue of this connection, and subscribes the client to that queue.
 func (c *conn) resolveReplyTo(p *property.List) error {
 	if !strings.HasPrefix(p.ReplyTo, toTempQueue+"/") {
 		return nil

@@ -13,7 +13,8 @@ import (
 	"warren/dataplane/door"
 )
 
-// A consumer's tag is RabbitMQ's: one of these, and then the subscription's id, or its destination if it has no id.
+// Consumer tags are formed as in RabbitMQ: namedTag followed by the subscription's id or, without an id, unnamedTag followed by its
+// destination.
 const (
 	namedTag   = "T_"
 	unnamedTag = "Q_"
@@ -30,13 +31,13 @@ const (
 type subscription struct {
 	tag, queue, mode string
 	to               destination
-	private          bool // its queue ends with it, so a message that was not written has no place to stay
+	private          bool // its queue is deleted with it, so unwritten messages need not be kept there
 
 	// Under the outbox's lock.
 	starting  bool            // its receipt is not queued yet
-	held      []door.Delivery // that came before it
-	holding   *holding        // nil until it has something to settle
-	cancelled bool            // by the broker, while it was starting
+	held      []door.Delivery // deliveries that arrived before the receipt was queued
+	holding   *holding        // its unsettled deliveries; nil before the first
+	cancelled bool            // the broker cancelled it while it was starting
 }
 
 func (s *subscription) id() (id string, named bool) { return strings.CutPrefix(s.tag, namedTag) }
@@ -50,11 +51,11 @@ func describeTag(tag string) string {
 
 func withoutNUL(text string) string { return strings.ReplaceAll(text, "\x00", "\uFFFD") }
 
-// tagOf names the subscription that a SUBSCRIBE or an UNSUBSCRIBE is about.
+// tagOf returns the consumer tag of the subscription that a SUBSCRIBE or an UNSUBSCRIBE refers to.
 func tagOf(f *frame) (string, error) {
 	id, named := f.header("id")
 	to, addressed := f.header("destination")
-	id, to = withoutNUL(id), withoutNUL(to) // an ACK names the tag as a MESSAGE has had it
+	id, to = withoutNUL(id), withoutNUL(to) // a MESSAGE replaces NULs too, and an ACK repeats the tag in that form
 	switch {
 	case strings.HasPrefix(id, toTempQueue+"/"):
 		return "", complain("Invalid id", "%s 'id' may not start with %s/\n", f.command, toTempQueue)
@@ -97,13 +98,13 @@ func (c *conn) subscribe(f *frame) (err error) {
 	return c.subscribeToQueue(s, f, args)
 }
 
-// setPrefetch takes the header prefetch-count. As in RabbitMQ, it also holds for the later subscriptions that lack one.
+// setPrefetch applies the header prefetch-count. As in RabbitMQ, it also applies to later subscriptions that lack the header.
 func (c *conn) setPrefetch(f *frame) error {
 	text, present := f.header("prefetch-count")
 	if !present {
 		return nil
 	}
-	n, err := nearest("prefetch-count", text, 0, math.MaxUint16)
+	n, err := parseClamped("prefetch-count", text, 0, math.MaxUint16)
 	if err != nil {
 		return err
 	}
@@ -117,7 +118,7 @@ func (c *conn) subscribeToQueue(s *subscription, f *frame, args door.Table) erro
 	if s.to.kind != toQueue {
 		return c.consume(s, args, receiptOf(f))
 	}
-	if c.declared[s.queue] != nil && !c.exists(s.queue) { // such as an auto-delete queue after an UNSUBSCRIBE
+	if c.declared[s.queue] != nil && !c.exists(s.queue) { // for example, an auto-delete queue after an UNSUBSCRIBE
 		delete(c.declared, s.queue)
 	}
 	if err := c.ensureQueue(s.queue, f); err != nil {
@@ -133,7 +134,8 @@ func (c *conn) exists(queue string) bool {
 	return !errors.As(err, &e) || e.Code != door.NotFound
 }
 
-// subscribeToExchange binds before it consumes, so that a subscriber who may not read the topic gets none of a backlog.
+// subscribeToExchange subscribes to a topic or an exchange. It binds before it consumes, so that a subscriber who may not read the topic
+// gets nothing of an existing backlog.
 func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table) error {
 	durable, err := isDurable(f)
 	if err != nil {
@@ -150,7 +152,8 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table) e
 	if private {
 		d.Name = SubscriptionPrefix + door.RandomName()
 	}
-	// A queue that outlives its consumers may be another client's durable subscription from the moment it exists.
+	// The queue is deleted after a failure only if it is disposable. One that outlives its consumers may be another client's durable
+	// subscription as soon as it exists.
 	disposable := private || (d.AutoDelete || d.Exclusive) && !c.exists(d.Name)
 	if err := c.declareOwn(d); err != nil {
 		return err
@@ -166,8 +169,8 @@ func (c *conn) subscribeToExchange(s *subscription, f *frame, args door.Table) e
 	return err
 }
 
-// declareOwn waits for a subscription's queue also if the client leaves meanwhile. The cluster creates it all the same,
-// and it can be abandoned only then.
+// declareOwn declares a subscription's queue, and keeps waiting even if the client leaves. The cluster creates the queue regardless, and it
+// can be deleted only afterwards.
 func (c *conn) declareOwn(d door.QueueDeclare) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
 	defer cancel()
@@ -177,7 +180,7 @@ func (c *conn) declareOwn(d door.QueueDeclare) error {
 	return err
 }
 
-// abandon deletes the new queue of a subscription that has failed, also if the client has left.
+// abandon deletes the new queue of a failed subscription, even if the client has left.
 func (c *conn) abandon(d door.QueueDelete) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), c.client.Limits().CloseTimeout)
 	defer cancel()
@@ -225,7 +228,7 @@ func (c *conn) unsubscribe(f *frame) error {
 	return nil
 }
 
-// idSeparator stands between the consumer's tag, the session and the delivery's number in a message's id.
+// idSeparator separates the consumer tag, the session and the delivery number in a message's id.
 const idSeparator = "@@"
 
 // settlement is an ACK or a NACK.
@@ -268,7 +271,7 @@ func (c *conn) settlementOf(f *frame) (s settlement, err error) {
 	if s.delivery, err = strconv.ParseUint(digits, 10, 64); err != nil || tag == "" || s.delivery == 0 {
 		return s, complain("Invalid header", "%q must include a valid %q header\n", f.command, name)
 	}
-	// A message of an earlier connection has the number of another one here.
+	// The session must match, because delivery numbers from an earlier connection would refer to other messages here.
 	if session != c.session || !c.out.knows(tag) {
 		return s, complain("Subscription not found", "Message with id %.600q has no subscription", id)
 	}

@@ -10,13 +10,13 @@ import (
 // transaction keeps messages and acknowledgements until its COMMIT. As in RabbitMQ, the commit is atomic for each
 // message, not for all together.
 type transaction struct {
-	messages    door.Postponed // their notes are the destination, and the receipt if one is wanted
+	messages    door.Postponed // each has as notes its destination, and its receipt if one is wanted
 	settlements []settlement
 	size        door.Uncommitted
 	refused     int // frames that got an ERROR
 }
 
-// transactionOf is nil for a frame outside any transaction.
+// transactionOf returns the transaction that a frame names, or nil if it names none.
 func (c *conn) transactionOf(f *frame) (*transaction, error) {
 	name, present := f.header("transaction")
 	tx := c.transactions[name]
@@ -42,7 +42,7 @@ func (c *conn) begin(f *frame) error {
 	if err != nil {
 		return err
 	}
-	if c.transactions[name] != nil { // as in RabbitMQ, it begins anew
+	if c.transactions[name] != nil { // as in RabbitMQ, a repeated BEGIN restarts the transaction
 		if err := c.abort(f); err != nil {
 			return err
 		}
@@ -84,15 +84,15 @@ func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
 	return c.count(tx, len(s.tag))
 }
 
-// spoil notes that a frame has got an ERROR. A client need not wait for answers before its COMMIT, so the rest of that
-// frame's transaction must not be carried out.
-func (c *conn) spoil(f *frame) {
+// failTransaction marks the transaction of a frame that got an ERROR, so that its COMMIT fails. A client need not wait for answers before its COMMIT,
+// and the rest of the transaction must not take effect.
+func (c *conn) failTransaction(f *frame) {
 	if tx, _ := c.transactionOf(f); tx != nil {
 		tx.refused++
 	}
 }
 
-// endTransaction takes the transaction of a COMMIT or an ABORT from those that are open.
+// endTransaction removes the transaction of a COMMIT or an ABORT from the open ones, and returns it.
 func (c *conn) endTransaction(f *frame) (*transaction, error) {
 	name, err := transactionName(f)
 	if err != nil {
@@ -120,8 +120,8 @@ func (c *conn) abort(f *frame) error {
 	return err
 }
 
-// commit settles only when the transaction's messages are confirmed. A worker that sends its result and acknowledges its
-// task in one transaction thus keeps the task if the result is refused or lost.
+// commit handles COMMIT. It applies the acknowledgements only after the transaction's messages are confirmed. So a worker that sends its
+// result and acknowledges its task in one transaction keeps the task if the result is refused or lost.
 func (c *conn) commit(f *frame) error {
 	tx, err := c.endTransaction(f)
 	if err != nil {

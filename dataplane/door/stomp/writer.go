@@ -13,12 +13,12 @@ import (
 type writer struct {
 	*conn
 	buf     door.SendBuffer
-	message frame // its memory is used again
-	// gathered is the memory of the messages in buf.
+	message frame // reused for each MESSAGE frame
+	// gathered counts the memory of the messages in buf.
 	gathered outgoing.Tally
 }
 
-// write sends what the outbox has, until that is closed or a write fails.
+// write is the writer's goroutine. It sends the outbox's items until the outbox is closed or a write fails.
 func (c *conn) write() {
 	w := writer{conn: c, buf: door.NewSendBuffer(c.client.Socket)}
 	idle := time.NewTimer(time.Hour)
@@ -73,7 +73,7 @@ func (w *writer) writeAll(items []item) {
 	clear(w.message.headers)
 }
 
-// reportWritten is called when the buffer is empty.
+// reportWritten releases the memory of the written messages, and reports them to the channel. It is called when the buffer is empty.
 func (w *writer) reportWritten() {
 	if w.buf.Err() == nil {
 		w.client.Held.Release(&w.gathered)
@@ -97,7 +97,8 @@ func (w *writer) messageFrame(it *item) *frame {
 	return f
 }
 
-// frame writes a frame, or gathers it. Browsers take each message of a WebSocket for one whole frame.
+// frame adds a frame to the send buffer. Over a WebSocket it flushes at once, because browser clients treat each WebSocket message as one
+// whole frame.
 func (w *writer) frame(f *frame) {
 	w.buf.Bytes = f.appendHead(w.buf.Bytes)
 	w.buf.AddBody(f.body, frameEnd)

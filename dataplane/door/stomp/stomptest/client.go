@@ -1,4 +1,5 @@
-// Package stomptest is a STOMP client for tests and benchmarks. Its frames come from another implementation than the broker's.
+// Package stomptest is a STOMP client for tests and benchmarks. It encodes frames with a third-party library, independently of the broker's
+// code.
 package stomptest
 
 import (
@@ -18,10 +19,10 @@ import (
 // Frame is a frame of STOMP.
 type Frame = frame.Frame
 
-// ErrClosed: the broker has closed the connection.
+// ErrClosed reports that the broker has closed the connection.
 var ErrClosed = errors.New("the connection is closed")
 
-// Refusal is a frame ERROR.
+// Refusal is an ERROR frame as a Go error.
 type Refusal struct{ *Frame }
 
 func (r Refusal) Error() string { return r.Header.Get("message") + ": " + string(r.Body) }
@@ -32,14 +33,14 @@ const backlog = 4096
 // Client is one connection. Its methods may be called from any goroutine.
 type Client struct {
 	net.Conn
-	// Messages has the frames MESSAGE, and Answers all others. Both are closed when the connection ends.
+	// Messages receives the MESSAGE frames, and Answers all others. Both are closed when the connection ends.
 	Messages, Answers <-chan *Frame
 
 	closed  chan struct{}
 	close   sync.Once
 	reading sync.WaitGroup
 
-	turn     chan struct{} // a lock that may be waited for in virtual time
+	turn     chan struct{} // the write lock; a channel, so that simulated time can advance during a wait
 	writer   *frame.Writer
 	receipts atomic.Int64
 }
@@ -74,7 +75,7 @@ func New(nc net.Conn) *Client {
 	return c
 }
 
-// Upgrade opens a WebSocket with a URL over a connection.
+// Upgrade opens a WebSocket to url over an existing connection.
 func Upgrade(ctx context.Context, nc net.Conn, url string, header http.Header) (net.Conn, error) {
 	dial := func(context.Context, string, string) (net.Conn, error) { return nc, nil }
 	socket, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{
@@ -86,7 +87,7 @@ func Upgrade(ctx context.Context, nc net.Conn, url string, header http.Header) (
 	return upgraded{websocket.NetConn(context.Background(), socket, websocket.MessageText), nc}, nil
 }
 
-// upgraded closes without the handshake, as a tab does that is killed.
+// upgraded is a WebSocket that closes without the closing handshake, like a browser tab that is killed.
 type upgraded struct {
 	net.Conn
 	below net.Conn
@@ -103,7 +104,7 @@ func (c *Client) Close() error {
 	return err
 }
 
-// Tell sends a frame. headers are names and values in turn.
+// Tell sends a frame. headers alternates names and values.
 func (c *Client) Tell(command string, body []byte, headers ...string) error {
 	f := frame.New(command, headers...)
 	f.Body = body
@@ -142,7 +143,7 @@ func (c *Client) Answer(ctx context.Context) (*Frame, error) {
 func (c *Client) Ask(ctx context.Context, command string, body []byte, headers ...string) error {
 	id := "r" + strconv.FormatInt(c.receipts.Add(1), 10)
 	told := c.Tell(command, body, append([]string{"receipt", id}, headers...)...)
-	f, err := c.Answer(ctx) // an ERROR explains why the frame could not be sent
+	f, err := c.Answer(ctx) // read even after a failed write, because an ERROR may explain it
 	if err == nil && f.Header.Get("receipt-id") != id {
 		err = fmt.Errorf("%s is answered with %s of %q", command, f.Command, f.Header.Get("receipt-id"))
 	}

@@ -17,11 +17,12 @@ func (c *Conn) ForeignOrigin() (origin, originsKey string) {
 	return c.foreignOrigin, c.options.OriginsKey
 }
 
-// originOf also knows the header of the drafts 7 and 8.
+// originOf returns the origin of a request. It also reads the header that drafts 7 and 8 of the protocol use.
 func originOf(r *http.Request) string {
 	return cmp.Or(r.Header.Get("Origin"), r.Header.Get("Sec-WebSocket-Origin"))
 }
 
+// allows reports whether a page with this origin may connect.
 func (o *Options) allows(origin string) bool {
 	return origin == "" || len(o.Origins) == 0 || o.lists(origin)
 }
@@ -33,9 +34,9 @@ func (o *Options) lists(origin string) bool {
 	})
 }
 
-// isForeign reports whether a request comes from a page that is neither listed, nor on a loopback host, nor on the host that the
-// request is for. Ports do not count, because a port for WebSockets serves no pages. The origin "null" is foreign: any site can
-// get it with a sandboxed frame.
+// isForeign reports whether a request comes from a page that is neither listed, nor on a loopback host, nor on the requested host. Ports
+// are ignored, because a WebSocket port serves no pages. The origin "null" is foreign, because any site can obtain it with a sandboxed
+// frame.
 func (o *Options) isForeign(r *http.Request) bool {
 	origin := originOf(r)
 	if origin == "" || o.lists(origin) {
@@ -49,6 +50,7 @@ func (o *Options) isForeign(r *http.Request) bool {
 	if !strings.EqualFold(page.Hostname(), requested.Hostname()) {
 		return !webhost.IsLoopback(page.Hostname())
 	}
-	// A stranger may have pointed the name at this node. A page with TLS would then fail, because it must check the node's certificate.
+	// An attacker may have pointed the name at this node (DNS rebinding). That fails for an https page, which must check the node's
+	// certificate.
 	return page.Scheme != "https" && webhost.CanBeRebound(page.Hostname())
 }

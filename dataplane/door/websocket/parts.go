@@ -12,10 +12,10 @@ import (
 	library "github.com/coder/websocket"
 )
 
-// compressedStart is how much of a message the library has to see at once before it compresses it.
+// compressedStart is how many bytes the first write of a message needs for the WebSocket library to compress it.
 const compressedStart = 1024
 
-// WriteMessage sends parts as one message, and makes no copy of them. No character may lie across two parts.
+// WriteMessage sends parts as one WebSocket message, without copying them. A UTF-8 character must not span two parts.
 func (c *Conn) WriteMessage(parts [][]byte) (size int64, err error) {
 	kind := library.MessageText
 	for _, part := range parts {
@@ -37,8 +37,8 @@ func (c *Conn) WriteMessage(parts [][]byte) (size int64, err error) {
 	return size, nil
 }
 
-// frameHead begins a message that has one frame. The library sends parts only as fragments, which simple clients of
-// RabbitMQ have never had to join.
+// frameHead returns the header of a message that consists of one frame. The library would send several parts as fragments, which simple
+// clients written for RabbitMQ have never had to reassemble.
 func frameHead(kind library.MessageType, size int64) []byte {
 	const final, twoBytes, eightBytes = 0x80, 126, 127
 	first := final | byte(kind)
@@ -51,6 +51,7 @@ func frameHead(kind library.MessageType, size int64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{first, eightBytes}, uint64(size))
 }
 
+// writeFragments sends parts through the library, which compresses them.
 func (c *Conn) writeFragments(kind library.MessageType, parts [][]byte) error {
 	w, err := c.socket.Writer(context.Background(), kind)
 	if err != nil {
@@ -72,7 +73,8 @@ func (c *Conn) writeFragments(kind library.MessageType, parts [][]byte) error {
 	return w.Close()
 }
 
-// frameWriter keeps a close frame, which the library's reader may write at any time, out of a frame in parts.
+// frameWriter serialises the writes to the socket. The library's reader may write a close frame at any time, which must not land between
+// the parts of another frame.
 type frameWriter struct {
 	to   io.Writer
 	busy chan struct{}

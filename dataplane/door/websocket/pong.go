@@ -9,21 +9,21 @@ import (
 	library "github.com/coder/websocket"
 )
 
-// The library answers a ping from within its reader, and ends the connection if that takes five seconds. A pong for a slow
-// subscriber waits behind its messages for any time, so pongs are written here.
+// This file answers pings. The WebSocket library would answer a ping from within its reader, and close the connection if that takes five
+// seconds. But a pong for a slow subscriber can wait indefinitely behind its messages, so a separate goroutine writes the pongs.
 
-// maxPongs is how many bytes of pongs wait. Beyond it only the last ping is answered, which the standard allows.
+// maxPongs is how many bytes of pongs may wait. Beyond that only the latest ping is answered, which the standard allows.
 const maxPongs = 4096
 
 type pongs struct {
 	mu      sync.Mutex
-	waiting []byte // frames
-	running bool   // the writer
+	waiting []byte // encoded pong frames
+	running bool   // the goroutine of writePongs is running
 	closed  bool
 	writer  sync.WaitGroup
 }
 
-// answerPing never waits, and tells the library not to answer.
+// answerPing queues a pong without blocking. It returns false, which tells the library not to answer.
 func (c *Conn) answerPing(_ context.Context, payload []byte) bool {
 	const wholePong = 0x8A
 	p := &c.pongs
@@ -45,7 +45,7 @@ func (c *Conn) writePongs() {
 	defer func() { <-c.writing }()
 	for frames := c.pongs.take(); len(frames) > 0; frames = c.pongs.take() {
 		if _, err := c.Conn.Write(frames); err != nil {
-			_ = c.Conn.Close() // nothing can follow a part of a frame
+			_ = c.Conn.Close() // after a partly written frame, the stream is unusable
 		}
 	}
 }
@@ -67,12 +67,12 @@ func (c *Conn) Close() error {
 	err := c.Conn.Close()
 	c.pongs.writer.Wait()
 	if socket != nil {
-		_ = socket.CloseNow() // the library's finalizer would keep the connection in memory for ever; the socket is closed already
+		_ = socket.CloseNow() // the socket is closed already, but the library's finalizer would keep the connection in memory for ever
 	}
 	return err
 }
 
-// adopt keeps the library's side of the WebSocket, unless Close has come first.
+// adopt stores the library's connection after the upgrade. It fails if Close was called first.
 func (c *Conn) adopt(socket *library.Conn) error {
 	c.pongs.mu.Lock()
 	closed := c.pongs.closed

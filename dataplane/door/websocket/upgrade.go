@@ -29,13 +29,14 @@ func (c *Conn) Upgrade() error {
 	w := &response{conn: c.Conn, frames: c.frames, reader: bufio.NewReader(limited), header: http.Header{}}
 	request, err := http.ReadRequest(w.reader)
 	switch {
-	case limited.N == MaxRequest && !errors.Is(err, os.ErrDeadlineExceeded): // a health check may also end with a reset
+	// no input at all: a health check, which may also end with a reset
+	case limited.N == MaxRequest && !errors.Is(err, os.ErrDeadlineExceeded):
 		return fmt.Errorf("%w before the request: %w", io.EOF, err)
 	case errors.Is(err, io.EOF):
 		return err
 	case err != nil && limited.N == 0:
 		return w.refuse(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the request has more than %d bytes", MaxRequest))
-	case err != nil: // its text may quote a password
+	case err != nil: // the error is not shown, because it may quote a password
 		return w.refuse(http.StatusBadRequest, "this port serves WebSockets, and the client has sent no whole HTTP request")
 	case !c.options.serves(request.URL.Path):
 		return w.refuse(http.StatusNotFound, "the path of the WebSocket is "+c.options.Path)
@@ -44,11 +45,11 @@ func (c *Conn) Upgrade() error {
 	case c.options.NeedSubprotocol && !c.options.agrees(request.Header.Values("Sec-WebSocket-Protocol")):
 		return w.refuse(http.StatusBadRequest, "the client must offer the subprotocol "+strings.Join(c.options.Subprotocols, " or "))
 	}
-	accept := library.AcceptOptions{Subprotocols: c.options.Subprotocols, InsecureSkipVerify: true} // the origin is checked
+	accept := library.AcceptOptions{Subprotocols: c.options.Subprotocols, InsecureSkipVerify: true} // the origin was checked above
 	accept.OnPingReceived = c.answerPing
 	w.key = conform(request)
 	if c.options.Compress {
-		accept.CompressionMode = library.CompressionNoContextTakeover // which keeps no memory between messages
+		accept.CompressionMode = library.CompressionNoContextTakeover // this mode keeps no memory between messages
 	}
 	socket, err := library.Accept(w, request, &accept)
 	if err != nil {
@@ -65,8 +66,8 @@ func (c *Conn) Upgrade() error {
 	return nil
 }
 
-// serves reads Path as RabbitMQ's web server does: a slash at the end means nothing, a segment that begins with a colon
-// stands for any one, and [...] for the rest.
+// serves reports whether a requested path matches Options.Path, by the rules of RabbitMQ's web server: a trailing slash is ignored, a
+// segment that begins with a colon matches any one segment, and [...] matches the rest.
 func (o *Options) serves(asked string) bool {
 	asked, _, _ = strings.Cut(asked, "#")
 	have := strings.Split(path.Clean("/"+asked), "/")
@@ -82,8 +83,8 @@ func (o *Options) serves(asked string) bool {
 	return len(have) == len(wanted)
 }
 
-// conform rewrites what RabbitMQ takes and the library would refuse: any method, a key of any form, and the drafts 7 and 8, whose
-// frames are the standard's. It returns the client's key.
+// conform rewrites the parts of a request that RabbitMQ accepts and the library would refuse: any HTTP method, a key of any form, and the
+// draft versions 7 and 8, whose frames equal the standard's. It returns the client's original key.
 func conform(r *http.Request) (key string) {
 	const keyHeader, versionHeader = "Sec-WebSocket-Key", "Sec-WebSocket-Version"
 	r.Method, key = http.MethodGet, r.Header.Get(keyHeader)
@@ -106,13 +107,13 @@ func (o *Options) agrees(offers []string) bool {
 	return false
 }
 
-// response is the one answer of a connection, for a library that expects an HTTP server.
+// response is an http.ResponseWriter for the single upgrade request of a connection, because the library expects an HTTP server.
 type response struct {
 	conn   net.Conn
 	frames io.Writer
 	reader *bufio.Reader
 	header http.Header
-	key    string // the client's
+	key    string // the client's Sec-WebSocket-Key
 	status int
 	body   bytes.Buffer
 }

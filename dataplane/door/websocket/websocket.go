@@ -1,7 +1,7 @@
 // Package websocket makes WebSockets look like streams, so that any protocol can be served over them.
 //
-// As with TLS, a listener hands out connections before their handshake. The door then bounds silent clients as it does
-// on every other port.
+// As with TLS, a listener returns connections before their handshake. So package door can limit silent clients as it does on every other
+// port.
 package websocket
 
 import (
@@ -18,21 +18,21 @@ import (
 // Options of a listener.
 type Options struct {
 	Path string
-	// Subprotocols are those that a client may choose from, the best first.
+	// Subprotocols lists the subprotocols that a client may choose, in order of preference.
 	Subprotocols []string
 	// NeedSubprotocol refuses a client that offers none of them.
 	NeedSubprotocol bool
 	// RefuseText ends the WebSocket of a client that sends a text message.
 	RefuseText bool
-	// Origins are the pages that may connect, such as https://*.example.com; empty: all. Clients that are not
-	// browsers name no origin, and are always let in.
+	// Origins lists the pages that may connect, such as https://*.example.com; an empty list allows all. Clients that are not browsers send
+	// no origin, and are always admitted.
 	Origins []string
 	// OriginsKey is the group of configuration keys that sets Origins, for the texts of refusals.
 	OriginsKey string
-	// Binary sends every message as binary. Otherwise only those are that are not UTF-8.
+	// Binary sends every message as binary. Otherwise only messages that are not valid UTF-8 are binary.
 	Binary   bool
 	Compress bool
-	// MaxMessage bounds a message of the client, in bytes; 0: the protocol has its own bounds.
+	// MaxMessage limits a message from the client, in bytes. With 0, only the carried protocol's own limits apply.
 	MaxMessage int64
 }
 
@@ -57,15 +57,15 @@ func newConn(nc net.Conn, o *Options) *Conn {
 	return &Conn{Conn: nc, options: o, writing: make(chan struct{}, 1), frames: frameWriter{nc, make(chan struct{}, 1)}}
 }
 
-// Conn is the server's end of a WebSocket. Upgrade comes before Read and Write. A deadline that passes ends it.
+// Conn is the server's end of a WebSocket. Call Upgrade before Read and Write. An expired deadline ends the connection.
 type Conn struct {
 	net.Conn
 	options       *Options
 	authorization string
 	foreignOrigin string
 	socket        *library.Conn
-	message       io.Reader     // that is being read
-	writing       chan struct{} // full while a message or a pong is being written
+	message       io.Reader     // the message that is being read
+	writing       chan struct{} // a lock, held while a message or a pong is being written
 	frames        frameWriter
 	pongs         pongs
 }
@@ -73,7 +73,7 @@ type Conn struct {
 // NetConn is the connection below the WebSocket.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
-// BasicAuth is the login that came with the HTTP request.
+// BasicAuth returns the credentials of the HTTP request.
 func (c *Conn) BasicAuth() (user, password string, ok bool) {
 	return (&http.Request{Header: http.Header{"Authorization": {c.authorization}}}).BasicAuth()
 }
@@ -96,7 +96,7 @@ func (c *Conn) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// ErrText: the client has sent a text message, and the listener has RefuseText.
+// ErrText reports that the client has sent a text message although the listener has RefuseText.
 var ErrText = errors.New("the client has sent a text message, and this protocol has only binary ones")
 
 func (c *Conn) next() (io.Reader, error) {
@@ -104,11 +104,11 @@ func (c *Conn) next() (io.Reader, error) {
 	if err != nil || kind != library.MessageText || !c.options.RefuseText {
 		return message, err
 	}
-	_ = c.socket.Close(library.StatusUnsupportedData, "only binary messages are allowed") // it ends either way
+	_ = c.socket.Close(library.StatusUnsupportedData, "only binary messages are allowed") // the connection ends even if this fails
 	return nil, ErrText
 }
 
-// Write sends one message. A browser would end the connection for text that is not UTF-8.
+// Write sends one message. Data that are not UTF-8 are sent as binary, because a browser would close the connection for such text.
 func (c *Conn) Write(b []byte) (int, error) {
 	kind := library.MessageText
 	if c.options.Binary || !utf8.Valid(b) {
@@ -122,5 +122,5 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// CloseWrite ends the WebSocket in order. It returns when the client has answered, or Close is called.
+// CloseWrite performs the WebSocket's closing handshake. It returns when the client has answered, or Close is called.
 func (c *Conn) CloseWrite() error { return c.socket.Close(library.StatusNormalClosure, "") }

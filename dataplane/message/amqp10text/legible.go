@@ -1,5 +1,5 @@
-// Package amqp10text writes the value or the sequences that are the body of an AMQP 1.0 message as text for operators. Unlike the
-// protocol's decoder it reads the beginning of a body, too, since a list of messages has no more.
+// Package amqp10text renders the body of an AMQP 1.0 message, a value or sequences, as text for operators. Unlike the protocol's decoder it
+// also reads a truncated body, because a list of messages contains only their beginnings.
 package amqp10text
 
 import (
@@ -15,7 +15,7 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// EncodedBody is the property type of a message whose body is its encoded sections.
+// EncodedBody is the value of the type property for a message whose body consists of encoded AMQP 1.0 sections.
 const EncodedBody = "amqp-1.0"
 
 // Format codes (section 1.6 of the standard). The upper half of a code says how long its value is.
@@ -30,42 +30,44 @@ const (
 	wide      = 0x10
 )
 
-// The text has at most growth bytes for each of the body, and slack more. An array of nulls takes no byte for its elements.
+// The text is limited to growth bytes for each byte of the body, plus slack. The limit is needed because the elements of an array of nulls
+// take no bytes.
 const (
 	growth = 8
 	slack  = 1024
 )
 
-// Body returns a string as it is, and any other value in the notation of JSON. Each sequence has a line. It reports false for
-// a body of data, for binary that is no text, and for what is malformed.
+// Body renders a body: a string as it is, and any other value in JSON notation, with one line per sequence. It reports false for data
+// sections, for a binary value that is not text, and for malformed input.
 func Body(properties, body []byte) (text string, ok bool) {
 	if len(body) == 0 || body[0] != described || property.Edit(properties).Text(property.Type) != EncodedBody {
 		return "", false
 	}
 	w := writer{in: body, most: growth*len(body) + slack}
-	for len(w.in) > 0 && w.in[0] == described && w.goesOn() {
+	for len(w.in) > 0 && w.in[0] == described && w.canContinue() {
 		if len(w.out) > 0 {
 			w.write("\n")
 		}
 		w.value(w.code(), 0)
 	}
-	return string(w.out), !w.odd && len(w.in) == 0
+	return string(w.out), !w.unrenderable && len(w.in) == 0
 }
 
+// writer decodes values from in, and appends their text to out, which may grow to most bytes. odd is set if the input cannot be rendered.
 type writer struct {
-	in, out []byte
-	most    int
-	cut     bool // the input has ended within a value
-	odd     bool
+	in, out      []byte
+	most         int
+	cut          bool // the input ends in the middle of a value
+	unrenderable bool
 }
 
-func (w *writer) goesOn() bool {
-	w.odd = w.odd || len(w.out) > w.most
-	return !w.cut && !w.odd
+func (w *writer) canContinue() bool {
+	w.unrenderable = w.unrenderable || len(w.out) > w.most
+	return !w.cut && !w.unrenderable
 }
 
 func (w *writer) write(text string) {
-	if w.goesOn() {
+	if w.canContinue() {
 		w.out = append(w.out, text...)
 	}
 }
@@ -97,10 +99,10 @@ func (w *writer) content(code byte) []byte {
 	if code >= octets {
 		return w.take(w.length(code))
 	}
-	return w.take(1 << (max(code, firstCode)>>4 - firstCode>>4) / 2) // 0, 1, 2, 4, 8 or 16
+	return w.take(1 << (max(code, firstCode)>>4 - firstCode>>4) / 2) // a fixed width of 0, 1, 2, 4, 8 or 16 bytes
 }
 
-// code reads the next format code, and passes over descriptors.
+// code reads the next format code, and skips descriptors.
 func (w *writer) code() byte {
 	code := byte(w.number(1))
 	for code == described && !w.cut {
@@ -114,7 +116,7 @@ func (w *writer) value(code byte, depth int) {
 	switch {
 	case w.cut:
 	case depth > amqp10wire.MaxDepth:
-		w.odd = true
+		w.unrenderable = true
 	case code >= list:
 		w.compound(code, depth)
 	case code >= octets:
@@ -135,7 +137,7 @@ func (w *writer) compound(code byte, depth int) {
 		element = w.code()
 	}
 	w.write(brackets[:1])
-	for i := uint64(0); i < count && w.goesOn(); i++ {
+	for i := uint64(0); i < count && w.canContinue(); i++ {
 		if i > 0 {
 			w.write(string(separators[i%2]))
 		}
@@ -148,12 +150,12 @@ func (w *writer) compound(code byte, depth int) {
 }
 
 func (w *writer) text(b []byte, depth int) {
-	for i := 1; w.cut && i < utf8.UTFMax && !utf8.Valid(b); i++ { // it may be cut within a character
+	for i := 1; w.cut && i < utf8.UTFMax && !utf8.Valid(b); i++ { // truncation may have split a character
 		b = b[:len(b)-1]
 	}
 	switch valid := utf8.Valid(b); {
 	case depth == 0:
-		w.out, w.odd = append(w.out, b...), !valid
+		w.out, w.unrenderable = append(w.out, b...), !valid
 	case valid:
 		w.out = append(w.out, strings.TrimSuffix(quote(string(b)), `"`)...)
 		w.write(`"`)
@@ -165,11 +167,11 @@ func (w *writer) text(b []byte, depth int) {
 
 func (w *writer) scalar(code byte, content []byte) {
 	v, _, err := amqp10wire.Decode(append([]byte{code}, content...))
-	w.odd = err != nil && !w.cut
+	w.unrenderable = err != nil && !w.cut
 	w.write(Scalar(v))
 }
 
-// Scalar writes a value that has no parts in the notation of JSON.
+// Scalar renders a scalar value in JSON notation.
 func Scalar(v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -193,6 +195,6 @@ func quote(text string) string {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(text) // every string has a form
+	_ = e.Encode(text) // encoding a string cannot fail
 	return strings.TrimSuffix(b.String(), "\n")
 }

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Kind is the descriptor of one of the standard's types.
+// Kind is the numeric descriptor of one of the composite types that AMQP 1.0 defines.
 type Kind uint8
 
-// Performatives.
+// The performatives.
 const (
 	KindOpen Kind = 0x10 + iota
 	KindBegin
@@ -21,7 +21,7 @@ const (
 	KindClose
 )
 
-// Their parts, and the frames of SASL.
+// The types that occur within performatives, and the frames of SASL.
 const (
 	KindError          Kind = 0x1d
 	KindReceived       Kind = 0x23
@@ -65,13 +65,13 @@ var kindNames = [...]string{
 	KindUnknown: "a value of an unknown type",
 }
 
-// KindUnknown is any other descriptor.
+// KindUnknown stands for any descriptor that is not listed above.
 const KindUnknown Kind = 0xff
 
-// String is the standard's name.
+// String returns the type's name in the standard.
 func (k Kind) String() string { return kindNames[k] }
 
-// kindOf reads a descriptor, which may also be a symbol such as amqp:open:list.
+// kindOf returns the Kind of a descriptor, which may be a number or a symbol such as amqp:open:list.
 func kindOf(descriptor any) Kind {
 	switch d := descriptor.(type) {
 	case uint64:
@@ -88,10 +88,10 @@ func kindOf(descriptor any) Kind {
 	return KindUnknown
 }
 
-// Of is a value with this descriptor.
+// Of returns v described by this kind.
 func (k Kind) Of(v any) Described { return Described{uint64(k), v} }
 
-// With is a composite of this kind.
+// With returns a composite of this kind with the given fields. Trailing nulls are omitted.
 func (k Kind) With(fields ...any) Described {
 	for len(fields) > 0 && fields[len(fields)-1] == nil {
 		fields = fields[:len(fields)-1]
@@ -105,10 +105,10 @@ type Optional[T any] struct {
 	Set   bool
 }
 
-// Some is a field that is not null.
+// Some returns an Optional that is set to v.
 func Some[T any](v T) Optional[T] { return Optional[T]{v, true} }
 
-// Or is the value, or usual if it is null.
+// Or returns the value, or usual if the field is null.
 func (o Optional[T]) Or(usual T) T {
 	if o.Set {
 		return o.Value
@@ -123,7 +123,7 @@ func (o Optional[T]) field() any {
 	return nil
 }
 
-// orNull leaves out a field whose default is its zero value.
+// orNull returns nil for a zero value, so that a field with that default is omitted.
 func orNull[T comparable](v T) any {
 	var zero T
 	return Optional[T]{v, v != zero}.field()
@@ -131,9 +131,9 @@ func orNull[T comparable](v T) any {
 
 func mapOrNull(m Map) any { return Optional[Map]{m, m != nil}.field() }
 
-// composite reads the fields of a described list by their positions, and keeps the first fault in err.
+// composite reads the fields of a described list by their positions, and stores the first error in err.
 type composite struct {
-	kind   Kind // 0: null
+	kind   Kind // 0 if the value is null
 	fields []any
 	err    *error
 }
@@ -167,6 +167,7 @@ func (c composite) at(i int) any {
 
 func (c composite) part(i int) composite { return compositeOf(c.at(i), c.err) }
 
+// optional reads field i, which must be a T or null.
 func optional[T any](c composite, i int) Optional[T] {
 	v, ok := c.at(i).(T)
 	if !ok && c.at(i) != nil {
@@ -177,6 +178,7 @@ func optional[T any](c composite, i int) Optional[T] {
 
 func get[T any](c composite, i int) T { return optional[T](c, i).Value }
 
+// need reads a mandatory field.
 func need[T any](c composite, i int) T {
 	if c.at(i) == nil {
 		c.fail("field %d of %v is missing", i+1, c.kind)
@@ -184,7 +186,7 @@ func need[T any](c composite, i int) T {
 	return get[T](c, i)
 }
 
-// text takes a string or a symbol, which clients mix up.
+// text reads a field that is a string or a symbol, because clients confuse the two.
 func (c composite) text(i int) Optional[string] {
 	if s, ok := c.at(i).(Symbol); ok {
 		return Some(string(s))

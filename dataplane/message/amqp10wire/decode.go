@@ -10,9 +10,9 @@ import (
 const (
 	// MaxDepth is how deep lists, maps, arrays and descriptors may nest.
 	MaxDepth = 32
-	// MaxElements is how many elements they may have together.
+	// MaxElements limits the total number of elements in its lists, maps and arrays.
 	MaxElements = 16384
-	// maxEmpty is how many of them may take no octet, as in an array of nulls. So a small frame takes little memory.
+	// maxEmpty limits the elements that occupy no octet, as in an array of nulls, so that a small frame cannot take much memory.
 	maxEmpty = 64
 )
 
@@ -62,7 +62,7 @@ func number(b []byte) (n uint64) {
 
 func (d *decoder) octet() byte { return byte(number(d.take(1))) }
 
-// length reads a size or a count of a variable type.
+// length reads the size or count of a variable-width type: four octets in its wide form, and otherwise one.
 func (d *decoder) length(code byte) uint64 {
 	if code&wide != 0 {
 		return number(d.take(4))
@@ -70,7 +70,7 @@ func (d *decoder) length(code byte) uint64 {
 	return number(d.take(1))
 }
 
-// content takes the octets of a value. The upper half of its code says how many they are.
+// content consumes the octets of a value. The upper four bits of its format code determine their number.
 func (d *decoder) content(code byte) []byte {
 	switch {
 	case code < codeNull:
@@ -84,7 +84,7 @@ func (d *decoder) content(code byte) []byte {
 	return d.take(d.length(code))
 }
 
-// skip passes over a value without looking into it.
+// skip skips a value without decoding it.
 func (d *decoder) skip() {
 	code := d.octet()
 	for ; code == codeDescribed && d.err == nil; code = d.octet() {
@@ -107,6 +107,7 @@ func (d *decoder) value(depth int) any {
 
 func (d *decoder) descriptor() any { return d.typed(d.octet(), MaxDepth) }
 
+// typed decodes a value whose format code has already been read.
 func (d *decoder) typed(code byte, depth int) any {
 	from := d.rest
 	b := d.content(code)

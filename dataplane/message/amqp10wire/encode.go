@@ -7,7 +7,7 @@ import (
 
 var order = binary.BigEndian
 
-// Append encodes a value. What has none of this package's types becomes null.
+// Append encodes a value. A value of an unsupported type is encoded as null.
 func Append(b []byte, v any) []byte {
 	switch v := v.(type) {
 	case bool:
@@ -37,7 +37,7 @@ func Append(b []byte, v any) []byte {
 	return appendNumber(b, v)
 }
 
-// LongBool is a boolean in its form of two octets.
+// LongBool returns the two-octet encoding of a boolean.
 func LongBool(v bool) Raw {
 	if v {
 		return Raw{codeBool, 1}
@@ -86,7 +86,7 @@ func appendSize(b []byte, code byte, size int) []byte {
 	return order.AppendUint32(append(b, code+wide), uint32(size))
 }
 
-// beginItems leaves room for a size, which endItems fills in.
+// beginItems appends room for the size of a list, map or array, and its count. endItems fills in the size.
 func beginItems(b []byte, count int) (_ []byte, start int) {
 	return order.AppendUint32(append(b, 0, 0, 0, 0), uint32(count)), len(b)
 }

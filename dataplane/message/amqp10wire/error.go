@@ -33,7 +33,7 @@ type Error struct {
 	Description string
 }
 
-// maxDescription lets any error fit into a frame of MinFrameSize.
+// maxDescription limits an error's description, so that any error fits into a frame of MinFrameSize.
 const maxDescription = 400
 
 // Errorf makes an Error.
@@ -49,7 +49,7 @@ func readError(c composite) *Error {
 	if c.kind == 0 {
 		return nil
 	}
-	return Errorf(Symbol(fmt.Sprintf("%.80s", c.text(0).Value)), "%s", c.text(1).Value) // it ends up in logs
+	return Errorf(Symbol(fmt.Sprintf("%.80s", c.text(0).Value)), "%s", c.text(1).Value) // truncated, because it is logged
 }
 
 func (e *Error) field() any {

@@ -9,18 +9,18 @@ const (
 )
 
 const (
-	// FrameHeadSize is the fixed part of a frame.
+	// FrameHeadSize is the size of a frame's fixed header.
 	FrameHeadSize = 8
-	// MinFrameSize is what every peer takes.
+	// MinFrameSize is the frame size that every peer must accept.
 	MinFrameSize = 512
 	// EmptyFrame keeps an idle connection alive.
 	EmptyFrame = "\x00\x00\x00\x08\x02\x00\x00\x00"
 )
 
-// FrameHead says what follows the fixed part of a frame.
+// FrameHead is the decoded fixed header of a frame.
 type FrameHead struct {
 	Channel uint16
-	// Size counts the octets that follow. The first Extension of them have no meaning.
+	// Size is the number of octets after the fixed header. The first Extension of them are an extended header, which is ignored.
 	Size, Extension int
 }
 
@@ -38,7 +38,7 @@ func ParseFrameHead(b []byte, limit uint32) (FrameHead, error) {
 	}
 }
 
-// AppendFrame encodes a frame, except for its payload of so many octets.
+// AppendFrame encodes a frame without its payload. payload is the number of octets that the caller appends.
 func AppendFrame(b []byte, channel uint16, p Performative, payload int) []byte {
 	start, d, frameType := len(b), p.Described(), byte(0)
 	if kindOf(d.Descriptor) >= KindSASLMechanisms {

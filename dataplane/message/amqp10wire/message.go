@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// MaxMetadata bounds all of a message but the content of its body, in bytes. Consumers of AMQP 0-9-1 get that in one
-// frame, which has 128 KiB as a rule.
+// MaxMetadata limits the bytes of a message apart from the content of its body. Consumers of AMQP 0-9-1 receive those in one frame, which
+// usually has 128 KiB.
 const MaxMetadata = 120 << 10
 
 // Header is the section that says how a message is delivered.
@@ -19,12 +19,12 @@ type Header struct {
 	DeliveryCount uint32
 }
 
-// Section is the header as a value.
+// Section returns the header as an encodable value.
 func (h Header) Section() Described {
 	return KindHeader.With(h.Durable, h.Priority.field(), h.TTL.field(), h.FirstAcquirer, h.DeliveryCount)
 }
 
-// Positions in the section properties.
+// The positions of the fields in the properties section.
 const (
 	MessageID = iota
 	UserID
@@ -42,10 +42,10 @@ const (
 	propertyCount
 )
 
-// Properties is that section, by the positions above.
+// Properties is the properties section, indexed by the positions above.
 type Properties [propertyCount]any
 
-// Text is "" for a property that is no string or symbol.
+// Text returns a property that is a string or a symbol, and "" for any other.
 func (p *Properties) Text(position int) string {
 	text, _ := Text(p[position])
 	return text
@@ -57,7 +57,7 @@ type Message struct {
 	Annotations           Map
 	Properties            Properties
 	ApplicationProperties Map
-	// BodyKind is KindData, KindSequence or KindValue; 0 if the message has no body, as Qpid Proton sends a null.
+	// BodyKind is KindData, KindSequence or KindValue. It is 0 if the message has no body, which is how Qpid Proton sends a null.
 	BodyKind Kind
 	// Data are the sections of a body of KindData.
 	Data []Data
@@ -65,7 +65,7 @@ type Message struct {
 	encoded [KindFooter - KindHeader + 1][]byte
 }
 
-// Data is a section of that kind: all up to its length, and then its bytes.
+// Data is one data section. Head is its encoding up to and including the length, and Content its bytes.
 type Data struct{ Head, Content []byte }
 
 // Encoded returns all sections of a kind as they were sent.
@@ -76,10 +76,10 @@ func (m *Message) Encoded(k Kind) []byte {
 	return m.encoded[k-KindHeader]
 }
 
-// ParseMessage cuts a message into its sections. It does not look into the body.
+// ParseMessage splits a message into its sections. It does not decode a body of values or sequences.
 func ParseMessage(b []byte) (*Message, error) { return parseSections(b, true) }
 
-// WithBody gives a message that has no body a null, since the standard demands one. It may change b.
+// WithBody adds a null value as the body of a message that has none, because the standard demands a body. It may modify b.
 func WithBody(b []byte) []byte {
 	m, err := ParseMessage(b)
 	if err != nil || m.BodyKind != 0 {
@@ -88,8 +88,8 @@ func WithBody(b []byte) []byte {
 	return slices.Insert(b, len(b)-len(m.Encoded(KindFooter)), Append(nil, Described{uint64(KindValue), nil})...)
 }
 
-// ParseRequest is ParseMessage for a message that is not passed on, and whose sections may come in any order.
-// RabbitMQ's Python client puts the empty body of a management request first.
+// ParseRequest is like ParseMessage, but accepts the sections in any order. It is for management requests, which are not forwarded:
+// RabbitMQ's Python client puts their empty body first.
 func ParseRequest(b []byte) (*Message, error) { return parseSections(b, false) }
 
 func parseSections(b []byte, ordered bool) (*Message, error) {
@@ -117,7 +117,7 @@ func parseSections(b []byte, ordered bool) (*Message, error) {
 		}
 		metadata += end - start
 		if isBody {
-			m.BodyKind, metadata = kind, metadata-max(0, len(value)-5) // its code and size remain
+			m.BodyKind, metadata = kind, metadata-max(0, len(value)-5) // the body's format code and size still count as metadata
 		}
 		if metadata > MaxMetadata {
 			return nil, fmt.Errorf("the message has more than %d bytes besides its body", MaxMetadata)
@@ -159,12 +159,12 @@ func (m *Message) read(kind Kind, section, value []byte) error {
 	return err
 }
 
-// DataHead is the usual Data.Head for so many bytes.
+// DataHead returns the usual Data.Head for content of the given size.
 func DataHead(size int) []byte {
 	return appendSize(append(make([]byte, 0, 8), codeDescribed, codeSmallUlong, byte(KindData)), codeBinary, size)
 }
 
-// SplitData is the opposite of joining the heads and the contents of data sections. It reports false if they do not fit.
+// SplitData rebuilds data sections from their concatenated heads and their concatenated contents. It reports false if the two do not match.
 func SplitData(heads, contents []byte) (sections []Data, ok bool) {
 	h, c := decoder{rest: heads}, decoder{rest: contents}
 	for len(h.rest) > 0 {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Performative is the first value of a frame (section 2.7). The types here lack the fields that a broker has no use for.
+// Performative is the first value of a frame (section 2.7). The types here omit the fields that a broker does not need.
 type Performative interface{ Described() Described }
 
 // Described implements Performative.
@@ -86,7 +86,7 @@ type Attach struct {
 	SendMode             uint8
 	SettleSecond         bool
 	Source, Target       *Terminus
-	Recovers             bool // it names unsettled deliveries of an earlier link
+	Recovers             bool // the frame names unsettled deliveries of an earlier link
 	InitialDeliveryCount uint32
 	MaxMessageSize       uint64
 	Properties           Map
@@ -166,7 +166,7 @@ func (t *Terminus) field() any {
 	return t.Kind.With(append(fields, t.Capabilities)...)
 }
 
-// Flow tells the windows of a session, and with a handle also the credit of a link.
+// Flow announces the windows of a session and, if it has a handle, the credit of a link.
 type Flow struct {
 	NextIncomingID, IncomingWindow, NextOutgoingID, OutgoingWindow uint32
 	Handle, DeliveryCount, LinkCredit, Available                   Optional[uint32]
@@ -188,12 +188,13 @@ func (f *Flow) Described() Described {
 		orNull(f.Drain), orNull(f.Echo))
 }
 
-// Remaining is what is left of a window or a credit, of which some was used that its giver had not seen yet.
+// Remaining returns how much of a granted window or credit is left. unseen is how much had been used that the peer did not yet know of when
+// it granted it.
 func Remaining(granted, unseen uint32) uint32 {
 	return granted - min(granted, uint32(max(0, int32(unseen))))
 }
 
-// Transfer carries a message, or a part of one. The tag of a delivery is written as its ID.
+// Transfer carries a message, or a part of one. The encoder uses the delivery's ID as its tag.
 type Transfer struct {
 	Handle                      uint32
 	DeliveryID                  Optional[uint32]
@@ -203,7 +204,7 @@ type Transfer struct {
 	Resume, Aborted             bool
 }
 
-// MaxTransferHead bounds a frame with a Transfer that this package has encoded, without its payload.
+// MaxTransferHead is the largest size of a transfer frame that this package encodes, without its payload.
 const MaxTransferHead = 64
 
 func readTransfer(c composite) *Transfer {
@@ -219,7 +220,7 @@ func (t *Transfer) Described() Described {
 		t.Settled, orNull(t.More), nil, nil, orNull(t.Resume), orNull(t.Aborted))
 }
 
-// Disposition tells the outcome of the deliveries from First to Last.
+// Disposition reports the outcome of the deliveries from First to Last.
 type Disposition struct {
 	Receiver    bool // the role of the frame's sender
 	First, Last uint32
@@ -230,9 +231,9 @@ type Disposition struct {
 // Outcome is the state of a delivery. State is 0 if it has none.
 type Outcome struct {
 	State                 Kind
-	Error                 *Error // rejected
-	Failed, Undeliverable bool   // modified
-	Annotations           Map    // modified
+	Error                 *Error // only for KindRejected
+	Failed, Undeliverable bool   // only for KindModified
+	Annotations           Map    // only for KindModified
 }
 
 func readDisposition(c composite) *Disposition {

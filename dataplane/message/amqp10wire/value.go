@@ -1,6 +1,7 @@
 package amqp10wire
 
-// A value is nil, a bool, a sized integer, a float, a string, a []byte (binary), a []any (list), or one of these.
+// A value of AMQP 1.0 is represented as nil, a bool, a sized integer, a float, a string, a []byte (binary), a []any (list), an Array, or
+// one of these types.
 type (
 	// Symbol is a name in ASCII.
 	Symbol string
@@ -8,7 +9,7 @@ type (
 	Timestamp int64
 	// UUID is in the order of its octets on the wire.
 	UUID [16]byte
-	// Raw is an encoded value that is passed on as it is. Decimals and characters are decoded to it.
+	// Raw is an encoded value that is passed on unchanged. Decimals and characters are decoded as Raw.
 	Raw []byte
 	// Map keeps the order of its entries.
 	Map []Entry
@@ -21,7 +22,7 @@ type (
 // Array has elements of one type.
 type Array struct {
 	Items   []any
-	encoded []byte // from its size on
+	encoded []byte // the encoding without its format code
 	code    byte
 }
 
@@ -35,7 +36,7 @@ func (m Map) Get(key string) any {
 	return nil
 }
 
-// Text returns a string or a symbol.
+// Text returns the text of a string or a symbol, and false for any other value.
 func Text(v any) (string, bool) {
 	if s, ok := v.(Symbol); ok {
 		return string(s), true
@@ -44,8 +45,8 @@ func Text(v any) (string, bool) {
 	return s, ok
 }
 
-// Items returns the elements of a list or an array. Any other value stands for itself, as in the standard's fields
-// that may have several values.
+// Items returns the elements of a list or an array. Any other value counts as a single element, as in the standard's fields that may have
+// several values.
 func Items(v any) []any {
 	switch v := v.(type) {
 	case nil:
@@ -58,7 +59,7 @@ func Items(v any) []any {
 	return []any{v}
 }
 
-// Format codes (section 1.6). The wide form of a variable type is its narrow one plus wide.
+// Format codes (section 1.6). Adding wide to the code of a variable-width type gives its form with four-octet sizes.
 const (
 	codeDescribed  = 0x00
 	codeNull       = 0x40

@@ -8,8 +8,8 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// CheckArguments applies to an encoded table the limits that the server applies to the tables in a client's methods. It is for
-// declarations that do not come through AMQP. No bytes are an empty table.
+// CheckArguments checks an encoded table against the limits for the tables in a client's methods. It is for declarations that do not come
+// through AMQP 0-9-1. An empty slice counts as an empty table.
 func CheckArguments(table []byte) error {
 	if len(table) == 0 {
 		return nil
@@ -39,10 +39,11 @@ func (d *Decoder) checkArgument(v any) any {
 	return v
 }
 
-// ErrUnsendable is wrapped by errors about a name or a message that the protocol cannot carry. The channel stays open.
+// ErrUnsendable is wrapped by errors about a name or a message that the protocol cannot carry. Such an error does not close the channel.
 var ErrUnsendable = errors.New("it cannot be sent")
 
-// CheckShort refuses what the encoder would cut or leave out.
+// CheckShort returns ErrUnsendable if a name is too long for a short string, or args cannot be encoded. The encoder would silently truncate
+// or omit them.
 func CheckShort(args Table, names ...string) error {
 	for _, name := range names {
 		if len(name) > math.MaxUint8 {

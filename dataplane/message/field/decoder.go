@@ -13,7 +13,7 @@ var (
 	ErrNotUTF8 = errors.New("Malformed UTF-8 in shortstr") //lint:ignore ST1005 RabbitMQ says it in these words
 )
 
-// How deep tables and arrays may nest: in what is decoded, such as a message's headers, and in a client's arguments.
+// MaxDepth limits the nesting of tables and arrays in general, as in a message's headers. maxArgumentDepth applies to a client's arguments.
 const (
 	MaxDepth         = 1000
 	maxArgumentDepth = 32
@@ -26,13 +26,13 @@ func (d *Decoder) depthLimit() int {
 	return MaxDepth
 }
 
-// Decoder reads AMQP data types from a buffer. The first fault sticks: later reads give zero values.
+// Decoder reads the data types of AMQP 0-9-1 from a buffer. It keeps its first error in Err, and later reads return zero values.
 type Decoder struct {
 	Rest  []byte
 	Err   error
 	depth int
-	Names *Interner // for short strings, which must be UTF-8 then, as in RabbitMQ's methods; nil: none
-	// Arguments says that tables are a client's arguments or properties, which checkArgument limits. values counts what they have had.
+	Names *Interner // if set, interns short strings and requires them to be UTF-8, as RabbitMQ's methods do
+	// Arguments is set if the tables are a client's arguments or properties, which checkArgument limits. values counts their values so far.
 	Arguments bool
 	values    int
 }
@@ -190,7 +190,7 @@ func AppendShort(b []byte, v uint16) []byte    { return binary.BigEndian.AppendU
 func AppendLong(b []byte, v uint32) []byte     { return binary.BigEndian.AppendUint32(b, v) }
 func AppendLonglong(b []byte, v uint64) []byte { return binary.BigEndian.AppendUint64(b, v) }
 
-// AppendShortstr cuts at 255 octets, the most that the type can hold.
+// AppendShortstr appends a short string. It truncates s at 255 octets, the most that the type can hold.
 func AppendShortstr(b []byte, s string) []byte {
 	if len(s) > 255 {
 		s = s[:255]
@@ -214,11 +214,11 @@ func PackBits(bits ...bool) byte {
 	return b
 }
 
-// maxNames is how many strings an interner holds before it starts anew.
+// maxNames is how many strings an Interner holds before it is cleared.
 const maxNames = 256
 
-// Interner gives equal octets the same string, so that names that come again and again (exchanges, routing keys) are
-// allocated once. One user at a time.
+// Interner returns the same string for equal octets, so that recurring names, such as exchanges and routing keys, are allocated once. It is
+// not safe for concurrent use.
 type Interner struct{ m map[string]string }
 
 func (in *Interner) get(b []byte) string {

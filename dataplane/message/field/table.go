@@ -22,7 +22,7 @@ func DecodeTable(b []byte) (Table, error) {
 	return t, nil
 }
 
-// DescribeTable returns a table that AppendTable wrote, for operators. No bytes are an empty table.
+// DescribeTable decodes a table that AppendTable wrote, in the form for operators. An empty slice counts as an empty table.
 func DescribeTable(b []byte) info.Arguments {
 	if len(b) == 0 {
 		return nil
@@ -53,12 +53,13 @@ func AppendTable(b []byte, t Table) ([]byte, error) {
 	return b, nil
 }
 
-// putLength writes what follows the four octets at start into them.
+// putLength stores the length of the data after the four octets at start in those octets.
 func putLength(b []byte, start int) {
 	AppendLong(b[:start], uint32(len(b)-start-4))
 }
 
-// AppendOwnTable is for tables made by this package and for generated code; a value that cannot be encoded leaves it empty.
+// AppendOwnTable is like AppendTable, for callers that cannot handle an error, such as generated code. If a value cannot be encoded, it
+// appends an empty table.
 func AppendOwnTable(b []byte, t Table) []byte {
 	out, err := AppendTable(b, t)
 	if err != nil {

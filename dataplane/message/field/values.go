@@ -61,7 +61,8 @@ func describeValue(v any) info.Value {
 		}
 		return list
 	}
-	kinds := map[uintptr]info.Kind{1: info.KindByte, 2: info.KindShort, 4: info.KindSignedInt, 8: info.KindLong} // by size
+	// the integer kinds by their size in bytes
+	kinds := map[uintptr]info.Kind{1: info.KindByte, 2: info.KindShort, 4: info.KindSignedInt, 8: info.KindLong}
 	switch n := reflect.ValueOf(v); {
 	case n.CanInt():
 		return info.Value{Kind: kinds[n.Type().Size()], Int: n.Int()}
@@ -71,7 +72,7 @@ func describeValue(v any) info.Value {
 	return info.Value{Kind: info.KindLongStr, Text: fmt.Sprint(v)}
 }
 
-// TableOf is the opposite of Table.Describe.
+// TableOf converts arguments in the form for operators back to a table; see Table.Describe.
 func TableOf(args info.Arguments) Table {
 	if len(args) == 0 {
 		return nil

@@ -10,19 +10,21 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Death is one dying of a message, as x-death tells it.
+// Death describes one dead-lettering of a message, for the header x-death.
 type Death struct {
 	Queue  string
 	Reason string // rejected, expired, maxlen
 	Time   field.Timestamp
-	// Exchange is where the message goes now. HasKey: under Key alone, else under all the keys that it had.
+	// Exchange is the dead letter exchange. If HasKey is set, the message is routed with Key alone, and otherwise with all its original
+	// keys.
 	Exchange string
 	HasKey   bool
 	Key      string
 }
 
-// DeadLetter is the message as it goes to a dead letter exchange (RabbitMQ's rabbit_dead_letter): its death is counted in x-death,
-// its first and last ones are kept in x-first-death-… and x-last-death-…, and it does not expire by itself any more.
+// DeadLetter returns the message as it is published to a dead letter exchange (RabbitMQ's rabbit_dead_letter). The death is counted in
+// x-death, the first and the last death are recorded in x-first-death-… and x-last-death-…, and the message's own expiration is
+// removed.
 func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 	var p List
 	if len(m.Properties) > 0 {
@@ -70,7 +72,8 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 	return out, nil
 }
 
-// countDeath puts the death in front, or raises the count of the same queue's and reason's, which then stands in front.
+// countDeath puts entry at the front of x-death. If there is an entry for the same queue and reason, it raises that entry's count and moves
+// it to the front instead.
 func countDeath(headers, entry field.Table) {
 	old, diedBefore := headers["x-death"].([]any)
 	for _, field := range []string{"reason", "queue", "exchange"} {
@@ -91,7 +94,7 @@ func countDeath(headers, entry field.Table) {
 	headers["x-death"] = append([]any{entry}, slices.DeleteFunc(old, func(e any) bool { return !wellFormedDeath(e) })...)
 }
 
-// wellFormedDeath says whether an element of x-death has all that a broker writes. RabbitMQ drops the others.
+// wellFormedDeath reports whether an element of x-death has all fields that a broker writes. RabbitMQ drops other elements.
 func wellFormedDeath(e any) bool {
 	t, _ := e.(field.Table)
 	for _, field := range []string{"exchange", "queue", "routing-keys", "reason", "count", "time"} {
@@ -102,7 +105,8 @@ func wellFormedDeath(e any) bool {
 	return true
 }
 
-// sameDeath compares only texts: a client may have put anything there.
+// sameDeath reports whether two entries of x-death have the same queue and reason. It compares only strings, because a client may have put
+// any value there.
 func sameDeath(e any, t field.Table) bool {
 	d, ok := e.(field.Table)
 	if !ok {
@@ -117,8 +121,9 @@ func sameDeath(e any, t field.Table) bool {
 	return true
 }
 
-// Cycles tells whether a message that died would come to a queue again without any client having had a hand in it: it was
-// there before, and was rejected nowhere since. Only its last hops deaths count: the others were before a client published it.
+// Cycles reports whether a dead letter would return to a queue without any client being involved: it has died in that queue before, and has
+// not been rejected since. Only the newest hops entries of x-death count, because older ones date from before a client republished the
+// message.
 func Cycles(headers field.Table, hops uint8, queue string) bool {
 	deaths, _ := headers["x-death"].([]any)
 	if hops < message.MaxHops {
@@ -136,9 +141,10 @@ func Cycles(headers field.Table, hops uint8, queue string) bool {
 	return false
 }
 
-// DeathElsewhere is the reason of a message's last death; "" if there is none, or if it has ever died in the queue.
+// DeathElsewhere returns the reason of a message's last death. It returns "" if there is none, or if the message has ever died in the given
+// queue.
 func DeathElsewhere(headers field.Table, queue string) (reason string) {
-	const longest = 32 // a client may have put anything there
+	const longest = 32 // a client may have put any text there
 	deaths, _ := headers["x-death"].([]any)
 	for i, e := range deaths {
 		death, _ := e.(field.Table)
@@ -161,10 +167,10 @@ func DiedIn(headers field.Table, queue string) bool {
 	})
 }
 
-// Stay is how a message came to a queue in which it has died.
+// Stay describes how a message was routed to a queue from which it was later dead-lettered.
 type Stay struct {
 	Queue, Exchange, Key string
-	// After is a time that is not later than the message's arrival, or 0 if x-death has none.
+	// After is a lower bound for the message's arrival time, or 0 if x-death gives none.
 	After field.Timestamp
 }
 
@@ -181,7 +187,7 @@ func Path(headers field.Table, hops uint8) (path []Stay) {
 		stay.Queue, _ = death["queue"].(string)
 		stay.Exchange, _ = death["exchange"].(string)
 		stay.Key, _ = keys[0].(string)
-		// An entry that counts several deaths describes the first one, which the next entry may have followed.
+		// An entry that counts several deaths describes the first one, so the next entry may be newer and gives no lower bound.
 		if count, _ := field.Integer(death["count"]); count == 1 && i+1 < len(deaths) {
 			previous, _ := deaths[i+1].(field.Table)
 			stay.After, _ = previous["time"].(field.Timestamp)
@@ -191,8 +197,8 @@ func Path(headers field.Table, hops uint8) (path []Stay) {
 	return path
 }
 
-// WithDeliveryCount is the message with the header x-delivery-count, as RabbitMQ's quorum queues send it: how often the message was given
-// back. One whose properties cannot be read stays as it is.
+// WithDeliveryCount returns the message with the header x-delivery-count, which says how often it was requeued, as in RabbitMQ's quorum
+// queues. A message with unreadable properties is returned unchanged.
 func WithDeliveryCount(m message.Message, count int) message.Message {
 	return WithIntegerHeader(m, "x-delivery-count", int64(count))
 }

@@ -9,8 +9,9 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Due is a message that an x-delayed-message exchange held back for delay milliseconds, as it goes on: x-delay is negative from now on, as
-// RabbitMQ's plugin has it, so that no exchange delays it again. Its time to live begins when it was due, which is m.Expiry.
+// Due returns a message as it is released after an x-delayed-message exchange has held it for delay milliseconds. As in RabbitMQ's plugin,
+// x-delay becomes negative, so that no exchange delays the message again. Its time to live starts at the end of the delay, which m.Expiry
+// holds.
 func Due(m *message.Message, delay int64) (message.Message, error) {
 	p, err := Decode(m.Properties)
 	if err != nil {
@@ -27,7 +28,7 @@ func Due(m *message.Message, delay int64) (message.Message, error) {
 	out := *m
 	out.Persistent, out.Expiry = p.Present&DeliveryMode != 0 && p.DeliveryMode == 2, 0
 	if p.Present&Expiration != 0 {
-		if ttl, err := strconv.ParseInt(p.Expiration, 10, 64); err == nil { // it was checked when it was published
+		if ttl, err := strconv.ParseInt(p.Expiration, 10, 64); err == nil { // validated when the message was published
 			out.Expiry = m.Expiry.Add(ttl)
 		}
 	}

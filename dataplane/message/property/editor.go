@@ -15,7 +15,7 @@ type Editor struct {
 	err    error
 }
 
-// Edit splits property flags and list. It does not look into the headers, and never changes b.
+// Edit returns an editor for encoded properties. It does not decode the headers, and never changes b.
 func Edit(b []byte) *Editor {
 	e := &Editor{}
 	if len(b) == 0 {
@@ -63,7 +63,7 @@ func (e *Editor) Bytes() ([]byte, error) {
 	return append(field.AppendShort(nil, present), bytes.Join(e.fields[:], nil)...), nil
 }
 
-// Text is a property that is a short string; "" if it is absent.
+// Text returns a short-string property, or "" if it is absent.
 func (e *Editor) Text(flag uint16) string {
 	d := field.Decoder{Rest: *e.field(flag)}
 	return d.Shortstr()
@@ -88,7 +88,8 @@ func (e *Editor) Replace(p List) {
 // ReplaceHeaders sets all headers to an encoded table, and removes them if that is nil.
 func (e *Editor) ReplaceHeaders(table []byte) { *e.field(Headers) = table }
 
-// cut returns the headers' entries without those of a name, where the first of these was, and its encoded value.
+// cut searches the encoded headers for a name. It returns all other entries, the offset in them at which the first entry with that name
+// stood, and that entry's encoded value. Without such an entry, value is nil and at is the end.
 func (e *Editor) cut(name string) (others []byte, at int, value []byte) {
 	table := *e.field(Headers)
 	d := field.Decoder{Rest: table[min(4, len(table)):]}
@@ -96,7 +97,7 @@ func (e *Editor) cut(name string) (others []byte, at int, value []byte) {
 		entry := d.Rest
 		key := d.Take(uint64(d.Octet()))
 		encoded := d.Rest
-		if len(d.Rest) > 0 && (d.Rest[0] == 'A' || d.Rest[0] == 'F') { // skipped by its length, however deep it is
+		if len(d.Rest) > 0 && (d.Rest[0] == 'A' || d.Rest[0] == 'F') { // arrays and tables are skipped by their length, however deep they are
 			d.Octet()
 			d.Take(uint64(d.Long()))
 		} else {
@@ -127,7 +128,7 @@ func (e *Editor) Header(name string) (v any, present bool) {
 	return d.Value(), value != nil
 }
 
-// DeleteHeader removes a header, and the table with its last one.
+// DeleteHeader removes a header. If it was the last one, the headers property is removed too.
 func (e *Editor) DeleteHeader(name string) {
 	switch others, _, value := e.cut(name); {
 	case value == nil:
@@ -144,7 +145,8 @@ func (e *Editor) SetHeader(name string, v any) {
 	e.insert(others, at, name, e.encode(v))
 }
 
-// PrependHeader puts v in front of a header that is an array. Any other value of the header is replaced by an array of v.
+// PrependHeader inserts v at the front of a header that is an array. A header with any other value is replaced by an array that contains
+// only v.
 func (e *Editor) PrependHeader(name string, v any) {
 	others, at, value := e.cut(name)
 	elements := e.encode(v)
@@ -193,7 +195,7 @@ func (p List) Named() field.Table {
 	return t
 }
 
-// FromNamed is the opposite of List.Named. Numbers may have any integer type; other names are passed over.
+// FromNamed is the inverse of List.Named. Numbers may have any integer type, and unknown names are ignored.
 func FromNamed(t field.Table) (p List, err error) {
 	for i, name := range propertyNames {
 		v, given := t[name]

@@ -8,16 +8,17 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// The headers CC and BCC hold further routing keys (RabbitMQ's sender-selected distribution). BCC stays in the properties while
-// a message is in a queue, since a dead letter goes to those keys again, and is taken out on the way to a client.
+// The headers CC and BCC hold further routing keys (RabbitMQ's sender-selected distribution). BCC stays in the properties while a message
+// is in a queue, because a dead letter is routed with those keys again, and is removed on delivery. The marks are the encoded names, for a
+// quick search without decoding.
 
 var ccMark, bccMark = []byte("\x02CC"), []byte("\x03BCC")
 
 // ErrHeaderType says, in RabbitMQ's words, that CC or BCC is no array.
 var ErrHeaderType = errors.New("unacceptable_type_in_header")
 
-// ExtraKeys are the routing keys that the headers of message.Message.Properties add. What has no such headers costs a search. The
-// error for a header that is no array wraps ErrHeaderType; elements that are no strings are passed over, as in RabbitMQ.
+// ExtraKeys returns the routing keys in the headers CC and BCC. Properties without those headers cost only a byte search. The error for a
+// header that is no array wraps ErrHeaderType. As in RabbitMQ, elements that are no strings are ignored.
 func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
 	if !bytes.Contains(properties, ccMark) && !bytes.Contains(properties, bccMark) {
 		return nil, nil, nil
@@ -60,7 +61,7 @@ func withoutBCC(properties []byte) []byte {
 	delete(p.Headers, "BCC")
 	b, err := Append(nil, p)
 	if err != nil {
-		return properties // what was decoded can be encoded
+		return properties // cannot happen: decoded properties can be encoded
 	}
 	return b
 }

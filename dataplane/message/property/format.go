@@ -10,19 +10,19 @@ import (
 
 // A message that was published with AMQP 1.0 has these headers (see package door/amqp10/convert).
 const (
-	// FormatTag is a string. Its first byte is the format's version, one of the constants below. The rest, if there is
-	// any, are the heads of the body's data sections.
+	// FormatTag is a string header. Its first byte is the format's version, one of the constants below. Any further bytes are the heads of
+	// the body's data sections.
 	FormatTag = "x-warren-amqp10"
-	// SectionPrefix begins the names of the headers that keep the other sections.
+	// SectionPrefix begins the names of the headers that store the other original sections.
 	SectionPrefix = "x-amqp-1.0-"
-	// Releases counts how many of a message's returns to a quorum queue were no failed attempts. It is never stored.
+	// Releases counts how many of a message's requeues to a quorum queue were not failed attempts. It is never stored.
 	Releases = FormatTag + "-releases"
-	// AnnotationPrefix and a header's name keep the encoded value that an outcome has given to that header. It is empty
-	// if the header has the same type.
+	// AnnotationPrefix, followed by a header's name, stores the AMQP 1.0 encoding of the value that a consumer's outcome has given to that
+	// header. It is empty if the header itself preserves the type.
 	AnnotationPrefix = FormatTag + "-typed-"
 )
 
-// The versions of FormatTag differ in whether clients of other protocols see the kept sections.
+// The versions of FormatTag differ in whether clients of other protocols see the stored sections.
 const (
 	SectionsHidden byte = 1 + iota
 	SectionsShown
@@ -33,7 +33,7 @@ func IsInternal(name string) bool {
 	return strings.HasPrefix(name, FormatTag) || strings.HasPrefix(name, SectionPrefix)
 }
 
-// Visible is what a client gets to see of properties: all but BCC and what is kept for AMQP 1.0.
+// Visible returns the properties as a client sees them: without BCC, and without the internal headers for AMQP 1.0.
 func Visible(properties []byte) []byte {
 	properties = Carried(properties)
 	if !bytes.Contains(properties, []byte(FormatTag)) {
@@ -50,7 +50,7 @@ func Visible(properties []byte) []byte {
 	})
 }
 
-// Carried is Visible for a shovel, a link or a migration, which takes the message on with its format.
+// Carried is like Visible, for a shovel, a federation link or a migration. Those forward the message, so it keeps its AMQP 1.0 headers.
 func Carried(properties []byte) []byte {
 	properties = withoutBCC(properties)
 	if !bytes.Contains(properties, []byte(Releases)) {
@@ -59,13 +59,13 @@ func Carried(properties []byte) []byte {
 	return editHeaders(properties, func(headers field.Table) { delete(headers, Releases) })
 }
 
-// WithHeadersOf adds the headers of other properties.
+// WithHeadersOf returns properties with the headers of other added.
 func WithHeadersOf(properties, other []byte) []byte {
-	more, _ := HeadersOf(other) // none, if they cannot be read
+	more, _ := HeadersOf(other) // unreadable headers count as none
 	return editHeaders(properties, func(headers field.Table) { maps.Copy(headers, more) })
 }
 
-// editHeaders leaves properties that cannot be read as they are.
+// editHeaders applies edit to the headers, and re-encodes the properties. Unreadable properties are returned unchanged.
 func editHeaders(properties []byte, edit func(field.Table)) []byte {
 	p, err := Decode(properties)
 	if err != nil && len(properties) > 0 {

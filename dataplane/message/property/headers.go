@@ -17,8 +17,8 @@ func Header(properties []byte, name string) any {
 	return headers[name]
 }
 
-// WithIntegerHeader is the message with one more header, which replaces another of that name. A message whose properties cannot be read
-// stays as it is.
+// WithIntegerHeader returns the message with an integer header, which replaces any header of that name. A message with unreadable
+// properties is returned unchanged.
 func WithIntegerHeader(m message.Message, name string, value int64) message.Message {
 	properties := m.Properties
 	if len(properties) == 0 {

@@ -25,7 +25,7 @@ const (
 	ClusterID       uint16 = 1 << 2
 )
 
-// List are a message's properties, decoded. A field counts if its flag is in Present.
+// List holds a message's decoded properties. A field is valid only if its flag is set in Present.
 type List struct {
 	Present         uint16
 	ContentType     string
@@ -44,7 +44,7 @@ type List struct {
 	ClusterID       string
 }
 
-// Scanned is what a broker looks at in every message. Slices alias the scanned octets.
+// Scanned holds the properties that the broker needs for every message. Its slices alias the scanned octets.
 type Scanned struct {
 	Present      uint16
 	DeliveryMode uint8
@@ -56,8 +56,8 @@ type Scanned struct {
 
 var errFlags = errors.New("unknown property flags")
 
-// Scan reads property flags and list (message.Message.Properties) without allocating. It fails if they are not
-// well formed to the last octet, headers included.
+// Scan reads encoded properties (message.Message.Properties) without allocating. It fails unless they are completely well formed, headers
+// included.
 func Scan(b []byte) (Scanned, error) {
 	d := field.Decoder{Rest: b}
 	s := Scanned{Present: d.Short()}
@@ -96,7 +96,7 @@ func Scan(b []byte) (Scanned, error) {
 	return s, nil
 }
 
-// strings gives the string field of each flag that has one, nil for the others.
+// stringField returns the string field for a flag, or nil if that property is no string.
 func (p *List) stringField(flag uint16) *string {
 	switch flag {
 	case ContentType:

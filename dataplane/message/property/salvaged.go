@@ -7,16 +7,17 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Salvage says where a message that is published again comes from.
+// Salvage describes the origin of a quarantined message, one that was set aside on disk outside its queue and is now published again. Set
+// names the group of messages that were set aside together.
 type Salvage struct {
 	Node, VHost, Queue, Set, Reason string
 	Position                        uint64
-	Time                            field.Timestamp // when it was set aside
+	Time                            field.Timestamp // when the message was set aside
 }
 
-// Salvaged is a message as it is published again to an exchange with a routing key: the header x-salvaged says where it comes from
-// (set and position together are one message's, for consumers that must not take it twice), it does not expire by itself any more,
-// and no other routing key of its publisher counts.
+// Salvaged returns a quarantined message as it is republished to an exchange with a routing key. The header x-salvaged records its origin;
+// set and position together identify the message, so that consumers can detect duplicates. Its expiration and its CC and BCC keys are
+// removed.
 func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Message, error) {
 	out, err := withSource(m, s, func(p *List) {
 		delete(p.Headers, "CC")

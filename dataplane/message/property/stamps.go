@@ -5,17 +5,18 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// HeaderTimestamp has the time of a stamp in Unix milliseconds.
+// HeaderTimestamp is the header that holds the time of publishing, in Unix milliseconds.
 const HeaderTimestamp = "timestamp_in_ms"
 
-// Stamps are what RabbitMQ's message interceptors write into a message that is published.
+// Stamps configures the additions that RabbitMQ's message interceptors make to a published message: the time, and the name of the node. The
+// Overwrite fields say whether they replace the publisher's own values.
 type Stamps struct {
 	Time, OverwriteTime bool
-	Node                string // empty: none
+	Node                string // the value for the header x-routed-by; empty: no such header
 	OverwriteNode       bool
 }
 
-// Apply returns the properties with the stamps. Those that cannot be read stay as they are.
+// Apply returns the properties with the stamps. Unreadable properties are returned unchanged.
 func (s Stamps) Apply(properties []byte, now clock.Real) []byte {
 	e := Edit(properties)
 	set := func(name string, value any, overwrite bool) {

@@ -14,7 +14,7 @@ func EveryType() field.Table {
 	}
 }
 
-// AllProperties has every property.
+// AllProperties returns a list in which every property is set.
 func AllProperties() property.List {
 	return property.List{Present: 0xfffc, ContentType: "a", ContentEncoding: "b", Headers: EveryType(), DeliveryMode: 2, Priority: 3,
 		CorrelationID: "c", ReplyTo: "d", Expiration: "1000", MessageID: "e", Timestamp: 5, Type: "f", UserID: "guest", AppID: "h", ClusterID: "i"}

@@ -1,21 +1,21 @@
-// Package amqp10 speaks AMQP 1.0 with clients as RabbitMQ 4.2.5 does. The rules that hold for
-// all protocols are in package door, the encoding in package wire, and the stored form of a message in package convert.
+// Package amqp10 speaks AMQP 1.0 with clients as RabbitMQ 4.2.5 does. The rules that hold for all protocols are in package door, the
+// encoding in package amqp10wire, and the stored form of a message in package convert.
 //
-// A connection has a reader, which cuts frames and joins the parts of messages, and a writer. Each session is one
-// [door.Channel] with one goroutine, which owns its links. It takes frames and the broker's news from an inbox, and
-// never waits for its client or for room in a queue: a link that has to wait keeps its messages, and the others go on.
+// A connection has a reader, which splits the input into frames and reassembles messages, and a writer. Each session is one [door.Channel]
+// with one goroutine, which owns its links. That goroutine takes frames and the broker's events from an inbox, and never waits for its
+// client or for room in a queue. A link that has to wait buffers its messages, while the other links continue.
 //
 // AMQP 1.0 shares its port with AMQP 0-9-1, whose server hands over the connections that begin with another protocol header.
 //
 // # Flow control
 //
-// Link credit reaches the queue. A consumer tells the queue's master the total number of deliveries that it may have received since it began. Because
-// that number is a total and not an increment, it can be sent twice without harm. When the client drains a link or lowers its credit, the link waits
-// for the master's answer, after which no earlier delivery is still in flight. The link then requeues the messages that the client no longer wants,
-// and they count as never delivered.
+// Link credit reaches the queue. A consumer tells the queue's master the total number of deliveries that it may have received since it
+// began. Because that number is a total and not an increment, it can be sent twice without harm. When the client drains a link or lowers
+// its credit, the link waits for the master's answer, after which no earlier delivery is still in flight. The link then requeues the
+// messages that the client no longer wants, and they count as never delivered.
 //
-// A link that sends its deliveries pre-settled still consumes from the queue with acknowledgements. So a message that waits for the session's window
-// is not lost when the connection ends.
+// A link that sends its deliveries pre-settled still consumes from the queue with acknowledgements. So a message that waits for the
+// session's window is not lost when the connection ends.
 //
 // A publish that finds no room holds back only its own link, which gets no more credit. The session's window never closes.
 package amqp10

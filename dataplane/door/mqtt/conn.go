@@ -102,7 +102,8 @@ func (c *conn) read() error {
 	return door.ErrGone
 }
 
-// take handles one packet. CONNECT and SUBSCRIBE run on another goroutine (see aside), because a client may send nothing else for days.
+// take handles one packet. CONNECT and SUBSCRIBE need a deep stack, so they run through onFreshStack: a client may send nothing else for
+// days.
 func (c *conn) take(head packet.Head, body []byte) error {
 	switch head.Type {
 	case packet.Connect:

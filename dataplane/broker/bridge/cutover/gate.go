@@ -1,6 +1,6 @@
 // Package cutover routes a node's clients while warren adopt migrates their virtual host: it serves them here, proxies them to the old
-// cluster, or holds them until the switch has ended (adoption.md, Phases). When that changes, it revokes the tickets of the connections
-// that it let in before.
+// cluster, or holds them until the switch has ended (adoption.md, Phases). Each admitted connection gets a ticket. When the routing
+// changes, the earlier tickets are revoked, which ends their connections.
 package cutover
 
 import (
@@ -16,29 +16,29 @@ import (
 	"warren/metadata/state"
 )
 
-// Gate is one node's. Its methods may be called from any goroutine that does not hold the metadata's lock.
+// Gate admits one node's client connections. Its methods may be called from any goroutine that does not hold the metadata's lock.
 type Gate struct {
-	// Network leads to the old clusters. It is set before the gate is used.
+	// Network opens the connections to the old clusters. It is set before the gate is used.
 	Network bridge.Network
-	// Sealed, if not nil, reports whether the cluster admits nobody. It is set with Network.
+	// Sealed, if not nil, reports whether the cluster admits nobody. It is set before the gate is used.
 	Sealed func() bool
 
 	record func(vhost string) *state.Parameter
 
 	mu       sync.Mutex
-	vhosts   map[string]*vhost // those with connections
+	vhosts   map[string]*vhost // the virtual hosts that have connections
 	outgoing outgoing
 	reach    reach
 }
 
 // vhost is what the gate knows of a virtual host.
 type vhost struct {
-	version uint64 // of the record; 0: there is none
+	version uint64 // the version of the adoption's record; 0 if there is none
 	record  parameter.Adoption
-	valid   context.Context // of the tickets that are given now
+	valid   context.Context // cancelled to revoke the tickets that are issued now
 	revoke  context.CancelCauseFunc
-	tickets int // not returned yet
-	revoked int // of these
+	tickets int // tickets that are issued and not returned yet
+	revoked int // how many of those are revoked
 }
 
 // New makes a gate. record finds the record of a virtual host's adoption; nil if it has none.
@@ -51,7 +51,7 @@ func alike(a, b parameter.Adoption) bool {
 	return a.Here == b.Here && (a.Phase == parameter.Cutting) == (b.Phase == parameter.Cutting) && slices.Equal(a.Withheld, b.Withheld)
 }
 
-// follow is called with mu held.
+// follow updates v from the adoption's current record, and revokes its tickets if the routing has changed. The caller holds mu.
 func (g *Gate) follow(name string, v *vhost) {
 	now, version := parameter.Adoption{Here: true}, uint64(0)
 	if p := g.record(name); p != nil {
@@ -61,7 +61,7 @@ func (g *Gate) follow(name string, v *vhost) {
 		}
 		var err error
 		if now, err = parameter.ParseAdoption(p.Value); err != nil {
-			now.Phase = parameter.Cutting // nobody knows where the home is; the job reports the error
+			now.Phase = parameter.Cutting // it is unknown which cluster serves, so hold the clients; the job reports the error
 		}
 	}
 	if !alike(v.record, now) {
@@ -85,7 +85,8 @@ func (g *Gate) Follow() {
 	}
 }
 
-// Obeys says whether all connections to a virtual host follow a version of its record, or a later one.
+// Obeys reports whether all connections to a virtual host are routed according to the given version of its adoption's record, or a later
+// one.
 func (g *Gate) Obeys(name string, version uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -104,7 +105,7 @@ func (g *Gate) Obeys(name string, version uint64) bool {
 func (g *Gate) Admit(ctx context.Context, name string) (door.Ticket, error) {
 	for {
 		t, record := g.issue(name)
-		if g.sealed() { // after the ticket, so that Empty misses nobody
+		if g.sealed() { // checked after the ticket is issued, so that Empty misses no connection
 			t.Return()
 			return door.Ticket{}, door.Errorf(door.ConnectionForced, "%v", door.ErrSealed)
 		}
@@ -149,7 +150,7 @@ func (g *Gate) issue(name string) (door.Ticket, parameter.Adoption) {
 	}}, v.record
 }
 
-// dialers are in random order, which spreads the clients over the old nodes.
+// dialers returns a dial function for each URI, in random order to spread the clients over the old nodes.
 func (g *Gate) dialers(uris []string) (all []func(context.Context) (net.Conn, error)) {
 	for _, i := range rand.Perm(len(uris)) {
 		all = append(all, func(ctx context.Context) (net.Conn, error) {

@@ -10,11 +10,11 @@ import (
 // listedAfterClose is how long the old cluster may still list a connection that was closed.
 const listedAfterClose = 10 * time.Second
 
-// outgoing are this node's connections to old clusters. A RabbitMQ without statistics lists connections without their client properties,
-// so only the address tells these from clients that are left there.
+// outgoing tracks this node's connections to the old clusters of adoptions. A RabbitMQ without statistics lists connections without their
+// client properties, so only their addresses distinguish them from clients that are still connected there.
 type outgoing struct {
 	mu     sync.Mutex
-	open   map[string]string  // kinds by local address
+	open   map[string]string  // the kind of each connection, by local address
 	closed []closedConnection // oldest first
 }
 
@@ -51,7 +51,7 @@ func (g *Gate) Track(nc net.Conn, kind string) net.Conn {
 	})}
 }
 
-// recent is called with mu held.
+// recent returns the connections closed within listedAfterClose, and forgets older ones. The caller holds mu.
 func (o *outgoing) recent() []closedConnection {
 	for len(o.closed) > 0 && time.Since(o.closed[0].at) > listedAfterClose {
 		o.closed = o.closed[1:]

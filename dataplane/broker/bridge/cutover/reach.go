@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// refusalMemory is how long a client that could not be passed through counts, unless a later one is.
+	// refusalMemory is how long a failure to proxy a client counts, unless a later client is proxied.
 	refusalMemory = 10 * time.Second
 	probeTimeout  = time.Second
 	probeMemory   = 2 * time.Second
 )
 
-// reach is what a node knows of its way to the old clusters.
+// reach records whether this node can reach the old clusters of adoptions, to which it proxies clients.
 type reach struct {
 	mu      sync.Mutex
-	refused map[string]time.Time // by virtual host
-	probes  map[string]probe     // by the addresses of a cluster
+	refused map[string]time.Time // when proxying last failed, by virtual host
+	probes  map[string]probe     // the last probe, by the addresses of a cluster
 }
 
 type probe struct {
@@ -43,8 +43,8 @@ func (r *reach) note(vhost string, answered bool) {
 	r.refused[vhost] = time.Now()
 }
 
-// Refuses reports whether the clients of a virtual host have to be passed through, and cannot be. It tries the old cluster's addresses
-// itself: a load balancer sends no client to a node that has said so.
+// Refuses reports whether the clients of a virtual host have to be proxied to the old cluster, and that cluster cannot be reached. It
+// probes the addresses itself, because a load balancer sends no more clients to a node that has reported this.
 func (g *Gate) Refuses(ctx context.Context, vhost string, a parameter.Adoption) bool {
 	if a.Here {
 		return false
@@ -61,7 +61,7 @@ func (g *Gate) Refuses(ctx context.Context, vhost string, a parameter.Adoption) 
 		last.at = time.Now()
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		maps.DeleteFunc(r.probes, func(_ string, p probe) bool { return time.Since(p.at) > probeMemory }) // their keys hold passwords
+		maps.DeleteFunc(r.probes, func(_ string, p probe) bool { return time.Since(p.at) > probeMemory }) // their keys contain passwords
 		if r.probes == nil {
 			r.probes = map[string]probe{}
 		}
@@ -80,7 +80,7 @@ func (g *Gate) anyAnswers(ctx context.Context, uris []string) bool {
 			if nc, err := g.Network.Connect(ctx, uri); err == nil {
 				answered.Store(true)
 				cancel()
-				_ = nc.Close() // nothing was said on it
+				_ = nc.Close() // nothing was written to it
 			}
 		})
 	}

@@ -4,7 +4,7 @@ import "warren/dataplane/door"
 
 func (g *Gate) sealed() bool { return g.Sealed != nil && g.Sealed() }
 
-// Expel revokes all tickets if the cluster is sealed.
+// Expel ends all client connections, by revoking their tickets, if the cluster is sealed. A sealed cluster admits no clients.
 func (g *Gate) Expel() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -15,34 +15,35 @@ import (
 	"warren/metadata/state"
 )
 
-// BufferPrefix begins the names of what a link declares at its upstream.
+// BufferPrefix begins the names of the queues that a federation link declares at its upstream. Such a name also contains a site, which
+// identifies this cluster (see bridge.Site).
 const BufferPrefix = "federation: "
 
-// interims is how many queues can stand in for a buffer at once. Each of them has other arguments.
+// interims is how many interim queues can stand in for a buffer at once, each with different arguments.
 const interims = 4
 
 // buffer is the queue at the upstream in which the messages for a federated exchange wait.
 type buffer struct {
 	name    string
-	control *amqpclient.Channel // for its bindings
+	control *amqpclient.Channel // the channel on which its bindings are changed
 	bound   map[binding]bool
-	// interim: it stands in until the queue of the proper name, which has other arguments, is gone.
+	// interim is set if this queue stands in until the queue with the proper name, which has other arguments, is gone.
 	interim bool
 	// rival is the version of another link that reads this queue and wants other arguments; "" if there is none.
 	rival string
-	// earlier are the queues that it has replaced. They are unbound, and their messages come first.
+	// earlier names the queues that this one has replaced. They are unbound, and their messages are moved first.
 	earlier []string
 	// takesOverFor is the name for bridge.Connection.EndTakeover if earlier includes claimed queues, and otherwise "".
 	takesOverFor string
 }
 
-// presentSite stands for this cluster in the name that the buffer should have now.
+// presentSite returns the site that the buffer's name should contain now.
 func (l *link) presentSite() (site string) {
 	l.View(func(s *state.State) { site = l.site.Follow(s) })
 	return site
 }
 
-// bufferNames are the buffer's name followed by those of its interim queues, and its name in earlier releases.
+// bufferNames returns the buffer's proper name followed by those of its interim queues. legacy is its name in earlier releases.
 func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy string) {
 	name := fmt.Sprintf("%s%s -> %s", BufferPrefix, l.Source(), site)
 	legacy = fmt.Sprintf("%s:%s:%s", name, l.VHost, l.Name)
@@ -59,7 +60,7 @@ func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy s
 	return names, bridge.FitName(legacy)
 }
 
-// openBuffer binds a buffer, and only then unbinds its predecessors. Each step can be repeated after a failure.
+// openBuffer declares and binds a buffer, and only then unbinds its predecessors. Each step can be repeated after a failure.
 func (l *link) openBuffer(ctx context.Context, control *amqpclient.Channel) (*buffer, error) {
 	before := l.site.Name()
 	names, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
@@ -103,8 +104,8 @@ func (l *link) openBuffer(ctx context.Context, control *amqpclient.Channel) (*bu
 	return b, l.unbind(b.earlier, control)
 }
 
-// claimPlainQueues returns the queues with the cluster's plain name that a link with a tagged site takes over. own are the names
-// of the link's own queues.
+// claimPlainQueues returns the upstream's queues that are named after the cluster without the site's tag, if this link takes them over. own
+// holds the names of the link's own queues.
 func (l *link) claimPlainQueues(ctx context.Context, own []string) ([]string, error) {
 	site, tagged := l.site.Plain()
 	if !tagged {
@@ -117,8 +118,8 @@ func (l *link) claimPlainQueues(ctx context.Context, own []string) ([]string, er
 	return plain, nil
 }
 
-// chooseBuffer declares the first of the names that is free or has the arguments of the settings, since a queue's
-// arguments cannot be changed.
+// chooseBuffer declares the first of the names that is free or already has the configured arguments, since a queue's arguments cannot be
+// changed.
 func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error) {
 	for i, name := range names {
 		err := l.declareBuffer(name)
@@ -143,8 +144,8 @@ func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error
 	return &buffer{name: last, interim: true}, nil
 }
 
-// declareBuffer declares a queue with the arguments of the settings. At a Warren, a new classic queue also gets mirrors. That is
-// refused for a queue of another type, and for an existing queue without mirrors, which the link then uses as it is.
+// declareBuffer declares a queue with the configured arguments. At a Warren, a new classic queue also gets mirrors. The upstream refuses
+// that for a queue of another type, and for an existing queue without mirrors, which the link then uses as it is.
 func (l *link) declareBuffer(name string) error {
 	d := door.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs}
 	var mirrors bool // a node of 0.7.0 would replace such a queue when it takes the link over
@@ -161,8 +162,8 @@ func (l *link) declareBuffer(name string) error {
 	return err
 }
 
-// refuseStream fails if the upstream's default type has made a stream of a buffer. The link would read it from its end
-// at each connection, and skip what came in between.
+// refuseStream fails if the upstream's default queue type has made the buffer a stream. The link would start at the stream's end after each
+// reconnection, and skip the messages in between.
 func (l *link) refuseStream(name string) error {
 	if _, typed := l.Upstream.QueueArgs["x-queue-type"]; typed {
 		return nil
@@ -177,15 +178,15 @@ func (l *link) refuseStream(name string) error {
 	return fmt.Errorf("queue '%s' is a stream by the default of the upstream's virtual host; %s", name, cure)
 }
 
-// rival finds another link of the exchange that has the same queue and wants other arguments. Each of the two would
-// unbind the queue of the other.
+// rival finds another link of the exchange that uses the same upstream queue with other arguments. Each of the two links would otherwise
+// unbind the other's queue.
 func (l *link) rival(ctx context.Context, queue string) (Link, bool) {
 	for _, other := range l.siblings() {
 		if other.Upstream.Name == l.Upstream.Name || other.Source() != l.Source() ||
 			reflect.DeepEqual(other.Upstream.QueueArgs, l.Upstream.QueueArgs) {
 			continue
 		}
-		if same, _ := l.Dialer.LeadsTo(ctx, other.Upstream.URIs, l.VHost, l.up, queue); same { // who cannot connect is no rival
+		if same, _ := l.Dialer.LeadsTo(ctx, other.Upstream.URIs, l.VHost, l.up, queue); same { // a link that cannot connect is no rival
 			return other, true
 		}
 	}
@@ -202,7 +203,7 @@ func inequivalent(err error) bool {
 	return amqpclient.Refused(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
 }
 
-// unbind ends the supply of queues that are to be retired.
+// unbind removes the bindings of queues that are to be retired, that is, emptied and deleted.
 func (l *link) unbind(queues []string, control *amqpclient.Channel) error {
 	for _, name := range queues {
 		if err := l.bind(&buffer{name: name, control: control, bound: l.bindings()}, nil); err != nil {
@@ -213,16 +214,18 @@ func (l *link) unbind(queues []string, control *amqpclient.Channel) error {
 	return nil
 }
 
-// dropInlets deletes the exchanges through which a link of RabbitMQ has bound the queue. They would keep its bindings for ever.
+// dropInlets deletes the internal exchanges through which a federation link of RabbitMQ has bound the queue. They would otherwise keep its
+// bindings for ever.
 func (l *link) dropInlets(queue string) {
 	for _, suffix := range []string{" A", " B"} {
 		inlet := door.ExchangeDelete{Name: queue + suffix}
-		_ = l.up.Do(func(ch *amqpclient.Channel) error { return ch.ExchangeDelete(inlet) }) // whoever may not has declared none
+		// a user who may not delete it has not declared it either
+		_ = l.up.Do(func(ch *amqpclient.Channel) error { return ch.ExchangeDelete(inlet) })
 	}
 }
 
-// retireEarlier retires the queues that a buffer has replaced. That lasts for as long as the exchange here refuses, so
-// meanwhile the buffer follows the bindings.
+// retireEarlier retires the queues that the buffer b has replaced. That can last for as long as the local exchange refuses messages, so
+// meanwhile b keeps following the local bindings.
 func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 	began := time.Now()
 	for i, name := range b.earlier {
@@ -240,8 +243,8 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 	return nil
 }
 
-// readBeforeExpiry begins to read a buffer that has waited for half of its expiry at a RabbitMQ, although its messages
-// then overtake older ones. Only a consumer keeps RabbitMQ's quorum queues from expiring. It lasts until ctx ends.
+// readBeforeExpiry starts consuming a buffer at a RabbitMQ once it has waited for half of its expiry, although its messages then overtake
+// older ones. Only a consumer keeps RabbitMQ's quorum queues from expiring. It runs until ctx ends.
 func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time) error {
 	var due <-chan time.Time
 	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !amqpclient.TakesResends(l.up.Server) {
@@ -254,7 +257,7 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 	}
 	err := l.up.Do(func(in *amqpclient.Channel) error {
 		flow := l.flow(in, b.name, l.forward)
-		flow.Sizes = &bridge.Sizes{} // the link's own belong to the other run
+		flow.Sizes = &bridge.Sizes{} // l.sizes is in use by the concurrent run
 		flow.OwnQueue = true
 		return flow.Run(ctx)
 	})
@@ -269,7 +272,7 @@ func (l *link) retire(ctx context.Context, name string) error {
 	return l.up.RetireWhole(ctx, name, l.progress, l.emptier(ctx, name))
 }
 
-// emptier moves the backlog of a queue that is retired.
+// emptier returns the function that moves the backlog of a queue that is being retired.
 func (l *link) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
 	return func(left bridge.Backlog) (more bool, err error) {
 		l.progress.Warn("link empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))

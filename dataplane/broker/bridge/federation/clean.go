@@ -14,21 +14,23 @@ import (
 	"warren/metadata/state"
 )
 
-// cleaner is the link of an exchange that has ended.
+// cleaner cleans up after the federation link of an exchange has ended. It empties or deletes the link's buffer, which is its queue at the
+// upstream.
 type cleaner struct {
 	link
-	// elsewhere are addresses that do not lead to the buffer. Once a link runs there, a cluster of the same name looks like
-	// this one.
+	// elsewhere remembers addresses that were found not to lead to the buffer. The check cannot be repeated: once a link runs there, a
+	// cluster of the same name looks like this one.
 	elsewhere [][]parameter.URI
 }
 
-// outlook is what the metadata say about a link that has ended.
+// outlook describes, from the current metadata, whether an ended link's buffer and messages are still needed.
 type outlook struct {
-	// heirs are the addresses of the links that would have its queue if they led to its upstream.
+	// heirs are the addresses of the current links that would use the same buffer if they led to the same upstream broker.
 	heirs [][]parameter.URI
-	// wanted: its messages are still to arrive, because neither its upstream nor the exchange's federation was removed.
+	// wanted is set if the buffer's messages must still be moved, because neither the upstream nor the exchange's federation was removed.
 	wanted bool
-	// otherSite: the exchange has a link from the same source under another site, which does not use this link's queue.
+	// otherSite is set if the exchange has a link from the same source under another site (see bridge.Site), which does not use this link's
+	// queue.
 	otherSite bool
 }
 
@@ -54,7 +56,7 @@ func includes(all [][]parameter.URI, one []parameter.URI) bool {
 	return slices.ContainsFunc(all, func(other []parameter.URI) bool { return reflect.DeepEqual(other, one) })
 }
 
-// clean deletes the buffer unless a link on any node still needs it. Otherwise it would take a copy of every message for ever.
+// clean deletes the buffer unless a link on any node still needs it. An abandoned buffer would receive a copy of every message for ever.
 func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err error) {
 	now := l.outlook()
 	if includes(now.heirs, l.Upstream.URIs) {
@@ -100,7 +102,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	return bridge.EmptyUntil(ctx, edited, func(ctx context.Context) error { return l.empty(ctx, queues) })
 }
 
-// inherited reports whether one of the heirs finds a queue of the link.
+// inherited reports whether the addresses of one of the heirs lead to this queue.
 func (l *cleaner) inherited(ctx context.Context, heirs [][]parameter.URI, queue string) (bool, error) {
 	for _, uris := range heirs {
 		if includes(l.elsewhere, uris) {
@@ -116,14 +118,15 @@ func (l *cleaner) inherited(ctx context.Context, heirs [][]parameter.URI, queue 
 
 func (l *cleaner) delete(ctx context.Context, queues []string) error {
 	for _, name := range queues {
-		if err := l.up.DeleteUnshared(ctx, name); err != nil && !amqpclient.Refused(err, door.AccessRefused) { // then it was never declared
+		// a queue that the user may not access was never declared
+		if err := l.up.DeleteUnshared(ctx, name); err != nil && !amqpclient.Refused(err, door.AccessRefused) {
 			return err
 		}
 	}
 	return nil
 }
 
-// empty publishes what the queues hold to the exchange here, and deletes them.
+// empty publishes the queues' messages to the local exchange, and deletes the queues.
 func (l *cleaner) empty(ctx context.Context, queues []string) (err error) {
 	l.sizes = &bridge.Sizes{}
 	if l.here, err = l.Dialer.Dial(ctx, parameter.URI{Local: true}, l.VHost, l.name()); err != nil {

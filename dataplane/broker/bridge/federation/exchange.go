@@ -17,12 +17,13 @@ import (
 	"warren/metadata/state"
 )
 
-// bindingsEvery is how often the bindings here are compared with those at the upstream.
+// bindingsEvery is how often the local exchange's bindings are compared with those made at the upstream.
 const bindingsEvery = 250 * time.Millisecond
 
 var errOtherBuffer = errors.New("the link needs another queue")
 
-// followExchange keeps a queue at the upstream with the bindings that the exchange has here, and publishes its messages to the exchange.
+// followExchange federates an exchange. It keeps a queue at the upstream (the buffer) bound with the local exchange's bindings, and
+// publishes that queue's messages to the local exchange.
 func (l *link) followExchange(ctx context.Context) error {
 	if err := l.ensureExchange(); err != nil {
 		return fmt.Errorf("upstream: %w", err)
@@ -57,7 +58,8 @@ func (l *link) followExchange(ctx context.Context) error {
 
 func (l *link) connected() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
 
-// forward addresses a message to the exchange here, unless it has come far enough or has been here before.
+// forward addresses a message to the local exchange. It drops a message that has reached max-hops, or has passed through this exchange
+// before.
 func (l *link) forward(d *amqpclient.Received) bridge.Letter {
 	p := property.Edit(d.Properties)
 	header, _ := p.Header(receivedFrom)
@@ -78,7 +80,7 @@ func (l *link) forward(d *amqpclient.Received) bridge.Letter {
 	return l.letter(d, p, l.Name, d.RoutingKey, visit)
 }
 
-// ensureExchange declares an exchange like the one here unless there is one.
+// ensureExchange declares the source exchange at the upstream, like the local one, unless it exists.
 func (l *link) ensureExchange() error {
 	d := door.ExchangeDeclare{Name: l.Source(), Durable: true, Passive: true}
 	var args []byte
@@ -108,8 +110,8 @@ func (l *link) rebinder() *bridge.Rebinder {
 	}}
 }
 
-// followBindings keeps a buffer bound like the exchange here. waiting are the queues that must not expire while an earlier
-// one is emptied; without any, the buffer itself is being read.
+// followBindings keeps a buffer's bindings equal to those of the local exchange. waiting names the queues that must not expire while an
+// earlier buffer is emptied. It is nil if the buffer itself is being consumed.
 func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) error {
 	again := l.rebinder()
 	defer again.Close()
@@ -133,10 +135,10 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 	}
 }
 
-// binding is the key and the encoded arguments of one.
+// binding identifies a binding by its routing key and its encoded arguments.
 type binding struct{ key, arguments string }
 
-// bindings are those of the exchange here.
+// bindings returns the bindings of the local exchange.
 func (l *link) bindings() map[binding]bool {
 	var all []*state.Binding
 	l.View(func(s *state.State) { all = s.BindingsFrom(l.VHost, l.Name) })
@@ -149,16 +151,18 @@ func (l *link) bindings() map[binding]bool {
 	return wanted
 }
 
-// isMark says whether a binding is only a note of an MQTT session. The upstream's topic permissions might refuse its key.
+// isMark reports whether a binding only records state of an MQTT session. Such a binding is not propagated, because the upstream's topic
+// permissions might refuse its key.
 func isMark(b *state.Binding) bool {
-	if b.RoutingKey != state.MarkKey { // decoding all others would cost time
+	if b.RoutingKey != state.MarkKey { // avoids decoding the arguments of all other bindings
 		return false
 	}
 	arguments, err := declare.Arguments(b.Arguments)
 	return err == nil && b.IsMark(arguments)
 }
 
-// bind gives a buffer the wanted bindings. What an earlier link bound and nobody here wants any more brings messages that the exchange drops.
+// bind gives a buffer the wanted bindings. A stale binding made by an earlier link remains, and only brings messages that the local
+// exchange drops.
 func (l *link) bind(b *buffer, wanted map[binding]bool) error {
 	change := func(id binding, verb string, f func(door.Binding) error) error {
 		args, err := declare.Arguments([]byte(id.arguments))

@@ -16,27 +16,27 @@ import (
 	"warren/metadata/state"
 )
 
-// Kinds of jobs.
+// These are the values of bridge.Key.Kind for federation links.
 const (
 	QueueLink    = "federated queue"
 	ExchangeLink = "federated exchange"
 )
 
-// Config is what links need of their node.
+// Config is what federation links need of their node.
 type Config struct {
 	Dialer bridge.Dialer
 	// Cluster is the cluster's name, which upstreams see.
 	Cluster string
 	// OwnSite is the cluster's state.OwnSite.
 	OwnSite string
-	// Doubt is for how long a node that was declared down may still be at work.
+	// Doubt is how long a node that was declared down may still be running a link.
 	Doubt time.Duration
 	// View reads the metadata.
 	View func(func(*state.State))
-	// Note replicates how the links of an upstream fare.
+	// Note replicates the progress of an upstream's links.
 	Note    bridge.Note
 	Sources bridge.Sources
-	// Demand says what a queue whose master is on this node needs.
+	// Demand reports whether a queue, whose master is on this node, has consumers that wait for messages.
 	Demand func(ctx context.Context, id uint64) (queue.Demand, error)
 }
 
@@ -65,7 +65,7 @@ func (l Link) Source() string {
 	return *name
 }
 
-// Job runs a link until it is not wanted any more.
+// Job returns the job that runs a link until the link is no longer defined.
 func (c Config) Job(l Link) bridge.Job {
 	j := bridge.Job{Key: l.Key(), Version: l.Version, Retry: max(l.Upstream.ReconnectDelay, time.Second), About: l}
 	var site *bridge.Site
@@ -86,13 +86,13 @@ func (c Config) Job(l Link) bridge.Job {
 	return c.Sources.Record(j, l.Record, l.source, l.inUse)
 }
 
-// link is one attempt.
+// link is the state of one attempt to run a Link. up is its connection to the upstream, and here its connection to this node.
 type link struct {
 	Config
 	Link
 	progress *bridge.Progress
 	sizes    *bridge.Sizes
-	site     *bridge.Site // of an exchange's link
+	site     *bridge.Site // nil for the link of a queue
 	up, here *bridge.Connection
 }
 
@@ -122,7 +122,7 @@ func (l *link) run(ctx context.Context, uri parameter.URI) (err error) {
 	}
 }
 
-// flow passes the messages of an upstream queue on.
+// flow returns the bridge.Flow from a queue at the upstream to this node.
 func (l *link) flow(in *amqpclient.Channel, name string, address func(*amqpclient.Received) bridge.Letter) *bridge.Flow {
 	return &bridge.Flow{
 		Source: in, Queue: name, Tag: l.Upstream.ConsumerTag, Window: l.Upstream.Prefetch, Sizes: l.sizes, Open: l.here.Channel,
@@ -136,7 +136,7 @@ func (l *link) flow(in *amqpclient.Channel, name string, address func(*amqpclien
 
 const receivedFrom = "x-received-from"
 
-// letter is a message with the header that says where it has been; visit is the new entry.
+// letter builds the outgoing message for a delivery, and adds visit to its header x-received-from, which records the message's path.
 func (l *link) letter(d *amqpclient.Received, p *property.Editor, exchange, key string, visit door.Table) bridge.Letter {
 	if !l.Upstream.TrustUserID {
 		p.Delete(property.UserID)

@@ -8,15 +8,15 @@ import (
 	"warren/metadata/state"
 )
 
-// Link leads from an upstream to a queue or an exchange.
+// Link is a federation link, which brings messages from an upstream to a local queue or exchange.
 type Link struct {
 	Kind     state.Kind // KindQueue or KindExchange
 	VHost    string
-	Name     string // of the queue or exchange here
+	Name     string // the name of the local queue or exchange
 	Upstream parameter.Upstream
-	// Version changes when the link has to begin anew.
+	// Version changes when the link has to be restarted.
 	Version string
-	// Record is the upstream's parameter. Its runner runs the links of exchanges.
+	// Record is the upstream's runtime parameter. The node that it names as its runner runs the links of exchanges.
 	Record *state.Parameter
 	// Runner is the node that is to run the link; "" if there is none.
 	Runner string
@@ -24,27 +24,27 @@ type Link struct {
 	source state.JobSource
 }
 
-// inUse says whether the link of an exchange is still defined as it is.
+// inUse reports whether the link of an exchange is still defined with the same settings.
 func (l Link) inUse(s *state.State) bool {
 	return slices.ContainsFunc(linksOfExchange(s, l.VHost, l.Name), func(now Link) bool {
 		return now.Upstream.Name == l.Upstream.Name && now.source == l.source
 	})
 }
 
-// Ended are the earlier links of an upstream that may have left a queue there.
+// Ended returns an upstream's earlier links that may have left a queue there.
 func Ended(s *state.State, p *state.Parameter) (links []Link) {
 	for _, source := range p.Sources {
 		up, err := parameter.ParseUpstream(p.Name, source.Value, source.Member)
 		l := Link{Kind: state.KindExchange, VHost: p.Vhost, Name: source.Exchange, Upstream: up, Record: p, source: source}
-		if err == nil && !l.inUse(s) { // a node that can read it has noted it
+		if err == nil && !l.inUse(s) { // if it cannot be parsed, the node that recorded it can parse it
 			links = append(links, l)
 		}
 	}
 	return links
 }
 
-// Plan returns the links that a node's incarnation runs: of queues whose master it is, and of exchanges where it runs the upstream. Faults
-// name upstreams that are not there or cannot be read.
+// Plan returns the links that a node's incarnation runs: those of the queues whose master it has, and those of exchanges whose upstream it
+// is assigned. faults reports the definitions that cannot be read.
 func Plan(s *state.State, self state.Place) (links []Link, faults []error) {
 	return plan(s, func(runner state.Place) bool { return runner == self })
 }
@@ -62,7 +62,7 @@ func plan(s *state.State, counts func(runner state.Place) bool) (links []Link, f
 			continue
 		}
 		for _, q := range s.VhostQueues(v.Name) {
-			if state.IsBuffer(q.Name) { // the other site may have one of this name, for a shovel or link of its own
+			if state.IsBuffer(q.Name) { // the other cluster may have a queue of this name for its own shovel or link
 				continue
 			}
 			var runner state.Place
@@ -102,9 +102,10 @@ func newPlanner(s *state.State, vhost string, counts func(runner state.Place) bo
 	return p
 }
 
+// planner collects the links of one virtual host.
 type planner struct {
 	state     *state.State
-	counts    func(runner state.Place) bool // whose links of exchanges are planned
+	counts    func(runner state.Place) bool // selects the nodes whose links of exchanges are planned
 	vhost     string
 	upstreams []*state.Parameter
 	links     []Link
@@ -132,7 +133,7 @@ func (p *planner) add(l Link, d policy.Definition) {
 			if l.Kind == state.KindExchange {
 				one.Runner = u.Runner.Node
 			}
-			if u.Site != "" { // messages that return are recognised by the cluster's present name
+			if u.Site != "" { // a link recognises returning messages by the cluster's present name
 				one.Version += p.state.ClusterName()
 			}
 			p.links = append(p.links, one)

@@ -19,19 +19,19 @@ import (
 	"warren/metadata/state"
 )
 
-// How often a link looks at its queue: soon after something changed, and less often while nothing does.
+// A link polls its queue's demand at an interval that grows from soonest to latest while the queue has no consumers.
 const (
 	soonest = 20 * time.Millisecond
 	latest  = 500 * time.Millisecond
 )
 
-// upstreamPriority lets consumers at the upstream have its messages first. It also marks the link as no reason for the
-// upstream's own links to fetch messages (queue.Demand).
+// upstreamPriority is the priority of the link's consumer, so that the upstream's own consumers get its messages first. It also keeps the
+// link from counting as demand for the upstream's own federation links (queue.Demand).
 const upstreamPriority = -1
 
 var errStream = errors.New("a stream cannot be federated: take it out of the policy, and copy its messages with a shovel")
 
-// followQueue takes messages from the upstream while the queue here is empty and a consumer waits.
+// followQueue federates a queue: it takes messages from the upstream while the local queue is empty and a consumer waits.
 func (l *link) followQueue(ctx context.Context) error {
 	var q *state.Queue
 	l.View(func(s *state.State) { q, _ = s.Queue(l.VHost, l.Name) })
@@ -55,7 +55,7 @@ func (l *link) followQueue(ctx context.Context) error {
 				return err
 			}
 		}
-		if need.Consumers { // one may be done with its messages at any moment
+		if need.Consumers { // a consumer may become ready for more at any moment
 			backoff.Reset()
 		}
 		select {
@@ -70,7 +70,8 @@ func (l *link) followQueue(ctx context.Context) error {
 	}
 }
 
-// ensureQueue declares a queue like the one here unless there is one, so that the application's own declaration fits it.
+// ensureQueue declares the source queue at the upstream unless it exists. It copies the local queue's properties, so that the application's
+// own declaration is equivalent.
 func (l *link) ensureQueue(like *state.Queue) error {
 	_, err := l.up.Inspect(l.Source())
 	if !amqpclient.Refused(err, door.NotFound) {
@@ -99,8 +100,8 @@ func (l *link) demand(ctx context.Context) (queue.Demand, error) {
 	return need, nil
 }
 
-// drain takes messages until no consumer of the queue here waits for more. The error is nil then. What it has taken does not go
-// back to the upstream, which may count that against a delivery limit.
+// drain takes messages until no consumer of the local queue waits for more, and then returns nil. Messages that it has taken are not
+// requeued, because the upstream may count that against a delivery limit.
 func (l *link) drain(ctx context.Context) error {
 	in, err := l.up.Channel()
 	if err != nil {
@@ -132,7 +133,7 @@ func (l *link) drain(ctx context.Context) error {
 	return cmp.Or(<-watched, err)
 }
 
-// watch returns nil when no consumer has room for a message. It looks sooner while messages arrive.
+// watch returns nil when no local consumer has room for a message. It checks more often while messages arrive.
 func (l *link) watch(ctx context.Context, arrived <-chan struct{}) error {
 	for {
 		select {
@@ -152,14 +153,15 @@ func (l *link) watch(ctx context.Context, arrived <-chan struct{}) error {
 	}
 }
 
-// enqueue addresses a message to the queue here. A message may cross a link many times, and has one entry for it.
+// enqueue addresses a message to the local queue. A message that crosses the same link several times has only one entry for it in
+// x-received-from, with a count.
 func (l *link) enqueue(d *amqpclient.Received) bridge.Letter {
 	p := property.Edit(d.Properties)
 	if _, ok := p.Header("x-original-exchange"); !ok {
 		p.SetHeader("x-original-exchange", d.Exchange)
 		p.SetHeader("x-original-routing-key", d.RoutingKey)
 	}
-	if keys, has := p.Header("CC"); has { // the upstream has routed it by those already
+	if keys, has := p.Header("CC"); has { // the upstream has already routed the message by these keys
 		p.SetHeader("x-original-cc", keys)
 		p.DeleteHeader("CC")
 	}

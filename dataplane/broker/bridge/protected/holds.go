@@ -1,6 +1,7 @@
-// Package protected says which queues are protected because a restore or an adoption fills them (backup.md, Holds).
+// Package protected says which queues are protected because a restore or an adoption fills them, or because the cluster is sealed
+// (backup.md, Holds). Such a protection is called a hold.
 //
-// A hold is read from its owner's record in the metadata, so it begins and ends with that record, on every node.
+// A hold is derived from the record of its restore or adoption in the metadata, so it begins and ends with that record on every node.
 package protected
 
 import (
@@ -17,18 +18,18 @@ import (
 	"warren/metadata/state"
 )
 
-// hold is what one restore or adoption protects.
+// hold is the set of queues that one restore, adoption or seal protects.
 type hold struct {
-	// vhost is where the owner's record is. That of a restore is global.
+	// vhost is the virtual host of the owner's record. A restore's record is global.
 	vhost string
 	owner string
-	// kept do not expire. No shovel or link reads those that are closed.
+	// The queues in kept do not expire. No shovel or federation link reads the queues in closed.
 	kept, closed parameter.Holds
-	// targets take dead letters beyond their length limits.
+	// The queues in targets accept dead letters beyond their length limits.
 	targets parameter.Holds
-	// emptied are those that no client reads, and whose messages have to leave for another cluster.
+	// The queues in emptied are read by no client, and their messages have to move to another cluster.
 	emptied parameter.Holds
-	// seal: the hold is on all queues, shovels and links.
+	// seal is set if the hold covers all queues, shovels and links.
 	seal bool
 }
 
@@ -46,7 +47,8 @@ func Read(s *state.State) Set {
 	return set
 }
 
-// After is Read after a change in a virtual host, or a global one. It reads only the records there.
+// After returns the set as it is after a change of the metadata. It rereads only the records of the changed virtual host, or the global
+// ones.
 func (set Set) After(s *state.State, c state.Change) Set {
 	others := slices.DeleteFunc(slices.Clone(set), func(h hold) bool { return h.vhost == c.Vhost })
 	if c.Vhost == global {
@@ -76,7 +78,8 @@ func ofGlobals(s *state.State) (set Set) {
 	return set
 }
 
-// ofAdoption holds a virtual host while its messages may be in two clusters, or belong in the other. It has no shovels or links then.
+// ofAdoption returns the hold on a virtual host whose messages may be in two clusters, or belong in the other one. Such a virtual host has
+// no shovels or links.
 func ofAdoption(s *state.State, vhost string) Set {
 	p := s.Adoption(vhost)
 	if p == nil {
@@ -110,7 +113,7 @@ func Whereabouts(s *state.State, vhost string) (away, moving bool) {
 	return moving || !a.Here, moving
 }
 
-// Empties says whether an adoption takes all messages of a queue away. Neither a pause nor a retry may hold them back then.
+// Empties reports whether an adoption moves all messages of a queue away. If so, neither a pause nor a delayed retry may hold them back.
 func (set Set) Empties(q *state.Queue) bool {
 	return slices.ContainsFunc(set, func(h hold) bool {
 		return h.emptied.HasQueue(q.Vhost, func(name string) bool { return name == q.Name })
@@ -137,7 +140,7 @@ func (set Set) Of(q *state.Queue) (held queue.Held) {
 	return held
 }
 
-// Stop keeps the jobs from running that have to wait for a hold, whoever has defined them.
+// Stop sets Held in each job that has to wait for a hold to end, whoever has defined the job.
 func (set Set) Stop(jobs []bridge.Job) {
 	for _, h := range set {
 		for i, j := range jobs {
@@ -150,7 +153,8 @@ func (set Set) Stop(jobs []bridge.Job) {
 	}
 }
 
-// stops takes any address for one of this cluster: to wait in error costs only time.
+// stops reports whether the hold keeps a job from running. It assumes that every source address leads to this cluster, because waiting in
+// error costs only time.
 func (h hold) stops(j bridge.Job) bool {
 	switch about := j.About.(type) {
 	case shovel.Definition:

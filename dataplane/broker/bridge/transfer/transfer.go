@@ -1,44 +1,48 @@
-// Package transfer decides about messages that are moved from one broker to another: which deliveries to publish, what to acknowledge at
-// the source and when, and when all is done. It is pure: package bridge reads, publishes and acknowledges.
+// Package transfer tracks the messages that are being moved from one broker to another. It decides which delivery to publish next, what to
+// acknowledge at the source and when, and when the transfer is done. It is pure: package bridge reads, publishes and acknowledges.
 package transfer
 
 // Mode is when a message is acknowledged at its source.
 type Mode uint8
 
 const (
-	// OnConfirm: when the destination has confirmed it. Nothing is lost; after a failure what was under way comes again.
+	// OnConfirm acknowledges a message when the destination has confirmed it. Nothing is lost, but messages in flight during a failure are
+	// delivered again.
 	OnConfirm Mode = iota
-	// OnPublish: when it was sent to the destination. What is under way during a failure may be lost.
+	// OnPublish acknowledges a message when it has been sent to the destination. Messages in flight during a failure may be lost.
 	OnPublish
-	// NoAck: when it is received.
+	// NoAck acknowledges a message when it is received.
 	NoAck
 )
 
 // ModeOf is the mode that the setting ack-mode names.
 func ModeOf(word string) Mode { return map[string]Mode{"on-publish": OnPublish, "no-ack": NoAck}[word] }
 
-// Transfer is one run, from the opening of both ends to the loss of one. Messages of type M are published and acknowledged in the order in
-// which they were delivered. What the destination refuses is kept and published again, unless the caller sets it aside.
+// Transfer is the state of one run, which lasts from the opening of both ends to the loss of one. Messages of type M are published and
+// acknowledged in the order in which they were delivered. A message that the destination refuses is published again, unless the caller sets
+// it aside.
 type Transfer[M any] struct {
 	mode   Mode
 	window int
 	left   int64         // messages that may still be taken; negative: no limit
-	under  []*message[M] // taken, and not acknowledged
-	next   int           // those before under[next] are safe or sent
-	sent   []*message[M] // wait for the destination's answer
-	// careful is for how many more confirms messages go one at a time: a full queue may refuse one and take the next.
+	under  []*message[M] // the messages that are taken and not acknowledged
+	next   int           // the messages before under[next] need no publish at present
+	sent   []*message[M] // the publishes that await the destination's answer
+	// careful is the number of confirms for which messages are still published one at a time. That keeps the order after a refusal, since a
+	// full queue may refuse one message and accept the next.
 	careful int
 }
 
 type message[M any] struct {
 	tag     uint64
 	content M
-	safe    bool // it is not published any more
+	safe    bool // it needs no further publish
 	aside   bool // it is not acknowledged in its turn, but handed back by TakeAside
 	repeat  bool // it stands for no delivery; see Repeat
 }
 
-// New makes a run that moves so many messages, or with a negative limit goes on for ever. After a refusal, window messages go one at a time.
+// New makes a transfer that moves limit messages, or runs for ever if limit is negative. After a refusal, the next window messages are
+// published one at a time.
 func New[M any](mode Mode, limit int64, window int) *Transfer[M] {
 	return &Transfer[M]{mode: mode, left: limit, window: window}
 }
@@ -56,7 +60,7 @@ func (t *Transfer[M]) Take(tag uint64, content M) {
 
 // Skip is Take for a delivery that is acknowledged in its turn, and not published.
 func (t *Transfer[M]) Skip(tag uint64) {
-	if t.left == 0 { // its acknowledgement would include those that were not taken
+	if t.left == 0 { // its acknowledgement would include deliveries that were not taken
 		return
 	}
 	var none M
@@ -87,7 +91,8 @@ func (t *Transfer[M]) Peek() (content M, ok bool) {
 	return t.under[t.next].content, true
 }
 
-// Next returns what is to be published now, if anything is. With OnConfirm, Confirmed or Refused follows for each, in the same order.
+// Next returns the message to publish now, if there is one. With OnConfirm, the caller must later call Confirmed, Refused or SetAside for
+// each, in the same order.
 func (t *Transfer[M]) Next() (content M, ok bool) {
 	if _, ok := t.Peek(); !ok || t.careful > 0 && len(t.sent) > 0 {
 		return content, false
@@ -104,7 +109,7 @@ func (t *Transfer[M]) Next() (content M, ok bool) {
 // Awaited returns the oldest publish that the destination has not answered.
 func (t *Transfer[M]) Awaited() M { return t.sent[0].content }
 
-// Confirmed notes that the destination is responsible for the oldest publish that it had not answered, and returns that.
+// Confirmed records that the destination has confirmed the oldest unanswered publish, and returns its message.
 func (t *Transfer[M]) Confirmed() (content M) {
 	content = t.sent[0].content
 	*t.sent[0] = message[M]{tag: t.sent[0].tag, safe: true, repeat: t.sent[0].repeat}
@@ -113,7 +118,7 @@ func (t *Transfer[M]) Confirmed() (content M) {
 	return content
 }
 
-// SetAside notes that the destination has not taken that publish, and that later messages are to go on without it.
+// SetAside records that the destination has not accepted the oldest unanswered publish, and that later messages are to go on without it.
 func (t *Transfer[M]) SetAside() {
 	t.sent[0].safe, t.sent[0].aside = true, true
 	t.sent, t.careful = t.sent[1:], max(t.careful-1, 0)
@@ -139,15 +144,16 @@ func (t *Transfer[M]) remove(n int) {
 	t.under, t.next = t.under[n:], max(t.next-n, 0)
 }
 
-// Refused notes that the destination has not taken that publish, or will never say, and returns it.
+// Refused records that the destination has refused the oldest unanswered publish, or will never answer it. It returns the message, which
+// will be published again.
 func (t *Transfer[M]) Refused() (content M) {
 	content = t.sent[0].content
 	t.sent, t.next, t.careful = t.sent[1:], 0, len(t.sent)+t.window
 	return content
 }
 
-// Acknowledge returns the delivery tag up to which the source may forget its messages, and how many more these are: at most most.
-// It stops before a message that was set aside.
+// Acknowledge removes up to most messages that are ready for their acknowledgement. It returns the delivery tag of the last one, and their
+// number. It stops before a message that was set aside.
 func (t *Transfer[M]) Acknowledge(most int) (tag uint64, n int) {
 	for n < min(most, len(t.under)) && t.under[n].safe && !t.under[n].aside && !t.under[n].repeat {
 		tag = t.under[n].tag

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// termLines are the settings of a file with Erlang's terms, by the names that they have in rabbitmq.conf.
+// termLines converts a file of Erlang terms, such as advanced.config, to the equivalent lines of rabbitmq.conf.
 func termLines(f File, p *parser) []line {
 	all, at, err := readTerms(f.Content)
 	if err != nil {
@@ -47,9 +47,10 @@ func pair(t term) (name string, value term, ok bool) {
 	return t.list[0].text, t.list[1], true
 }
 
-// isEmptyString finds "", which is Erlang's other way to write [].
+// isEmptyString reports whether the term is "", which in Erlang is another way to write [].
 func (t term) isEmptyString() bool { return t.quoted && t.text == "" }
 
+// termConverter collects the lines of rabbitmq.conf that the terms of one file stand for.
 type termConverter struct {
 	file  string
 	keys  *parser
@@ -64,18 +65,18 @@ func (c *termConverter) add(key string, t term, value string) {
 	c.lines = append(c.lines, line{place: place{c.file, t.line}, Setting: Setting{key, value}, terms: true})
 }
 
-// replace drops what earlier lines have put into a list.
+// replace adds a line that discards the entries which earlier lines have put into a list.
 func (c *termConverter) replace(list string) {
 	c.lines = append(c.lines, line{replaces: list})
 }
 
-// ignore names what has no effect.
+// ignore records a setting that has no effect, which gives a warning.
 func (c *termConverter) ignore(at int, what string) {
 	c.fail(at, &ignoredError{what})
 }
 
-// ignoredError is a setting that is left aside with a warning. In rabbitmq.conf an unknown key is an error, since it is most often
-// misspelt; a file with Erlang's terms may set anything of any part of RabbitMQ.
+// ignoredError marks a setting that is ignored with a warning. In rabbitmq.conf an unknown key is an error, since it is most often
+// misspelt, but a file of Erlang terms may set anything in any part of RabbitMQ.
 type ignoredError struct{ what string }
 
 // Error implements error.
@@ -143,7 +144,7 @@ func (c *termConverter) plugin(group string, t term) {
 	}
 }
 
-// flatten makes keys with dots of settings within settings, and numbers those of a list.
+// flatten converts nested settings to dotted keys, and the elements of a list to numbered keys.
 func (c *termConverter) flatten(key string, t term) {
 	key = cmp.Or(confNames[key], key)
 	if c.special(key, t) || c.accessTerm(key, t) || c.defaultsTerm(key, t) || c.cipherTerms(key, t) {
@@ -192,7 +193,8 @@ func (c *termConverter) special(key string, t term) bool {
 	case key == "default_consumer_prefetch" && isPair:
 		c.add("warren.default_prefetch.global", t, first)
 		c.add("warren.default_prefetch.count", t, second.text)
-	case key == "default_consumer_prefetch", key == "quorum_queue.initial_cluster_size" && !isGroupSize(t.text): // RabbitMQ starts with them
+	// RabbitMQ starts with such values
+	case key == "default_consumer_prefetch", key == "quorum_queue.initial_cluster_size" && !isGroupSize(t.text):
 		c.ignore(t.line, key)
 	case strings.HasSuffix(key, ".formatter") && formatters[first] != "":
 		c.add(key, t, formatters[first])
@@ -208,7 +210,8 @@ func (c *termConverter) special(key string, t term) bool {
 		c.replace(key)
 	case key == "default_pass" && empty: // Erlang's other way to write ""
 		c.add(key, t, "")
-	case t.kind == mapTerm && (key == "auth_oauth2.signing_keys" || key == "auth_oauth2.scope_aliases"): // tokens allow less without them
+	// safe to ignore: without them, tokens allow less
+	case t.kind == mapTerm && (key == "auth_oauth2.signing_keys" || key == "auth_oauth2.scope_aliases"):
 		c.ignore(t.line, key)
 	default:
 		return false

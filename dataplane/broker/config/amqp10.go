@@ -7,19 +7,20 @@ import (
 
 // AMQP10 says how clients of AMQP 1.0 are served. They use the listeners of AMQP 0-9-1.
 type AMQP10 struct {
-	// DefaultUser is who a client without credentials is, with no password checked; "" or "none": nobody.
+	// DefaultUser is the user of a client without credentials; no password is checked. With "" or "none", such clients are refused.
 	DefaultUser string
-	// AnonymousUser comes before DefaultUser, and needs AnonymousPassword.
+	// AnonymousUser takes precedence over DefaultUser, and logs in with AnonymousPassword.
 	AnonymousUser     string
 	AnonymousPassword Secret
-	DefaultVHost      string // "": that of default_vhost
+	DefaultVHost      string // "": the value of default_vhost
 	// SessionMax is how many sessions a connection may have; 0: as many as channels.
 	SessionMax uint16
-	// ToHeaders and ToApplicationProperties are the conversions of RabbitMQ 3.13's plugin.
+	// ToHeaders and ToApplicationProperties switch the conversions between AMQP 0-9-1 headers and AMQP 1.0 application properties, as in
+	// RabbitMQ 3.13's plugin.
 	ToHeaders, ToApplicationProperties Switch
 }
 
-// Switch is a flag whose absence means a third thing.
+// Switch is a boolean setting that distinguishes "not set" from false.
 type Switch struct{ Given, On bool }
 
 // Off reports whether the flag is given as false.

@@ -30,7 +30,7 @@ func authKeys() []key {
 	}, serviceTLSKeys("auth_http.ssl_options", func(c *Config) *ServiceTLS { return &c.Auth.HTTPTLS })...)
 }
 
-// setBackend takes one entry of auth_backends, or a part of it.
+// setBackend sets one entry of auth_backends, or only its authn or authz part.
 func (p *parser) setBackend(name, value string, parts ...string) error {
 	return change(&p.backends, name, p.place, func(b *AuthBackend) error { return setPart(b, value, parts...) })
 }
@@ -50,6 +50,7 @@ func setPart(b *AuthBackend, value string, parts ...string) error {
 	return nil
 }
 
+// finishAuth orders the entries of auth_backends, resolves the backend "cache", and checks the settings of the services in use.
 func (p *parser) finishAuth() {
 	sortEntries(p.backends)
 	for i, e := range p.backends {
@@ -73,7 +74,7 @@ func (p *parser) finishAuth() {
 			p.c.Auth.Backends = append(p.c.Auth.Backends, b)
 		}
 	}
-	p.nowhere()
+	p.clearPlace()
 	p.finishOAuth2()
 	p.finishResourceServers()
 	p.c.Auth.LDAP.CAFile, p.c.Auth.OAuth2.CAFile = p.c.Auth.LDAP.TLS.CACertFile, p.c.Auth.OAuth2.TLS.CACertFile
@@ -82,7 +83,7 @@ func (p *parser) finishAuth() {
 	p.finishSignOn()
 }
 
-// checkAuth checks that the services in use are described.
+// checkAuth checks that each authentication service in use has the settings that it needs.
 func (p *parser) checkAuth() {
 	var authn, authz []string
 	for _, b := range p.c.Auth.Backends {
@@ -110,7 +111,7 @@ func (p *parser) checkAuth() {
 	}
 }
 
-// defaultHTTPPaths fills in RabbitMQ's defaults for the questions about permissions.
+// defaultHTTPPaths fills in RabbitMQ's default URLs for the HTTP backend's permission checks.
 func (p *parser) defaultHTTPPaths() {
 	h := &p.c.Auth.HTTP
 	for i, path := range []*string{&h.VHostPath, &h.ResourcePath, &h.TopicPath} {

@@ -9,7 +9,7 @@ import (
 // Values of crl_check; it is empty if revocation lists are not read.
 const (
 	RevocationChain      = "true"        // every certificate of the chain needs a current list
-	RevocationPeer       = "peer"        // the other side's own certificate does
+	RevocationPeer       = "peer"        // only the peer's own certificate needs one
 	RevocationBestEffort = "best_effort" // a certificate without a list passes
 )
 
@@ -31,7 +31,7 @@ type ServiceTLS struct {
 
 func defaultServiceTLS() ServiceTLS { return ServiceTLS{ClientTLS: defaultTLS()} }
 
-// certificateState is what the parser collects of these keys.
+// certificateState holds what the parser has read so far about the trust store and revocation lists.
 type certificateState struct {
 	directories []entry[string]
 	trustStore  bool // a key of the trust store is set
@@ -51,7 +51,7 @@ func certificateKeys() []key {
 			func(c *Config) []string { return c.RevocationLists.Directories }),
 		value("warren.crl.fetch_timeout", func(c *Config) *time.Duration { return &c.RevocationLists.FetchTimeout }, optional(duration(0))),
 		inUse(value("trust_store.directory", func(c *Config) *string { return &c.ClientTLS.TrustStore }, optional(text()))),
-		inUse(accepted("trust_store.refresh_interval", number(0, 1<<30).read)), // the directory is looked at every second
+		inUse(accepted("trust_store.refresh_interval", number(0, 1<<30).read)), // the directory is checked every second anyway
 		inUse(key{name: "trust_store.providers.*", set: func(p *parser, _, text string) error {
 			p.certificates.trustURL = p.certificates.trustURL || text != "file" && text != "rabbit_trust_store_file_provider"
 			return nil
@@ -89,7 +89,7 @@ func (p *parser) finishServiceTLS(group string, t *ServiceTLS) {
 	}
 }
 
-// finishRevocation gives a group that checks revocation the sources of the lists.
+// finishRevocation copies the sources of revocation lists into a group of TLS keys that has crl_check, and validates the combination.
 func (p *parser) finishRevocation(group string, t *ClientTLS, verified bool) {
 	if t.Revocation == "" {
 		return
@@ -103,7 +103,7 @@ func (p *parser) finishRevocation(group string, t *ClientTLS, verified bool) {
 	}
 }
 
-// warnOfUnusedLists tells of listeners that let a revoked certificate in although there are revocation lists.
+// warnOfUnusedLists warns of listeners that would accept a revoked certificate although revocation lists are configured.
 func (p *parser) warnOfUnusedLists() {
 	if len(p.c.RevocationLists.Directories) > 0 && !p.certificates.listsUsed {
 		p.warn("warren.crl.directories has no effect: set ssl_options.crl_check")
@@ -121,8 +121,8 @@ func (p *parser) warnOfUnusedLists() {
 	}
 }
 
-// finishCertificates comes before the groups of TLS keys are finished. A trust store has every client show a certificate, whatever
-// ssl_options say.
+// finishCertificates must run before the groups of TLS keys are finished, because a trust store requires a certificate from every client,
+// whatever ssl_options say.
 func (p *parser) finishCertificates() {
 	p.c.RevocationLists.Directories = inOrder(p.certificates.directories)
 	t := &p.c.ClientTLS

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// setCipher takes OpenSSL's and IANA's names. Those that Go has not are left out with a warning; those of TLS 1.3 are always on.
+// setCipher adds a cipher suite, given by its OpenSSL or IANA name. A suite that Go lacks is ignored with a warning. The suites of TLS 1.3
+// are always enabled.
 func (p *parser) setCipher(group, wild, value string) error {
 	name := strings.ToUpper(value)
 	for _, s := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {

@@ -11,7 +11,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Limits of the text. A configuration is written by hand; anything larger is a mistake.
+// These limit the size of a configuration. It is written by hand, so anything larger is a mistake.
 const (
 	MaxText = 1 << 20 // bytes of a file
 	MaxPeer = 64      // entries of a numbered list (listeners, peers)
@@ -20,8 +20,8 @@ const (
 // PauseMinority is the only way in which a cluster deals with a partition (metadata.md, "Never two masters").
 const PauseMinority = "pause_minority"
 
-// Config is a node's configuration. Default gives the one of an empty file; no field is left for its user to default, except
-// where a comment says what the zero value means. A Config is not changed after Parse and may be read by all goroutines.
+// Config is a node's configuration. Default returns that of an empty file. All defaults are filled in, except where a comment says what the
+// zero value means. A Config is not changed after Parse, and may be read by all goroutines.
 type Config struct {
 	Listeners []Listener // AMQP, in the order of their numbers; empty: serve no clients
 
@@ -30,45 +30,46 @@ type Config struct {
 	ClientTLS    ClientTLS
 	// TLSHandshakeTimeout is the time for TLS's own handshake, before HandshakeTimeout begins.
 	TLSHandshakeTimeout time.Duration
-	AuthMechanisms      []string // PLAIN, AMQPLAIN, EXTERNAL; in the order in which clients are told
+	AuthMechanisms      []string // PLAIN, AMQPLAIN, EXTERNAL; in the order in which they are offered
 	CertLogin           CertLogin
 
 	Heartbeat  time.Duration // offered to clients; 0: none
-	FrameMax   uint32        // bytes, offered to clients; 0: the most there is, MaxFrame
+	FrameMax   uint32        // bytes, offered to clients; 0: the maximum, MaxFrame
 	ChannelMax uint16        // offered to clients; 0: no limit but AMQP's, 65535
 
-	Product          Product       // that clients are told
+	Product          Product       // announced to clients
 	HandshakeTimeout time.Duration // from a client's connection to its connection.open
 	// InitialFrameMax bounds frames before FrameMax is agreed on, in bytes; 0: the AMQP server's default.
 	InitialFrameMax uint32
 	// ReverseDNS: connections are shown with the names of their hosts.
 	ReverseDNS bool
-	// ProxyProtocol: clients come through a load balancer that says in a PROXY header where they are.
+	// ProxyProtocol is set if clients come through a load balancer that sends their addresses in a PROXY header.
 	ProxyProtocol   bool
 	ConnectionMax   int           // clients' connections to this node; 0: no limit; or NoConnections
 	MaxMessageSize  int64         // bytes of a body
 	ConsumerTimeout time.Duration // after which a delivery that is not acknowledged closes its channel; 0: never
 	TCP             TCP
-	// Prefetch holds for consumers until their client sends basic.qos; 0: no limit. GlobalPrefetch: for channels, too.
+	// Prefetch is the limit of consumers until their client sends basic.qos; 0: no limit. With GlobalPrefetch it also applies to channels.
 	Prefetch       uint16
 	GlobalPrefetch bool
 
-	// What a new cluster begins with. With Definitions it begins with nothing else.
+	// These fields are the user and virtual hosts that a new cluster begins with, unless it loads Definitions.
 	DefaultUser        string
 	DefaultPassword    Secret
 	DefaultUserTags    []string // sorted
 	DefaultPermissions Permissions
 	DefaultVHost       string
-	FurtherVHosts      []string // in which the default user has the default permissions, too
+	FurtherVHosts      []string // the default user gets the default permissions in these too
 	// DefinitionsAddUser: the default user is added to definitions that have no user.
 	DefinitionsAddUser bool
 	// Definitions is a file of definitions, or a directory of them, that is imported at each start; empty: none.
 	Definitions      string
-	DefinitionsSkip  bool   // what is refused of them is left out; else the node does not start
-	DefinitionsNodes string // names of nodes in them, and in this cluster: see ParseNodeMap
-	// DefinitionsOnce: they are not imported again until they change.
+	DefinitionsSkip  bool   // skip refused definitions; otherwise the node does not start
+	DefinitionsNodes string // maps their node names to this cluster's; see ParseNodeMap
+	// DefinitionsOnce is set if the definitions are not imported again until they change.
 	DefinitionsOnce bool
-	// DefinitionsAlways: even their users and permissions are imported at each start. By default, those wait for a change.
+	// DefinitionsAlways is set if the definitions' users and permissions are also imported at each start. By default, those are imported
+	// only after a change.
 	DefinitionsAlways bool
 	DefinitionsServer DefinitionsServer
 	VHostDefaults     VHostDefaults
@@ -80,7 +81,7 @@ type Config struct {
 	// PrivateGuest lifts that rule for guest, who may then connect from private addresses with the password guest, and from
 	// anywhere with another password.
 	PrivateGuest bool
-	// LoopbackPassword, unless it is empty, is a password that everybody knows, and that counts only on the loopback interface. No key sets it.
+	// LoopbackPassword, unless it is empty, is a well-known password that is accepted only on the loopback interface. No key sets it.
 	LoopbackPassword string
 	Passwords        Passwords
 	// RevocationLists are used by each group of TLS keys that has crl_check.
@@ -93,7 +94,7 @@ type Config struct {
 	// Peers are the other (and own) nodes of cluster_formation.classic_config, in the order of their numbers; empty: the node
 	// starts a cluster of its own.
 	Peers []Peer
-	// JoinOnly: an empty node that is not among Peers waits for their cluster, and forms none with them.
+	// JoinOnly is set if an empty node that is not among Peers only joins their cluster, and never forms one with them.
 	JoinOnly bool
 	// PartitionHandling is always PauseMinority; another value gives a Warning.
 	PartitionHandling string
@@ -105,7 +106,7 @@ type Config struct {
 	// MessageOfTheDay is a file whose text is logged at the start; empty: none.
 	MessageOfTheDay string
 
-	// MemoryTotal stands for the machine's memory in relative limits, in bytes; 0: what the system reports.
+	// MemoryTotal overrides the machine's memory in relative limits, in bytes; 0: the amount that the system reports.
 	MemoryTotal uint64
 	MemoryLimit Limit // memory high watermark
 	DiskFree    Limit // free disk space below which publishers are blocked
@@ -113,26 +114,27 @@ type Config struct {
 	QueueMasterLocator string // client-local, min-masters or random
 	QueueTypes         QueueTypes
 	Replication        Replication
-	QuorumAsMirrored   bool // stands for "true" in QueueTypes
-	SyncBatchSize      int  // messages in a synchronisation batch where no policy says it
+	QuorumAsMirrored   bool // whether QueueTypes.QuorumAsMirrored is "true"
+	SyncBatchSize      int  // messages in a synchronisation batch, unless a policy sets it
 
 	SyncMaxThroughput uint64 // bytes per second that a queue's synchronisation sends, 0: no limit
 
 	STOMP  STOMP
 	AMQP10 AMQP10
 	MQTT   MQTT
-	// Plugins are those of info.ProtocolPlugins that are enabled at the start. Not a key: the list of enabled plugins says it.
+	// Plugins are the plugins among info.ProtocolPlugins that are enabled at the start. They come from the list of enabled plugins, not
+	// from a key.
 	Plugins []string
 
 	Internode  Internode
 	Management Management
 	Prometheus Prometheus
 	Timing     Timing
-	// SnapshotAfter is after how many changes of the metadata their log is cut to half as many, the rest being in a snapshot; 0: the
-	// default of package raftstore.
+	// SnapshotAfter is the number of changes after which the metadata's log is cut to half that many, with the rest kept in a snapshot; 0:
+	// the default of package raftstore.
 	SnapshotAfter uint64
-	// EventExchange: the node creates amq.rabbitmq.event, in EventVhost or, if that is empty, in DefaultVHost. Not a key: the list of
-	// enabled plugins says it.
+	// EventExchange is set if the node creates amq.rabbitmq.event, in EventVhost or, if that is empty, in DefaultVHost. It comes from the
+	// list of enabled plugins, not from a key.
 	EventExchange bool
 	EventVhost    string
 	// Witness: the node votes, and carries no queues and serves no clients (metadata.md, reads and writes).
@@ -155,7 +157,7 @@ type Listener struct {
 	Port uint16
 }
 
-// Secret is a password: it prints as a word that says nothing.
+// Secret is a password. It prints as "(hidden)".
 type Secret string
 
 // String implements fmt.Stringer.
@@ -169,11 +171,11 @@ type TCP struct {
 	NoDelay, KeepAlive bool
 	SendBuffer         int           // bytes, 0: the system's
 	ReceiveBuffer      int           // bytes, 0: the system's
-	Linger             bool          // at close, for LingerTime; false: the system goes on sending
+	Linger             bool          // whether close waits for LingerTime; otherwise the system goes on sending
 	LingerTime         time.Duration // whole seconds
 	Backlog            int           // connections that wait to be accepted, 0: the system's maximum
 	TypeOfService      int           // of IP packets
-	SendTimeout        time.Duration // for which a client may take nothing of what is sent, 0: no limit
+	SendTimeout        time.Duration // how long a client may accept none of the sent data; 0: no limit
 }
 
 // Peer is a node of the cluster to form. Address is its inter-node address, host:port; where the file gives none it is
@@ -186,11 +188,12 @@ type Peer struct {
 // Internode says where Raft, rings and operators' tools reach this node.
 type Internode struct {
 	Listen Listener
-	// Address is told to the other nodes, host:port; empty: the host part of the node's name and the port of Listen.
+	// Address is advertised to the other nodes, as host:port; empty: the host part of the node's name and the port of Listen.
 	Address string
 	// TLS, if set, wraps every connection between nodes, and of operators' tools, with mutual authentication.
 	TLS TLS
-	// Encryption says which links are encrypted with the cookie alone: between_hosts (also if empty), always or off.
+	// Encryption says which links between nodes are encrypted with only the cookie as their secret: between_hosts (also if empty), always
+	// or off.
 	Encryption string
 }
 
@@ -200,14 +203,15 @@ type TLS struct{ CACertFile, CertFile, KeyFile string }
 // On tells whether the files are named.
 func (t TLS) On() bool { return t != TLS{} }
 
-// Timing are the intervals of failure detection and of what follows it (metadata.md).
+// Timing holds the intervals of failure detection and recovery (metadata.md).
 type Timing struct {
 	HeartbeatInterval      time.Duration
 	Lease                  time.Duration
 	UnreachableAfter       time.Duration
 	MirrorReplacementDelay time.Duration
 	RecoveryWait           time.Duration
-	// FastFailover shortens the elections of the metadata. In a file, it also changes the defaults of the first three.
+	// FastFailover shortens the metadata's Raft elections. In a file, it also changes the defaults of HeartbeatInterval, Lease and
+	// UnreachableAfter.
 	FastFailover bool
 }
 
@@ -217,7 +221,7 @@ const (
 	fastSilence   = time.Second
 )
 
-// Limit is an amount of memory or disk: exactly one of the fields is not zero.
+// Limit is an amount of memory or disk space. Exactly one of Absolute and Relative is not zero.
 type Limit struct {
 	Absolute uint64  // bytes
 	Relative float64 // of the machine's memory
@@ -231,7 +235,7 @@ type Warning struct {
 	Text string
 }
 
-// MaxFrame is the largest frame_max, in bytes: above it the limit protects the node's memory.
+// MaxFrame is the largest frame_max, in bytes. The limit protects the node's memory.
 const MaxFrame = 64 << 20
 
 // DefaultInternodePort is the port of the inter-node listener.
@@ -284,21 +288,21 @@ func Default() *Config {
 	}
 }
 
-// Where passwords are checked.
+// These are the authentication backends.
 const (
 	BackendInternal = "internal"
 	BackendLDAP     = "ldap"
 	BackendHTTP     = "http"
 	BackendOAuth2   = "oauth2"
 
-	backendCache = "cache" // stands for auth_cache.cached_backend: answers are always remembered
+	backendCache = "cache" // stands for auth_cache.cached_backend, since answers are always cached
 )
 
 // Auth says who checks the passwords of users, and who says what they may do.
 type Auth struct {
-	HTTPTLS  ServiceTLS    // of the back end HTTP
+	HTTPTLS  ServiceTLS    // the TLS settings of the HTTP backend
 	Backends []AuthBackend // the first that accepts a login counts
-	CacheTTL time.Duration // how long answers of other services hold
+	CacheTTL time.Duration // how long the answers of external services are cached
 	LDAP     LDAP
 	HTTP     AuthHTTP
 	OAuth2   OAuth2
@@ -308,7 +312,7 @@ type Auth struct {
 	GuardKeyFiles bool
 }
 
-// AuthBackend says who checks a password, and who knows the permissions of a user whose password was right.
+// AuthBackend names the backend that checks a password (Authn), and the one that holds the user's permissions (Authz).
 type AuthBackend struct{ Authn, Authz string }
 
 // AuthHTTP is a service that says whether a password is right, and what a user may do.
@@ -332,22 +336,22 @@ func defaultAuth() Auth {
 type OAuth2 struct {
 	ResourceServer   string              // this cluster's name at the issuer
 	VerifyAudience   bool                // tokens must be for ResourceServer
-	ScopePrefix      string              // of the scopes that mean something here
+	ScopePrefix      string              // the prefix of the scopes that apply to this cluster
 	AdditionalScopes string              // paths of further claims with scopes, with spaces in between
-	ScopeAliases     map[string][]string // what other scopes stand for
+	ScopeAliases     map[string][]string // the scopes that each alias stands for
 	UsernameClaims   []string            // the first that a token has names the user
 
 	Issuer    string // URL; its keys are found by Discovery, a path below it, unless JWKS has their URL
 	Discovery string
 	JWKS      string
 	TLS       ServiceTLS
-	CAFile    string // stands for TLS.CACertFile where that is empty
+	CAFile    string // replaces TLS.CACertFile if that is empty
 	Endpoints OAuth2Endpoints
 	// AdditionalIssuers are the values that a token's claim iss may have besides Issuer, with spaces in between, or AnyIssuer.
 	AdditionalIssuers string
 
 	SigningKeys map[string]string // files with public keys, by the keys' names
-	DefaultKey  string            // of tokens that name none
+	DefaultKey  string            // the key for tokens that name none
 	Algorithms  []string          // JWA names
 
 	Others []OAuth2 // further resource servers; a token's audience says which one it is for
@@ -366,11 +370,11 @@ const (
 	DefaultPrometheusPort = 15692
 )
 
-// HTTP is where a node serves something over HTTP. A listener with port 0 is off.
+// HTTP says where a node serves an HTTP interface. A listener with port 0 is off.
 type HTTP struct {
 	TCP, SSL Listener
-	TLS      ClientTLS // of SSL
-	// Path is what all paths begin with: empty, or such as /warren.
+	TLS      ClientTLS // the settings of the SSL listener
+	// Path is the prefix of all paths: empty, or such as /warren.
 	Path string
 }
 
@@ -381,8 +385,8 @@ func (h HTTP) On() bool { return h.TCP.Port != 0 || h.SSL.Port != 0 }
 type Management struct {
 	HTTP
 	MaxBody      int64         // bytes of a request
-	Origins      []string      // whose scripts may use the API; * is any
-	OriginMaxAge time.Duration // for which browsers remember that
+	Origins      []string      // the CORS origins whose scripts may use the API; * is any
+	OriginMaxAge time.Duration // how long browsers may cache the CORS answer
 	// OperatorPoliciesFixed: the API does not change operator policies.
 	OperatorPoliciesFixed bool
 	// MembersFixed: the API does not add or delete members of quorum queues.
@@ -396,7 +400,7 @@ type Management struct {
 	Headers map[string]string
 }
 
-// Prometheus are the metrics.
+// Prometheus configures the endpoint for metrics.
 type Prometheus struct {
 	HTTP
 	PerObject      bool // the usual path has a series for each queue, connection and channel
@@ -424,7 +428,7 @@ type Log struct {
 	Console     bool // to standard error, or to standard output
 	ConsoleJSON bool // a JSON object a line instead of text
 
-	// File is a name in Dir, or a path. There is a log file if File or Dir is set; the other has a default then.
+	// File is a name in Dir, or a path. A log file is written if File or Dir is set; the other then has a default.
 	File, Dir string
 	FileJSON  bool
 	MaxSize   int64 // bytes of the file after which a new one is begun
@@ -433,15 +437,15 @@ type Log struct {
 	// FileLevel names the lowest level that goes to the file; empty: Config.LogLevel.
 	FileLevel string
 	Date      RotationDate
-	Compress  bool // older files
+	Compress  bool // whether older files are compressed
 
 	Categories [logcategory.Count]LogCategory
 	Syslog     Syslog
 }
 
-// LogCategory is what applies to one category of lines instead of the settings of the whole log.
+// LogCategory overrides the log's settings for one category of lines.
 type LogCategory struct {
-	Level string // in all outputs; empty: that of each
+	Level string // the level in all outputs; empty: each output's own
 	File  string // as Log.File; the lines then go nowhere else
 }
 
@@ -449,15 +453,15 @@ func defaultLog() Log {
 	return Log{Console: true, MaxSize: 100 << 20, MaxFiles: 10, Syslog: defaultSyslog()}
 }
 
-// ClientTLS is what ssl_options say of the TLS listeners.
+// ClientTLS holds the TLS settings of listeners, from ssl_options or a similar group of keys.
 type ClientTLS struct {
 	TLS                     // CACertFile only matters with VerifyPeer
 	Password         Secret // of the key file
 	VerifyPeer       bool   // ask clients for a certificate, and check it
 	FailIfNoPeerCert bool
-	Depth            int      // certificates between a client's and the authority's
-	MinVersion       uint16   // of package crypto/tls
-	MaxVersion       uint16   //
+	Depth            int      // the most intermediate certificates in a client's chain
+	MinVersion       uint16   // a version constant of package crypto/tls
+	MaxVersion       uint16   // likewise
 	Ciphers          []uint16 // for TLS 1.2 and before; nil: those of Go
 
 	// TrustStore is a directory of client certificates that need no authority; empty: there is none.
@@ -471,7 +475,7 @@ func defaultTLS() ClientTLS {
 	return ClientTLS{Depth: 10, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}
 }
 
-// Where the user's name is in a certificate.
+// These values say where in a certificate the user's name is.
 const (
 	LoginDistinguishedName = "distinguished_name"
 	LoginCommonName        = "common_name"
@@ -488,7 +492,7 @@ const (
 	SANOtherName = "other_name"
 )
 
-// CertLogin is which name of a certificate is the user's.
+// CertLogin says which name in a client's certificate is the user's name.
 type CertLogin struct {
 	From     string
 	SANType  string

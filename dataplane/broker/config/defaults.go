@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// VHostDefaults are what a virtual host gets when it is created. Each list is sorted by name.
+// VHostDefaults are the limits, policies and users that a virtual host gets when it is created. Each list is sorted by name.
 type VHostDefaults struct {
 	Limits   []VHostDefault // only the first that matches applies
 	Policies []VHostDefault // operator policies
@@ -22,11 +22,11 @@ type VHostDefaults struct {
 // VHostDefault is one set of limits, one policy or one user.
 type VHostDefault struct {
 	Name string
-	// Values have the last segments of their keys as names. Each is a string, an int64, a []string or a Secret.
+	// Values holds the settings by the last segment of their keys. Each is a string, an int64, a []string or a Secret.
 	Values map[string]any
 }
 
-// Pattern is a value that is a regular expression. One that is not set matches everything.
+// Pattern returns the regular expression with this name, or ".*" if it is not set.
 func (d VHostDefault) Pattern(name string) string {
 	if pattern, set := d.Values[name].(string); set {
 		return pattern
@@ -47,7 +47,7 @@ func defaultsKeys() (all []key) {
 		for _, name := range slices.Sorted(maps.Keys(reads)) {
 			k := defaultKey(prefix, name, of, reads[name])
 			all = append(all, k)
-			if strings.HasPrefix(name, "classic_queues.") { // Erlang's terms do without that segment
+			if strings.HasPrefix(name, "classic_queues.") { // Erlang terms omit that segment
 				all = append(all, again(prefix+".*."+strings.TrimPrefix(name, "classic_queues."), k))
 			}
 		}
@@ -146,7 +146,7 @@ func parseMilliseconds(s string) (any, error) {
 		if part == nil {
 			return nil, fmt.Errorf("%q is not a duration (examples: 500ms, 1h30m, 7d)", clip(s))
 		}
-		n, _ := strconv.ParseFloat(part[1], 64) // too large is infinite
+		n, _ := strconv.ParseFloat(part[1], 64) // a number that is too large becomes infinity
 		sum, rest = sum+n*float64(cmp.Or(units[part[2]], time.Millisecond).Milliseconds()), rest[len(part[0]):]
 	}
 	return int64(min(math.Ceil(sum), 1<<53)), nil

@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// DefinitionsServer is where definitions are fetched at each start, after those of Config.Definitions are read.
+// DefinitionsServer is the URL from which definitions are fetched at each start, after those of Config.Definitions are read.
 type DefinitionsServer struct {
-	URL string // empty: nowhere
+	URL string // empty: none are fetched
 	TLS ServiceTLS
 }
 
-// String is the URL without what may be secret in it.
+// String returns the URL without its login and query, which may hold secrets.
 func (s DefinitionsServer) String() string {
 	u, err := url.Parse(s.URL)
 	if err != nil || u.User == nil && u.RawQuery == "" {
@@ -45,7 +45,8 @@ func definitionsKeys() []key {
 	return append(all, serviceTLSKeys("definitions.tls", func(c *Config) *ServiceTLS { return &c.DefinitionsServer.TLS })...)
 }
 
-// skipIfUnchangedKey has three meanings: true, false, and the default between them.
+// skipIfUnchangedKey returns the key definitions.skip_if_unchanged. It has three states: true, false, and unset, which imports everything
+// at each start except unchanged users and permissions.
 func skipIfUnchangedKey() key {
 	const name = "definitions.skip_if_unchanged"
 	return key{
@@ -93,6 +94,6 @@ func (p *parser) finishFurtherVHosts() {
 	if len(p.furtherVHosts) > 0 && p.c.LoadsDefinitions() {
 		p.place = p.furtherVHosts[0].place
 		p.warn("warren.default_vhosts has no effect: a cluster that loads definitions has only their virtual hosts")
-		p.nowhere()
+		p.clearPlace()
 	}
 }

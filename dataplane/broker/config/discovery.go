@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// setDiscovery: the peers are listed, or found by names that are numbered, as those of a Kubernetes StatefulSet.
+// setDiscovery sets how peers are found: from a list, or by numbered host names such as those of a Kubernetes StatefulSet.
 func (p *parser) setDiscovery(_, value string) error {
 	switch strings.TrimPrefix(value, "rabbit_peer_discovery_") {
 	case "classic_config":
@@ -35,14 +35,14 @@ func (p *parser) setSizeHint(_, value string) error {
 	return err
 }
 
-// finishDiscovery adds the peers that have numbered names. The list depends on no look-up: while the cluster forms, all nodes must have
-// the same list, and a node that is missing must be missed, not overlooked.
+// finishDiscovery adds the peers that have numbered names. It uses no DNS lookup, because all nodes must have the same list while the
+// cluster forms, and a missing node must be noticed instead of left out.
 func (p *parser) finishDiscovery() {
 	if p.numberedPeers == nil {
 		return
 	}
 	p.place = *p.numberedPeers
-	defer p.nowhere()
+	defer p.clearPlace()
 	if p.node == "" { // the file is only being checked
 		return
 	}

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// ArgumentVariables hold arguments of RabbitMQ's Erlang runtime, among which may be any setting.
+// ArgumentVariables returns the environment variables that hold arguments of RabbitMQ's Erlang runtime. Those arguments may contain any
+// setting.
 func ArgumentVariables() []string {
 	return []string{"RABBITMQ_SERVER_ERL_ARGS", "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", "RABBITMQ_SERVER_START_ARGS"}
 }
@@ -26,7 +27,8 @@ func CookieArgument(getenv func(string) string) (cookie, variable string) {
 
 func variablePlace(name string) place { return place{file: "environment variable " + name} }
 
-// argumentLines are the settings among the runtime's arguments, such as "-rabbit loopback_users []". As in RabbitMQ, files replace them.
+// argumentLines returns the settings among the runtime's arguments, such as "-rabbit loopback_users []". As in RabbitMQ, configuration
+// files override them.
 func (p *parser) argumentLines(getenv func(string) string) (lines []line) {
 	for _, variable := range ArgumentVariables() {
 		at := variablePlace(variable)
@@ -54,7 +56,7 @@ func (p *parser) argumentLines(getenv func(string) string) (lines []line) {
 	return lines
 }
 
-// isFlag is false for a negative number.
+// isFlag reports whether a word is a flag of the runtime. A negative number is not.
 func isFlag(word string) bool {
 	return len(word) > 1 && (word[0] == '+' || word[0] == '-' && word[1] > '9')
 }
@@ -89,7 +91,7 @@ func (p *parser) applicationLines(at place, application string, values []string)
 	return lines
 }
 
-// listenerVariables applies the variables that replace the default listener. As in RabbitMQ, the listeners of a file replace theirs.
+// listenerVariables applies the variables that replace the default listener. As in RabbitMQ, listeners in a file override them.
 func (p *parser) listenerVariables(getenv func(string) string) {
 	if getenv("RABBITMQ_DIST_PORT") != "" {
 		p.place = variablePlace("RABBITMQ_DIST_PORT")
@@ -123,7 +125,7 @@ type Variable struct {
 	Setting
 }
 
-// variableLines are the settings of the variables that the other lines leave in force. A line of a list replaces the whole list.
+// variableLines returns the variables' settings that the other lines do not override. One line of a list overrides the whole list.
 func (p *parser) variableLines(variables []Variable, others []line) (lines []line) {
 	for _, v := range variables {
 		at := place{file: "environment"}

@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// finish puts the numbered lists in order and checks what several keys say together.
+// finish runs after all lines are read. It sorts the numbered lists, and makes the checks that involve several keys.
 func (p *parser) finish() {
-	p.nowhere()
+	p.clearPlace()
 	p.finishListeners()
 	p.finishPeers()
 	p.finishTLS()
@@ -64,16 +64,16 @@ func (p *parser) finishListeners() {
 	}
 }
 
-// switchedOff warns of listeners that are not opened: "none" wins wherever it stands.
+// switchedOff warns of listeners that are not opened because their group is set to "none", which wins wherever it appears.
 func (p *parser) switchedOff(group string, list []entry[Listener]) {
 	for _, e := range list {
 		p.place = e.place
 		p.warn("%[1]s.%[2]s has no effect: %[1]s is set to none", group, clip(e.name))
 	}
-	p.nowhere()
+	p.clearPlace()
 }
 
-// finishList puts listeners in order; none may be there twice, or among taken.
+// finishList sorts a group's listeners, and refuses one that occurs twice or is among taken.
 func (p *parser) finishList(group string, list []entry[Listener], taken ...Listener) (all []Listener) {
 	sortEntries(list)
 	for _, e := range list {
@@ -83,7 +83,7 @@ func (p *parser) finishList(group string, list []entry[Listener], taken ...Liste
 		}
 		all = append(all, e.value)
 	}
-	p.nowhere()
+	p.clearPlace()
 	return all
 }
 
@@ -105,7 +105,7 @@ func (p *parser) finishPeers() {
 		}
 		p.c.Peers[i].Address = e.value
 	}
-	p.nowhere()
+	p.clearPlace()
 	for i, peer := range p.c.Peers {
 		for _, other := range p.c.Peers[:i] {
 			if other.Node == peer.Node {
@@ -114,7 +114,7 @@ func (p *parser) finishPeers() {
 			}
 		}
 	}
-	p.nowhere()
+	p.clearPlace()
 }
 
 func (p *parser) finishTLS() {

@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// foreignKey is a key of RabbitMQ's that means nothing here. In its name "*" is any one segment, "**" one or more.
+// foreignKey is a key of RabbitMQ that has no effect in Warren. In its name, "*" matches any one segment and "**" one or more.
 type foreignKey struct {
 	name string
 	why  string
-	// harmless are the values with which it may be left aside; nil: all. Any other ends the start: dropping it would let
-	// somebody in, or let somebody do something, that the file forbids, or leave messages with fewer copies than it asks for.
+	// harmless lists the values with which the key may be ignored; nil means all. Any other value prevents the start, because ignoring it
+	// would allow access that the file forbids, or leave messages with fewer copies than the file asks for.
 	harmless []string
 }
 
@@ -201,7 +201,7 @@ func foreign() []foreignKey {
 	}
 }
 
-// foreignSince4 is the same for the keys that RabbitMQ 4 has added. As Erlang's terms they only get a warning, as they always have.
+// foreignSince4 is like foreign for the keys that RabbitMQ 4 has added. In a file of Erlang terms, they only give a warning.
 func foreignSince4() []foreignKey {
 	never := []string{}
 	return []foreignKey{
@@ -241,7 +241,7 @@ func findForeign(table []foreignKey, parts []string) (f foreignKey, ok bool) {
 	return f, false
 }
 
-// setForeign leaves a key aside with a warning, or refuses it.
+// setForeign ignores a foreign key with a warning, or refuses it.
 func (p *parser) setForeign(f foreignKey, s Setting) {
 	switch {
 	case f.harmless == nil || slices.Contains(f.harmless, s.Value):

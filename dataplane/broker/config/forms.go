@@ -10,13 +10,14 @@ import (
 	"time"
 )
 
-// form is how the values of a field are written in a file. write returns false for one that the key is left out for.
+// form is the syntax of a field's values in a configuration file. This file has the forms, and the constructors for the entries in the
+// table of keys. write returns false if the key is to be omitted for that value.
 type form[T any] struct {
 	read  func(string) (T, error)
 	write func(T) (string, bool)
 }
 
-// value is a key that sets one field.
+// value returns a key that sets one field.
 func value[T any](name string, field func(*Config) *T, f form[T]) key {
 	set := func(p *parser, _, text string) error {
 		v, err := f.read(text)
@@ -32,7 +33,7 @@ func value[T any](name string, field func(*Config) *T, f form[T]) key {
 	}}
 }
 
-// always and given write a value as it is: always, or unless it is the zero value.
+// always writes every value, and given writes a value unless it is the zero value.
 func always[T any](v T) (string, bool) { return fmt.Sprint(v), true }
 
 func given[T comparable](v T) (string, bool) {
@@ -40,15 +41,15 @@ func given[T comparable](v T) (string, bool) {
 	return fmt.Sprint(v), v != zero
 }
 
-// again names a key whose field has another name already.
+// again returns an alias for the key k, which is accepted but not shown.
 func again(name string, k key) key { return key{name: name, set: k.set} }
 
-// accepted is a key whose values are checked, and change nothing.
+// accepted returns a key whose values are validated but have no effect.
 func accepted[T any](name string, read func(string) (T, error)) key {
 	return key{name: name, set: func(_ *parser, _, text string) error { _, err := read(text); return err }}
 }
 
-// warned is accepted for a flag that has only one meaning here; the other gives a warning.
+// warned returns a boolean key of which Warren supports only the value only. The other value gives the warning.
 func warned(name string, only bool, warning string) key {
 	return key{name: name, set: func(p *parser, _, text string) error {
 		on, err := parseBool(text)
@@ -59,7 +60,7 @@ func warned(name string, only bool, warning string) key {
 	}}
 }
 
-// bounded is k for a key that RabbitMQ can switch off with a special value. Warren uses limit instead, with a warning.
+// bounded wraps k for a key that RabbitMQ can switch off with the special value off. Warren uses limit instead, with a warning.
 func bounded(k key, off, limit string) key {
 	return key{k.name, func(p *parser, wild, text string) error {
 		if text == off {
@@ -70,7 +71,7 @@ func bounded(k key, off, limit string) key {
 	}, k.show}
 }
 
-// lenient is for keys with which a node starts whatever their value is: a wrong one gets a warning.
+// lenient wraps keys so that an invalid value gives a warning instead of preventing the start.
 func lenient(keys ...key) []key {
 	for i, k := range keys {
 		keys[i].set = func(p *parser, wild, text string) error {
@@ -83,7 +84,8 @@ func lenient(keys ...key) []key {
 	return keys
 }
 
-// none is RabbitMQ's way to set nothing of a group of keys. instead says how else they are set.
+// none returns a key that accepts only the value "none", with which RabbitMQ empties a group of keys. instead is a hint for the error about
+// other values.
 func none(name, instead string, set func(*parser), is func(*Config) bool) key {
 	return key{name, func(p *parser, _, text string) error {
 		if text != "none" {
@@ -98,7 +100,7 @@ func none(name, instead string, set func(*parser), is func(*Config) bool) key {
 	}}
 }
 
-// list is a key GROUP.* of a numbered list; finish puts the entries in order.
+// list returns the key GROUP.* of a numbered list. finish sorts the entries.
 func list[T any](name string, entries func(*parser) *[]entry[T], read func(string) (T, error), now func(*Config) []string) key {
 	return key{name, func(p *parser, wild, text string) error {
 		v, err := read(text)
@@ -113,7 +115,7 @@ func list[T any](name string, entries func(*parser) *[]entry[T], read func(strin
 	}}
 }
 
-// set is a key GROUP.NAME that puts a name into a set, or takes it out. begin may empty the set first.
+// set returns a key GROUP.NAME that adds a name to a set, or removes it. begin may empty the set first.
 func set(name string, field func(*Config) *[]string, begin func(*parser)) key {
 	group := strings.TrimSuffix(name, "*")
 	return key{name, func(p *parser, wild, text string) error {
@@ -144,7 +146,7 @@ func text() form[string] {
 	return form[string]{func(s string) (string, error) { return s, nil }, always[string]}
 }
 
-// optional is f for a field whose zero value means that the file does not say it.
+// optional wraps f for a field whose zero value means "not set", and is not shown.
 func optional[T comparable](f form[T]) form[T] {
 	write := f.write
 	f.write = func(v T) (string, bool) {
@@ -164,7 +166,7 @@ func number[T int | int64 | uint16 | uint32 | uint64](least, most T) form[T] {
 	}, always[T]}
 }
 
-// whole is a duration as a whole number of minutes, seconds or milliseconds.
+// whole is the form of a duration that is written as a whole number of minutes, seconds or milliseconds.
 func whole(unit, least, most time.Duration) form[time.Duration] {
 	name := map[time.Duration]string{time.Minute: "minutes", time.Second: "seconds", time.Millisecond: "milliseconds"}[unit]
 	return form[time.Duration]{func(s string) (time.Duration, error) {
@@ -176,7 +178,7 @@ func whole(unit, least, most time.Duration) form[time.Duration] {
 	}, func(d time.Duration) (string, bool) { return always(int64(d / unit)) }}
 }
 
-// duration is one with its unit, of at most a day.
+// duration is the form of a duration that is written with its unit, and is at most a day.
 func duration(least time.Duration) form[time.Duration] {
 	return form[time.Duration]{func(s string) (time.Duration, error) {
 		d, err := parseDuration(s)
@@ -191,7 +193,8 @@ const day = 24 * time.Hour
 
 var errEncrypted = errors.New("encrypted values are not supported; write the password itself, and protect the file")
 
-// secret is a password. Values that RabbitMQ would decipher are refused: they must not become passwords as they stand.
+// secret is the form of a password. It refuses the encrypted values that RabbitMQ would decrypt, so that their ciphertext does not become
+// the password.
 func secret() form[Secret] {
 	return form[Secret]{func(s string) (Secret, error) {
 		if strings.HasPrefix(s, "encrypted:") {
@@ -244,7 +247,7 @@ func absolute() form[Limit] {
 	}, func(l Limit) (string, bool) { return given(l.Absolute) }}
 }
 
-// durationText is a duration in the largest of s and ms that it is a whole number of.
+// durationText writes a duration in whole seconds if possible, and otherwise in whole milliseconds.
 func durationText(d time.Duration) string {
 	switch {
 	case d%time.Second == 0:
@@ -257,7 +260,7 @@ func durationText(d time.Duration) string {
 
 func never(*Config) bool { return false }
 
-// texts are values as a file has them.
+// texts formats values as a file would have them.
 func texts[T any](values []T) (out []string) {
 	for _, v := range values {
 		out = append(out, fmt.Sprint(v))

@@ -26,7 +26,7 @@ func httpKeys() []key {
 	return slices.Concat(api, listenerKeys("prometheus", prometheus), []key{
 		again("management.listener.port", api[1]),
 		again("management.listener.ip", api[2]),
-		accepted("management.listener.ssl", parseBool), // if true, withOlderListener has taken the line
+		accepted("management.listener.ssl", parseBool), // if true, withOlderListener has already rewritten the line
 		value("management.path_prefix", func(c *Config) *string { return &c.Management.Path }, form[string]{parsePath, given[string]}),
 		value("prometheus.path", func(c *Config) *string { return &c.Prometheus.Path }, form[string]{parseMetricsPath, always[string]}),
 		value("management.http.max_body_size", func(c *Config) *int64 { return &c.Management.MaxBody }, number[int64](0, 1<<30)),
@@ -46,7 +46,8 @@ func httpKeys() []key {
 	})
 }
 
-// listenerKeys are the keys of the listeners of a group; the second and third are the port and the address without TLS.
+// listenerKeys returns the keys for the listeners of a group. Callers rely on the second and third being the port and the address without
+// TLS.
 func listenerKeys(group string, of func(*Config) *HTTP) []key {
 	port, host := optional(number[uint16](1, 65535)), form[string]{parseIP, given[string]}
 	tcp := value(group+".tcp.port", func(c *Config) *uint16 { return &of(c).TCP.Port }, port)
@@ -74,7 +75,7 @@ func parseIP(s string) (string, error) {
 	return s, nil
 }
 
-// parsePath reads what the paths of an API begin with.
+// parsePath parses the path prefix of an API.
 func parsePath(s string) (string, error) {
 	s = strings.TrimRight(s, "/")
 	if s != "" && !strings.HasPrefix(s, "/") {
@@ -83,7 +84,7 @@ func parsePath(s string) (string, error) {
 	return s, nil
 }
 
-// parseMetricsPath also refuses what http.ServeMux would take for a wildcard, or panic at.
+// parseMetricsPath is parsePath, but also refuses paths that http.ServeMux would treat as a wildcard, or panic at.
 func parseMetricsPath(s string) (string, error) {
 	s, err := parsePath(s)
 	if s != "" && (path.Clean(s) != s || strings.ContainsAny(s, "{}")) {
@@ -92,7 +93,8 @@ func parseMetricsPath(s string) (string, error) {
 	return s, err
 }
 
-// finishHTTP: a port for TLS turns off the default port without TLS, as in RabbitMQ.
+// finishHTTP completes the listeners of the HTTP API and the metrics. As in RabbitMQ, a port for TLS turns off the default port without
+// TLS.
 func (p *parser) finishHTTP() {
 	p.c.Management.Origins = inOrder(p.origins)
 	for _, group := range []string{"management", "prometheus"} {
@@ -108,7 +110,7 @@ func (p *parser) finishHTTP() {
 	}
 }
 
-// finishSecure completes and checks the TLS of a group that has a port for it.
+// finishSecure completes and checks the TLS settings of a group that has a TLS port.
 func (p *parser) finishSecure(group, purpose string, h *HTTP) {
 	p.inheritCertificate(group+".ssl", &h.TLS)
 	p.checkVerify(group+".ssl", &h.TLS)
@@ -119,8 +121,8 @@ func (p *parser) finishSecure(group, purpose string, h *HTTP) {
 	}
 }
 
-// inheritCertificate gives a listener without a certificate that of ssl_options, with its versions and ciphers. As in
-// RabbitMQ, it does not ask for clients' certificates because the AMQP listeners do.
+// inheritCertificate gives a listener without a certificate that of ssl_options, with its versions and ciphers. As in RabbitMQ, the
+// listener does not inherit the request for clients' certificates.
 func (p *parser) inheritCertificate(group string, t *ClientTLS) {
 	if t.CertFile != "" || t.KeyFile != "" {
 		return

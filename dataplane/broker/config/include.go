@@ -13,7 +13,7 @@ import (
 // maxIncludes is how many files the include lines of a configuration may name in all.
 const maxIncludes = 256
 
-// includePattern is what a line "include PATTERN" names; ok is false for any other line.
+// includePattern returns the pattern of a line "include PATTERN". ok is false for any other line.
 func includePattern(text string) (pattern string, ok bool) {
 	text, _, _ = strings.Cut(text, "#")
 	rest, ok := strings.CutPrefix(strings.TrimSpace(text), "include")
@@ -21,7 +21,8 @@ func includePattern(text string) (pattern string, ok bool) {
 	return pattern, ok && pattern != rest && !strings.HasPrefix(pattern, "=")
 }
 
-// include returns the lines of the files that a line names, in the order of their names. A pattern is relative to its file.
+// include returns the lines of the files that match a pattern, in the order of their names. A relative pattern is resolved against the
+// including file's directory.
 func (p *parser) include(at place, pattern string) (lines []line) {
 	fault := func(err error) []line {
 		return append(lines, line{place: at, err: fmt.Errorf("include %s: %w", clip(pattern), err)})

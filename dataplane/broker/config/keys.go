@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// keys is the table of all keys that are understood; lookup is by name. It is a function so that it is no global state.
+// keys returns the table of all keys that Warren understands. It is a function to avoid global state.
 func keys() []key {
 	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
 		clientKeys(), loopbackKeys(), tcpKeys("tcp_listen_options", func(c *Config) *TCP { return &c.TCP }), socketKeys(),
@@ -168,8 +168,8 @@ func frameMax() form[uint32] {
 	return f
 }
 
-// consumerTimeout is switched off by a word, or in effect by a number of years: RabbitMQ's users do both. RabbitMQ takes whatever
-// is no number for "no timeout". These are the words that mean so.
+// consumerTimeout is the form of consumer_timeout. RabbitMQ's users switch the timeout off with a word, or in effect with a number of
+// years. RabbitMQ reads any non-number as "no timeout"; Warren accepts only the words that mean so.
 func consumerTimeout() form[time.Duration] {
 	f := whole(time.Millisecond, time.Millisecond, 100*365*day)
 	return form[time.Duration]{func(s string) (time.Duration, error) {
@@ -188,7 +188,7 @@ func consumerTimeout() form[time.Duration] {
 // NoConnections is the ConnectionMax of a node that refuses all clients.
 const NoConnections = -1
 
-// nodeConnectionMax reads 0 and less as RabbitMQ does.
+// nodeConnectionMax is the form of connection_max. As in RabbitMQ, 0 or less refuses all clients.
 func nodeConnectionMax() form[int] {
 	f := connectionMax()
 	return form[int]{func(s string) (int, error) {

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// LDAP is a directory that checks passwords, and may say what users may do.
+// LDAP configures a directory that checks passwords, and may also decide permissions.
 type LDAP struct {
 	Servers  []string // tried in order
 	Port     uint16
 	SSL      bool // ldaps
 	StartTLS bool
 	TLS      ServiceTLS
-	CAFile   string // stands for TLS.CACertFile where that is empty
+	CAFile   string // replaces TLS.CACertFile if that is empty
 	Timeout  time.Duration
 
 	// DNPattern is a user's distinguished name, or with LookupAttribute the value to search for.
@@ -24,9 +24,9 @@ type LDAP struct {
 	BindPattern string
 	// LookupAttribute finds a user's entry below LookupBase; empty: there is no lookup.
 	LookupAttribute, LookupBase string
-	// LookupBind is who looks a user up. Anybody but the user does so before the bind.
+	// LookupBind is the account that looks a user up. If it is not the user's own, the lookup precedes the user's bind.
 	LookupBind LDAPBind
-	// OtherBind is who evaluates the queries.
+	// OtherBind is the account that evaluates the queries.
 	OtherBind LDAPBind
 	// GroupBase is where nested groups are searched; empty: LookupBase.
 	GroupBase string
@@ -36,7 +36,7 @@ type LDAP struct {
 	TagQueries                            []LDAPTagQuery
 }
 
-// LDAPBind says as whom the directory is searched. The zero value: as the user who logs in.
+// LDAPBind is the account with which the directory is searched. The zero value means the user who logs in.
 type LDAPBind struct {
 	Anonymous bool
 	DN        string
@@ -87,7 +87,7 @@ func ldapKeys() []key {
 		serviceTLSKeys("auth_ldap.ssl_options", func(c *Config) *ServiceTLS { return &ldap(c).TLS }))
 }
 
-// userPattern refuses a pattern with which all users would be one entry of the directory.
+// userPattern refuses a pattern without the user's name, which would map all users to one entry of the directory.
 func userPattern() form[string] {
 	f := text()
 	f.read = func(s string) (string, error) {
@@ -116,7 +116,7 @@ func bindKeys(group string, of func(*Config) *LDAPBind) []key {
 	}
 }
 
-// finishLDAP checks what the keys of a directory that is in use say together.
+// finishLDAP completes the LDAP settings, and checks their consistency if the directory is in use.
 func (p *parser) finishLDAP(used, authorises bool) {
 	l := &p.c.Auth.LDAP
 	l.Servers = inOrder(p.ldapServers)

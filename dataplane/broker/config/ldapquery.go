@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// LDAPQuery is a query in the language of RabbitMQ's LDAP plugin. Its kind says what Texts and Parts are.
+// LDAPQuery is a query in the language of RabbitMQ's LDAP plugin. The meaning of Texts and Parts depends on Kind.
 type LDAPQuery struct {
 	Kind  string
 	Texts []string
@@ -28,13 +28,13 @@ const (
 	QueryMatch         = "match"           // Parts: a query for a text, and one for a regular expression
 )
 
-// Kinds of queries for texts.
+// Kinds of queries that yield strings.
 const (
 	QueryString    = "string"    // Texts: a text
 	QueryAttribute = "attribute" // Texts: a DN, an attribute
 )
 
-// ScopeSubtree is the scope of nested groups unless one of the names of a single level is given.
+// ScopeSubtree is the default search scope for nested groups. All other scope names mean a single level.
 const ScopeSubtree = "subtree"
 
 // LDAPTagQuery gives a tag to the users for whom its query is true.
@@ -70,7 +70,7 @@ func (q LDAPQuery) String() string {
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-// quoteTerm writes a string of Erlang's without the characters that mean something in a line of rabbitmq.conf.
+// quoteTerm writes an Erlang string, and escapes the characters that are special in a line of rabbitmq.conf.
 func quoteTerm(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "'", `\x27`, "#", `\x23`, "$(", `$\x28`, "\n", `\n`).Replace(text) + `"`
 }

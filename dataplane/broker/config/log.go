@@ -51,7 +51,7 @@ func categoryKeys() (all []key) {
 	return lenient(all...)
 }
 
-// ownLevel is the name of a level that replaces log.level for a part of the log.
+// ownLevel is the form of a level that overrides log.level for a part of the log.
 func ownLevel() form[string] {
 	return form[string]{func(name string) (string, error) {
 		_, err := ParseLogLevel(name)
@@ -68,7 +68,7 @@ func (l Log) WithoutOwnLevels() Log {
 	return l
 }
 
-// setLogFile: a name, or false for no file even if log.dir is set.
+// setLogFile sets log.file. The value is a name, or false for no file even if log.dir is set.
 func (p *parser) setLogFile(_, value string) error {
 	p.noLogFile = value == "false"
 	p.c.Log.File = ""
@@ -105,7 +105,7 @@ func levelName(level slog.Level) (string, bool) {
 	return "none", true
 }
 
-// logLevels are RabbitMQ's names of log levels. Of those with the same level the first one is shown.
+// logLevels are RabbitMQ's names of log levels. If several names have the same level, the first is shown.
 var logLevels = []struct {
 	name  string
 	level slog.Level

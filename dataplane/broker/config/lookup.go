@@ -9,7 +9,8 @@ import (
 	"github.com/xrash/smetrics"
 )
 
-// uncheckedByRabbitMQ are the keys with which RabbitMQ starts at 0 or less, although such a value is of no use.
+// uncheckedByRabbitMQ matches the keys for which RabbitMQ accepts 0 or less at its start, although such a value is useless. Warren only
+// warns of it.
 var uncheckedByRabbitMQ = regexp.MustCompile(`^(` + strings.Join([]string{
 	`heartbeat|channel_max|(ssl_)?handshake_timeout|management\.login_session_timeout`,
 	`(mqtt|stomp)\.login_timeout|mqtt\.prefetch|.*tcp_listen_options\.(snd|rec)buf|trust_store\.refresh_interval`,
@@ -17,10 +18,10 @@ var uncheckedByRabbitMQ = regexp.MustCompile(`^(` + strings.Join([]string{
 	`auth_ldap\.timeout|auth_http\.(request|connection)_timeout|auth_oauth2\..*\.depth`,
 }, "|") + `)$`)
 
-// checkedOnlyInUse are the keys of login services whose values RabbitMQ does not look at until it asks the service.
+// checkedOnlyInUse matches the keys of login services whose values RabbitMQ does not validate until it uses the service.
 var checkedOnlyInUse = regexp.MustCompile(`^auth_(ldap\.(user_\w+_pattern|queries\..*)|http\.\w+_path|oauth2\.(issuer|jwks_ur[il]))$`)
 
-// apply gives a setting to the key that it names.
+// apply looks up a setting's key and sets its value. An unknown key is an error.
 func (p *parser) apply(s Setting) {
 	parts := splitKey(s.Key)
 	if k, wild, ok := p.find(parts); ok {
@@ -41,7 +42,8 @@ func (p *parser) apply(s Setting) {
 	p.fail(fmt.Errorf("unknown key %q%s", keyName(s.Key), p.suggest(parts)))
 }
 
-// applyQuoted keeps the quotes in the value, so that a password stays what it was in RabbitMQ, and says that it does.
+// applyQuoted applies a value in double quotes, and warns that the quotes are part of it. They are kept so that a password stays the same
+// as in RabbitMQ.
 func (p *parser) applyQuoted(s Setting) {
 	const hint = "the quotation marks are part of the value, as in RabbitMQ; use single quotes ('…') or none"
 	faults := len(p.errs)
@@ -95,7 +97,7 @@ func (p *parser) suggest(parts []string) string {
 	return fmt.Sprintf("; did you mean %q?", best)
 }
 
-// match compares the segments of a key with those of the table.
+// match compares the segments of a key with a pattern from the table. wild is the segment that "*" has matched.
 func match(pattern, parts []string) (wild string, ok bool) {
 	if len(pattern) != len(parts) {
 		return "", false

@@ -2,7 +2,7 @@ package config
 
 import "slices"
 
-// guest is the user whose name and password everybody knows.
+// guest is the well-known default user.
 const guest = "guest"
 
 // loopbackKeys are the keys that say from where a user may log in.
@@ -27,8 +27,8 @@ func loopbackKeys() []key {
 	}
 }
 
-// finishLoopback applies warren.guest_from_private_networks only to a first user guest about whom loopback_users says nothing. The
-// container image sets that key, and the operator's own settings must win wherever they stand.
+// finishLoopback lets warren.guest_from_private_networks apply only if the default user is guest, and loopback_users does not mention
+// guest. The container image sets that key, and the operator's own settings must win wherever they appear.
 func (p *parser) finishLoopback() {
 	if p.guestPlaced || p.c.DefaultUser != guest {
 		p.c.PrivateGuest = false

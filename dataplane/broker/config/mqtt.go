@@ -10,12 +10,12 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// MQTT says where and how clients of that protocol are served.
+// MQTT says where and how MQTT clients are served.
 type MQTT struct {
 	Serving
 
 	Anonymous    bool // a client without a name and a password is DefaultUser
-	IgnoreColons bool // a user's name never begins with a virtual host
+	IgnoreColons bool // a colon in a user's name does not separate a virtual host
 	VHost        string
 	Exchange     string
 	Sparkplug    bool
@@ -41,7 +41,7 @@ type MQTT struct {
 }
 
 const (
-	maxMQTTPacket   = 1<<28 - 1 // what the protocol's length can say
+	maxMQTTPacket   = 1<<28 - 1 // the largest length that the protocol can encode
 	maxMQTTPrefetch = 1024
 	noopStore       = "rabbit_mqtt_retained_msg_store_noop"
 	// defaultSessionExpiry outlasts a long outage of a device, and still keeps abandoned sessions from filling the disks.
@@ -59,7 +59,7 @@ func defaultMQTT() MQTT {
 	return m
 }
 
-// mqttState is what the lines about MQTT have said so far.
+// mqttState holds what the parser has read so far about MQTT.
 type mqttState struct {
 	servingState
 	noopStore bool
@@ -98,7 +98,8 @@ func mqttKeys() []key {
 		value("warren.mqtt_max_keep_alive", func(c *Config) *uint16 { return &c.MQTT.MaxKeepAlive }, keepAlive()))
 }
 
-// prefetchKey takes any number, as RabbitMQ does, for which 0 is no limit.
+// prefetchKey returns the key mqtt.prefetch. Like RabbitMQ it accepts any number, but it replaces 0 (no limit) and large values by
+// maxMQTTPrefetch.
 func prefetchKey() key {
 	k := value("mqtt.prefetch", func(c *Config) *uint16 { return &c.MQTT.Prefetch }, number[uint16](1, maxMQTTPrefetch))
 	return key{k.name, func(p *parser, wild, text string) error {
@@ -109,7 +110,8 @@ func prefetchKey() key {
 	}, k.show}
 }
 
-// sessionExpiryKey sets the lifetime of all sessions. It is shown only if it is set, because no value has the effect of the default.
+// sessionExpiryKey returns a key that sets the lifetime of all sessions. It is shown only if it was set, because no value is equivalent to
+// the default.
 func sessionExpiryKey(name string, f form[uint32]) key {
 	k := value(name, func(c *Config) *uint32 { return &c.MQTT.SessionExpiry }, f)
 	set := func(p *parser, wild, text string) error {
@@ -126,7 +128,7 @@ func sessionExpiryKey(name string, f form[uint32]) key {
 	}}
 }
 
-// sessionExpiry is written in seconds, and read in a unit of which a second has perSecond. It rounds up, so that no
+// sessionExpiry is the form of a lifetime that is read in units of 1/perSecond seconds, and shown in seconds. It rounds up, so that no
 // session ends earlier than the file says.
 func sessionExpiry(perSecond uint64, unit string) form[uint32] {
 	return form[uint32]{func(s string) (uint32, error) {

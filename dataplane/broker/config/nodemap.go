@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// ParseNodeMap reads which nodes of this cluster take the places of others: OLD=NEW, separated by commas or spaces. "" is none.
+// ParseNodeMap parses a mapping from the node names in imported definitions to this cluster's nodes: pairs OLD=NEW, separated by commas or
+// spaces. An empty text maps nothing.
 func ParseNodeMap(text string) (map[string]string, error) {
 	nodes := map[string]string{}
 	for _, pair := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' }) {

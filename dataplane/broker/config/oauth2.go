@@ -32,8 +32,8 @@ func (o OAuth2) sharesKeys() bool {
 		slices.ContainsFunc(entraDomains, func(domain string) bool { return strings.HasSuffix(at.Hostname(), "."+domain) })
 }
 
-// checkIssuers finds the resource servers that have a jwks_uri and no issuer. Most providers have separate keys for each issuer, so only
-// keys that are known to be shared are an error.
+// checkIssuers reports the resource servers that have a jwks_uri and no issuer. Most providers have separate keys for each issuer, so that
+// is only a warning, unless the keys are known to be shared between tenants.
 func (p *parser) checkIssuers(servers []OAuth2) {
 	servers = slices.DeleteFunc(slices.Clone(servers), func(o OAuth2) bool { return o.JWKS == "" || o.Issuer != "" || o.AdditionalIssuers != "" })
 	if i := slices.IndexFunc(servers, OAuth2.sharesKeys); i >= 0 {
@@ -108,7 +108,7 @@ func oauth2Keys() []key {
 	}...)
 }
 
-// httpsURL is the address of who issues tokens: whoever could change the answer could log in as anybody.
+// httpsURL is the form of a token issuer's URL. It requires TLS, because whoever could change the answer could log in as anybody.
 func httpsURL() form[string] {
 	f := httpURL()
 	read := f.read
@@ -142,5 +142,5 @@ func (p *parser) finishOAuth2() {
 		}
 		o.ScopeAliases[e.value.name] = append(o.ScopeAliases[e.value.name], strings.Fields(e.value.scopes)...)
 	}
-	p.nowhere()
+	p.clearPlace()
 }

@@ -55,7 +55,7 @@ func oauth2ServerKeys() []key {
 	}
 }
 
-// finishResourceServers gives each further resource server the settings of the first, as far as it has none of its own.
+// finishResourceServers builds the further resource servers. Each inherits the main server's settings where it has none of its own.
 func (p *parser) finishResourceServers() {
 	root := &p.c.Auth.OAuth2
 	general := root.AdditionalIssuers
@@ -89,10 +89,10 @@ func (p *parser) finishResourceServers() {
 		others = append(others, o)
 	}
 	root.Others = others
-	p.nowhere()
+	p.clearPlace()
 }
 
-// useProvider makes a provider the only one whose tokens a resource server takes.
+// useProvider makes the named provider the only one whose tokens a resource server accepts.
 func (p *parser) useProvider(o *OAuth2, setting, name string) {
 	if name == "" {
 		return
@@ -107,7 +107,7 @@ func (p *parser) useProvider(o *OAuth2, setting, name string) {
 	o.Endpoints, o.AdditionalIssuers = from.endpoints, from.additionalIssuers
 }
 
-// ResourceServers are all that tokens may be for.
+// ResourceServers returns all resource servers that a token may be addressed to.
 func (o OAuth2) ResourceServers() []OAuth2 {
 	if o.ResourceServer == "" {
 		return o.Others

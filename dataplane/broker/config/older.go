@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// withOlderListener rewrites the keys of management.listener, if they ask for TLS, to those of management.ssl.
+// withOlderListener supports RabbitMQ's older keys management.listener.*. If they ask for TLS, it rewrites them to the equivalent keys
+// management.ssl.*.
 func withOlderListener(lines []line) []line {
 	const group = "management.listener."
 	at := -1

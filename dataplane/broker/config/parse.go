@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// Error is one fault of a file. Line is 0 where the fault is in what several lines say together.
+// Error is one fault in a configuration file. Line is 0 if the fault involves several lines.
 type Error struct {
 	File string
 	Line int
@@ -25,13 +25,13 @@ func (e *Error) Error() string {
 // Unwrap returns the fault without its place.
 func (e *Error) Unwrap() error { return e.Err }
 
-// parser collects what the lines say; finish puts it together.
+// parser collects the settings of all lines. finish then combines them into the Config.
 type parser struct {
 	c        *Config
-	place           // of the setting that is being read
-	files    string // the names of all, for faults in what several lines say together
+	place           // the position of the setting that is being read
+	files    string // the names of all files, for faults that involve several lines
 	table    []key
-	node     string // whose configuration it is; may be empty
+	node     string // the name of the node being configured; may be empty
 	warnings []Warning
 	errs     []error
 
@@ -39,7 +39,7 @@ type parser struct {
 	including []string // the files whose include lines are being followed
 	included  int
 
-	numberedPeers *place // where the discovery of peers by numbered names is asked for
+	numberedPeers *place // the line that asks for peer discovery by numbered names
 	sizeHint      int
 	timingGiven   Timing // zero where no key has set it
 	noListeners   bool
@@ -52,7 +52,7 @@ type parser struct {
 
 	sslListeners  []entry[Listener]
 	origins       []entry[string]
-	httpSet       map[*HTTP]bool       // whose port without TLS was given
+	httpSet       map[*HTTP]bool       // the HTTP interfaces whose port without TLS was given
 	offers        map[string]*tlsOffer // by group of keys
 	mechanisms    []entry[string]
 	backends      []entry[AuthBackend]
@@ -83,8 +83,8 @@ func (p *parser) fail(err error) {
 	p.errs = append(p.errs, &Error{File: p.file, Line: p.line, Err: err})
 }
 
-// nowhere is the place of what several lines say together.
-func (p *parser) nowhere() { p.place = place{file: p.files} }
+// clearPlace resets the current position, for faults that involve several lines.
+func (p *parser) clearPlace() { p.place = place{file: p.files} }
 
 func (p *parser) warn(format string, args ...any) {
 	p.warnings = append(p.warnings, Warning{File: p.file, Line: p.line, Text: fmt.Sprintf(format, args...)})
@@ -126,15 +126,15 @@ func sortEntries[T any](list []entry[T]) {
 // alias is one numbered entry of auth_oauth2.scope_aliases.
 type alias struct{ name, scopes string }
 
-// tlsOffer are the versions and ciphers that the keys of one group name.
+// tlsOffer holds the TLS versions and ciphers that one group of keys names.
 type tlsOffer struct {
 	versions, ciphers []entry[uint16]
 	unknownCipher     bool
 	namesSSL3         bool
 }
 
-// key is one entry of the table of keys: how a file sets it, and how Settings shows it. A name may have one segment "*", whose text set
-// gets as wild.
+// key is one entry in the table of keys. set applies a value from a file, and show lists the current value for Settings. A name may have
+// one segment "*", whose text is passed to set as wild.
 type key struct {
 	name string
 	set  func(p *parser, wild, value string) error

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// SharedPorts is an error for each two listeners of the node that cannot both be opened. Parse accepts them, since a
-// node serves without an HTTP listener that has lost its port to an AMQP listener.
+// SharedPorts returns an error for each pair of the node's listeners that cannot both be opened. Parse accepts such pairs, because a node
+// can run without an HTTP listener that has lost its port to an AMQP listener.
 func (c *Config) SharedPorts() error {
 	type use struct {
 		key string
@@ -38,7 +38,7 @@ func (c *Config) SharedPorts() error {
 		for _, b := range uses[:i] {
 			ofClients := strings.Contains(a.key, "listeners.") && strings.Contains(b.key, "listeners.")
 			if hosts := a.at.Host + " " + b.at.Host; ofClients && (hosts == ":: 0.0.0.0" || hosts == "0.0.0.0 ::") {
-				continue // each takes its own family
+				continue // each serves its own address family
 			}
 			if a.at.Port != 0 && a.at.Port == b.at.Port && overlap(a.at.Host, b.at.Host) {
 				faults = append(faults, fmt.Errorf("%s and %s both use port %d: give one of them another", b.key, a.key, a.at.Port))

@@ -11,10 +11,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Serving is what the settings of STOMP and of MQTT have in common.
+// Serving holds the settings that STOMP and MQTT have in common.
 type Serving struct {
 	Listeners, SSLListeners []Listener
-	// NoDefaultPort: the plugin does not open its port where Listeners is empty.
+	// NoDefaultPort is set if the plugin must not open its default port when Listeners is empty.
 	NoDefaultPort bool
 	TCP           TCP
 	ProxyProtocol bool
@@ -31,7 +31,7 @@ type Serving struct {
 // WebSocket says where and how a protocol is served to browsers.
 type WebSocket struct {
 	HTTP
-	// NoDefaultPort: the plugin does not open its port where HTTP.TCP has none.
+	// NoDefaultPort is set if the plugin must not open its default port when HTTP.TCP has none.
 	NoDefaultPort  bool
 	Backlog        int
 	ProxyProtocol  bool
@@ -52,7 +52,7 @@ func defaultServing() Serving {
 
 // family is a protocol with its two plugins: one for TCP, and one for WebSockets.
 type family struct {
-	name, group       string // in texts, and in keys
+	name, group       string // the protocol's name in messages, and the prefix of its keys
 	plugin, webPlugin string
 	port, webPort     uint16
 	of                func(*Config) *Serving
@@ -61,7 +61,7 @@ type family struct {
 
 func families() []family { return []family{stompFamily(), mqttFamily()} }
 
-// Port is where clients of another protocol than AMQP 0-9-1 connect.
+// Port is a port on which clients of STOMP or MQTT connect.
 type Port struct {
 	Listener
 	Web, Secure bool
@@ -78,7 +78,7 @@ func (p Port) family() family {
 // Speaks is the name of the port's protocol: STOMP or MQTT.
 func (p Port) Speaks() string { return p.family().name }
 
-// Plugin is the one that the port belongs to.
+// Plugin returns the plugin that the port belongs to.
 func (p Port) Plugin() string {
 	if p.Web {
 		return p.family().webPlugin
@@ -97,7 +97,7 @@ func (p Port) Purpose() string {
 	return p.Speaks() + p.choose("", " over TLS", " over WebSockets", " over WebSockets with TLS")
 }
 
-// Group is what the keys of the port begin with.
+// Group returns the prefix of the port's configuration keys.
 func (p Port) Group() string { return p.choose("", "", "web_", "web_") + p.family().group }
 
 // Key is the key that sets the port.
@@ -120,7 +120,8 @@ func (p Port) choose(plain, secure, web, secureWeb string) string {
 // ServingAt is the settings of a port's protocol.
 func (c *Config) ServingAt(p Port) *Serving { return p.family().of(c) }
 
-// Ports are those that the configuration sets, and those that the plugins open where it sets none. A witness has none.
+// Ports returns the configured ports of STOMP and MQTT, and the default ports of the enabled plugins that have none configured. A witness
+// has no ports.
 func (c *Config) Ports(plugins []string) (ports []Port) {
 	if c.Witness {
 		return nil
@@ -153,7 +154,7 @@ func (c *Config) UsesClientTLS() bool {
 	return len(c.SSLListeners)+len(c.STOMP.SSLListeners)+len(c.MQTT.SSLListeners) > 0
 }
 
-// servingState is what the lines about a protocol have said so far.
+// servingState holds what the parser has read so far about a protocol's listeners.
 type servingState struct {
 	listeners, sslListeners []entry[Listener]
 	noSSL                   bool
@@ -162,7 +163,7 @@ type servingState struct {
 
 func (s *servingState) hasSSL() bool { return !s.noSSL && len(s.sslListeners) > 0 }
 
-// keys are those that set Serving.
+// keys returns the keys that set the protocol's Serving.
 func (f family) keys() []key {
 	tcp, ssl := f.group+".listeners.tcp", f.group+".listeners.ssl"
 	password := secret()
@@ -238,7 +239,7 @@ func parseSocketPath(s string) (string, error) {
 	return s, nil
 }
 
-// parseOrigin refuses what no browser's origin can match.
+// parseOrigin parses an allowed origin, and refuses a pattern that no browser's origin can match.
 func parseOrigin(s string) (string, error) {
 	_, host, complete := strings.Cut(s, "://")
 	if _, err := path.Match(s, ""); err != nil || s != "*" && (!complete || host == "" || strings.Contains(host, "/")) {
@@ -250,7 +251,7 @@ func parseOrigin(s string) (string, error) {
 	return strings.TrimSuffix(s, ":80"), nil
 }
 
-// finishServing comes after finishSSL, whose certificate the listeners with TLS use.
+// finishServing completes a protocol's listeners. It must run after finishSSL, whose certificate the TLS listeners use.
 func (p *parser) finishServing(f family) {
 	s, lines, node := f.of(p.c), f.state(p), &p.c.ClientTLS
 	if s.NoDefaultPort {

@@ -6,7 +6,7 @@ import "strconv"
 type QueueTypes struct {
 	// Default names the type of queues that are declared without one, in virtual hosts that have no default; "" is classic.
 	Default string
-	// Relaxed: a quorum queue may be declared again as a classic queue.
+	// Relaxed allows an existing quorum queue to be redeclared as a classic queue.
 	Relaxed bool
 	// QuorumAsMirrored is "true", "false", or "" if it is not set. With false, quorum queues are refused; true has no effect.
 	QuorumAsMirrored string

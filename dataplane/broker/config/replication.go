@@ -10,17 +10,18 @@ import (
 // DefaultMaxQueues is how many queues a cluster may have unless cluster_queue_limit says otherwise.
 const DefaultMaxQueues = 120_000
 
-// Replication says how many queues the cluster carries, and what it does about their copies by itself. The zero value has the defaults.
+// Replication limits the number of queues in the cluster, and says how the cluster manages their copies. The zero value has the defaults.
 type Replication struct {
-	// QueueLimit counts while this node leads the metadata. 0: DefaultMaxQueues; negative: no limit.
+	// QueueLimit is the most queues that the cluster may have. It applies while this node leads the metadata. 0: DefaultMaxQueues;
+	// negative: no limit.
 	QueueLimit int
-	// KeepSlowMirrors: masters on this node wait for a silent or slow mirror even if their queue can spare it.
+	// KeepSlowMirrors makes masters on this node wait for a silent or slow mirror, even if their queue could go on without it.
 	KeepSlowMirrors bool
-	// DirectLinksOnly: this node's links take no detours, and it carries none for others.
+	// DirectLinksOnly is set if this node's links are never routed through another node, and it relays none for other nodes.
 	DirectLinksOnly bool
-	// Zone names the nodes that may fail together with this one; "": none.
+	// Zone is this node's failure zone, whose nodes may fail together; "": none.
 	Zone string
-	// AutoRebalance: while this node leads the metadata it spreads masters and copies.
+	// AutoRebalance makes this node spread masters and copies over the nodes while it leads the metadata.
 	AutoRebalance bool
 }
 
@@ -59,10 +60,10 @@ func queueLimitText(n int) (string, bool) {
 	return always(cmp.Or(n, DefaultMaxQueues))
 }
 
-// zoneName allows what Kubernetes allows in a label's value.
+// zoneName matches the values that Kubernetes allows for a label.
 var zoneName = regexp.MustCompile(`^([A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?)?$`)
 
-// parseZone takes a blank for no zone, which is what the Helm chart sets in a pod without the label.
+// parseZone parses a zone's name. A blank value means no zone; the Helm chart sets that in a pod without the label.
 func parseZone(s string) (string, error) {
 	s = strings.TrimSpace(s)
 	if !zoneName.MatchString(s) {

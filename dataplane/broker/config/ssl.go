@@ -125,7 +125,7 @@ func (p *parser) finishMechanisms() {
 			usable = append(usable, e.value)
 		}
 	}
-	p.nowhere()
+	p.clearPlace()
 	if len(usable) > 0 {
 		p.c.AuthMechanisms = usable
 	} else if len(p.mechanisms) > 0 { // the default ones would let in clients that the file does not

@@ -1,4 +1,5 @@
-// Package slowclients gives tests a crowd of clients that do not read, in every protocol and for every source of messages.
+// Package slowclients gives tests a crowd of clients that subscribe and then stop reading, in every protocol and for every source of
+// messages.
 package slowclients
 
 import (
@@ -17,7 +18,7 @@ import (
 // Port is one of a node's listeners.
 type Port int
 
-// The ports. Dial has completed the handshake of TLS, but not that of a WebSocket.
+// These are the ports. Crowd.Dial completes the TLS handshake, but not that of a WebSocket.
 const (
 	AMQP Port = iota
 	STOMP
@@ -29,14 +30,14 @@ const (
 
 // Crowd is the clients of one test. The caller sets the exported fields.
 type Crowd struct {
-	// Name tells its queues and topics from those of other crowds.
+	// Name distinguishes the crowd's queues and topics from those of other crowds.
 	Name string
-	// Each is how many clients there are of each kind, and Body what each waits for.
+	// Each is the number of clients of each kind. Body is the message body that each client expects.
 	Each int
 	Body []byte
-	// Home declares and publishes. It gets confirms.
+	// Home is the channel that declares and publishes. It must be in confirm mode.
 	Home *rabbit.Channel
-	// Dial connects to the node that the crowd besets. It puts below, which stalls, right on top of the socket.
+	// Dial connects to the node under test. It must wrap the raw socket with below, which stalls the reads.
 	Dial func(p Port, below func(net.Conn) net.Conn) (net.Conn, error)
 
 	members []*member
@@ -45,14 +46,14 @@ type Crowd struct {
 // member is one client.
 type member struct {
 	*Crowd
-	topic  string // of its kind, which is also the name of their queue
+	topic  string // the topic of its kind, which is also the name of that kind's queue
 	number int
 	valve  *valve
 	// receive waits for the client's messages.
 	receive func(context.Context) error
 }
 
-// Body makes a text in which no piece is like another.
+// Body makes a pseudo-random text, so that no part of it repeats.
 func Body(size int) []byte {
 	body := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(body) // it does not fail
@@ -62,7 +63,7 @@ func Body(size int) []byte {
 	return body
 }
 
-// Gather fills the sources, and lets the clients of some kinds ask for their messages.
+// Gather prepares the sources of messages, and connects and subscribes the clients of the given kinds.
 func (c *Crowd) Gather(ctx context.Context, kinds []Kind) error {
 	for _, k := range kinds {
 		if err := k.before(c, ctx, c.Name+k.Name); err != nil {
@@ -86,8 +87,8 @@ func (c *Crowd) Gather(ctx context.Context, kinds []Kind) error {
 	return nil
 }
 
-// Read lets one client after the other read, and fails unless each gets its messages unaltered, and for the first time.
-// With together, all read at once.
+// Read lets one client after the other read, and fails unless each gets its messages unaltered and not redelivered. With together, all read
+// at once.
 func (c *Crowd) Read(ctx context.Context, together bool) error {
 	if together {
 		for _, m := range c.members {
@@ -104,7 +105,7 @@ func (c *Crowd) Read(ctx context.Context, together bool) error {
 	return nil
 }
 
-// Leave ends all connections without a word.
+// Leave closes all sockets, without the protocols' closing handshakes.
 func (c *Crowd) Leave() {
 	for _, m := range c.members {
 		if m.valve != nil {
@@ -178,7 +179,7 @@ func (v *valve) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// SetReadDeadline does nothing: the client would blame the node for the time in which it has not read.
+// SetReadDeadline does nothing, because the client would otherwise time out during its own stall.
 func (v *valve) SetReadDeadline(time.Time) error { return nil }
 
 // Close implements net.Conn.

@@ -14,7 +14,8 @@ import (
 	"warren/dataplane/door/stomp/stomptest"
 )
 
-// Kind is a protocol and a source of messages.
+// Kind is a type of slow client: a protocol with a source of messages. before prepares the source, and join connects and subscribes one
+// client.
 type Kind struct {
 	Name   string
 	before func(c *Crowd, ctx context.Context, topic string) error
@@ -22,7 +23,7 @@ type Kind struct {
 	live   bool // its message is published after all have subscribed
 }
 
-// Kinds are all that need no certificate.
+// Kinds lists all kinds that need no certificate.
 var Kinds = []Kind{
 	{Name: "classic", before: backlog("classic"), join: consume(AMQP, false)},
 	{Name: "quorum", before: backlog("quorum"), join: consume(AMQP, false)},
@@ -53,7 +54,7 @@ func backlog(kind string) func(*Crowd, context.Context, string) error {
 	}
 }
 
-// channel has a prefetch of 1.
+// channel connects and opens a channel with a prefetch of 1.
 func (m *member) channel(p Port, global bool) (*rabbit.Channel, error) {
 	conn, err := rabbit.DialConfig("amqp://guest:guest@localhost/", rabbit.Config{
 		Heartbeat: time.Minute, Dial: func(string, string) (net.Conn, error) { return m.dial(p) },
@@ -102,7 +103,7 @@ func (m *member) get(context.Context) error {
 	got := make(chan rabbit.Delivery, 1)
 	go func() {
 		defer close(got)
-		if d, ok, _ := ch.Get(m.topic, false); ok { // otherwise the test misses the message
+		if d, ok, _ := ch.Get(m.topic, false); ok { // on failure, the test reports the missing message
 			got <- d
 		}
 	}()
@@ -124,7 +125,8 @@ func (c *Crowd) pairsOfQueues(ctx context.Context, topic string) error {
 	return c.publish(ctx, "amq.direct", topic, 1)
 }
 
-// consumePair has one message wait on the node, until the client acknowledges the other.
+// consumePair consumes from two queues under a global prefetch of 1, so that one message waits on the node until the client acknowledges
+// the other.
 func (m *member) consumePair(context.Context) error {
 	ch, err := m.channel(AMQP, true)
 	if err != nil {
@@ -206,7 +208,7 @@ func subscribeSTOMP(p Port) func(*member, context.Context) error {
 	}
 }
 
-// device takes one message with QoS 1 at a time.
+// device connects an MQTT 5 client that accepts one message with QoS 1 at a time.
 func (m *member) device(ctx context.Context, p Port) (*mqtttest.Client, error) {
 	nc, err := m.dial(p)
 	if err == nil && p == WebMQTT {

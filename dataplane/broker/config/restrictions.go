@@ -14,10 +14,10 @@ import (
 
 // Passwords says which new passwords of the cluster's own users are accepted, and how they are stored.
 type Passwords struct {
-	Hashing   string // state.HashSHA256 or one of its neighbours
+	Hashing   string // state.HashSHA256, HashSHA512 or HashMD5
 	Validator string
-	MinLength int    // bytes, of ValidatorMinLength
-	Pattern   string // of ValidatorPattern
+	MinLength int    // in bytes, for ValidatorMinLength
+	Pattern   string // the regular expression for ValidatorPattern
 }
 
 // Validators of passwords.
@@ -31,7 +31,7 @@ func defaultPasswords() Passwords {
 	return Passwords{Hashing: state.HashSHA256, Validator: ValidatorNone, MinLength: 5}
 }
 
-// Check refuses a new password, in RabbitMQ's words.
+// Check validates a new password. The error is in RabbitMQ's words.
 func (p Passwords) Check(password string) error {
 	switch p.Validator {
 	case ValidatorMinLength:
@@ -43,14 +43,14 @@ func (p Passwords) Check(password string) error {
 		if err != nil {
 			return fmt.Errorf("credential_validator.regexp: %w", err)
 		}
-		if ok, _ := m.Match(password); !ok { // the error would quote the password
+		if ok, _ := m.Match(password); !ok { // the error is dropped, because it would quote the password
 			return errors.New("provided password does not match the validator regular expression")
 		}
 	}
 	return nil
 }
 
-// restrictionState is what the parser collects of these keys.
+// restrictionState holds the settings that finishRestrictions applies after all lines are read.
 type restrictionState struct {
 	listenerMax   int    // ranch_connection_max
 	distribution  string // distribution.listener.interface
@@ -106,7 +106,7 @@ func setParameterQuota(p *parser, component, text string) error {
 	return err
 }
 
-// quota is a number of objects, or infinity.
+// quota is the form of a limit on a number of objects, which may be infinity.
 func quota(least int) form[int] {
 	return form[int]{func(s string) (int, error) {
 		if s == "infinity" {
@@ -121,7 +121,7 @@ func quota(least int) form[int] {
 	}}
 }
 
-// pattern is a regular expression.
+// pattern is the form of a regular expression.
 func pattern() form[string] {
 	return form[string]{func(s string) (string, error) {
 		if text, offset, bad := policy.PatternFault(s); bad {
@@ -163,13 +163,13 @@ func (p *parser) finishRestrictions() {
 	}
 }
 
-// accessTerm converts the settings about access that have a shape of their own in Erlang's terms, and reports whether t is one.
+// accessTerm converts the access settings that have a special shape in Erlang terms, and reports whether t is one of them.
 func (c *termConverter) accessTerm(key string, t term) bool {
 	first, second, isPair := pair(t)
 	switch {
 	case strings.HasPrefix(key, "auth_ldap.queries.") && t.kind != scalarTerm:
 		c.add(key, t, t.String())
-	case strings.HasPrefix(key, "auth_ldap.") && strings.Contains(key, "_quer"): // without a misspelt query, users could do more
+	case strings.HasPrefix(key, "auth_ldap.") && strings.Contains(key, "_quer"): // ignoring a misspelt query would let users do more
 		c.fail(t.line, fmt.Errorf("%s is unknown; the queries are vhost_access_query, resource_access_query, topic_access_query and tag_queries",
 			clip(key)))
 	case (key == "auth_ldap.dn_lookup_bind" || key == "auth_ldap.other_bind") && isPair && first != "encrypted":
@@ -216,7 +216,8 @@ func (c *termConverter) revocationCache(key string, t term) {
 	}
 }
 
-// internodeListenKey notes that it is set, because it takes precedence over distribution.listener.interface.
+// internodeListenKey returns the key warren.internode.listen. It records that the key was set, because it takes precedence over
+// distribution.listener.interface.
 func internodeListenKey() key {
 	k := value("warren.internode.listen", func(c *Config) *Listener { return &c.Internode.Listen }, form[Listener]{parseListener, always[Listener]})
 	return key{k.name, func(p *parser, wild, text string) error {

@@ -32,7 +32,7 @@ func (d RotationDate) After(t time.Time) time.Time {
 		return time.Time{}
 	}
 	number := func(s string) int {
-		n, _ := strconv.Atoi(s) // what is left out is 0
+		n, _ := strconv.Atoi(s) // an omitted part is 0
 		return n
 	}
 	weekday, dayOfMonth, hour, minute := parts[1], parts[2], number(parts[3]), number(parts[4])

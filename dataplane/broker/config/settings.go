@@ -1,7 +1,7 @@
 package config
 
-// Settings are the keys of c with their values, the defaults among them, as a file would have them that Parse reads as c. Passwords are
-// hidden; a text or an amount that c leaves to the system is left out.
+// Settings returns the keys of c with their values, including the defaults, as a file that Parse reads as c would have them. Passwords are
+// hidden. A value that c leaves to the system is omitted.
 func (c *Config) Settings() []Setting {
 	var s settings
 	for _, k := range keys() {

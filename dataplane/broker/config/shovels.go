@@ -11,10 +11,11 @@ import (
 	"warren/metadata/parameter"
 )
 
-// Static shovels, {rabbitmq_shovel, [{shovels, [{NAME, SETTINGS}]}]}, are turned into the parameter of a dynamic one, and checked as that is.
+// This file converts static shovels, {rabbitmq_shovel, [{shovels, [{NAME, SETTINGS}]}]}, into the runtime parameter of a dynamic shovel,
+// and validates them in the same way.
 
-// shovelKeys are the parameter's names for a static shovel's settings, by the list that these stand in. The older form of the configuration
-// has all but the addresses and declarations at the top.
+// shovelKeys maps a static shovel's settings to the parameter's keys, by the list that contains the setting. The older form of the
+// configuration has all settings but the addresses and declarations at the top level ("").
 var shovelKeys = map[string]map[string]string{
 	"": {
 		"ack_mode": "ack-mode", "reconnect_delay": "reconnect-delay", "queue": "src-queue", "prefetch_count": "src-prefetch-count",
@@ -62,7 +63,8 @@ func (c *termConverter) shovels(plugin term) {
 	}
 }
 
-// unusableShovel is a warning: earlier releases passed over all static shovels, and a node that started then must still start.
+// unusableShovel reports an invalid static shovel. It is only a warning, because earlier releases ignored all static shovels, and a node
+// that started then must still start.
 type unusableShovel struct {
 	ignored ignoredError
 	cause   error
@@ -73,13 +75,13 @@ func (e *unusableShovel) Error() string {
 	return fmt.Sprintf("%s has no effect: %v", e.ignored.what, e.cause)
 }
 
-// Unwrap makes it a warning.
+// Unwrap returns the ignoredError, which makes the error a warning.
 func (e *unusableShovel) Unwrap() error { return &e.ignored }
 
 // shovelReader gathers one shovel's settings.
 type shovelReader struct {
 	value        map[string]any
-	declarations map[string][]parameter.Declaration // by end
+	declarations map[string][]parameter.Declaration // by "source" or "destination"
 }
 
 func staticShovel(t term) (s parameter.StaticShovel, err error) {
@@ -101,7 +103,7 @@ func staticShovel(t term) (s parameter.StaticShovel, err error) {
 			return s, errors.New("an end with the protocol amqp10 takes no declarations")
 		}
 	}
-	text, _ := json.Marshal(r.value) // it holds only what JSON has
+	text, _ := json.Marshal(r.value) // cannot fail: the map holds only JSON values
 	value, err := parameter.Check(parameter.ComponentShovel, name, string(text))
 	if err == nil {
 		s.Shovel, err = parameter.ParseShovel(value)
@@ -140,7 +142,8 @@ func (r *shovelReader) read(within string, t term) error {
 		case name == "declarations" && (within == "source" || within == "destination"):
 			r.declarations[within], err = readDeclarations(value)
 		case key == "":
-			err = fmt.Errorf("line %d: Warren's shovels do not have this setting", value.line) // its name may be a misplaced URI
+			// the name is not quoted, because it may be a misplaced URI
+			err = fmt.Errorf("line %d: Warren's shovels do not have this setting", value.line)
 		default:
 			r.value[key], err = shovelValue(key, value)
 		}
@@ -180,7 +183,7 @@ func shovelValue(key string, t term) (any, error) {
 	return t.text, nil
 }
 
-// literal is a number or a truth value if the text is one.
+// literal converts a text to a number or a boolean if it is one.
 func literal(text string) any {
 	if text == "true" || text == "false" {
 		return text == "true"

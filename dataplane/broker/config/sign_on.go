@@ -10,16 +10,16 @@ import (
 // SignOn is how users sign in to the console at an OAuth 2 provider (management.oauth_*).
 type SignOn struct {
 	Enabled bool
-	// HidesPassword: the console has no form for a name and a password while it has a provider.
+	// HidesPassword is set if the console shows no form for a name and a password while it has a provider.
 	HidesPassword bool
-	SignOnClient  // for all resource servers that have no setting of their own
+	SignOnClient  // the defaults for resource servers that have no setting of their own
 	Servers       []SignOnServer
 }
 
-// SignOnClient is what the console is to a provider.
+// SignOnClient holds the console's settings as an OAuth 2 client of a provider.
 type SignOnClient struct {
 	ProviderURL string
-	MetadataURL string // of the provider's description of itself
+	MetadataURL string // the URL of the provider's discovery document
 	ID          string
 	Secret      Secret
 	Scopes      string // with spaces in between
@@ -35,7 +35,7 @@ type SignOnServer struct {
 	SignOnClient
 }
 
-// OAuth2Endpoints are addresses of a provider. One that is empty comes from the provider's description of itself.
+// OAuth2Endpoints are the URLs of a provider. An empty one is taken from the provider's discovery document.
 type OAuth2Endpoints struct{ Authorization, Token, EndSession string }
 
 // SignOnProvider is one way to sign in, with all defaults filled in.
@@ -50,7 +50,8 @@ func (c SignOnClient) BeginsAtProvider() bool { return c.Logon == "idp_initiated
 
 const signOnServers = "management.oauth_resource_servers."
 
-// signOnKeys are lenient: a node must not stay down for a fault in a way to sign in.
+// signOnKeys returns the keys for signing in to the console. Invalid values only give warnings, because such a fault must not keep a node
+// from starting.
 func signOnKeys() []key {
 	of := func(c *Config) *SignOn { return &c.Management.SignOn }
 	id := signOnServerKey("id", text(), func(s *SignOnServer) *string { return &s.Resource })
@@ -88,7 +89,7 @@ func signOnServerKey[T any](name string, f form[T], field func(*SignOnServer) *T
 	}}
 }
 
-// signOnClientKeys are a setting for all resource servers, and the same for one.
+// signOnClientKeys returns the keys of one setting: for all resource servers, and for a single one.
 func signOnClientKeys[T comparable](name string, f form[T], field func(*SignOnClient) *T) []key {
 	one := signOnServerKey(name, f, func(s *SignOnServer) *T { return field(&s.SignOnClient) })
 	one.show = func(s *settings, c *Config) {
@@ -102,7 +103,7 @@ func signOnClientKeys[T comparable](name string, f form[T], field func(*SignOnCl
 	return []key{all, one}
 }
 
-// endpointKeys are an address of the issuer, and the same of a named provider.
+// endpointKeys returns the keys of one endpoint: for the issuer, and for a named provider.
 func endpointKeys(name string, field func(*OAuth2Endpoints) *string) []key {
 	f := optional(httpURL())
 	return []key{
@@ -181,16 +182,17 @@ func (c *Config) signOnProviders() (usable []SignOnProvider, faults []string) {
 	return usable, faults
 }
 
-// provider takes each setting from the resource server's keys, then from those for all, and then from the issuer of its tokens.
+// provider returns the way to sign in for a resource server. It takes each setting from that server's keys, then from the general keys, and
+// then from the issuer of its tokens.
 func (on SignOn) provider(o OAuth2) SignOnProvider {
 	p := SignOnProvider{SignOnServer: SignOnServer{Resource: o.ResourceServer}, Endpoints: o.Endpoints, TLS: o.TLS.WithCA(o.CAFile)}
 	if i := slices.IndexFunc(on.Servers, func(s SignOnServer) bool { return s.Resource == p.Resource }); i >= 0 {
 		p.SignOnServer = on.Servers[i]
 	}
-	if p.ProviderURL == "" { // the description for all is not that of a provider of its own
+	if p.ProviderURL == "" { // the general discovery URL does not apply to a server with its own provider
 		p.MetadataURL = cmp.Or(p.MetadataURL, on.MetadataURL)
 	}
-	if p.ID == "" || p.ID == on.ID { // nor does the secret for all go out with another client's id
+	if p.ID == "" || p.ID == on.ID { // the general secret must not be sent with another client's id
 		p.ID, p.Secret = on.ID, cmp.Or(p.Secret, on.Secret)
 	}
 	p.ProviderURL = cmp.Or(p.ProviderURL, on.ProviderURL, o.Issuer)

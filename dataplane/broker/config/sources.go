@@ -11,22 +11,22 @@ import (
 
 // Sources is all that a node's configuration is read from.
 type Sources struct {
-	// Files are read in order. What a later one says replaces what an earlier one says.
+	// Files are read in order. A later file overrides an earlier one.
 	Files []File
-	// Getenv is where $(NAME) is looked up, and the variables that stand above all files (see variables); nil: there are none.
+	// Getenv looks up $(NAME), and the environment variables that override all files (see variables). If it is nil, there are none.
 	Getenv func(string) string
-	// Variables are settings that stand below all files.
+	// Variables are settings that any file overrides.
 	Variables []Variable
 	// Open reads the files that an include line names; nil: such lines are refused.
 	Open func(pattern string) ([]File, error)
 	// Node is the name of the node. Peers that are found by numbered names are derived from it.
 	Node string
-	// WithoutMetricsPlugin: no list of enabled plugins has rabbitmq_prometheus. The metrics then stay on the loopback interface, unless
-	// a key of the group prometheus is given.
+	// WithoutMetricsPlugin is set if rabbitmq_prometheus is not among the enabled plugins. The metrics are then served only on the loopback
+	// interface, unless a key of the group prometheus is given.
 	WithoutMetricsPlugin bool
 }
 
-// variables are the environment variables that stand above the files, as in RabbitMQ.
+// variables returns the environment variables that override the files, as in RabbitMQ. Each Value is the name of the variable for its Key.
 func variables() []Setting {
 	return []Setting{
 		{"default_user", "RABBITMQ_DEFAULT_USER"},
@@ -58,8 +58,8 @@ func Load(file string) (*Config, []Warning, error) {
 	return Read(Sources{Files: []File{{file, content}}, Open: OpenFiles})
 }
 
-// Read returns either a Config (with remarks), or an error that joins one *Error for every fault found, in the order of the files
-// and lines. It is pure but for Getenv, and safe to call at any time.
+// Read returns either a Config with its warnings, or an error that joins one *Error for every fault, in the order of the files and lines.
+// It is pure apart from Getenv, and safe to call at any time.
 func Read(from Sources) (*Config, []Warning, error) {
 	p := &parser{c: Default(), table: keys(), httpSet: map[*HTTP]bool{}, node: from.Node, open: from.Open}
 	if from.Getenv == nil {
@@ -161,9 +161,10 @@ type substitution struct {
 	getenv func(string) string
 }
 
-// expand returns value without references. Errors: nothing has the name; values refer to each other; the result is too long.
+// expand returns value with all references replaced. It fails if a name is undefined, if values refer to each other, or if the result is
+// too long.
 func (s substitution) expand(value string) (string, error) {
-	var within []string // names whose values are being read, by where they end from the back
+	var within []string // the names being expanded; ends says where each ends, counted from the back
 	var ends []int
 	for range maxSubstitutions {
 		before, rest, found := strings.Cut(value, "$(")

@@ -10,7 +10,7 @@ import (
 // sslKeys are the keys of TLS for clients.
 func sslKeys() []key {
 	options := func(c *Config) *ClientTLS { return &c.ClientTLS }
-	honor := "the client's cipher order is ignored: the server's order always applies" // Go's
+	honor := "the client's cipher order is ignored: the server's order always applies" // Go's TLS offers no choice
 	return slices.Concat([]key{
 		none("listeners.ssl", "; a port is set by listeners.ssl.default", func(p *parser) { p.noSSL = true },
 			func(c *Config) bool { return len(c.SSLListeners) == 0 }),
@@ -51,7 +51,7 @@ func tlsKeys(group string, of func(*Config) *ClientTLS) []key {
 	}
 }
 
-// versionsKey is the list of a group's versions. As in RabbitMQ, sslv3 may be among them, and is never offered.
+// versionsKey returns the key for a group's list of TLS versions. As in RabbitMQ, the list may contain sslv3, which is never offered.
 func versionsKey(group string, of func(*Config) *ClientTLS) key {
 	k := list(group+".versions.*", func(p *parser) *[]entry[uint16] { return &p.offer(group).versions }, parseVersion, func(c *Config) (out []string) {
 		for _, v := range slices.Backward(sslVersions) {
@@ -96,7 +96,7 @@ func parseVersion(s string) (uint16, error) {
 	return 0, fmt.Errorf("%q is not one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1", clip(s))
 }
 
-// finishSSL checks what the keys of TLS for clients say together.
+// finishSSL completes the settings of TLS for clients, and checks their consistency.
 func (p *parser) finishSSL() {
 	t := &p.c.ClientTLS
 	p.finishOffer("ssl_options", t)
@@ -105,7 +105,7 @@ func (p *parser) finishSSL() {
 	p.finishMechanisms()
 }
 
-// finishMechanisms leaves out those with which nobody could log in, as RabbitMQ does.
+// finishMechanisms sets the SASL mechanisms. Like RabbitMQ, it leaves out those with which nobody could log in.
 func (p *parser) finishMechanisms() {
 	var usable []string
 	sortEntries(p.mechanisms)
@@ -128,14 +128,14 @@ func (p *parser) finishMechanisms() {
 	p.clearPlace()
 	if len(usable) > 0 {
 		p.c.AuthMechanisms = usable
-	} else if len(p.mechanisms) > 0 { // the default ones would let in clients that the file does not
+	} else if len(p.mechanisms) > 0 { // the default mechanisms would admit clients that the file does not
 		const cause, remedy = "none of auth_mechanisms can be offered", "Add PLAIN to auth_mechanisms, and restart the node."
 		p.closeListeners(&p.c.Listeners, "AMQP 0-9-1", cause, remedy)
 		p.closeListeners(&p.c.SSLListeners, "AMQP 0-9-1 over TLS", cause, remedy)
 	}
 }
 
-// finishOffer takes the ciphers that a group names, and makes a range of its versions.
+// finishOffer sets a group's ciphers, and turns its list of TLS versions into a range.
 func (p *parser) finishOffer(group string, t *ClientTLS) {
 	o := p.offer(group)
 	t.Ciphers = inOrder(o.ciphers)

@@ -2,24 +2,24 @@ package config
 
 import "slices"
 
-// The plugins that RabbitMQ had for stamps before it had message_interceptors.
+// These are the plugins with which RabbitMQ stamped messages before it had message_interceptors.
 const (
 	PluginTimestamp   = "rabbitmq_message_timestamp"
 	PluginRoutingNode = "rabbitmq_routing_node_stamp"
 )
 
-// Stamps are what a node writes into each message that is published at it.
+// Stamps are the values that a node adds to each message that is published through it.
 type Stamps struct {
 	Time Stamp // the property timestamp and the header timestamp_in_ms
 	Node Stamp // the header x-routed-by
-	// PluginOverwrites is Time.Overwrite if only PluginTimestamp turns that on.
+	// PluginOverwrites is the value for Time.Overwrite if the timestamp is enabled only by PluginTimestamp.
 	PluginOverwrites bool
 }
 
-// Stamp says whether one is set, and whether it replaces the publisher's own.
+// Stamp says whether a stamp is added, and whether it replaces the publisher's own value.
 type Stamp struct{ On, Overwrite bool }
 
-// EnablePlugins turns on the stamps of the plugins among names. A key for the same stamp comes first.
+// EnablePlugins turns on the stamps of the plugins among names. A configuration key for the same stamp takes precedence.
 func (s *Stamps) EnablePlugins(names []string) {
 	if !s.Time.On && slices.Contains(names, PluginTimestamp) {
 		s.Time = Stamp{On: true, Overwrite: s.PluginOverwrites}

@@ -6,7 +6,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// STOMP says where and how clients of that protocol are served.
+// STOMP says where and how STOMP clients are served.
 type STOMP struct {
 	Serving
 
@@ -51,7 +51,7 @@ func (p *parser) finishSTOMP() {
 	}
 }
 
-// stompUser converts the default user in Erlang's terms, which has its password with it.
+// stompUser converts STOMP's default user from Erlang terms, where one setting holds both the name and the password.
 func (c *termConverter) stompUser(value term) {
 	login := map[string]string{}
 	for _, part := range value.list {

@@ -16,7 +16,7 @@ type Setting struct {
 	Value string
 }
 
-// String is the line of a file that says s, with quotes where the value needs them.
+// String returns s as a line of a file, with quotes if the value needs them.
 func (s Setting) String() string {
 	value := s.Value
 	if value == "" || strings.TrimSpace(value) != value || strings.HasPrefix(value, "'") || strings.Contains(value, "#") {
@@ -55,13 +55,13 @@ func parseLine(text string) (s Setting, ok bool, err error) {
 	if err != nil {
 		return s, false, fmt.Errorf("%s: %w", key, err)
 	}
-	if err := textfile.CheckValue(key + value); err != nil { // a comment may be in any code page
+	if err := textfile.CheckValue(key + value); err != nil { // only key and value are checked: a comment may be in any code page
 		return s, false, err
 	}
 	return Setting{key, value}, true, nil
 }
 
-// firstWord is as much of a malformed line as an error may quote: what follows the key may be a password.
+// firstWord returns the part of a malformed line that an error may quote. The text after the key may be a password.
 func firstWord(text string) string {
 	for i, c := range text {
 		if i > 0 && !alphanumeric(c) && !strings.ContainsRune(`_-.%\`, c) {
@@ -71,7 +71,8 @@ func firstWord(text string) string {
 	return clip(text)
 }
 
-// keyName is a key that Warren does not use, for a message. In "key:c2VjcmV0==" the value looks like a part of the key.
+// keyName returns an unused key as a message may quote it. It cuts at a colon, because in "key:c2VjcmV0==" a secret value looks like a part
+// of the key.
 func keyName(key string) string {
 	if name, _, cut := strings.Cut(key, ":"); cut {
 		return clip(name) + ":…"
@@ -94,7 +95,8 @@ func checkKey(key string) error {
 	return nil
 }
 
-// parseValue takes a value off the rest of a line: quoted by single quotes, or up to a comment. Errors do not quote it: it may be a password.
+// parseValue parses the value in the rest of a line: in single quotes, or up to a comment. Errors do not quote the value, which may be a
+// password.
 func parseValue(rest string) (string, error) {
 	if quoted, ok := strings.CutPrefix(rest, "'"); ok {
 		value, after, closed := strings.Cut(quoted, "'")
@@ -161,13 +163,13 @@ type File struct {
 	Content []byte
 }
 
-// line is one setting and where it stands, or what is wrong there.
+// line is one setting with its position, or the error at that position.
 type line struct {
 	place
 	Setting
 	err   error
 	terms bool // it is from a file with Erlang's terms
-	// quoted: the value begins with a quotation mark that is no part of the syntax.
+	// quoted is set if the value begins with a quotation mark that the syntax does not remove.
 	quoted bool
 	// replaces names a list whose earlier entries no longer count. Such a line has nothing else.
 	replaces string

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Syslog is a server that gets the log, too.
+// Syslog configures a syslog server that also receives the log.
 type Syslog struct {
 	On        bool
 	Host      string
@@ -29,7 +29,7 @@ var facilities = []string{
 	"alert", "clock", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7",
 }
 
-// FacilityNumber is how lines name the facility.
+// FacilityNumber returns the facility's number, which syslog lines carry.
 func (s Syslog) FacilityNumber() int { return slices.Index(facilities, s.Facility) }
 
 func syslogKeys() []key {
@@ -61,7 +61,8 @@ func syslogIdentity() form[string] {
 	}, always[string]}
 }
 
-// finishSyslog sends nothing in the clear that was meant to be encrypted.
+// finishSyslog switches syslog off if the unsupported transport tls is asked for, so that nothing is sent unencrypted that was meant to be
+// encrypted.
 func (p *parser) finishSyslog() {
 	if s := &p.c.Log.Syslog; s.On && s.Transport == "tls" {
 		s.On = false

@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// term is one of Erlang's terms, as rabbitmq.config and advanced.config have them.
+// term is an Erlang term, as in the files rabbitmq.config and advanced.config.
 type term struct {
 	line int
 	kind termKind
@@ -77,7 +77,7 @@ func (r *termReader) fullStop() error {
 }
 
 type termReader struct {
-	text string // what is left
+	text string // the unread rest of the file
 	line int
 }
 
@@ -246,7 +246,7 @@ func (r *termReader) quoted(quote byte) (string, error) {
 		case '\\':
 			i++
 		case quote:
-			if err := textfile.CheckValue(r.text[:i]); err != nil { // a comment may be in any code page
+			if err := textfile.CheckValue(r.text[:i]); err != nil { // only strings are checked: a comment may be in any code page
 				return "", err
 			}
 			text.WriteString(escapes.ReplaceAllStringFunc(r.skip(i + 1)[1:i], unescape))

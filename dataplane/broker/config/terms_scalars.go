@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// The spellings of Erlang's numbers, atoms, functions and binaries.
+// This file parses Erlang's numbers, atoms, functions and binaries, as they occur in advanced.config.
 
 const atomPattern = `(?:[\pL][\pL\d_@]*|'[^'\r\n]*')`
 
@@ -21,13 +21,13 @@ var (
 	integerLiteral   = regexp.MustCompile(`^(?:(\d{1,2})#([[:alnum:]]+(?:_[[:alnum:]]+)*)|(\d+(?:_\d+)*))`)
 	floatLiteral     = regexp.MustCompile(`^\d+(?:_\d+)*\.\d+(?:_\d+)*(?:[eE][-+]?\d+)?`)
 	functionLiteral  = regexp.MustCompile(`^fun\s+` + atomPattern + `\s*:\s*` + atomPattern + `\s*/\s*\d+`)
-	// bareWord is wider than an atom: it also takes a node's name with dots and dashes that lacks its quotes.
+	// bareWord matches more than an atom: it also accepts an unquoted node name with dots and dashes.
 	bareWord = regexp.MustCompile(`^[-+.\pL\d_@]*[-+\pL\d_@]`)
 	// segmentType is what follows the slash in a segment of a binary, such as little-signed-integer-unit:8.
 	segmentType = regexp.MustCompile(`^[a-z][a-z\d]*(?:\s*:\s*\d+)?(?:\s*-\s*[a-z][a-z\d]*(?:\s*:\s*\d+)?)*`)
 )
 
-// maxDigits bounds the work of converting an integer. A longer one stays a word, which no setting takes for a number.
+// maxDigits limits the work of converting an integer. A longer one stays a word, which no setting accepts as a number.
 const maxDigits = 1000
 
 // bare reads a term that has neither brackets nor quotes.
@@ -79,7 +79,7 @@ func (r *termReader) number(t *term) bool {
 	return true
 }
 
-// decimal converts the digits of an integer, whose base is 10 unless one is given. It returns "" if they are none of that base.
+// decimal converts the digits of an integer to base 10. An empty base means 10. It returns "" if the digits are invalid in their base.
 func decimal(base, digits string) string {
 	radix, err := strconv.Atoi(base)
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Unserved is a listener that the configuration names, and that could serve nobody. RabbitMQ or an earlier release has
-// started with it, so the node does, too. It is in no other field of the Config.
+// Unserved is a configured listener that stays closed because it could serve no client. RabbitMQ or an earlier release started with such a
+// listener, so the node does too. It appears in no other field of the Config.
 type Unserved struct {
 	Listener
 	Purpose string // such as "STOMP over TLS"
@@ -14,7 +14,7 @@ type Unserved struct {
 	Remedy  string // a whole sentence
 }
 
-// closeListeners takes listeners out of the configuration, and says why.
+// closeListeners moves listeners from the configuration to Config.Unserved, with a warning.
 func (p *parser) closeListeners(all *[]Listener, purpose, cause, remedy string) {
 	for _, at := range *all {
 		p.c.Unserved = append(p.c.Unserved, Unserved{at, purpose, cause, remedy})
@@ -23,7 +23,8 @@ func (p *parser) closeListeners(all *[]Listener, purpose, cause, remedy string) 
 	*all = nil
 }
 
-// needCertificate closes listeners whose group of keys names no certificate. As in RabbitMQ, its file may hold the key, too.
+// needCertificate closes TLS listeners whose group of keys names no certificate. As in RabbitMQ, the certificate's file may also hold the
+// key.
 func (p *parser) needCertificate(all *[]Listener, purpose, group string, t *ClientTLS) {
 	if t.CertFile == "" {
 		p.closeListeners(all, purpose, "it has no certificate",

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Files keep the settings of listeners and login services that were switched off long ago. RabbitMQ does not look at those, so a fault
-// in them must not stop a node here either.
+// Configuration files often keep the settings of listeners and login services that were switched off long ago. RabbitMQ ignores those
+// settings, so a fault in them must not stop a node here either.
 
 // unusableError is a fault that matters only if a listener or a login service uses the group of its key.
 type unusableError struct {
@@ -26,7 +26,7 @@ func (p *parser) failIfUsed(key, format string, args ...any) {
 	p.fail(unusable(key, fmt.Errorf(format, args...)))
 }
 
-// excuseUnused turns the faults of unused groups into warnings. It comes last, when the listeners and backends are known.
+// excuseUnused turns the faults of unused groups of keys into warnings. It runs last, when the listeners and backends are known.
 func (p *parser) excuseUnused() {
 	p.errs = slices.DeleteFunc(p.errs, func(err error) bool {
 		var at *Error
@@ -61,7 +61,7 @@ func (c *Config) whyUnused(key string) string {
 	case group != "ssl_options" || c.UsesClientTLS():
 		return ""
 	}
-	// A server of HTTP may take its certificate from ssl_options, but never the checks of its clients.
+	// An HTTP server may inherit its certificate from ssl_options, but never the verification of clients.
 	for _, server := range servers {
 		inherits := server.SSL.Port != 0 && server.TLS.CertFile == c.ClientTLS.CertFile
 		if inherits && rest != "verify" && rest != "crl_check" {

@@ -64,7 +64,7 @@ func notPositive(text string) bool {
 	return err == nil && n <= 0
 }
 
-// parseFraction reads a part of the whole, from 0 to limit.
+// parseFraction parses a decimal number from 0 to limit.
 func parseFraction(text string, limit float64) (float64, error) {
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsNaN(f) || f < 0 || f > limit {
@@ -139,5 +139,5 @@ func parseLoopback(text string) (string, error) {
 	return l.Address(), nil
 }
 
-// String is what a file has for l: PORT, or HOST:PORT.
+// String returns l as it is written in a file: PORT, or HOST:PORT.
 func (l Listener) String() string { return strings.TrimPrefix(l.Address(), ":") }

@@ -8,13 +8,15 @@ import (
 	"warren/metadata/state"
 )
 
-// marked is a queue's number in the ids that operators get. Masters know only the plain one.
+// marked returns the queue's number as it appears in the message IDs that operators see: the queue's ID plus a mark of this cluster.
+// Masters know only the plain ID.
 func (s *Service) marked(q *state.Queue) (number uint64) {
 	s.cfg.View(func(st *state.State) { number = q.ID + selection.Mark(st.ClusterID()) })
 	return number
 }
 
-// forMaster returns an operator's selection as the queue's master takes it. The id of another cluster matches nothing there.
+// forMaster translates the message IDs in an operator's selection to the form that the queue's master uses. An ID from another cluster
+// matches nothing there.
 func (s *Service) forMaster(q *state.Queue, of selection.Selection) selection.Selection {
 	marked := s.marked(q)
 	of.IDs = slices.Clone(of.IDs)
@@ -26,7 +28,7 @@ func (s *Service) forMaster(q *state.Queue, of selection.Selection) selection.Se
 	return of
 }
 
-// refuseDoubtful refuses to move or delete by conditions that may select other messages than were meant.
+// refuseDoubtful refuses to move or delete by conditions that may select other messages than the operator meant.
 func (s *Service) refuseDoubtful(q *state.Queue, of *selection.Selection) error {
 	if name := of.Blank(); name != "" {
 		return door.Errorf(door.PreconditionFailed, `%s is empty, which would select every message that has none; if you mean those, select "without":%[1]q`, name)

@@ -19,13 +19,13 @@ const (
 	uploadTimeout = time.Minute
 )
 
-// pieces are the beginning of a body that is too large for one request.
+// pieces holds the part received so far of a body that is too large for one request.
 type pieces struct {
 	body   []byte
 	expiry *time.Timer
 }
 
-// Import publishes messages straight into a queue, in their order, and waits for its answers. It is for tools alone.
+// Import publishes messages directly to a queue, in order, and waits for their confirms. Only command-line tools may use it.
 func (s *Service) Import(ctx context.Context, r selection.Import) (out selection.Imported, _ error) {
 	out.MaxMessageSize = s.cfg.MaxMessageSize
 	q, err := s.open(ctx, r.VHost, r.Queue)
@@ -67,7 +67,7 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 	return out, err
 }
 
-// assemble adds a piece, and returns the body so far.
+// assemble appends a request's piece to its upload, and returns the body so far.
 func (s *Service) assemble(r *selection.Import) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,13 +93,13 @@ func (s *Service) assemble(r *selection.Import) ([]byte, error) {
 	return p.body, nil
 }
 
-// publish returns the indexes of the messages that the queue has refused.
+// publish publishes messages to a queue, and returns the indexes of those that the queue has refused.
 func publish(ctx context.Context, up Incarnation, queue backingqueue.ID, all []message.Message, spare bool) (refused []int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, taskWait)
 	defer context.AfterFunc(up.Context, cancel)()
 	publisher := queueproxy.NewPublisher(func(to queueproxy.Receiver) *queueproxy.Channel { return up.Proxies.NewOperatorChannel(to, spare) })
 	defer publisher.Close(ctx)
-	defer cancel() // first, so that Close waits for nothing
+	defer cancel() // runs before Close, so that Close does not wait
 	for _, m := range all {
 		if _, err := publisher.Publish(ctx, []*queueproxy.Proxy{up.Proxies.Proxy(queue)}, m); err != nil {
 			return nil, err

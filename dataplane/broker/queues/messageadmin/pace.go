@@ -9,23 +9,24 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
-// sample is what a queue had counted at some time.
+// sample holds a queue's counters of consumed and expired messages at one time.
 type sample struct {
 	at                time.Time
 	finished, expired uint64
 }
 
-// pace is what recent looks at a queue have seen. Its own rates are too slow for a tool that fills it within milliseconds.
+// pace holds two recent samples of a queue, from which its consumers' rate is estimated. The queue's own rates react too slowly for a tool
+// that fills it within milliseconds.
 type pace struct{ older, newer sample }
 
-// earlier notes a sample, and returns one to compare it with: the first, or one that is at least selection.RoomWait old.
+// earlier records a sample, and returns an older one to compare it with: the first, or one that is at least selection.RoomWait old.
 func (s *Service) earlier(queue uint64, now sample) sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.paces, func(_ uint64, p pace) bool { return now.at.Sub(p.newer.at) > 2*selection.RoomWait })
 	p, known := s.paces[queue]
 	switch {
-	case !known, now.finished < p.newer.finished: // a new master counts anew
+	case !known, now.finished < p.newer.finished: // a new master has restarted the counters
 		p = pace{now, now}
 	case now.at.Sub(p.newer.at) >= selection.RoomWait:
 		p = pace{p.newer, now}
@@ -34,8 +35,8 @@ func (s *Service) earlier(queue uint64, now sample) sample {
 	return p.older
 }
 
-// timely says how many more messages the consumers of a queue will get within half of a time to live. Until they are seen to be
-// faster, they count as the slowest that a tool waits for.
+// timely estimates how many more messages a queue's consumers would receive within half of the time to live, ttl. Until they are seen to be
+// faster, they are assumed to take one message per selection.RoomWait, the slowest rate that a tool waits for.
 func (s *Service) timely(queue uint64, f *info.Figures, ttl time.Duration) int64 {
 	now := sample{time.Now(), f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) + f.Discarded.Rejected, f.Discarded.Expired}
 	then := s.earlier(queue, now)

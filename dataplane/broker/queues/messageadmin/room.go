@@ -17,51 +17,57 @@ import (
 )
 
 const (
-	// A queue without consumers may just be waiting for them. It counts as dropping its messages if they live for briefLife at
-	// most, and as a delay queue if they live for less than longLife or go on to a queue with consumers.
+	// This file measures how many messages an operator's move or import can add to a queue without a loss, either there or in the queues
+	// that receive its expired messages as dead letters.
+	//
+	// A queue without consumers may just be waiting for them. It counts as dropping its messages if their time to live is at most
+	// briefLife. It counts as a delay queue if that is less than longLife, or if they go on to a queue with consumers.
 	briefLife = 5 * time.Second
 	longLife  = time.Hour
 	// longestDelay is how long a tool waits for messages to pass through delay queues.
 	longestDelay = time.Minute
-	// One part in reservedPart of a limit is left to other publishers.
+	// One part in reservedPart of a queue's limit is left free for other publishers.
 	reservedPart = 5
 
 	unlimited = math.MaxInt64
 )
 
-// stage is a queue on the way of a tool's messages.
+// stage is the measured state of one queue that the operator's messages pass through.
 type stage struct {
-	// own is the room below its length limits.
+	// own is the room below the queue's own length limits.
 	own selection.Room
-	// exits are the limits that its messages meet if they expire. So many more are timely, and reach its consumers before that.
+	// exits are the limits that the queue's messages meet if they expire. timely is how many more messages would reach its consumers before
+	// they expire.
 	exits  []exit
 	timely int64
-	// passes: its messages are likely to expire.
+	// passes is set if the queue's messages are likely to expire.
 	passes bool
 }
 
-// exit leads to a room that other stages may share.
+// exit is the room at a place that expired messages reach after delay. Several stages may share the room. beyond describes the place for
+// the operator.
 type exit struct {
 	room   *selection.Room
 	delay  time.Duration
 	beyond string
 }
 
-// survey has the stages of some targets, by queue. One that is nil sets no limit.
+// survey holds the stages of some target queues, by queue ID. A nil stage sets no limit.
 type survey map[uint64]*stage
 
-// Room says how much a queue takes without a loss there, or in the queues that get its expired messages; nil if there is no limit.
+// Room returns how much a queue can accept without a loss there, or in the queues that get its expired messages. It returns nil if there is
+// no limit.
 func (s *Service) Room(ctx context.Context, q *state.Queue) (*selection.Room, error) {
 	st, err := s.stageOf(ctx, q, survey{})
 	return st.room(), err
 }
 
-// stageOf measures a queue, unless the survey has it.
+// stageOf measures a queue, unless the survey already has it.
 func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*stage, error) {
 	if st, known := all[q.ID]; known {
 		return st, nil
 	}
-	all[q.ID] = nil // a message that returns to it has made room there
+	all[q.ID] = nil // ends cycles: a message that returns to the queue has made room there
 	set := settingsOf(q)
 	if !set.MaxLength.Set && !set.MaxBytes.Set && !set.TTL.Set || q.Type == state.Stream {
 		return nil, nil
@@ -107,7 +113,8 @@ func debit(r *selection.Room, messages, bytes int64) {
 	}
 }
 
-// exitsOf turns the prediction for a message that expires in a queue into exits. Where the message is lost, the exit has no room.
+// exitsOf predicts the path of a message that expires in source, and returns the limits on that path. Where the message would be lost, the
+// exit has no room.
 func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed bool, all survey) (exits []exit, err error) {
 	origin, queues := loss.Name{VHost: source.Vhost, Name: source.Name}, map[loss.Name]*state.Queue{}
 	t := loss.Topology{Reach: func(to loss.Address) (reached map[string]bool) {
@@ -158,7 +165,7 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 	return exits, err
 }
 
-// room is the least of a stage's own and that of its exits.
+// room returns the smallest of the stage's own room and that of its exits, or nil if there is no limit.
 func (st *stage) room() *selection.Room {
 	if st == nil || len(st.exits) == 0 && !limited(&st.own) {
 		return nil
@@ -179,7 +186,7 @@ func (st *stage) room() *selection.Room {
 	return &room
 }
 
-// behind is the room that an exit leaves a stage. Timely messages need none there.
+// behind returns the room that an exit leaves the stage. Messages that are consumed before they expire need no room at the exit.
 func (st *stage) behind(e exit) selection.Room {
 	room := *e.room
 	switch {
@@ -192,7 +199,7 @@ func (st *stage) behind(e exit) selection.Room {
 	return selection.Room{Messages: room.Messages, Bytes: room.Bytes, Drained: true}
 }
 
-// take notes that a stage gets a body.
+// take subtracts a message of this size from the room of the stage and its exits.
 func (st *stage) take(size int64) {
 	if st == nil {
 		return
@@ -204,7 +211,7 @@ func (st *stage) take(size int64) {
 	}
 }
 
-// figures waits for a master that answers. Unlike atMaster, it needs no right to read the queue.
+// figures returns a queue's statistics, and waits for a master that answers. Unlike atMaster, it needs no permission to read the queue.
 func (s *Service) figures(ctx context.Context, q *state.Queue) (info.Figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()

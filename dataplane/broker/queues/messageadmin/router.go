@@ -21,10 +21,10 @@ import (
 	"warren/metadata/state"
 )
 
-// trouble is what a task has learnt of a target, so that it does not try a million messages in vain.
+// trouble records that a target queue of a move is full or does not answer, so that the task does not try a million messages in vain.
 type trouble struct {
 	silent   bool
-	refuses  int64  // the smallest body for which it had no room
+	refuses  int64  // the size of the smallest body for which it had no room
 	beyond   string // see selection.Room
 	patience selection.Patience
 }
@@ -36,19 +36,19 @@ func (r *run) troubleOf(target *state.Queue) *trouble {
 	return r.troubles[target.ID]
 }
 
-// noRoom notes that a target cannot take a body.
+// noRoom records that a target has no room for a body of this size.
 func (r *run) noRoom(q *state.Queue, size int64, beyond string) {
 	t := r.troubleOf(q)
 	t.refuses, t.beyond = min(t.refuses, size), beyond
 	r.status.Spared = r.status.Spared || beyond != "" || !r.order.AllowOverflow && dropsHead(q)
 }
 
-// full says that in words.
+// full returns the explanation of why a target has no room.
 func (r *run) full(q *state.Queue) string {
 	return cmp.Or(r.troubleOf(q).beyond, fmt.Sprintf("queue '%s' is full", q.Name))
 }
 
-// learn takes a target's refusal or silence, and returns it in words.
+// learn records a target's refusal or silence, and returns the explanation for the operator.
 func (r *run) learn(c chosen, fate selection.Fate) string {
 	switch t := r.troubleOf(c.to); fate {
 	case selection.Refused:
@@ -61,7 +61,7 @@ func (r *run) learn(c chosen, fate selection.Fate) string {
 	return fmt.Sprintf("queue '%s' does not exist", c.to.Name)
 }
 
-// router finds the targets of one batch, by the queues and the rights of its time.
+// router finds the target queues for one batch of a move, using the queues and permissions that are current for that batch.
 type router struct {
 	*run
 	principal *rights.Principal
@@ -73,7 +73,7 @@ type router struct {
 type route struct {
 	to       *state.Queue
 	obstacle string
-	// overflows: the operator lets the target drop what it has no room for.
+	// overflows is set if the operator allows the target to drop messages for which it has no room.
 	overflows bool
 }
 
@@ -91,7 +91,7 @@ func (r *run) newRouter(ctx context.Context) (*router, error) {
 	return ro, err
 }
 
-// route returns a message's target, or why it has to stay.
+// route returns a message's target, or the reason why the message has to stay.
 func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue, obstacle string) {
 	cached, known := r.routes[hit.Death]
 	if !known {
@@ -146,8 +146,8 @@ func takesNoPublish(queue string) bool {
 	return state.IsHoldingQueue(queue) || strings.HasPrefix(queue, state.FanOutPrefix)
 }
 
-// mayPublish asks for the right to reach a queue by its name. A message that is sent back also claims an exchange and a
-// key, from a header that any publisher can write.
+// mayPublish checks the permission to publish to a queue by its name. A dead letter that is sent back also needs the permission for its
+// original exchange and key, because those come from a header that any publisher can write.
 func (r *router) mayPublish(queue string, d selection.Death) error {
 	if r.principal == nil {
 		return nil
@@ -169,7 +169,8 @@ func dropsHead(q *state.Queue) bool {
 	return (s.MaxLength.Set || s.MaxBytes.Set) && s.Overflow == queue.DropHead
 }
 
-// takeRoom takes room for a message, has it wait, or notes that there is none.
+// takeRoom reserves room for a message at its target. If there is none, it sets r.pause to wait for room, or records that the target is
+// full.
 func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
 	st := r.measure(ctx, to)
 	room := st.room()
@@ -188,12 +189,12 @@ func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
 		st.take(size)
 	case r.order.DryRun || len(st.exits) > 0:
 		r.noRoom(to, size, room.Beyond)
-	default: // its master decides, since it may have this message from an interrupted move
+	default: // let the master decide: it may have this message from an interrupted move
 		st.take(size)
 	}
 }
 
-// measure returns nil for a target that is silent.
+// measure returns the room of a target queue, or nil if the target sets no limit or does not answer.
 func (r *router) measure(ctx context.Context, to *state.Queue) *stage {
 	t := r.troubleOf(to)
 	if t.silent {

@@ -13,10 +13,11 @@ import (
 	"warren/metadata/state"
 )
 
-// fewestHits is how many messages a step looks for however few are wanted, since the first ones may be unable to move.
+// fewestHits is the minimum number of messages that a step searches for, even if fewer are wanted, because the first ones may be unable to
+// move.
 const fewestHits = 256
 
-// run carries out one order: it has the master find some messages, and then move or delete exactly those.
+// run carries out one order of an operator. It has the queue's master find the selected messages, and then move or delete exactly those.
 type run struct {
 	s     *Service
 	up    Incarnation
@@ -28,13 +29,13 @@ type run struct {
 	show  func(selection.Task)
 
 	status    selection.Task
-	troubles  map[uint64]*trouble // by target
-	survey    survey              // as of this batch; a dry run has only one
-	feeders   []string            // the targets whose messages will take room that others may count on
-	due       time.Time           // of the next batch, by the rate
+	troubles  map[uint64]*trouble // by the ID of the target queue
+	survey    survey              // the targets' room, measured for each batch; once in a dry run
+	feeders   []string            // the targets whose dead letters take room that other targets may share
+	due       time.Time           // when the rate limit allows the next batch
 	announced bool
 
-	regainable int // the most that a step has reported; see selection.Found
+	regainable int // the highest selection.Found.Regainable of any step
 }
 
 // chosen is a message with its target, which is nil for a deletion.
@@ -81,7 +82,7 @@ func (r *run) record(outcome string) {
 	r.by.Record(fmt.Sprintf("%s by %s %s", what, r.by.Name, outcome))
 }
 
-// report lets others see how far the task is.
+// report publishes the task's progress, with a note.
 func (r *run) report(note string) {
 	t := r.status
 	if !r.announced && !t.DryRun && t.State == selection.Running && time.Since(r.began) >= announceAfter {
@@ -92,13 +93,13 @@ func (r *run) report(note string) {
 	r.show(t)
 }
 
-// wanted is how many messages the next batch may have. Those that cannot move do not use up the limit.
+// wanted returns how many messages the next batch may have. Messages that cannot move do not count towards the order's limit.
 func (r *run) wanted() int {
 	t, most := &r.status, selection.StepMessages
 	used := t.Done + t.Uncertain
 	if !r.asPublish() {
 		used += t.Skipped
-	} else if r.order.Destination.To != "" { // those behind them have the same destination
+	} else if r.order.Destination.To != "" { // the later messages have the same destination
 		used += t.Failed
 	}
 	if r.order.Select.Limit > 0 {
@@ -147,8 +148,8 @@ func (r *run) walk(ctx context.Context) error {
 	return nil
 }
 
-// handle deals with the hits of a step, batch by batch. What a master has left undone is chosen again, since it may have
-// had to wait: its target may have turned out to be full or silent, or the user may have lost a right.
+// handle moves or deletes the messages that a step has found, batch by batch. Messages that the master has not processed are chosen again,
+// because things may have changed meanwhile: their target may have turned out to be full or silent, or the user may have lost a permission.
 func (r *run) handle(ctx context.Context, found *selection.Found) error {
 	before, open := r.status.Examined, make([]chosen, len(found.Hits))
 	for i := range open {
@@ -193,8 +194,8 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 	return ctx.Err()
 }
 
-// await waits for the rate, and for the end of an alarm. A quota holds no move up: that adds no bytes, and is how dead letters that fill
-// the quota get to their consumers.
+// await waits for the rate limit, and for the end of an alarm. A quota does not hold up a move, because a move adds no bytes, and is how
+// dead letters that fill the quota get to their consumers.
 func (r *run) await(ctx context.Context) error {
 	if wait := time.Until(r.due); wait > 0 {
 		retry.Sleep(ctx, wait)
@@ -210,13 +211,13 @@ func (r *run) await(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// choose counts a message that does not go.
+// choose finds the target of a message, and reports whether the message goes into the batch. One that does not is counted in the status.
 func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c chosen, goes bool) {
 	c.Hit = hit
 	switch {
 	case r.asPublish() && hit.State != selection.Ready:
 		return c, false
-	case r.order.DryRun && hit.State > selection.Delayed: // in earnest, the master decides when the message's turn has come
+	case r.order.DryRun && hit.State > selection.Delayed: // in a real run, the master decides this when it processes the message
 		r.count(c, map[selection.State]selection.Fate{
 			selection.Held: selection.WasHeld, selection.Leaving: selection.WasLeaving, selection.Moving: selection.WasLeaving,
 			selection.Gone: selection.WasGone,
@@ -234,8 +235,8 @@ func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c
 	return c, obstacle == ""
 }
 
-// settle repeats a batch until a master has answered for each message that may have been under way, and returns those that
-// it has not begun. A cancellation waits for the attempt that is under way, so that the numbers are right.
+// settle has the master move or delete a batch. It repeats the batch until a master has answered for each message that may have been in
+// flight, and returns the messages that were not begun. A cancellation waits for the current attempt, so that the counts are right.
 func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone []chosen, _ error) {
 	r.due = time.Now()
 	for again := false; len(all) > 0; {
@@ -270,7 +271,7 @@ func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone 
 	return all, nil
 }
 
-// count notes a message's fate. again: an attempt before this one has had no answer.
+// count records a message's outcome in the status. again says that an earlier attempt got no answer.
 func (r *run) count(c chosen, fate selection.Fate, again bool) {
 	t := &r.status
 	counter, cause := &t.Failed, ""

@@ -5,8 +5,8 @@ import (
 	"warren/metadata/state"
 )
 
-// The other site takes over with a cut, and never learns of a later change. So a sealed cluster changes no message, and the cut waits for
-// the changes that have begun.
+// A cluster is sealed during a switch to its standby. The standby takes over from a cut (a snapshot of all queues), and never learns of a
+// later change. So a sealed cluster changes no message, and the cut waits for the changes that have begun.
 
 func (s *Service) refuseIfSealed() (err error) {
 	s.cfg.View(func(st *state.State) {
@@ -19,7 +19,7 @@ func (s *Service) refuseIfSealed() (err error) {
 
 // change runs f unless the cluster is sealed.
 func (s *Service) change(f func() error) error {
-	s.changing.Add(1) // first, so that whoever has seen the seal and then Idle knows that f will not run
+	s.changing.Add(1) // before the check, so that f cannot run after somebody has seen the seal and then Idle
 	defer s.changing.Add(-1)
 	if err := s.refuseIfSealed(); err != nil {
 		return err

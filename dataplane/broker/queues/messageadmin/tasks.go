@@ -21,31 +21,31 @@ const (
 	mostRunning = 8
 	mostEnded   = 200
 	keptFor     = time.Hour
-	// announceAfter is when a task is recorded as begun. Its node might not live to record its end.
+	// announceAfter is how long a task runs before its beginning is recorded, in case its node dies before it can record the end.
 	announceAfter = time.Second
 )
 
 var errCancelled = errors.New("cancelled")
 
-// task is an order that this node carries out, or has.
+// task is a move or deletion that this node is carrying out, or has finished.
 type task struct {
 	owner  string
 	queue  uint64
 	cancel context.CancelCauseFunc
 	done   chan struct{}
 
-	// Under Service.mu:
+	// These fields are guarded by Service.mu.
 	status selection.Task
 	ended  time.Time
 }
 
-// Operator is who gives an order, and the history in which that is recorded.
+// Operator identifies who gives an order. Record writes to the history in which orders are recorded.
 type Operator struct {
 	Name   string
 	Record func(text string)
 }
 
-// prepare refuses an order that can do nothing.
+// prepare validates an order and returns its run. It refuses an order that cannot have any effect.
 func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (*run, error) {
 	q, err := s.open(ctx, o.VHost, o.Queue)
 	switch {
@@ -80,7 +80,7 @@ func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (
 	return r, err
 }
 
-// Do carries out an order while its caller waits. It begins no further step after that time.
+// Do carries out an order while its caller waits. It begins no further step once the duration longest has passed.
 func (s *Service) Do(ctx context.Context, o selection.Order, by Operator, longest time.Duration) (selection.Task, error) {
 	r, err := s.prepare(ctx, o, by)
 	if err != nil {
@@ -91,7 +91,8 @@ func (s *Service) Do(ctx context.Context, o selection.Order, by Operator, longes
 	return r.status, err
 }
 
-// Start begins an order, which goes on after ctx has ended. It waits for some time, in which most tasks end.
+// Start begins an order in the background, where it continues after ctx has ended. It waits for up to wait, within which most tasks end,
+// and returns the task's status.
 func (s *Service) Start(ctx context.Context, o selection.Order, by Operator, wait time.Duration) (none selection.Task, _ error) {
 	r, err := s.prepare(ctx, o, by)
 	if err != nil {
@@ -132,7 +133,7 @@ func (s *Service) launch(ctx context.Context, r *run) (*task, error) {
 	return t, nil
 }
 
-// newID differs from the ids of this node's earlier runs, and most likely from those of other nodes.
+// newID returns a task ID that differs from those of this node's earlier runs, and most likely from those of other nodes.
 func (s *Service) newID() string {
 	s.started = max(s.started+1, time.Now().UnixMicro())
 	return strconv.FormatInt(s.started, 36)
@@ -154,11 +155,11 @@ func (s *Service) tidy(owner string) (running int) {
 	return running
 }
 
-// Query selects this node's tasks of a queue: the one with an ID, or all that change something.
+// Query selects this node's tasks for a queue: the one with this ID, or else all that are not dry runs.
 type Query struct {
 	VHost, Queue, ID string
 	Cancel           bool
-	// Wait is how long their ends are awaited.
+	// Wait is how long to wait for the tasks to end.
 	Wait time.Duration
 }
 

@@ -24,7 +24,7 @@ import (
 
 const (
 	stepTimeout = queuehost.TargetTimeout + 10*time.Second
-	// searchWait and taskWait are how long a queue may be without a master that answers.
+	// searchWait and taskWait are how long a search and a task wait for a master that answers.
 	searchWait = 20 * time.Second
 	taskWait   = 2 * time.Minute
 	pause      = 100 * time.Millisecond
@@ -40,12 +40,12 @@ type Masters interface {
 	Figures(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
 }
 
-// Incarnation is the node while it is up.
+// Incarnation holds what a task needs of the node during one period in which it is up.
 type Incarnation struct {
 	Context context.Context
 	Go      func(func())
 	Proxies *queueproxy.Table
-	// MayPublish refuses a message as a client's channel would.
+	// MayPublish checks the permissions to publish a message, as a client's channel would.
 	MayPublish func(by *rights.Principal, vhost string, m *message.Message) error
 }
 
@@ -64,8 +64,9 @@ type Config struct {
 	Present func() (Incarnation, bool)
 }
 
-// Service acts for the principal of a context. Without one it acts for a tool, which may do everything. Its methods may be called from any
-// goroutine. Refusals are *door.Error; other errors wrap ErrUnavailable.
+// Service searches, moves, deletes and imports messages with the permissions of the context's rights.Principal. Without a principal it acts
+// for a command-line tool, which may do everything. Its methods may be called from any goroutine. Refusals are *door.Error; other errors
+// wrap ErrUnavailable.
 type Service struct {
 	cfg      Config
 	changing atomic.Int64 // see change
@@ -101,7 +102,7 @@ func (s *Service) present() (Incarnation, error) {
 	return up, nil
 }
 
-// reader returns the principal with the rights of this moment, if they let it consume from a queue.
+// reader returns the context's principal with its current permissions, or an error if these do not allow it to consume from the queue.
 func reader(ctx context.Context, vhost, queue string) (*rights.Principal, error) {
 	p := rights.FromContext(ctx)
 	if p == nil {
@@ -141,7 +142,7 @@ func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, e
 	return q, nil
 }
 
-// atMaster repeats an attempt until a master of the queue has served it. waits is told why it has to be repeated.
+// atMaster repeats attempt until a master of the queue has served it. waits is called with the reason for each repetition.
 func (s *Service) atMaster(
 	ctx context.Context, q *state.Queue, timeout time.Duration, waits func(why string), attempt func(master string) (later string, err error),
 ) error {
@@ -184,7 +185,7 @@ func (s *Service) step(
 		found, err = s.cfg.Masters.Search(ctx, master, step)
 		return found.Later, err
 	})
-	if err == nil { // the answer may have taken long
+	if err == nil { // check again, because the answer may have taken long
 		_, err = reader(ctx, q.Vhost, q.Name)
 	}
 	step.Horizon, step.Select.After, step.InTurn = found.Horizon, found.After, found.InTurn

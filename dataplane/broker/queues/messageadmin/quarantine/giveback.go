@@ -15,20 +15,20 @@ import (
 	"warren/metadata/state"
 )
 
-// A set is owed if its queue may lack its messages. The node gives such a set back without an operator (docs/design/recovery.md,
-// Diverged copies).
+// A set is a group of quarantined messages that a copy of a queue on this node has set aside. A set is "owed" if its queue may lack its
+// messages. The node gives such a set back to its queue without an operator (docs/design/recovery.md, Diverged copies).
 
 const (
 	// longestPause is the longest time between two attempts to give a set back that has to wait.
 	longestPause = 15 * time.Second
-	// expiryInterval is how often old sets are looked for.
+	// expiryInterval is how often the node checks for expired sets.
 	expiryInterval = time.Hour
 )
 
-// errWaits says that a set cannot go back yet, for a reason that passes by itself.
+// errWaits means that a set cannot be given back yet, for a temporary reason.
 var errWaits = errors.New("the set has to wait")
 
-// Wake has Run look at the sets again. It does not wait.
+// Wake makes Run check the sets again. It does not wait.
 func (s *Salvager) Wake() {
 	select {
 	case s.wake <- struct{}{}:
@@ -57,16 +57,16 @@ func (s *Salvager) Run(ctx context.Context) {
 	}
 }
 
-// expires reports whether a set may be deleted after seven days. A set that may hold confirmed messages which an existing queue
-// lacks never is.
+// expires reports whether a set may be deleted after seven days. A set is never deleted if it may hold confirmed messages that an existing
+// queue lacks.
 func (s *Salvager) expires(set *store.AsideSet) bool {
 	s.name(set)
 	_, exists := s.queueThatMayLack(set)
 	return !exists || set.Why == mirror.WhyUnconfirmed || set.Why == mirror.WhyIncomparable
 }
 
-// queueThatMayLack returns the queue of a set. The history of an exchange lacks nothing, since it only repeats the newest messages of
-// other queues.
+// queueThatMayLack returns the queue of a set, and whether it exists and may lack the set's messages. An exchange's history queue lacks
+// nothing, since it only repeats the newest messages of other queues.
 func (s *Salvager) queueThatMayLack(set *store.AsideSet) (*state.Queue, bool) {
 	q, exists := s.queueOf(set)
 	return q, exists && !state.IsHistoryQueue(q.Name)
@@ -99,8 +99,8 @@ func (s *Salvager) giveAllBack(ctx context.Context) (again bool) {
 	return again || err != nil
 }
 
-// giveBack counts an owed set as in doubt, and publishes it to its queue. Streams and MQTT's tables take no old messages at their
-// ends, so their sets stay with the operator. Error: errWaits.
+// giveBack counts an owed set's messages as in doubt, and publishes them to their queue. Streams and MQTT's tables cannot append old
+// messages, so their sets are left to the operator. It returns errWaits if the set has to wait.
 func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
 	q, exists := s.queueThatMayLack(set)
 	if set.Owed == nil || !exists {
@@ -125,7 +125,7 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
 	return s.publishAsGiver(ctx, set, state.GiveBack{Queue: q.ID, Giver: state.Place{Node: s.cfg.Self, Incarnation: up.Number}})
 }
 
-// awaitQueue returns errWaits if a queue takes no messages now. It spares the node reading a set, and keeps one queue from holding
+// awaitQueue returns errWaits if a queue accepts no messages now. The check saves reading the set in vain, and keeps one queue from holding
 // up the sets of the others.
 func (s *Salvager) awaitQueue(ctx context.Context, q *state.Queue) error {
 	if q.Status != state.QueueRunning || !q.HasMinCopies() {
@@ -167,8 +167,8 @@ func (s *Salvager) publishAsGiver(ctx context.Context, set *store.AsideSet, clai
 	}
 }
 
-// givenBack returns a message of an owed set as it goes back, and its queue. There is no queue if the message has been purged, or
-// if another node has given it back.
+// givenBack returns a message of an owed set in the form in which it is given back, and its queue. It returns no queue if the message has
+// been purged, or if another node has given it back.
 func (p *publisher) givenBack(e *backingqueue.Entry) (m message.Message, queues []*state.Queue, err error) {
 	q, exists := p.cfg.Queue(p.to.owedTo)
 	if !exists {

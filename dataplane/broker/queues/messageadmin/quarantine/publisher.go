@@ -21,7 +21,7 @@ import (
 	"warren/metadata/state"
 )
 
-// publisher publishes one set as a client's channel would.
+// publisher publishes one set of quarantined messages as a client's channel would, and marks in the set which messages are confirmed.
 type publisher struct {
 	cfg     *Config
 	up      Incarnation
@@ -33,7 +33,7 @@ type publisher struct {
 
 	pending []pending
 	bytes   int
-	rooms   map[uint64]*allowance // by queue
+	rooms   map[uint64]*allowance // by queue ID
 }
 
 // allowance is the room of a queue as last measured, less what was published since.
@@ -42,13 +42,13 @@ type allowance struct {
 	selection.Patience
 }
 
-// pending is a message that is not marked in the set yet. seq is the number of its publish, or 0 if the message was passed over.
+// pending is a message that is not yet marked as published in the set. seq is the number of its publish, or 0 if the message was skipped.
 type pending struct{ seq, position uint64 }
 
 func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, target string) *publisher {
 	open := up.Proxies.NewGiveBackChannel
 	if to.owedTo == 0 {
-		// An exchange may have a history, which is meant to drop its head.
+		// An exchange may route to a history queue, which is meant to drop its oldest messages.
 		spare := !to.AllowOverflow && to.Exchange == ""
 		open = func(answers queueproxy.Receiver) *queueproxy.Channel {
 			return up.Proxies.NewOperatorChannel(answers, spare)
@@ -57,7 +57,7 @@ func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, t
 	return &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, out: queueproxy.NewPublisher(open), rooms: map[uint64]*allowance{}}
 }
 
-// close waits for nothing: what was not confirmed will be published again.
+// close does not wait for confirms, because unconfirmed messages will be published again.
 func (p *publisher) close() {
 	ctx, cancel := context.WithCancel(p.up.Context)
 	cancel()
@@ -82,14 +82,15 @@ func (p *publisher) run(ctx context.Context) error {
 	return p.mark(ctx)
 }
 
-// awaitEndOfAlarms waits while a node is short of something, as a client would have to. The salvage itself may have filled this
-// node's disk, so it first gives back the space of the published messages, unless the set is to be kept.
+// awaitEndOfAlarms waits while a resource alarm blocks publishers, as a client would have to. The salvage itself may have filled this
+// node's disk, so it first frees the space of the published messages, unless the set is to be kept.
 func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
 	if !p.cfg.Blocked() {
 		return nil
 	}
 	err := p.mark(ctx)
-	// A set of late messages from before 0.8.0 ends its queue's doubts with its whole count, so it must not get smaller.
+	// A set of late messages from before 0.8.0 must not shrink, because its whole count is later subtracted from its queue's messages in
+	// doubt.
 	counted := p.aside.Set.Why == mirror.WhyLate && p.aside.Set.Owed == nil
 	if err == nil && !p.to.Keep && !counted {
 		err = p.aside.FreePublished()
@@ -146,7 +147,7 @@ func (p *publisher) salvaged(e *backingqueue.Entry) (m message.Message, queues [
 	return m, queues, err
 }
 
-// source is what the header x-salvaged says of a message.
+// source returns the value of the header x-salvaged for a message.
 func (p *publisher) source(e *backingqueue.Entry) property.Salvage {
 	set := &p.aside.Set
 	return property.Salvage{
@@ -166,8 +167,8 @@ func (e *fullError) Error() string {
 	return cmp.Or(e.room.Beyond, fmt.Sprintf("queue '%s' is full", e.queue))
 }
 
-// takeRoom stops before the first message that does not fit. A master would refuse that one, but might take later ones, which
-// the next call would publish again.
+// takeRoom reserves room for a message in a queue, or fails with a *fullError. The salvage must stop before the first message that does not
+// fit: a master would refuse that one but might accept later ones, which the next call would publish again.
 func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) error {
 	a, measured := p.rooms[q.ID]
 	if p.cfg.Room == nil || state.IsHoldingQueue(q.Name) || measured && a.Pause(a.room, size, time.Now()) == 0 && a.room.Take(size) {
@@ -208,7 +209,8 @@ func (p *publisher) route(m *message.Message) (targets []*state.Queue, err error
 	if errors.As(err, &unknown) {
 		return nil, door.Errorf(door.NotFound, "no %s", p.target)
 	}
-	if err == nil && (len(targets) == 0 || m.Exchange != "" && len(targets) == len(p.scratch.Remembered())) { // a history is not a destination
+	// the exchange's history queue does not count as a destination
+	if err == nil && (len(targets) == 0 || m.Exchange != "" && len(targets) == len(p.scratch.Remembered())) {
 		err = door.Errorf(door.NoRoute, "no queue is bound for routing key '%s' from %s", m.RoutingKey, p.target)
 	}
 	return targets, err
@@ -230,7 +232,8 @@ func (p *publisher) pause(ctx context.Context, duration time.Duration) error {
 	})
 }
 
-// mark waits until all that is under way is answered, and marks as published what was confirmed, up to the first that was not.
+// mark waits until all publishes in flight are answered. It then marks the messages as published in the set, up to the first that was not
+// confirmed.
 func (p *publisher) mark(ctx context.Context) error {
 	batch := p.pending
 	p.pending, p.bytes = nil, 0

@@ -1,4 +1,6 @@
-// Package quarantine publishes quarantined messages again, which are those that copies of queues on this node had to set aside.
+// Package quarantine publishes quarantined messages again. These are messages that copies of queues on this node had to set aside on disk,
+// in groups called sets. An operator can salvage a set. A set whose queue may lack its messages is "owed", and the node gives it back by
+// itself.
 package quarantine
 
 import (
@@ -20,18 +22,19 @@ import (
 	"warren/metadata/state"
 )
 
-// What is published before it is waited for and marked as published: what a crash may have published twice.
+// A batch of at most this many messages or bytes is published, confirmed, and then marked as published. A crash can therefore duplicate at
+// most one batch.
 const (
 	batchCount = 512
 	batchBytes = 8 << 20
-	// alarmPause is how often the end of a resource alarm is looked for.
+	// alarmPause is how often a publisher checks whether a resource alarm has ended.
 	alarmPause = 100 * time.Millisecond
 )
 
 // Request says what to publish again, and where.
 type Request struct {
-	Set string // its name on this node
-	// Where to; Queue, or Exchange with RoutingKey. Nothing of it: the queue that the set is of.
+	Set string // the set's name on this node
+	// The target is Queue, or Exchange with RoutingKey. If neither is given, it is the set's original queue.
 	VHost, Queue, Exchange, RoutingKey string
 	Restart                            bool // from the first message, whatever was published before
 	Keep                               bool // do not remove the set when all is published
@@ -42,23 +45,23 @@ type Request struct {
 	owedTo backingqueue.ID
 }
 
-// Result says what came of a Request.
+// Result is the outcome of a Request.
 type Result struct {
-	Published int    // now
-	Before    int    // by earlier calls
+	Published int    // messages published by this call
+	Before    int    // messages published by earlier calls
 	Kept      bool   // the set is still there
-	Damage    string // what of it cannot be read, and so was not published
+	Damage    string // describes the unreadable parts, which were not published
 	VHost     string
 	Target    string // a queue or an exchange
 }
 
-// Incarnation is what messages are published through while the node is up.
+// Incarnation holds what publishing needs of the node during one period in which it is up.
 type Incarnation struct {
 	Context context.Context
 	Number  uint64
 	Routes  *routing.Table
 	Proxies *queueproxy.Table
-	// GivesBack: the feature flag is enabled with which owed sets return to their queues.
+	// GivesBack is set if the feature flag is enabled with which owed sets return to their queues.
 	GivesBack bool
 }
 
@@ -78,7 +81,7 @@ type Config struct {
 	Queue func(backingqueue.ID) (*state.Queue, bool)
 	// Propose has a command executed. A refusal is an error.
 	Propose func(context.Context, state.Command) (state.Result, error)
-	// Room, if set, says how much a queue takes before it is full; nil if it never is.
+	// Room, if set, returns how much a queue accepts before it is full, or nil if it has no limit.
 	Room func(context.Context, *state.Queue) (*selection.Room, error)
 	// Blocked says whether publishers are blocked at present.
 	Blocked func() bool
@@ -90,7 +93,7 @@ type Config struct {
 type Salvager struct {
 	cfg  Config
 	wake chan struct{}
-	// damaged has the owed sets of which Run has given back all that can be read. Only Run uses it.
+	// damaged holds the damaged owed sets whose readable messages Run has already given back. Only Run uses it.
 	damaged map[string]bool
 }
 
@@ -108,8 +111,8 @@ func (s *Salvager) Sets() ([]store.AsideSet, error) {
 	return sets, err
 }
 
-// name adds whose messages a set holds where the set does not say it and the queue still exists. A set that has a reason and no
-// name is of a deleted queue, whose id another queue may have after a reset.
+// name fills in the queue's name and virtual host of a set that lacks them, if the queue still exists. A set with a reason but no name
+// belongs to a deleted queue, whose ID another queue may have after a reset.
 func (s *Salvager) name(set *store.AsideSet) {
 	if set.Label.Name != "" || set.Why != "" {
 		return
@@ -119,10 +122,10 @@ func (s *Salvager) name(set *store.AsideSet) {
 	}
 }
 
-// Publish publishes a set of messages again, in order, each with a header x-salvaged, waits until all are confirmed, and removes
-// the set. Every 512 messages it writes down how far it is: a later call continues there, and what a crash can double is less than
-// that. The error says how far it came and what to do; ctx ends it like a crash. Errors: proposer.ErrNotUp, an *door.Error about the
-// target, backingqueue.ErrNotFound, ErrOpen.
+// Publish publishes a set's messages again, in order, each with a header x-salvaged. It waits until all are confirmed, and removes the set.
+// It records its progress every 512 messages, so a later call continues there, and a crash duplicates fewer messages than that. The end of
+// ctx has the same effect as a crash. The error says how far Publish came and what to do. Errors: proposer.ErrNotUp, a *door.Error about
+// the target, backingqueue.ErrNotFound, ErrOpen.
 func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err error) {
 	up, ok := s.cfg.Present()
 	if !ok {
@@ -172,20 +175,20 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	return out, aside.Remove()
 }
 
-// queueOf finds the queue of a set. After a reset, another one may have its id.
+// queueOf finds the queue of a set. It also compares the name, because after a reset another queue may have the same ID.
 func (s *Salvager) queueOf(set *store.AsideSet) (*state.Queue, bool) {
 	q, exists := s.cfg.Queue(set.Queue)
 	return q, exists && q.Vhost == set.VHost && q.Name == set.Label.Name
 }
 
-// uncount takes messages that had returned too late off their queue's doubts.
+// uncount subtracts a published set's messages from its queue's count of messages in doubt.
 func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
 	q, exists := s.queueOf(set)
 	doubted := 0
 	switch {
 	case set.Owed != nil:
 		doubted = set.Owed.Messages
-	case set.Why == mirror.WhyLate: // of a release before 0.8.0
+	case set.Why == mirror.WhyLate: // a set from a release before 0.8.0
 		doubted = set.Messages
 	}
 	if !exists || doubted == 0 || q.LateMessages() == 0 {
@@ -197,8 +200,9 @@ func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
 	return nil
 }
 
-// begin chooses the first message. What has gone elsewhere from a set that was to be kept, as for a look at it, is published anew: the
-// set would otherwise be removed although this target lacks messages of it. Any other salvage may go on into another target.
+// begin chooses where in the set to start. If a kept set was published to another target before, for example to inspect it, it starts from
+// the beginning; otherwise the set would be removed although this target lacks some of its messages. Any other salvage may continue into
+// another target.
 func (r *Request) begin(aside *store.Aside, target string) {
 	set := &aside.Set
 	if r.RoutingKey != "" {
@@ -213,7 +217,7 @@ func (r *Request) begin(aside *store.Aside, target string) {
 	}
 }
 
-// complete fills in what the request does not say, and describes the target.
+// complete fills in the request's defaults, and returns a description of the target.
 func (r *Request) complete(set *store.AsideSet, routes *routing.Table) (target string, err error) {
 	r.VHost = cmp.Or(r.VHost, set.VHost, "/") // the set of a deleted queue has no virtual host
 	if r.Exchange != "" {

@@ -1,5 +1,5 @@
-// Package bridgetest has brokers to move messages between, in memory and fit for virtual time: the real AMQP server, sessions and queue
-// processes on the metadata and stores of package brokertest.
+// Package bridgetest provides in-memory brokers for tests that move messages between brokers, and works in virtual time. Each runs the real
+// AMQP server, sessions and queue processes on the metadata and stores of package brokertest.
 package bridgetest
 
 import (
@@ -33,7 +33,7 @@ type Broker struct {
 	*amqp.Server
 	Meta   *brokertest.Metadata
 	Queues *brokertest.Queues
-	// Away has Local refuse connections.
+	// Away makes Local refuse connections to this broker.
 	Away atomic.Bool
 	// Site, if set, is what the broker announces as door.SiteProperty.
 	Site atomic.Pointer[string]
@@ -46,7 +46,7 @@ type Broker struct {
 // Password is what guest logs in with.
 const Password = "s3cret"
 
-// MaxMessageSize is that of every Broker.
+// MaxMessageSize is the largest message that a Broker accepts.
 const MaxMessageSize = 1 << 20
 
 // New starts a cluster of that name.
@@ -94,7 +94,8 @@ func start(t *testing.T, name string, capabilities ...string) *Broker {
 	return b
 }
 
-// Local is a bridge.Dialer's way to brokers. The user in the address names one: amqp://old@. Without a user it is the first.
+// Local returns a function for bridge.Dialer.Local that connects to the given brokers. The user in the address selects one by name, as in
+// amqp://old@. Without a user, the first is chosen.
 func Local(all ...*Broker) func(ctx context.Context, user, password string) (net.Conn, error) {
 	return func(_ context.Context, user, _ string) (net.Conn, error) {
 		for i, b := range all {
@@ -147,7 +148,7 @@ type connection struct{ *session.Session }
 
 func (connection) UpdateSecret(context.Context, string, string) error { return nil }
 
-// node is alone in its cluster, and never short of anything.
+// node implements session.Node for a single node that has no resource limits.
 type node struct{ *brokertest.Metadata }
 
 func (node) Calm() <-chan struct{}                                               { return nil }

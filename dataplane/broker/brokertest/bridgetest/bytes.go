@@ -21,7 +21,7 @@ func (b *Broker) Outbound() *amqpclient.Channel {
 	return ch
 }
 
-// Send publishes messages as they are, and lets things settle.
+// Send publishes messages with their encoded properties unchanged, and then calls Settle.
 func (b *Broker) Send(all ...amqpclient.Content) {
 	b.t.Helper()
 	ch := b.Outbound()
@@ -32,7 +32,7 @@ func (b *Broker) Send(all ...amqpclient.Content) {
 	Settle()
 }
 
-// Take returns the next message of a queue as it is.
+// Take removes and returns the next message of a queue, with its encoded properties unchanged.
 func (b *Broker) Take(queue string) amqpclient.Content {
 	b.t.Helper()
 	ch := b.Outbound()
@@ -46,8 +46,8 @@ func (b *Broker) Take(queue string) amqpclient.Content {
 	return d.Content
 }
 
-// Awkward are encoded properties that client libraries change or cannot read: every property with an empty value; every field type, out of
-// order and with a name twice; a long array; deep nesting; and more than a frame holds.
+// Awkward returns encoded properties that client libraries change or cannot read: every property with an empty value; every field type, out
+// of order and with a name twice; a long array; deep nesting; and more than a frame holds.
 func Awkward() [][]byte {
 	sized := func(text string) string { return string(binary.BigEndian.AppendUint32(nil, uint32(len(text)))) + text }
 	headers := func(entries string) []byte { return []byte("\x20\x00" + sized(entries)) }

@@ -20,7 +20,7 @@ func Check(t *testing.T, err error) {
 	}
 }
 
-// Says ends the test unless an error or a reason contains a text.
+// Says fails the test unless the text of got contains want.
 func Says(t *testing.T, got any, want string) {
 	t.Helper()
 	if !strings.Contains(fmt.Sprint(got), want) {
@@ -28,21 +28,21 @@ func Says(t *testing.T, got any, want string) {
 	}
 }
 
-// Pass lets virtual time go by, and returns when everybody waits.
+// Pass lets virtual time go by, and returns when all goroutines are blocked.
 func Pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// Settle gives time for whatever does not wait to be tried again.
+// Settle lets enough virtual time pass for all work that is not waiting for a long retry.
 func Settle() { Pass(1100 * time.Millisecond) }
 
-// Full are the arguments of a queue that refuses more than n messages.
+// Full returns the arguments of a queue that refuses more than n messages.
 func Full(n int) amqp.Table {
 	return amqp.Table{"x-max-length": int64(n), "x-overflow": "reject-publish"}
 }
 
-// Limited are the arguments of a queue that drops a message which it gets back more than n times.
+// Limited returns the arguments of a queue that drops a message after it was requeued more than n times.
 func Limited(n int) amqp.Table {
 	return amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": int64(n)}
 }
@@ -88,7 +88,7 @@ func (b *Broker) Delete(queue string) {
 	b.Meta.Must(&state.DeleteQueue{Vhost: "/", Name: queue, ID: b.ID(queue)})
 }
 
-// Publish sends a message for each letter of bodies, and lets things settle.
+// Publish sends a message for each byte of bodies, and then calls Settle.
 func (b *Broker) Publish(exchange, key, bodies string) {
 	b.t.Helper()
 	b.Do(func(ch *amqp.Channel) error {
@@ -121,7 +121,7 @@ func (b *Broker) ID(queue string) (id uint64) {
 	return id
 }
 
-// Holds ends the test unless a queue has just these messages, delivered or not.
+// Holds fails the test unless the bodies of a queue's messages, delivered or not, spell bodies.
 func (b *Broker) Holds(queue, bodies string) {
 	b.t.Helper()
 	synctest.Wait()

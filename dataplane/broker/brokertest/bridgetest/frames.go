@@ -53,7 +53,7 @@ func (b *Broker) Log() string {
 // Frames speaks AMQP 1.0 frame by frame and without SASL, as a client or as a broker.
 type Frames struct {
 	net.Conn
-	// Payload is that of the frame that was heard last.
+	// Payload is the payload of the last frame received.
 	Payload []byte
 
 	t     *testing.T
@@ -74,7 +74,7 @@ func ReadFrame10(r io.Reader) ([]byte, error) {
 	return b, err
 }
 
-// Speak sends the protocol header. The connection is closed with the test.
+// Speak wraps a connection in Frames, and sends the protocol header. The connection is closed with the test.
 func Speak(t *testing.T, nc net.Conn) *Frames {
 	f := &Frames{Conn: nc, t: t, heard: make(chan []byte, 1000)}
 	go func() {
@@ -117,7 +117,7 @@ func (f *Frames) Transfer(t amqp10wire.Transfer, sections ...amqp10wire.Describe
 	f.write(append(amqp10wire.AppendFrame(nil, 0, &t, len(payload)), payload...))
 }
 
-// Listen passes over frames of other types. It reports false if the connection ends, or is quiet for a second.
+// Listen returns the next frame of type P, and skips frames of other types. ok is false if the connection ends, or is quiet for a second.
 func Listen[P amqp10wire.Performative](f *Frames) (wanted P, ok bool) {
 	for !ok {
 		var b []byte
@@ -171,5 +171,5 @@ func Delivery(id uint32) amqp10wire.Transfer {
 	return amqp10wire.Transfer{DeliveryID: amqp10wire.Some(id)}
 }
 
-// Data is a body.
+// Data returns a data section with the text as its body.
 func Data(text string) amqp10wire.Described { return amqp10wire.KindData.Of([]byte(text)) }

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// Demand is queuehost.Host's.
+// Demand returns a queue's demand for messages, as queuehost.Host.Demand does.
 func (q *Queues) Demand(ctx context.Context, id uint64) (queue.Demand, error) {
 	answer := make(chan queue.Demand, 1)
 	q.post(func() {

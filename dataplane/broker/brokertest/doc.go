@@ -1,5 +1,5 @@
-// Package brokertest is a cluster without processes, for the tests of the broker's parts.
+// Package brokertest simulates a cluster within one test process, for the tests of the broker's parts.
 //
-// Metadata decides every command at once, with the state machine that real nodes run. Queues runs the real queue process of each queue,
-// on messages in memory; a test decides when they are durable.
+// Metadata applies every command at once, with the state machine that real nodes run. Queues runs the real queue process of each queue, on
+// messages in memory; a test decides when they become durable.
 package brokertest

@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/link"
 )
 
-// Cookie is that of the nodes that Links makes.
+// Cookie is the cluster cookie of the links that NewLink makes.
 const Cookie = "the cookie of the tests"
 
 // NewLink makes the links of one node in its first incarnation, which listens on the loopback interface, until the test ends.
@@ -41,7 +41,7 @@ func Connect(t testing.TB, nodes ...*link.Transport) {
 	}
 }
 
-// Until returns when a condition holds, which is looked at every few milliseconds. The test fails if it does not within 20 seconds.
+// Until polls a condition every few milliseconds until it holds. The test fails if that takes more than 20 seconds.
 func Until(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !holds(); time.Sleep(2 * time.Millisecond) {

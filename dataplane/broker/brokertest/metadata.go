@@ -8,15 +8,15 @@ import (
 	"warren/metadata/state"
 )
 
-// Self is the node that tests are about, in its first incarnation.
+// Self is the name of the node under test, which runs in its first incarnation.
 const Self = "rabbit@a"
 
-// Metadata is the metadata of a cluster of one node, or more: commands are applied in the order in which they come. All methods
-// may be called from any goroutine.
+// Metadata is the in-memory metadata of a test cluster. It applies commands at once, in the order in which they come, without Raft. All
+// methods may be called from any goroutine.
 type Metadata struct {
 	t testing.TB
 
-	applying  sync.Mutex // one command at a time; before mu
+	applying  sync.Mutex // serialises the commands; taken before mu
 	followers []func(index uint64, changes []state.Change)
 	refuse    func(state.Command) error
 
@@ -43,7 +43,7 @@ func (m *Metadata) Follow(f func(index uint64, changes []state.Change)) {
 	m.followers = append(m.followers, f)
 }
 
-// Fail has Propose return what f says of a command, unless that is nil; f nil ends it.
+// Fail injects failures: Propose returns f's error for a command, unless that is nil. A nil f ends the injection.
 func (m *Metadata) Fail(f func(state.Command) error) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -67,10 +67,10 @@ func (m *Metadata) Applied() uint64 {
 // CatchUp returns at once: these metadata are never behind.
 func (m *Metadata) CatchUp(context.Context) error { return nil }
 
-// MadeAt is the newest command, whatever it has made.
+// MadeAt returns the index of the newest command, whatever the route.
 func (m *Metadata) MadeAt(state.Route) uint64 { return m.Applied() }
 
-// RightsChanged takes every command for a revocation.
+// RightsChanged returns the index of the newest command, as if every command revoked a permission.
 func (m *Metadata) RightsChanged() uint64 { return m.Applied() }
 
 // Refresh returns at once, as CatchUp does.
@@ -108,7 +108,7 @@ func (m *Metadata) Propose(_ context.Context, cmd state.Command) (state.Result, 
 	return r, r.Refusal()
 }
 
-// Must executes a command that cannot be refused.
+// Must executes a command, and fails the test if it is refused.
 func (m *Metadata) Must(cmd state.Command) state.Result {
 	m.t.Helper()
 	r, err := m.Propose(context.Background(), cmd)

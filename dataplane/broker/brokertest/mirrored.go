@@ -15,7 +15,8 @@ func (m *Metadata) SetPolicy(pattern, definition string) {
 	m.Must(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: pattern, Pattern: pattern, ApplyTo: policy.ApplyToQueues, Definition: d}})
 }
 
-// Declare makes a durable queue whose master is on a node, with synchronised mirrors on others, for which there has to be a policy.
+// Declare makes a durable queue with its master on one node, and synchronised mirrors on others. A policy that mirrors the queue must
+// exist.
 func (m *Metadata) Declare(name, master string, mirrors ...string) *state.Queue {
 	m.t.Helper()
 	id := m.Must(&state.DeclareQueue{Vhost: "/", Name: name, Durable: true, Node: master, Owner: state.Owner{Node: master, Incarnation: 1, Connection: 1}}).Queue

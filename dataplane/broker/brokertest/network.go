@@ -26,7 +26,7 @@ type address string
 func (a address) Network() string { return "tcp" }
 func (a address) String() string  { return string(a) }
 
-// Listen makes an address known.
+// Listen opens an in-memory listener at an address.
 func (n *Network) Listen(_, addr string) (net.Listener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

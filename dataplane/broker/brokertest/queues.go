@@ -16,21 +16,21 @@ import (
 	"warren/metadata/state"
 )
 
-// Queues is the masters of all queues of a cluster. It has the methods that queueproxy asks of a node.
+// Queues runs the masters of all queues of a test cluster, as events on one goroutine. It implements queueproxy.Node.
 type Queues struct {
 	t    testing.TB
 	meta *Metadata
 
-	masters map[backingqueue.ID]*master // of the goroutine that runs events
-	lost    string                      // a node that nothing reaches
-	stepped bool                        // the test runs them
+	masters map[backingqueue.ID]*master // used only by the goroutine that runs the events
+	lost    string                      // a node at which no message arrives; see Lose
+	stepped bool                        // the test runs the events, with Step
 
 	mu      sync.Mutex
 	events  []func()
-	kick    chan struct{} // has room for one
+	kick    chan struct{} // signals new events; has a buffer of one
 	deliver func(from protocol.NodeID, id backingqueue.ID, m protocol.Message)
 	letters map[backingqueue.OriginID]protocol.Code
-	news    *sync.Cond // of letters
+	news    *sync.Cond // signals an answer in letters
 }
 
 type master struct {
@@ -55,14 +55,14 @@ func NewQueues(m *Metadata, deliver func(from protocol.NodeID, id backingqueue.I
 	return q
 }
 
-// NewSteppedQueues is NewQueues for a test of one goroutine: the queues do nothing but in Step.
+// NewSteppedQueues is NewQueues for a test with one goroutine. The queues run only within Step.
 func NewSteppedQueues(m *Metadata, deliver func(from protocol.NodeID, id backingqueue.ID, m protocol.Message)) *Queues {
 	q := newQueues(m, deliver)
 	q.stepped = true
 	return q
 }
 
-// Step has the queues handle the oldest message or change that waits; false: there is none.
+// Step has the queues handle the oldest pending message or change. It returns false if there is none.
 func (q *Queues) Step() bool {
 	q.mu.Lock()
 	if len(q.events) == 0 {
@@ -95,13 +95,13 @@ func newQueues(m *Metadata, deliver func(from protocol.NodeID, id backingqueue.I
 	return q
 }
 
-// Hold keeps what a queue is given from becoming durable: publishes are not confirmed. Release ends it.
+// Hold keeps a queue's changes from becoming durable, so that publishes are not confirmed, until Release.
 func (q *Queues) Hold(id uint64) { q.do(id, func(m *master) { m.store.held = true }) }
 
-// Release makes everything durable.
+// Release ends a Hold, and makes the queue's changes durable.
 func (q *Queues) Release(id uint64) { q.do(id, func(m *master) { m.store.held = false }) }
 
-// Lose has nothing arrive at the masters on a node from now on.
+// Lose drops all messages to the masters on a node from now on.
 func (q *Queues) Lose(node string) { q.post(func() { q.lost = node }) }
 
 // Len is how many messages a queue holds, delivered or not.
@@ -110,7 +110,7 @@ func (q *Queues) Len(id uint64) (n int) {
 	return n
 }
 
-// Bodies are those of the messages that a queue holds and that are durable, in their order.
+// Bodies returns the bodies of a queue's durable messages, in order.
 func (q *Queues) Bodies(id uint64) (bodies []string) {
 	q.do(id, func(m *master) {
 		for _, seq := range m.store.Seqs {
@@ -176,7 +176,7 @@ func (q *Queues) run(stop <-chan struct{}) {
 	}
 }
 
-// assign makes the master of a queue, or a new one if another node has become master or the queue is down.
+// assign creates the master of a queue. It replaces the master if another node has become master, and removes it if the queue is down.
 func (q *Queues) assign(r *state.Queue) {
 	id := backingqueue.ID(r.ID)
 	at, running := r.MasterMember()
@@ -211,7 +211,7 @@ func (q *Queues) check(err error) {
 	}
 }
 
-// settle carries out what a queue process says until it has nothing more to say.
+// settle flushes a queue process and carries out its outputs, until it has no more work.
 func (q *Queues) settle(m *master) {
 	for again := true; again; {
 		m.store.persist()

@@ -2,7 +2,8 @@ package brokertest
 
 import "warren/metadata/state"
 
-// StandIn lets the node of a queue's only mirror fail, and has a temporary stand-in join without the backlog. It returns the record.
+// StandIn declares the node of a queue's only mirror down, and has a temporary stand-in join without the backlog. It returns the queue's
+// record.
 func (m *Metadata) StandIn(queue uint64) *state.Queue {
 	m.t.Helper()
 	mirrors, _ := m.Queue(queue).Mirrors()

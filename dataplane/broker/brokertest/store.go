@@ -11,12 +11,12 @@ type store struct {
 	queuetest.Contents
 	events  queue.Events
 	epoch   uint64
-	held    bool     // nothing becomes durable
-	changes []func() // what is to be told once they are durable
+	held    bool     // while set, nothing becomes durable
+	changes []func() // the notifications to send once their changes are durable
 
-	durable uint64 // the lowest that is not
+	durable uint64 // the lowest position that is not durable
 	op      queue.Op
-	numbers map[backingqueue.OriginID]uint64 // the newest of each
+	numbers map[backingqueue.OriginID]uint64 // the newest publish number of each origin
 }
 
 func newStore(e queue.Events, epoch uint64) *store {

@@ -64,8 +64,8 @@ func (s *Service) answerAwaitRetained(ctx context.Context, q awaitRetainedQuesti
 
 var errNoRoom = errors.New("retained messages have no room in memory at present")
 
-// Retained implements device's read of one page of retained messages for door.Device. A page within memory.Allowance is returned at once.
-// For a larger page the table first reports the size, so that the memory is reserved before the page is read.
+// Retained implements door.Device. It reads one page of retained messages. A page within memory.Allowance is returned at once. For a larger
+// page the table first reports the size, so that the memory is reserved before the page is read.
 func (d *Device) Retained(
 	ctx context.Context, pattern, from string, mayWait bool,
 ) (page []*outgoing.Parked, next string, err error) {

@@ -11,9 +11,9 @@ import (
 )
 
 func TestServiceIsAskedAboutEachDevice(t *testing.T) {
-	var external []string
+	var asked []string
 	c := withService(t, time.Hour, func(r *http.Request) string {
-		external = append(external, r.URL.RequestURI())
+		asked = append(asked, r.URL.RequestURI())
 		return "allow"
 	})
 	for _, id := range []string{"one", "two", "one"} {
@@ -33,8 +33,8 @@ func TestServiceIsAskedAboutEachDevice(t *testing.T) {
 				"&variable_map.username=u&variable_map.vhost=v&vhost=v")
 	}
 	want = append(want, "/user?client_id=one&password=p&username=u&vhost=w", "/user?password=p&username=u")
-	if !slices.Equal(external, want) {
-		t.Errorf("the service was asked\n%q, want\n%q", external, want)
+	if !slices.Equal(asked, want) {
+		t.Errorf("the service was asked\n%q, want\n%q", asked, want)
 	}
 }
 

@@ -41,8 +41,8 @@ func (e *endings) mark() uint64 {
 // ForgetApprovals empties the cache, so that external services are asked again at each user's next login.
 func (c *Checker) ForgetApprovals() { c.memory.forget(func(string) bool { return true }) }
 
-// EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see amqp.Standing.
-// That includes the logins at a directory under another spelling of the name.
+// EndLogins ends the logins that a user has made so far, and drops the user's cached approvals; see door.Standing. That includes the logins
+// at an LDAP directory under another spelling of the name.
 func (c *Checker) EndLogins(user string) {
 	c.EndLoginsSpelled(user)
 	if name := directoryName(user); name != "" {
@@ -105,7 +105,7 @@ func foreignTags(a *Account) tagSource {
 	return func() []string { return tags }
 }
 
-// login implements amqp.Standing.
+// login implements door.Standing: it reports whether a login has been ended, and the user's current tags.
 type login struct {
 	endings *endings
 	user    string
@@ -115,7 +115,7 @@ type login struct {
 	inDirectory string
 }
 
-// Ended implements amqp.Standing.
+// Ended implements door.Standing.
 func (l *login) Ended() bool {
 	l.endings.mu.Lock()
 	defer l.endings.mu.Unlock()
@@ -124,7 +124,7 @@ func (l *login) Ended() bool {
 	return max(asTyped.number, inDirectory.number, l.endings.all) > l.mark
 }
 
-// Tags implements amqp.Standing.
+// Tags implements door.Standing.
 func (l *login) Tags() (all []string) {
 	for _, tags := range l.tags {
 		all = append(all, tags()...)

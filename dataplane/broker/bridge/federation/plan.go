@@ -36,7 +36,7 @@ func Ended(s *state.State, p *state.Parameter) (links []Link) {
 	for _, source := range p.Sources {
 		up, err := parameter.ParseUpstream(p.Name, source.Value, source.Member)
 		l := Link{Kind: state.KindExchange, VHost: p.Vhost, Name: source.Exchange, Upstream: up, Record: p, source: source}
-		if err == nil && !l.inUse(s) { // if it cannot be parsed, the node that recorded it can parse it
+		if err == nil && !l.inUse(s) { // the node that recorded it could parse it, even if this one cannot
 			links = append(links, l)
 		}
 	}

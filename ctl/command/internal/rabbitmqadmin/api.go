@@ -15,7 +15,7 @@ import (
 	"warren/dataplane/base/network/certhint"
 )
 
-// api sends requests to a node.
+// api sends requests to a node's HTTP API.
 type api struct {
 	base           string
 	user, password string
@@ -76,7 +76,7 @@ func tlsOf(o *options) (*tls.Config, error) {
 	return c, nil
 }
 
-// call sends a request and returns the answer. The error is what the user is told.
+// call sends a request and returns the response body. The error's text is ready to be shown to the user.
 func (a *api) call(verb, path, body string) (string, error) {
 	path = "/api/" + path
 	r, err := http.NewRequest(verb, a.base+path, strings.NewReader(body))

@@ -24,7 +24,7 @@ func commands() string {
 	for _, k := range kinds {
 		by := k.deletedBy
 		if by == nil {
-			by = need("name")
+			by = required("name")
 		}
 		fmt.Fprintf(&b, "  delete %s%s\n", k.name, describe(by))
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// lists are what can be listed: the path below /api, and the columns if none are named.
+// lists describes the objects that "list" accepts: their path below /api, and their default columns.
 var lists = []struct{ name, path, columns string }{
 	{"connections", "connections", "name,user,channels"}, {"channels", "channels", "name,user"}, {"consumers", "consumers", ""},
 	{"exchanges", "exchanges", "name,type"}, {"queues", "queues", "name,messages"}, {"bindings", "bindings", "source,destination,routing_key"},
@@ -19,56 +19,59 @@ var lists = []struct{ name, path, columns string }{
 // inVHost are the lists that --vhost restricts.
 var inVHost = []string{"exchanges", "queues", "bindings", "policies", "operator_policies", "consumers"}
 
-// argument is one that a command takes as NAME=VALUE. usual is its JSON if it is not given; empty: it is left out.
+// argument describes a NAME=VALUE argument of a command. usual is its default as JSON; if that is empty, an argument that is not given is
+// omitted.
 type argument struct {
-	name   string
-	needed bool
-	usual  string
+	name         string
+	needed       bool
+	defaultValue string
 }
 
-// need and may make lists of arguments.
-func need(names ...string) (all []argument) {
+// required returns required arguments with the given names.
+func required(names ...string) (all []argument) {
 	for _, n := range names {
 		all = append(all, argument{n, true, ""})
 	}
 	return all
 }
 
-func may(namesAndValues ...string) (all []argument) {
+// optional returns optional arguments, from pairs of a name and a default as JSON.
+func optional(namesAndValues ...string) (all []argument) {
 	for i := 0; i < len(namesAndValues); i += 2 {
 		all = append(all, argument{namesAndValues[i], false, namesAndValues[i+1]})
 	}
 	return all
 }
 
-// kinds are the things that can be declared and deleted. deletedBy is nil if the name is enough.
+// kinds describes the objects that can be declared and deleted: their path below /api, and the arguments of both commands. deletedBy is nil
+// if the name is enough.
 var kinds = []struct {
 	name, path          string
 	declared, deletedBy []argument
 }{
-	{"exchange", "exchanges/{vhost}/{name}", slices.Concat(need("name", "type"), may("auto_delete", `"false"`, "durable", `"true"`, "internal", `"false"`, "arguments", "{}")), nil},
-	{"queue", "queues/{vhost}/{name}", slices.Concat(need("name"), may("auto_delete", `"false"`, "durable", `"true"`, "arguments", "{}", "node", "", "queue_type", "")), nil},
+	{"exchange", "exchanges/{vhost}/{name}", slices.Concat(required("name", "type"), optional("auto_delete", `"false"`, "durable", `"true"`, "internal", `"false"`, "arguments", "{}")), nil},
+	{"queue", "queues/{vhost}/{name}", slices.Concat(required("name"), optional("auto_delete", `"false"`, "durable", `"true"`, "arguments", "{}", "node", "", "queue_type", "")), nil},
 	{"binding", "bindings/{vhost}/e/{source}/{kind}/{destination}",
-		slices.Concat(need("source", "destination"), may("destination_type", `"queue"`, "routing_key", `""`, "arguments", "{}")),
-		slices.Concat(need("source", "destination_type", "destination"), may("properties_key", `"~"`))},
-	{"vhost", "vhosts/{name}", slices.Concat(need("name"), may("tracing", "")), nil},
-	{"user", "users/{name}", slices.Concat(need("name", "tags"), may("password", "", "password_hash", "", "hashing_algorithm", "")), nil},
-	{"permission", "permissions/{vhost}/{user}", need("vhost", "user", "configure", "write", "read"), need("vhost", "user")},
-	{"parameter", "parameters/{component}/{vhost}/{name}", need("component", "name", "value"), need("component", "name")},
-	{"policy", "policies/{vhost}/{name}", slices.Concat(need("name", "pattern", "definition"), may("priority", "0", "apply-to", "")), nil},
-	{"operator_policy", "operator-policies/{vhost}/{name}", slices.Concat(need("name", "pattern", "definition"), may("priority", "0", "apply-to", "")), nil},
-	{"vhost_limit", "vhost-limits/{vhost}/{name}", need("vhost", "name", "value"), need("vhost", "name")},
+		slices.Concat(required("source", "destination"), optional("destination_type", `"queue"`, "routing_key", `""`, "arguments", "{}")),
+		slices.Concat(required("source", "destination_type", "destination"), optional("properties_key", `"~"`))},
+	{"vhost", "vhosts/{name}", slices.Concat(required("name"), optional("tracing", "")), nil},
+	{"user", "users/{name}", slices.Concat(required("name", "tags"), optional("password", "", "password_hash", "", "hashing_algorithm", "")), nil},
+	{"permission", "permissions/{vhost}/{user}", required("vhost", "user", "configure", "write", "read"), required("vhost", "user")},
+	{"parameter", "parameters/{component}/{vhost}/{name}", required("component", "name", "value"), required("component", "name")},
+	{"policy", "policies/{vhost}/{name}", slices.Concat(required("name", "pattern", "definition"), optional("priority", "0", "apply-to", "")), nil},
+	{"operator_policy", "operator-policies/{vhost}/{name}", slices.Concat(required("name", "pattern", "definition"), optional("priority", "0", "apply-to", "")), nil},
+	{"vhost_limit", "vhost-limits/{vhost}/{name}", required("vhost", "name", "value"), required("vhost", "name")},
 }
 
-// inJSON are the arguments that are written as JSON; all others are texts.
+// inJSON lists the arguments whose value the user writes as JSON. All other arguments are strings.
 var inJSON = []string{"arguments", "value", "definition", "priority", "properties"}
 
 // readArguments reads NAME=VALUE words.
 func readArguments(words []string, known []argument) (object, error) {
 	given := object{}
 	for _, a := range known {
-		if a.usual != "" {
-			given[a.name] = json.RawMessage(a.usual)
+		if a.defaultValue != "" {
+			given[a.name] = json.RawMessage(a.defaultValue)
 		}
 	}
 	for _, word := range words {
@@ -96,18 +99,19 @@ func readArguments(words []string, known []argument) (object, error) {
 }
 
 func quoted(text string) json.RawMessage {
-	b, _ := json.Marshal(text) // a text always has an encoding
+	b, _ := json.Marshal(text) // encoding a string cannot fail
 	return b
 }
 
-// text is an argument that is one.
+// text returns the value of a string argument.
 func (o object) text(name string) string {
 	var s string
-	_ = json.Unmarshal(o[name], &s) // all but those in inJSON are texts
+	_ = json.Unmarshal(o[name], &s) // all arguments outside inJSON are strings
 	return s
 }
 
-// pathOf fills a path in.
+// pathOf replaces each {name} in a path with the argument of that name. {kind} becomes the first letter of a binding's destination type,
+// and {vhost} defaults to vhost.
 func pathOf(path string, given object, vhost string) string {
 	var out []string
 	for part := range strings.SplitSeq(path, "/") {

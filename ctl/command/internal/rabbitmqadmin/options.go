@@ -16,21 +16,21 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// options are those of the command line, with what a configuration file and the defaults add.
+// options holds the parsed command line, completed from the configuration file and the defaults.
 type options struct {
 	set    *pflag.FlagSet
 	text   map[string]*string
 	quiet  bool
 	format string
 	sort   string
-	down   bool // sort the other way round
+	down   bool // reverse the sort order
 	depth  int
 	limit  time.Duration
 	words  []string
 }
 
-// given are the options that a configuration file may have too, under the same name with _ for -.
-var given = []struct{ name, short, usual, about string }{
+// given lists the string options that a configuration file may also set, under the same name with _ for -.
+var given = []struct{ name, short, defaultValue, about string }{
 	{"host", "H", "localhost", "host"},
 	{"port", "P", "15672", "port"},
 	{"path-prefix", "", "", "path prefix before /api"},
@@ -47,14 +47,14 @@ func newOptions() *options {
 	o := &options{set: pflag.NewFlagSet("rabbitmqadmin", pflag.ContinueOnError), text: map[string]*string{}}
 	f := o.set
 	f.SortFlags = false
-	f.SetOutput(io.Discard) // errors are told by the caller
+	f.SetOutput(io.Discard) // the caller reports errors
 	f.Usage = func() {}
 	f.StringP("config", "c", "", "configuration file (~/.rabbitmqadmin.conf)")
 	f.StringP("node", "N", "", "section of the configuration file (default)")
 	for _, g := range given {
-		o.text[g.name] = f.StringP(g.name, g.short, g.usual, g.about)
+		o.text[g.name] = f.StringP(g.name, g.short, g.defaultValue, g.about)
 	}
-	_ = f.MarkHidden("declare-vhost") // it exists
+	_ = f.MarkHidden("declare-vhost") // cannot fail: the flag is defined above
 	o.text["base-uri"] = f.StringP("base-uri", "U", "", "URI of the HTTP API, instead of host, port and prefix")
 	f.BoolVarP(&o.quiet, "quiet", "q", false, "suppress status messages")
 	f.BoolP("ssl", "s", false, "use TLS")
@@ -103,18 +103,18 @@ func readOptions(args []string) (*options, error) {
 }
 
 func (o *options) flag(name string) bool {
-	on, _ := o.set.GetBool(name) // it exists
+	on, _ := o.set.GetBool(name) // cannot fail: callers name defined flags
 	return on
 }
 
-// configure fills in from the configuration file what the command line does not say.
+// configure sets from the configuration file the options that the command line does not set.
 func (o *options) configure() error {
 	file, node := o.set.Lookup("config").Value.String(), o.set.Lookup("node").Value.String()
 	path := file
 	if path == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return nil // there is no such file then
+			return nil // no home directory, so no default file
 		}
 		path = filepath.Join(home, ".rabbitmqadmin.conf")
 	}
@@ -154,7 +154,8 @@ func (o *options) configure() error {
 	return nil
 }
 
-// comment begins with a # that follows white space or starts its line, so a password may contain that character.
+// comment matches a comment in the configuration file. Its # must follow white space or start the line, so that a password may contain that
+// character.
 var comment = regexp.MustCompile(`(^|\s)#.*`)
 
 // readSection reads the lines NAME = VALUE below [section].

@@ -12,7 +12,7 @@ import (
 	"warren/ctl/admin/format"
 )
 
-// formats write a list; nil: they write the answer itself.
+// formats maps each value of --format to the function that renders rows. A nil function means that the API's JSON is printed instead.
 var formats = map[string]func(columns []string, rows [][]string) string{
 	"table": table, "long": longForm, "tsv": separated, "kvp": pairs, "bash": names, "raw_json": nil, "pretty_json": nil,
 }
@@ -24,7 +24,7 @@ func isFormat(name string) bool {
 	return ok
 }
 
-// render writes an answer as the user wants it.
+// render formats a JSON response in the output format that the user chose.
 func (o *options) render(text string, columns []string) (string, error) {
 	switch o.format {
 	case "raw_json":
@@ -49,10 +49,10 @@ func (o *options) render(text string, columns []string) (string, error) {
 		return "", err
 	case len(rows) == 0:
 		return "No items", nil
-	case o.format == "tsv" && o.quiet: // scripts take each line for an item
+	case o.format == "tsv" && o.quiet: // no header, because scripts treat each line as an item
 		return separated(rows[0], rows[1:]), nil
 	}
-	if o.format == "table" || o.format == "long" { // programs read the others
+	if o.format == "table" || o.format == "long" { // the other formats are read by programs and stay unescaped
 		columns = escape(columns, rows)
 	}
 	return formats[o.format](columns, rows), nil
@@ -76,9 +76,10 @@ func escape(columns []string, rows [][]string) (escaped []string) {
 	return escaped
 }
 
-// object is one with its values as they came.
+// object is a JSON object whose values are not decoded.
 type object map[string]json.RawMessage
 
+// rowsOf turns a JSON list or object into rows. If no columns are named, it shows all fields, with the identifying ones first.
 func rowsOf(text string, columns []string, depth int) (shown []string, rows [][]string, err error) {
 	var all []object
 	if strings.HasPrefix(text, "{") {
@@ -119,7 +120,7 @@ func rowsOf(text string, columns []string, depth int) (shown []string, rows [][]
 	return columns, rows, nil
 }
 
-// flatten puts nested values under paths with dots.
+// flatten stores the values of o as text, with nested values under dotted names, down to the given depth.
 func flatten(to map[string]string, o object, depth int, prefix string) {
 	for key, raw := range o {
 		var inner object
@@ -150,7 +151,7 @@ func flatten(to map[string]string, o object, depth int, prefix string) {
 	}
 }
 
-// plain is a value as RabbitMQ's tool, which is written in Python, prints it.
+// plain formats a value as RabbitMQ's tool, which is written in Python, prints it.
 func plain(raw json.RawMessage) string {
 	var text string
 	switch {

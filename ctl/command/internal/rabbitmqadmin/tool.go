@@ -13,12 +13,12 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// Run runs a command line without its first word, and returns the exit status: 0, or 1 with the reason on stderr. version is RabbitMQ's that
-// the tool is compatible with.
+// Run executes the arguments of rabbitmqadmin and returns the exit status: 0, or 1 with the reason on stderr. version is the RabbitMQ
+// version with which the tool is compatible.
 func Run(args []string, stdin io.Reader, stdout, stderr io.Writer, version string) int {
 	text, err := run(args, stdin, version)
 	if err != nil {
-		_, _ = fmt.Fprintf(stderr, "%s\n\n", strings.TrimRight(err.Error(), "\n")) // nobody is left to be told
+		_, _ = fmt.Fprintf(stderr, "%s\n\n", strings.TrimRight(err.Error(), "\n")) // there is nowhere to report a failed write
 		return 1
 	}
 	if text != "" {
@@ -32,7 +32,7 @@ func usagef(format string, args ...any) error {
 	return fmt.Errorf("\nERROR: "+format+"\n\nrabbitmqadmin --help for help", args...)
 }
 
-// tool is one run.
+// tool is the state of one invocation. It has a method for each subcommand, which returns the text to print.
 type tool struct {
 	*options
 	api   *api
@@ -70,7 +70,7 @@ func run(args []string, stdin io.Reader, version string) (string, error) {
 	return action(o.words[1:])
 }
 
-// said is what a change that succeeded tells.
+// said returns the status message of a change, or no message under --quiet.
 func (t *tool) said(text string, err error) (string, error) {
 	if t.quiet {
 		text = ""
@@ -78,7 +78,7 @@ func (t *tool) said(text string, err error) (string, error) {
 	return text, err
 }
 
-// first takes the word that says what a command is about.
+// first splits off the word that names the kind of object, such as "queue" in "declare queue".
 func first(verb string, words []string) (string, []string, error) {
 	if len(words) == 0 {
 		return "", nil, usagef("Don't know how to %s None", verb)
@@ -189,7 +189,7 @@ func (t *tool) remove(words []string) (string, error) {
 		}
 		by := k.deletedBy
 		if by == nil {
-			by = need("name")
+			by = required("name")
 		}
 		given, err := readArguments(words, by)
 		if err != nil {
@@ -205,8 +205,9 @@ func (t *tool) remove(words []string) (string, error) {
 	return "", usagef("Don't know how to delete %s", what)
 }
 
-// named does something with one named thing.
-func (t *tool) named(verb, kind string, words []string, path func(name string) string, said string) (string, error) {
+// deleteNamed runs a command such as "purge queue name=…": it sends DELETE to the path of the named object, and returns said as the status
+// message.
+func (t *tool) deleteNamed(verb, kind string, words []string, path func(name string) string, said string) (string, error) {
 	what, words, err := first(verb, words)
 	if err != nil {
 		return "", err
@@ -214,7 +215,7 @@ func (t *tool) named(verb, kind string, words []string, path func(name string) s
 	if what != kind {
 		return "", usagef("Don't know how to %s %s", verb, what)
 	}
-	given, err := readArguments(words, need("name"))
+	given, err := readArguments(words, required("name"))
 	if err != nil {
 		return "", err
 	}
@@ -223,11 +224,11 @@ func (t *tool) named(verb, kind string, words []string, path func(name string) s
 }
 
 func (t *tool) close(words []string) (string, error) {
-	return t.named("close", "connection", words, func(name string) string { return "connections/" + name }, "connection closed")
+	return t.deleteNamed("close", "connection", words, func(name string) string { return "connections/" + name }, "connection closed")
 }
 
 func (t *tool) purge(words []string) (string, error) {
-	return t.named("purge", "queue", words, func(name string) string {
+	return t.deleteNamed("purge", "queue", words, func(name string) string {
 		return "queues/" + url.PathEscape(t.declareVHost()) + "/" + name + "/contents"
 	}, "queue purged")
 }
@@ -263,12 +264,12 @@ func (t *tool) load(words []string) (string, error) {
 	}
 	_, err = t.api.call("POST", t.definitions(), string(text))
 	return t.said(fmt.Sprintf("Uploaded definitions from %q to %s. The import process may take some time. Consult server logs to track progress.",
-		*t.text["host"], words[0]), err) // RabbitMQ's tool has the two the wrong way round, too
+		*t.text["host"], words[0]), err) // host and file are swapped, as in RabbitMQ's tool
 }
 
 func (t *tool) publish(words []string) (string, error) {
-	given, err := readArguments(words, slices.Concat(need("routing_key"),
-		may("payload", "", "properties", "{}", "exchange", `"amq.default"`, "payload_encoding", `"string"`)))
+	given, err := readArguments(words, slices.Concat(required("routing_key"),
+		optional("payload", "", "properties", "{}", "exchange", `"amq.default"`, "payload_encoding", `"string"`)))
 	if err != nil {
 		return "", err
 	}
@@ -292,8 +293,8 @@ func (t *tool) publish(words []string) (string, error) {
 }
 
 func (t *tool) get(words []string) (string, error) {
-	given, err := readArguments(words, slices.Concat(need("queue"),
-		may("count", `"1"`, "ackmode", `"ack_requeue_true"`, "payload_file", "", "encoding", `"auto"`)))
+	given, err := readArguments(words, slices.Concat(required("queue"),
+		optional("count", `"1"`, "ackmode", `"ack_requeue_true"`, "payload_file", "", "encoding", `"auto"`)))
 	if err != nil {
 		return "", err
 	}

@@ -13,12 +13,12 @@ import (
 	"warren/dataplane/broker/host/machine"
 )
 
-// internodeAddress is where the node believes that it listens for tools.
+// internodeAddress is the address on which the temporary node is configured to listen for tools. No real port is opened.
 const internodeAddress = "127.0.0.1:25672"
 
-// island is this computer without its network. Its listeners exist only in memory, and only the one for tools is ever
-// dialled.
-type island struct {
+// offlineMachine is a machine.Machine that cuts the temporary node of a backup rehearsal off from the network. Its listeners exist only in memory,
+// and only the one at internodeAddress can be dialled.
+type offlineMachine struct {
 	machine.Real
 
 	mu    sync.Mutex
@@ -26,7 +26,7 @@ type island struct {
 }
 
 // Listen implements machine.Machine.
-func (i *island) Listen(_ context.Context, _ net.ListenConfig, _, address string) (net.Listener, error) {
+func (i *offlineMachine) Listen(_ context.Context, _ net.ListenConfig, _, address string) (net.Listener, error) {
 	at, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (i *island) Listen(_ context.Context, _ net.ListenConfig, _, address string
 }
 
 // Dial implements machine.Machine.
-func (i *island) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+func (i *offlineMachine) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	i.mu.Lock()
 	l := i.tools
 	i.mu.Unlock()
@@ -97,7 +97,8 @@ type localConn struct{ net.Conn }
 func (localConn) LocalAddr() net.Addr  { return loopback }
 func (localConn) RemoteAddr() net.Addr { return loopback }
 
-// socketPair has buffers, which net.Pipe lacks: both ends of a handshake may write at once.
+// socketPair returns the two ends of a local connection. Unlike net.Pipe it has buffers, which are needed because both ends of a handshake
+// may write at once.
 func socketPair() (near, far net.Conn, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package rehearsal runs the temporary node of warren backup rehearse inside the tool's process. The node opens no port
-// and reaches nobody: its only connections are socket pairs with the tool.
+// Package rehearsal runs the temporary node into which "warren backup rehearse" restores a backup as a test. The node runs inside the
+// tool's process, opens no port and reaches no other host: its only connections are socket pairs with the tool.
 package rehearsal
 
 import (
@@ -40,9 +40,9 @@ var ErrNoRoom = errors.New("not enough free space")
 // Options of Start.
 type Options struct {
 	Run launch.Run
-	// Parent is the directory in which the node gets its own.
+	// Parent is the directory in which the node's own directory is created.
 	Parent string
-	// Bytes is how much of messages it has to hold.
+	// Bytes is the total size of the messages that the node must hold.
 	Bytes   int64
 	Version string
 	// Log gets the node's errors.
@@ -54,10 +54,10 @@ type Node struct {
 	dir     string
 	owner   *os.File
 	cookie  []byte
-	machine *island
+	machine *offlineMachine
 	stop    context.CancelFunc
 	done    chan struct{}
-	err     error // of Run, once done is closed
+	err     error // result of Run, valid once done is closed
 }
 
 // Start returns when a new node serves. It first removes the directories that killed rehearsals have left in the parent.
@@ -66,7 +66,7 @@ func Start(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := checkRoom(o.Parent, o.Bytes); err != nil {
 		return nil, err
 	}
-	n := &Node{cookie: []byte(rand.Text()), machine: &island{}, done: make(chan struct{})}
+	n := &Node{cookie: []byte(rand.Text()), machine: &offlineMachine{}, done: make(chan struct{})}
 	if n.dir, n.owner, err = makeDir(o.Parent); err != nil {
 		return nil, fmt.Errorf("make a directory for the temporary node: %w", err)
 	}
@@ -101,7 +101,8 @@ func checkRoom(dir string, messages int64) error {
 	return nil
 }
 
-// makeDir gives the owner's file its name only when it is locked, so that no other rehearsal sweeps the directory away.
+// makeDir creates the node's directory and locks its ownerFile. The file gets that name only once it is locked, so that another rehearsal's
+// sweep cannot remove the directory.
 func makeDir(parent string) (dir string, owner *os.File, err error) {
 	if parent, err = filepath.Abs(parent); err != nil {
 		return "", nil, err
@@ -121,7 +122,7 @@ func makeDir(parent string) (dir string, owner *os.File, err error) {
 	return dir, owner, nil
 }
 
-// sweep removes the directories whose owners have ended. Those of other users cannot be opened, and stay.
+// sweep removes the directories of rehearsals whose process has ended. Directories of other users cannot be opened, and stay.
 func sweep(parent string) {
 	entries, _ := os.ReadDir(parent) // checkRoom reports a bad parent
 	for _, e := range entries {
@@ -134,7 +135,7 @@ func sweep(parent string) {
 			continue
 		}
 		if unix.Flock(int(owner.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
-			_ = os.RemoveAll(dir) // what stays costs only room, which checkRoom sees
+			_ = os.RemoveAll(dir) // a leftover only uses space, which checkRoom accounts for
 		}
 		_ = owner.Close() // it was only read
 	}

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// WriteFile writes b to a file with mode 0600, also if the file exists with another mode. What is not a regular file, such as a
+// WriteFile writes b to a file with mode 0600, even if the file exists with another mode. A path that is not a regular file, such as a
 // terminal, keeps its mode.
 func WriteFile(path string, b []byte) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
@@ -17,7 +17,7 @@ func WriteFile(path string, b []byte) error {
 	info, err := f.Stat()
 	regular := err == nil && info.Mode().IsRegular()
 	if regular {
-		err = f.Chmod(0o600) // before anything is in it
+		err = f.Chmod(0o600) // before the secret is written
 	}
 	if err == nil {
 		_, err = f.Write(b)

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// bitnamiPlaces are the places at which compose files and the chart for Bitnami's image mount their volume. Each is followed by the
-// directory below it that has RabbitMQ's nodes.
+// bitnamiPlaces lists the mount points that compose files and the Helm chart use for the volume of Bitnami's image. Each is paired with the
+// subdirectory that holds RabbitMQ's node directories.
 var bitnamiPlaces = [][2]string{
 	{"bitnami", "rabbitmq/mnesia"},
 	{"bitnami/rabbitmq", "mnesia"},
@@ -33,8 +33,8 @@ func (l Layout) volumes() []string {
 	return slices.DeleteFunc(points, func(point string) bool { return !l.mounted(point) })
 }
 
-// bitnamiDirs are the directories that may have the nodes of a volume for Bitnami's image, also if that was first mounted at another of
-// those places.
+// bitnamiDirs returns the directories in which a volume for Bitnami's image may hold node directories. It tries every subdirectory of
+// bitnamiPlaces, because the volume may first have been mounted at another of those places.
 func (l Layout) bitnamiDirs() (dirs []string) {
 	for _, point := range l.volumes() {
 		for _, place := range bitnamiPlaces {

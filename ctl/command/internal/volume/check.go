@@ -15,7 +15,7 @@ import (
 // IgnoreVariable, if it is "true", lets a new node start beside RabbitMQ's data.
 const IgnoreVariable = "WARREN_IGNORE_RABBITMQ_DATA"
 
-// ClosedError is a directory that the node's user may not use.
+// ClosedError reports a directory that the node's user has no permission to use.
 type ClosedError struct{ Dir string }
 
 // Error implements error.
@@ -23,14 +23,15 @@ func (e *ClosedError) Error() string {
 	return fmt.Sprintf("user %d may not use the directory %s", os.Getuid(), e.Dir)
 }
 
-// Check refuses a start that cannot store its data (*ClosedError), and one that would pass for the RabbitMQ whose
-// volume it has.
+// Check refuses a start if the node cannot access its directories (*ClosedError). Unless ignoreRabbitMQ is set, it also refuses a new node
+// on a volume with RabbitMQ's data, because the empty node would be mistaken for that RabbitMQ.
 func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	own := l.DataDir(node)
-	// A new container of RabbitMQ would start empty beside the data of a made-up host name, too. Notes tells of them.
+	// Data under another generated host name do not prevent the start, since a new RabbitMQ container would ignore them too. Notes reports
+	// them.
 	found := slices.DeleteFunc(l.ofRabbitMQ(), func(dir string) bool {
 		_, host, _ := strings.Cut(filepath.Base(dir), "@")
-		return dir != l.rabbitDir(node) && madeUpHost.MatchString(host)
+		return dir != l.rabbitDir(node) && generatedHost.MatchString(host)
 	})
 	if len(found) > 0 && !isWarren(own) && !ignoreRabbitMQ {
 		return fmt.Errorf("%s\nThe node does not start, because it would have none of those users, queues and messages. "+
@@ -40,27 +41,28 @@ func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	for !hasAny(existing, ".") && existing != filepath.Dir(existing) {
 		existing = filepath.Dir(existing)
 	}
-	if closed(existing, unix.W_OK) {
+	if accessDenied(existing, unix.W_OK) {
 		return &ClosedError{existing}
 	}
 	if isWarren(own) {
 		return nil
 	}
-	// What the node cannot look into may hold its data.
+	// An unreadable directory may hide the node's data, so the node must not start empty.
 	places := []string{filepath.Join(l.Home, ownDir), l.newBase(node)}
 	if !ignoreRabbitMQ {
 		places = append(places, l.mnesia(), l.BitnamiDir())
 	}
 	named := slices.DeleteFunc(children(places...), func(dir string) bool { return !strings.Contains(filepath.Base(dir), "@") })
 	for _, dir := range append(places, named...) {
-		if closed(dir, unix.R_OK) {
+		if accessDenied(dir, unix.R_OK) {
 			return &ClosedError{dir}
 		}
 	}
 	return nil
 }
 
-func closed(dir string, right uint32) bool {
+// accessDenied reports whether the user lacks permission to enter dir with the given access right.
+func accessDenied(dir string, right uint32) bool {
 	return errors.Is(unix.Access(dir, right|unix.X_OK), fs.ErrPermission)
 }
 
@@ -68,13 +70,13 @@ func (l Layout) ofRabbitMQ() []string {
 	return slices.DeleteFunc(l.rabbitDirs(), func(dir string) bool { return !IsRabbitMQ(dir) })
 }
 
-// RabbitMQNote tells of directories with RabbitMQ's data.
+// RabbitMQNote returns the message that tells the operator how to migrate RabbitMQ's data in dirs.
 func RabbitMQNote(dirs ...string) string {
 	return "RabbitMQ has left data in " + some(dirs) + ", which Warren cannot read. To bring them over, run RabbitMQ on them " +
 		"and Warren on another volume, and use 'warren adopt' (docs/migrating/adopt.md)."
 }
 
-// Misplaced tells, in whole sentences, that the node's data are not on the volume; "" if they are.
+// Misplaced returns a warning, in whole sentences, if the node's data are not on the volume, or else "".
 func (l Layout) Misplaced(node string) string {
 	own, base := l.DataDir(node), l.newBase(node)
 	if strings.HasPrefix(own, strings.TrimSuffix(base, "/"+ownDir)+"/") || filepath.Dir(own) == l.System && l.mounted(l.System) {
@@ -83,8 +85,8 @@ func (l Layout) Misplaced(node string) string {
 	return fmt.Sprintf("The node's data are in %s, and may be lost with the container. They belong below %s.", own, base)
 }
 
-// OffVolume tells, in whole sentences, that a data directory lies on no volume although one is mounted where an image of RabbitMQ keeps
-// its data. Otherwise it returns "".
+// OffVolume returns a warning, in whole sentences, if a data directory lies on no volume although one is mounted where an image of RabbitMQ
+// keeps its data. Otherwise it returns "".
 func (l Layout) OffVolume(dir string) string {
 	volumes, resolved := l.volumes(), resolve(dir)
 	onVolume := slices.ContainsFunc(l.Mounts, func(point string) bool { return point != "/" && point != "" && within(resolved, resolve(point)) })
@@ -95,7 +97,7 @@ func (l Layout) OffVolume(dir string) string {
 		"To use it, move the data there, and remove --data, RABBITMQ_MNESIA_BASE and RABBITMQ_MNESIA_DIR.", dir, volumes[len(volumes)-1])
 }
 
-// Notes tell, in whole sentences, of data that the node does not use.
+// Notes returns messages, in whole sentences, about data and volumes that the node does not use.
 func (l Layout) Notes(node string) (notes []string) {
 	own := l.DataDir(node)
 	var others []string
@@ -118,6 +120,7 @@ func (l Layout) Notes(node string) (notes []string) {
 	return notes
 }
 
+// some lists the first few directories for a message, and counts the rest.
 func some(dirs []string) string {
 	const most = 5
 	if len(dirs) > most {

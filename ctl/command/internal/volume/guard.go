@@ -14,17 +14,18 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
-// A node cannot tell a missing volume from a new disk by its data directory, which is empty in both cases. So a node whose data are on a
-// volume keeps a note of that outside the volume (recovery.md, A missing volume).
+// A missing volume and a new disk look the same to a node, because its data directory is empty in both cases. So a node whose data are on a
+// volume records that fact in a small file outside the volume, called a note (recovery.md, A missing volume).
 
 const (
-	// NotesDir has the notes that cannot lie beside their mount point. The packages' unit and the image provide it.
+	// NotesDir holds the notes that cannot be stored beside their mount point. The systemd unit of the packages and the container image
+	// provide it.
 	NotesDir = "/var/lib/warren-volumes"
 	// notePrefix begins the name of every note.
 	notePrefix = ".warren-volume-"
 	// noteFormat is the version of a note. Later versions may only add fields.
 	noteFormat = 1
-	// tokenName is the file on the volume that has the note's token.
+	// tokenName is the file in the data directory that holds the same random token as the note.
 	tokenName = "volume"
 )
 
@@ -35,7 +36,8 @@ type note struct {
 	MountPoint string `json:"mount_point"`
 	// Root is the directory of the volume's file system that was mounted.
 	Root string `json:"root,omitempty"`
-	// Token is also in Dir. It tells the node's data, wherever they were moved, from older data that the volume used to cover.
+	// Token is a random value that is also stored in Dir. It distinguishes the node's data, wherever they were moved, from older data that
+	// the mounted volume used to hide.
 	Token string `json:"token"`
 }
 
@@ -45,7 +47,7 @@ type Guard struct {
 	Mounts  Mounts
 	// NoteDirs are the places for a note that cannot lie beside its mount point, the best first.
 	NoteDirs []string
-	// InContainer: notes lie only in NoteDirs, and so end with the container, whose successor may be given any volume.
+	// InContainer restricts notes to NoteDirs. They then disappear with the container, whose successor may be given any volume.
 	InContainer bool
 }
 
@@ -61,7 +63,8 @@ func NewGuard(dataDir string, getenv func(string) string) Guard {
 // MissingError refuses a start without a volume.
 type MissingError struct {
 	MountPoint, Dir, Note string
-	// OnHost: the container has its mount, but that shows the directory which the host's volume should cover.
+	// OnHost means that the container has its mount, but the host has not mounted the volume behind it, so the container sees the bare
+	// directory below.
 	OnHost bool
 }
 
@@ -76,7 +79,8 @@ func (e *MissingError) Error() string {
 		"To run without a volume from now on, delete %s", cause, e.Dir, e.Note)
 }
 
-// dependency is a directory of the node, with a directory above or behind it on which a volume may be mounted.
+// dependency pairs a directory of the node with a possible mount point on which it depends: the directory itself, a parent, or the target
+// of a symbolic link on its path.
 type dependency struct{ dir, point string }
 
 // dependencies lists where the node's data may have volumes. The metadata and the messages may each have one of their own.
@@ -143,7 +147,7 @@ func (g Guard) Check() error {
 	return nil
 }
 
-// Record brings the notes up to date, after Check has passed. replaced are the mount points whose volumes lack the data that they had.
+// Record brings the notes up to date after Check has passed. replaced lists the mount points whose volume no longer holds the node's data.
 // After an error the node can run, but its next start may not notice that a volume is missing.
 func (g Guard) Record() (replaced []string, err error) {
 	tokens := map[string]string{} // by directory
@@ -173,8 +177,8 @@ func (g Guard) Record() (replaced []string, err error) {
 	return replaced, err
 }
 
-// keepNote makes sure that a directory on a volume has a note. It writes nothing if the note is current, since the disk may be full.
-// tokens are the tokens that directories are known to have.
+// keepNote makes sure that a directory on a volume has a note. It writes nothing if the note is current, since the disk may be full. tokens
+// maps each directory to its known token.
 func (g Guard) keepNote(d dependency, tokens map[string]string) error {
 	files := g.noteFiles(d)
 	if i := slices.IndexFunc(files, func(file string) bool { _, exists := readNote(file); return exists }); i >= 0 {

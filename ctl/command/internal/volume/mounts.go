@@ -11,8 +11,8 @@ import (
 
 // Mounts says which directories have a volume mounted on them.
 type Mounts interface {
-	// Volume reports whether a directory shows something else than what its parent's file system has there. root is the directory of
-	// the volume's file system that is shown, or "" if that is unknown.
+	// Volume reports whether a volume is mounted on dir, so that dir shows something other than the content of its parent's file system.
+	// root is the directory of the volume's file system that is mounted, or "" if that is unknown.
 	Volume(dir string) (root string, mounted bool)
 }
 
@@ -102,7 +102,8 @@ func resolve(path string) string {
 	return follow(path)
 }
 
-// possibleMountPoints returns the directories on which a path depends, without "/". They include those that hold a link on its way.
+// possibleMountPoints returns the directories on which a path depends, without "/". They include the directories that contain a symbolic
+// link through which the path leads.
 func possibleMountPoints(path string) (dirs []string) {
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
 		for dir := resolve(path); dir != filepath.Dir(dir) && !slices.Contains(dirs, dir); dir = filepath.Dir(dir) {

@@ -1,8 +1,8 @@
 // Package volume finds a node's data on a container's volume, and keeps any node from starting while its volume is missing.
 //
-// A container's volume may be in any of the places that RabbitMQ's or Bitnami's image uses. Data go where the volume is, and a node never starts
-// empty in silence beside data that look like its own. A [Layout] only reads, so that a node and its tools come to the same answers.
-// A [Guard] notes outside each volume that the node's data are on it.
+// A container's volume may be in any of the places that RabbitMQ's or Bitnami's image uses. New data go where the volume is, and a node
+// never silently starts empty beside data that look like its own. A [Layout] only reads, so that a node and its tools find the same
+// directories. A [Guard] records outside each volume that the node's data are on that volume.
 package volume
 
 import (
@@ -21,7 +21,7 @@ import (
 // HomeVariable is set by the image, and names the directory that it declares as its volume.
 const HomeVariable = "WARREN_VOLUME"
 
-// ownDir holds the nodes' directories, apart from RabbitMQ's, which have the same names.
+// ownDir is the subdirectory for Warren's node directories. It keeps them apart from RabbitMQ's, which have the same names.
 const ownDir = "warren"
 
 // SystemDir is where a node outside the image keeps its data.
@@ -29,12 +29,12 @@ const SystemDir = "/var/lib/warren"
 
 // Layout is what a container's environment and mounts say about the place for data.
 type Layout struct {
-	Home   string   // HomeVariable
+	Home   string   // value of HomeVariable
 	Base   string   // RABBITMQ_MNESIA_BASE, or empty
 	Dir    string   // RABBITMQ_MNESIA_DIR, or empty
 	System string   // SystemDir
 	Mounts []string // mount points
-	Root   string   // where the places of Bitnami's image are; empty: at the root
+	Root   string   // prefix of the paths of Bitnami's image; empty: "/"
 }
 
 // Of returns the layout of this container. ok is false outside the image.
@@ -44,7 +44,7 @@ func Of(getenv func(string) string) (l Layout, ok bool) {
 		return l, false
 	}
 	table, err := os.ReadFile("/proc/self/mounts")
-	if err != nil { // this directory is on the volume in both of the usual cases
+	if err != nil { // assume this mount: the directory is on the volume whether Home or mnesia is mounted
 		l.Mounts = []string{l.mnesia()}
 	}
 	for line := range strings.Lines(string(table)) {
@@ -62,11 +62,11 @@ func (l Layout) rabbitDir(node string) string {
 	return filepath.Clean(cmp.Or(l.Dir, filepath.Join(cmp.Or(l.Base, l.BitnamiDir(), l.mnesia()), node)))
 }
 
-// PIDFile is where scripts for RabbitMQ's image wait for a node's process id. It is "" if that is beside the volume,
-// where RabbitMQ could not write either.
+// PIDFile returns the file in which scripts for RabbitMQ's image expect a node's process id. It returns "" if RABBITMQ_MNESIA_DIR puts the
+// file in an unwritable directory beside the volume, where RabbitMQ could not write it either.
 func (l Layout) PIDFile(node string) string {
 	file := l.rabbitDir(node) + ".pid"
-	if l.Dir != "" && closed(filepath.Dir(file), unix.W_OK) {
+	if l.Dir != "" && accessDenied(filepath.Dir(file), unix.W_OK) {
 		return ""
 	}
 	return file
@@ -75,13 +75,13 @@ func (l Layout) PIDFile(node string) string {
 // CookieFile is where RabbitMQ's image takes its cookie from.
 func (l Layout) CookieFile() string { return filepath.Join(l.Home, ".erlang.cookie") }
 
-// mounted also counts a link, which can lead to a volume elsewhere.
+// mounted reports whether dir is a mount point or a symbolic link, which can lead to a volume elsewhere.
 func (l Layout) mounted(dir string) bool {
 	_, err := os.Readlink(dir)
 	return err == nil || slices.Contains(l.Mounts, dir)
 }
 
-// newBase is the directory in which a new node makes its own.
+// newBase returns the directory in which a new node creates its data directory, chosen so that the data lie on the mounted volume.
 func (l Layout) newBase(node string) string {
 	usual, theirs := filepath.Join(l.Home, ownDir), l.rabbitDir(node)
 	switch {
@@ -103,7 +103,7 @@ type stored struct {
 	dir string
 }
 
-// nodes lists the data directories in all places that any mounts or any release would have chosen, the best place first.
+// nodes lists the existing data directories in every place that any release would have chosen with any mounts, the preferred place first.
 func (l Layout) nodes(node string) (all []stored) {
 	bases := []string{l.newBase(node), l.Base}
 	for _, dir := range slices.Concat([]string{l.Home, l.mnesia(), l.Base}, l.bitnamiDirs(), l.rabbitDirs()) {
@@ -113,7 +113,7 @@ func (l Layout) nodes(node string) (all []stored) {
 	}
 	for _, dir := range children(append(bases, l.mnesia(), l.Home, l.System)...) {
 		if strings.Contains(filepath.Base(dir), "@") && isWarren(dir) {
-			id, _ := datadir.ReadIdentity(dir) // the start reports one that cannot be read
+			id, _ := datadir.ReadIdentity(dir) // the node's start reports an unreadable identity
 			id.Node = filepath.Base(dir)
 			all = append(all, stored{id, dir})
 		}
@@ -132,7 +132,7 @@ func (l Layout) rabbitDirs() []string {
 
 func children(dirs ...string) (all []string) {
 	for _, dir := range dirs {
-		entries, _ := os.ReadDir(dir) // most do not exist, and Check refuses those that are closed
+		entries, _ := os.ReadDir(dir) // most do not exist, and Check refuses unreadable ones
 		for _, e := range entries {
 			if path := filepath.Join(dir, e.Name()); !e.Type().IsRegular() && !slices.Contains(all, path) {
 				all = append(all, path)
@@ -156,11 +156,11 @@ func IsRabbitMQ(dir string) bool {
 	return hasAny(dir, "schema.DAT", "msg_stores", "coordination", "cluster_nodes.config", "node-type.txt")
 }
 
-// madeUpHost matches the host names that Docker and Podman give a container, and Kubernetes the pod of a Deployment.
-var madeUpHost = regexp.MustCompile(`^[0-9a-f]{12}$|-[bcdfghj-np-tv-xz24-9]{8,10}-[bcdfghj-np-tv-xz24-9]{5}$`)
+// generatedHost matches the host names that Docker and Podman give a container, and Kubernetes the pod of a Deployment.
+var generatedHost = regexp.MustCompile(`^[0-9a-f]{12}$|-[bcdfghj-np-tv-xz24-9]{8,10}-[bcdfghj-np-tv-xz24-9]{5}$`)
 
-// Name returns the name under which the node runs whose host name would make it node. A made-up host name never comes
-// again, so the next container continues the node that ran last under one.
+// Name returns the node name to run under, given the name that follows from the host name. A generated host name never recurs, so a new
+// container without data of its own takes the name of the node that last ran under a generated one.
 func (l Layout) Name(node string) string {
 	prefix, _, _ := strings.Cut(node, "@")
 	last := datadir.Identity{Node: node}
@@ -168,7 +168,7 @@ func (l Layout) Name(node string) string {
 		if s.Node == node {
 			return node
 		}
-		if host, ok := strings.CutPrefix(s.Node, prefix+"@"); ok && madeUpHost.MatchString(host) && s.Incarnation >= last.Incarnation {
+		if host, ok := strings.CutPrefix(s.Node, prefix+"@"); ok && generatedHost.MatchString(host) && s.Incarnation >= last.Incarnation {
 			last = s.Identity
 		}
 	}

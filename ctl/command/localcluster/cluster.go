@@ -28,7 +28,7 @@ const (
 	maxLayoutBytes = 4096
 )
 
-// Layout is what a cluster is: it is fixed at the first start.
+// Layout is the size and the port offset of a cluster, as stored in cluster.json. It is fixed at the first start.
 type Layout struct {
 	Version    int `json:"version"`
 	Nodes      int `json:"nodes"`
@@ -54,10 +54,10 @@ type Node struct {
 	CookieFile                     string
 }
 
-// ErrNoCluster: the directory holds no cluster.
+// ErrNoCluster means that the directory holds no cluster.
 var ErrNoCluster = errors.New("no cluster there")
 
-// Open opens the cluster that is in dir. Error: ErrNoCluster, or the directory is damaged.
+// Open opens the cluster in dir. It returns ErrNoCluster if there is none, and another error if its cluster.json is damaged.
 func Open(dir string) (*Cluster, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -147,7 +147,7 @@ func (c *Cluster) Nodes() []Node {
 	return nodes
 }
 
-// Node is the I-th node, from 1. Error: there is none.
+// Node returns the i-th node, counted from 1, or an error if there is no such node.
 func (c *Cluster) Node(i int) (Node, error) {
 	if i < 1 || i > c.layout.Nodes {
 		return Node{}, fmt.Errorf("there is no node %d in %s: the cluster has %d", i, c.dir, c.layout.Nodes)
@@ -200,17 +200,18 @@ func (n Node) used() bool {
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// managementConfig is the part of a node's rabbitmq.conf that builds without the HTTP API refuse.
+// managementConfig returns the settings of the HTTP API and the metrics. They are separate because a build without the HTTP API refuses
+// them.
 func (n Node) managementConfig() string {
 	return fmt.Sprintf("management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = %d\nprometheus.tcp.ip = 127.0.0.1\nprometheus.tcp.port = %d\n",
 		n.ManagementPort, n.PrometheusPort)
 }
 
-// hasManagement tells whether a build has the HTTP API, by the name of the key in its executable: a cluster can be taken back to a build
-// from before it, which has no way to say what it understands.
+// hasManagement reports whether a build has the HTTP API, by searching its executable for the configuration key. A cluster can be
+// downgraded to a build that predates the API, and such a build cannot list the keys that it accepts.
 func hasManagement(binary string) bool {
 	b, err := os.ReadFile(binary)
-	return err != nil || bytes.Contains(b, []byte("management.tcp.port")) // what cannot be read cannot be started either
+	return err != nil || bytes.Contains(b, []byte("management.tcp.port")) // an unreadable binary fails to start anyway
 }
 
 // config is the text of a node's rabbitmq.conf.

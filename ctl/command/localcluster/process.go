@@ -41,7 +41,8 @@ func (n Node) Process() (p locate.Process, ok bool) {
 	return p, p.Alive()
 }
 
-// checkPorts finds out whether somebody else listens where the node will. binary is for the advice.
+// checkPorts returns an error if another process listens on the node's AMQP or inter-node port. binary is the command named in the error's
+// advice.
 func (n Node) checkPorts(binary string) error {
 	for _, port := range []struct {
 		number int
@@ -51,7 +52,7 @@ func (n Node) checkPorts(binary string) error {
 		if errors.Is(err, syscall.EADDRINUSE) {
 			other := ""
 			if n.used() {
-				other = " --dir OTHER" // the cluster keeps its ports
+				other = " --dir OTHER" // an existing cluster cannot change its ports
 			}
 			return fmt.Errorf("port %d (%s of %s) is in use; stop what listens there, or choose other ports: %s cluster start%s --port-offset K",
 				port.number, port.use, n.Name, binary, other)
@@ -66,11 +67,11 @@ func (n Node) checkPorts(binary string) error {
 	return nil
 }
 
-// child is a process that this one started.
+// child is a node's process that this process started.
 type child struct {
 	node    Node
 	process locate.Process
-	ended   chan struct{} // closed when it was waited for
+	ended   chan struct{} // closed when the process has exited
 }
 
 // spawn starts the node's process in a session of its own, so that Ctrl-C in the terminal is for the tool alone.
@@ -79,7 +80,7 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
 		return fail(err)
 	}
-	// Two tools must not both find the node stopped: the second would overwrite the number of the process that runs.
+	// The lock keeps two commands from both starting the node. The second would overwrite the pid file of the running process.
 	dir, err := os.Open(n.Dir)
 	if err != nil {
 		return fail(err)
@@ -113,7 +114,7 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	if err != nil {
 		return fail(err)
 	}
-	defer log.Close() // the child has its own
+	defer log.Close() // the child has its own descriptor
 	cmd := exec.Command(binary, "server", "--node", n.Name, "--data", n.DataDir(), "--config", n.ConfigFile(), "--cookie-file", n.CookieFile)
 	cmd.Dir = c.dir
 	cmd.Stdout, cmd.Stderr = log, log
@@ -129,9 +130,9 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 		return fail(errors.Join(err, cmd.Process.Kill(), cmd.Wait()))
 	}
 	started := &child{node: n, process: p, ended: make(chan struct{})}
-	go func() { // owned by the process: it ends with the child, or with the tool that leaves it behind
+	go func() { // reaps the child; ends with the child or with this process
 		defer close(started.ended)
-		_ = cmd.Wait() // how it ended is in its log
+		_ = cmd.Wait() // the node's log says why it exited
 	}()
 	return started, nil
 }
@@ -164,7 +165,8 @@ func (n Node) lastLog() string {
 	return lastErrors(string(content))
 }
 
-// lastErrors are the lines at the end of a log that tell faults, such as all those of a configuration, or else its last line.
+// lastErrors returns the "Error: " lines at the end of a log, of which a bad configuration causes several. Without any, it returns the last
+// line.
 func lastErrors(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	first := len(lines) - 1
@@ -174,7 +176,7 @@ func lastErrors(text string) string {
 	return strings.Join(lines[first:], "\n")
 }
 
-// Tool is how the user calls one of the tools: by the link beside the binary, or as its subcommand.
+// Tool returns the command with which the user runs rabbitmqctl: the link beside the binary if there is one, or else the subcommand "ctl".
 func Tool(binary string) string {
 	link := filepath.Join(filepath.Dir(binary), "rabbitmqctl")
 	if _, err := os.Stat(link); err == nil {

@@ -6,8 +6,8 @@ import (
 	"os/exec"
 )
 
-// Release is the major and minor version of the runner's binary. known is false if that does not tell, as a script that
-// wraps only the server may not.
+// Release returns the major and minor version of the runner's binary. known is false if the binary prints no version, which can happen with
+// a script that wraps only the server.
 func (r *Runner) Release(ctx context.Context) (release [2]int, known bool) {
 	out, err := exec.CommandContext(ctx, r.Binary, "version").Output()
 	if err != nil {

@@ -14,16 +14,16 @@ import (
 // Runner starts and stops nodes. Its fields are set by the caller before the first call.
 type Runner struct {
 	*Cluster
-	Binary string // that is run as BINARY server …
-	// Ready asks a node that was started whether it serves and sees at least running nodes running, itself among them; nil is
-	// yes. It is called again and again until StartLimit has passed.
+	Binary string // the executable, run as "BINARY server …"
+	// Ready returns nil if a started node serves and sees at least the given number of running nodes, itself included. It is polled until
+	// StartLimit has passed.
 	Ready      func(ctx context.Context, n Node, running int) error
-	Progress   func(format string, args ...any) // one line each
+	Progress   func(format string, args ...any) // prints one line of progress
 	StartLimit time.Duration
-	StopLimit  time.Duration // after it, SIGKILL
+	StopLimit  time.Duration // timeout after which a stopping node gets SIGKILL
 }
 
-// Limits of time.
+// Timeouts, and the interval at which nodes are polled.
 const (
 	DefaultStartLimit = 60 * time.Second
 	DefaultStopLimit  = 60 * time.Second
@@ -31,8 +31,8 @@ const (
 	pollInterval      = 50 * time.Millisecond
 )
 
-// Start starts all nodes that do not run and returns when all are up, those that ran before, too. If one does not come up, those that were started are
-// stopped again, and the error names the node's log.
+// Start starts the nodes that are not running, and returns when all nodes are up. If a new process does not come up, Start stops the
+// processes that it started, and the error names the node's log.
 func (r *Runner) Start(ctx context.Context) error {
 	nodes := r.Nodes()
 	var missing, there []Node
@@ -60,7 +60,7 @@ func (r *Runner) Start(ctx context.Context) error {
 	return errors.Join(err, r.stop(context.WithoutCancel(ctx), left))
 }
 
-// awaitAll returns when nodes that ran before are up, which may have waited for those that were started now.
+// awaitAll waits until nodes that were already running are up. They may have been waiting for the nodes that have just started.
 func (r *Runner) awaitAll(ctx context.Context, nodes []Node) error {
 	ctx, cancel := context.WithTimeout(ctx, r.StartLimit)
 	defer cancel()
@@ -72,8 +72,8 @@ func (r *Runner) awaitAll(ctx context.Context, nodes []Node) error {
 	return nil
 }
 
-// StartNode starts one node that does not run and returns when it is up. A node that only waits for the others, as after a
-// failure of all, goes on waiting when the error is returned: they may be started next.
+// StartNode starts one stopped node and returns when it is up. If the node is still waiting for its peers at the timeout, as after a
+// failure of all nodes, StartNode returns an error but leaves the process running, because the peers may be started next.
 func (r *Runner) StartNode(ctx context.Context, n Node) error {
 	started, err := r.start(ctx, []Node{n}, 1)
 	if _, alive := n.Process(); err != nil && alive && len(started) > 0 {
@@ -82,7 +82,8 @@ func (r *Runner) StartNode(ctx context.Context, n Node) error {
 	return err
 }
 
-// start starts nodes and waits until they are up; it returns those that it started, whatever became of them.
+// start starts nodes and waits until each is up and sees the given number of running nodes. It returns the processes that it started, even
+// after an error.
 func (r *Runner) start(ctx context.Context, nodes []Node, running int) (started []*child, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.StartLimit)
 	defer cancel()
@@ -103,6 +104,7 @@ func (r *Runner) start(ctx context.Context, nodes []Node, running int) (started 
 	return started, nil
 }
 
+// waitUp polls Ready until the node is up, its process exits or ctx ends.
 func (r *Runner) waitUp(ctx context.Context, c *child, running int) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
@@ -113,7 +115,7 @@ func (r *Runner) waitUp(ctx context.Context, c *child, running int) error {
 		if err == nil {
 			return nil
 		}
-		if last == nil || ctx.Err() == nil { // what the end of the time interrupts says nothing of the node
+		if last == nil || ctx.Err() == nil { // keep the node's last real error, not the timeout's
 			last = err
 		}
 		select {
@@ -131,11 +133,10 @@ func (r *Runner) waitUp(ctx context.Context, c *child, running int) error {
 	}
 }
 
-// Stop stops all nodes that run, in good order (SIGTERM), and returns when all are gone. A cluster that is stopped already is
-// fine.
+// Stop stops all running nodes gracefully (SIGTERM), and returns when all have exited. Stopping a stopped cluster is no error.
 func (r *Runner) Stop(ctx context.Context) error { return r.stop(ctx, r.Nodes()) }
 
-// StopNode stops one node in good order.
+// StopNode stops one node gracefully.
 func (r *Runner) StopNode(ctx context.Context, n Node) error { return r.stop(ctx, []Node{n}) }
 
 func (r *Runner) stop(ctx context.Context, nodes []Node) error {
@@ -148,7 +149,7 @@ func (r *Runner) stop(ctx context.Context, nodes []Node) error {
 		if err := p.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return fmt.Errorf("stop %s: %w", n.Name, err)
 		}
-		// A process that is stopped (SIGSTOP) would not hear it.
+		// A process that is suspended (SIGSTOP) handles SIGTERM only after SIGCONT.
 		if err := p.Signal(syscall.SIGCONT); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return fmt.Errorf("stop %s: %w", n.Name, err)
 		}
@@ -178,7 +179,7 @@ func (r *Runner) stop(ctx context.Context, nodes []Node) error {
 	return nil
 }
 
-// Kill kills one node (SIGKILL) and returns when it is gone. Error: it does not run.
+// Kill kills one node (SIGKILL) and returns when it has exited. It fails if the node is not running.
 func (r *Runner) Kill(ctx context.Context, n Node) error {
 	p, ok := n.Process()
 	if !ok {

@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// CheckFile says why OpenFile would fail, and creates nothing.
+// CheckFile returns the error with which OpenFile would fail for a log file, without creating anything. If the file does not exist, its
+// nearest existing directory must be writable.
 func CheckFile(path string) error {
 	const writable = 2 // W_OK
 	if about, err := os.Stat(path); err == nil && about.IsDir() {

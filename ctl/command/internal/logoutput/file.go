@@ -13,8 +13,8 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// File is a log file that is rotated by its size, by the date, on request, or by another program.
-// Any goroutine may use it. Nobody waits long for its disk.
+// File is a log file that is rotated by size, by date, on request, or by another program. It is safe for concurrent use. Every call has a
+// timeout, so a hung disk cannot block the caller for long.
 type File struct {
 	*Outlet
 	rotated *rotated
@@ -25,34 +25,34 @@ const fileTimeout = 10 * time.Second
 
 const megabyte = 1 << 20
 
-// rotated is the file itself.
+// rotated is the writer behind a File. It does the blocking I/O and the rotation.
 type rotated struct {
 	path     string
 	settings config.Log
 
 	mu  sync.Mutex
 	out *timberjack.Logger
-	due time.Time // of the next rotation by date; zero: never
-	// open is the file that out writes to, and size what it had after the last line. nil: unknown.
+	due time.Time // time of the next rotation by date; zero: never
+	// open identifies the file that out writes to, or is nil if that is unknown. size is the file's size after the last line.
 	open os.FileInfo
 	size int64
 }
 
-// OpenFile finds out at once whether the file can be written. notice is as for NewOutlet.
+// OpenFile opens a log file, and fails at once if it cannot be written. notice makes the line that reports dropped lines, as for NewOutlet.
 func OpenFile(path string, settings config.Log, notice func(dropped int) []byte) (*File, error) {
 	r := &rotated{path: path, settings: settings}
 	if err := r.reopen(); err != nil {
 		return nil, err
 	}
 	last := time.Now()
-	if r.size > 0 { // a rotation that fell due while the node was down is made up for
+	if r.size > 0 { // catch up on a rotation that was missed while the node was down
 		last = r.open.ModTime()
 	}
 	r.due = settings.Date.After(last)
 	return &File{Outlet: NewOutlet(r, notice), rotated: r}, nil
 }
 
-// reopen goes on in the file that has the configured name now, and creates it if need be.
+// reopen switches to the file that is now at the configured path, and creates it if necessary.
 func (f *rotated) reopen() error {
 	if err := os.MkdirAll(filepath.Dir(f.path), 0o750); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (f *rotated) reopen() error {
 		return err
 	}
 	if f.out != nil {
-		_ = f.out.Close() // each of its lines has reported its own error
+		_ = f.out.Close() // each write has already reported its own error
 	}
 	f.open, f.size = about, about.Size()
 	f.out = &timberjack.Logger{
@@ -98,7 +98,7 @@ func (f *rotated) Write(line []byte) (int, error) {
 	}
 	if now := time.Now(); !f.due.IsZero() && !now.Before(f.due) {
 		f.due = f.settings.Date.After(now)
-		_ = f.rotate() // the line then goes to the old file, or its own error says why not
+		_ = f.rotate() // on failure, the line goes to the old file or reports its own error
 	}
 	n, err := f.out.Write(line)
 	f.size += int64(n)
@@ -116,7 +116,8 @@ func (f *rotated) rotate() error {
 	return f.out.Rotate()
 }
 
-// noteRotation keeps follow from taking the node's own rotation for another program's, and waiting for its compression.
+// noteRotation records the new file after the node's own rotation. Otherwise follow would mistake the rotation for another program's and
+// reopen the file, which waits for the compression of the old one.
 func (f *rotated) noteRotation() {
 	f.open, _ = os.Stat(f.path)
 	if f.open != nil { // otherwise follow meets the error again
@@ -127,7 +128,7 @@ func (f *rotated) noteRotation() {
 // Rotate begins a new file.
 func (f *File) Rotate() error { return f.do(f.rotated.rotate) }
 
-// Close waits until older files are compressed and removed.
+// Close closes the file, and waits until older files are compressed and removed.
 func (f *File) Close() error { return f.do(func() error { return f.rotated.out.Close() }) }
 
 func (f *File) do(act func() error) error {

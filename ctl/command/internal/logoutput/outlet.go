@@ -10,22 +10,23 @@ import (
 	"warren/dataplane/base/watchdog"
 )
 
-// lineTimeout is how long a line waits for whoever reads the console, or for the disk of a file.
+// lineTimeout is how long Write waits for the console's reader or the file's disk to accept a line.
 const lineTimeout = time.Second
 
-// Outlet writes to the console or to a file. A journal, a container's log driver or a disk may hang or go away, and the
-// node must go on serving. Lines are written before Write returns, so that a crash loses none.
+// Outlet writes log lines to the console or to a file, and drops them while the destination hangs. The system journal, a container's log
+// driver or a disk may hang or go away, and the node must keep serving. Otherwise a line is written before Write returns, so that a crash
+// loses none.
 type Outlet struct {
 	out    io.Writer
 	notice func(dropped int) []byte
 	guard  watchdog.Guard
-	fault  atomic.Pointer[error] // of the last line
+	fault  atomic.Pointer[error] // result of the last write
 
 	mu      sync.Mutex // keeps the lines in order
 	dropped int
 }
 
-// NewOutlet returns an Outlet. notice makes the line that tells of a gap in the log.
+// NewOutlet returns an Outlet that writes to out. notice makes the line that reports how many lines were dropped.
 func NewOutlet(out io.Writer, notice func(dropped int) []byte) *Outlet {
 	return &Outlet{out: out, notice: notice}
 }
@@ -47,7 +48,7 @@ func (o *Outlet) Write(line []byte) (int, error) {
 		o.fault.Store(&err)
 		return err
 	})
-	if err == nil || o.guard.Stuck("") { // a line that is stuck is written late
+	if err == nil || o.guard.Stuck("") { // a stuck write is not lost, only late
 		o.dropped = 0
 	} else {
 		o.dropped++
@@ -55,7 +56,7 @@ func (o *Outlet) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Fault says why lines are lost; nil if the last one was written.
+// Fault returns the reason why lines are being lost, or nil if the last line was written.
 func (o *Outlet) Fault() error {
 	if o.guard.Stuck("") {
 		return watchdog.ErrNoAnswer

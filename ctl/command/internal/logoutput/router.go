@@ -1,5 +1,5 @@
-// Package logoutput has the places where a node's log goes besides the console: files that are rotated, and a syslog
-// server. Its Router sends each category of lines to its own places.
+// Package logoutput provides the destinations of a node's log: the console, rotated files and a syslog server. Its Router sends each
+// category of lines to that category's destinations.
 package logoutput
 
 import (
@@ -15,7 +15,7 @@ type Router struct {
 	Usual      slog.Handler
 	Categories [logcategory.Count]slog.Handler
 
-	marked   bool // With has named a category
+	marked   bool // whether WithAttrs has set category
 	category logcategory.Category
 }
 

@@ -23,7 +23,7 @@ const (
 	syslogTimeout = time.Second
 )
 
-// Syslog sends lines to a syslog server. Whoever logs never waits for the server.
+// Syslog sends log lines to a syslog server in the background, so that logging never waits for the server.
 type Syslog struct {
 	settings config.Syslog
 	host     string
@@ -34,10 +34,10 @@ type Syslog struct {
 	sending  sync.WaitGroup
 
 	mu   sync.Mutex  // held while a line is formatted
-	line slog.Record // that is being formatted
+	line slog.Record // the record that is being formatted
 }
 
-// OpenSyslog begins to send. report is told of failures, and must not lead to the same server.
+// OpenSyslog starts the sender. Failures are logged to report, which must not write to the same server.
 func OpenSyslog(settings config.Syslog, host string, report *slog.Logger) *Syslog {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Syslog{settings: settings, host: host, report: report, waiting: make(chan []byte, syslogBacklog), stop: stop}
@@ -45,7 +45,7 @@ func OpenSyslog(settings config.Syslog, host string, report *slog.Logger) *Syslo
 	return s
 }
 
-// Close sends what waits, for a moment.
+// Close stops the sender, which first spends a short time on sending the queued lines.
 func (s *Syslog) Close() error {
 	s.stop()
 	s.sending.Wait()
@@ -57,6 +57,7 @@ func (s *Syslog) Handler(format func(io.Writer) slog.Handler) slog.Handler {
 	return syslogHandler{format(syslogWriter{s}), s}
 }
 
+// syslogHandler stores each record in the Syslog while it is formatted, because the syslog header needs the record's level and time.
 type syslogHandler struct {
 	slog.Handler
 	syslog *Syslog
@@ -80,6 +81,7 @@ func (h syslogHandler) WithGroup(name string) slog.Handler {
 	return syslogHandler{h.Handler.WithGroup(name), h.syslog}
 }
 
+// syslogWriter queues each formatted line for sending, or drops it if the queue is full.
 type syslogWriter struct{ *Syslog }
 
 // Write implements io.Writer. It is called with mu held.
@@ -92,7 +94,7 @@ func (w syslogWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// message has the header of RFC 3164 or RFC 5424, and over TCP its length before it (RFC 6587).
+// message frames a line: it adds the header of RFC 3164 or RFC 5424, and over TCP a length prefix (RFC 6587).
 func (s *Syslog) message(text []byte) []byte {
 	priority := s.settings.FacilityNumber()*8 + severity(s.line.Level)
 	layout, at := "<%d>%s %s %s[%d]: %s", s.line.Time.Format(time.Stamp)
@@ -118,7 +120,7 @@ func severity(level slog.Level) int {
 	return 7
 }
 
-// send runs until ctx has ended and nothing waits, or sending fails or takes too long then.
+// send delivers queued lines until ctx ends, and then flushes the queue. It reports dropped lines at most once a minute.
 func (s *Syslog) send(ctx context.Context) {
 	server := syslogServer{
 		network: s.settings.Transport, address: net.JoinHostPort(s.settings.Host, strconv.Itoa(int(s.settings.Port))),
@@ -152,7 +154,7 @@ func (s *Syslog) flush(server *syslogServer) {
 	}
 }
 
-// syslogServer is a connection that is made anew after each failure.
+// syslogServer is the connection to the server. It is dialled again after each failure.
 type syslogServer struct {
 	network, address string
 	conn             net.Conn

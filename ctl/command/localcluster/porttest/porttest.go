@@ -12,7 +12,7 @@ import (
 const (
 	firstOffset = 1000
 	offsets     = 125
-	spacing     = 40 // the console's ports and Prometheus's are only 20 apart, and a cluster needs both rows
+	spacing     = 40 // the console's and Prometheus's first ports are only 20 apart, and a cluster needs both ranges
 	maxNodes    = 16
 	claimPort   = 5671 // plus the offset: beside the cluster's AMQP ports, and used by no node
 )
@@ -20,8 +20,8 @@ const (
 // firstPorts are those of AMQP, the console, Prometheus and the links between nodes.
 var firstPorts = []int{5672, 15672, 15692, 25672}
 
-// Offset returns a port offset whose ports are free. It is the test's until the cleanups that are registered later have run, also while
-// no node listens.
+// Offset returns a port offset whose ports are free. The offset stays reserved for the test, even while no node listens, until the cleanups
+// registered after this call have run.
 func Offset(t testing.TB) int {
 	t.Helper()
 	for _, k := range rand.Perm(offsets) {
@@ -33,7 +33,8 @@ func Offset(t testing.TB) int {
 	return 0
 }
 
-// reserve claims an offset by listening: packages are tested in separate processes, and a process that is killed must leave no claim.
+// reserve claims an offset by listening on its claim port. A socket serves as the lock because packages are tested in separate processes,
+// and a killed process must leave no claim behind.
 func reserve(t testing.TB, offset int) bool {
 	claim, err := listen(claimPort + offset)
 	if err != nil {

@@ -21,14 +21,16 @@ const prefix = "RABBITMQ_"
 
 // Environment is the variables and files of a container. Its zero value has none.
 type Environment struct {
-	// values are by the present names of the variables, without the prefix, and names say under which name each was given.
+	// values holds each variable's value under its current name, without the prefix. names holds, under the same key, the full name that
+	// the container actually used, which may be an older one or end in _FILE.
 	values, names map[string]string
 	getenv        func(string) string
 	root          string
 	hasVolume     bool
 }
 
-// variables lists those that Warren honours, without the prefix. Names after the first of a line are older ones.
+// variables lists the variables of Bitnami's image that Warren honours, without the prefix. Each entry is the current name, followed by any
+// older names.
 func variables() []string {
 	return []string{
 		"USERNAME", "PASSWORD", "VHOST", "VHOSTS", "LOAD_DEFINITIONS", "DEFINITIONS_FILE", "CONF_FILE", "PLUGINS",
@@ -44,8 +46,8 @@ func variables() []string {
 }
 
 // Read collects the variables of a container whose file system begins at root. hasVolume says that a volume is mounted where Bitnami's
-// image keeps its data. As in that image, NAME_FILE names a file with the value of NAME, and takes precedence. The error tells of such
-// files that have no usable value; the Environment then has the other variables.
+// image keeps its data. As in that image, NAME_FILE names a file with the value of NAME, and takes precedence. The error lists such files
+// that have no usable value; the Environment still holds the other variables.
 func Read(getenv func(string) string, root string, hasVolume bool) (e Environment, faults error) {
 	e = Environment{values: map[string]string{}, names: map[string]string{}, getenv: getenv, root: root, hasVolume: hasVolume}
 	for _, line := range variables() {
@@ -66,8 +68,8 @@ func Read(getenv func(string) string, root string, hasVolume bool) (e Environmen
 	return e, faults
 }
 
-// ValueInFile reads the file that a variable with the suffix _FILE names. A file without a value is an error, since a default that
-// everybody knows would stand in.
+// ValueInFile reads the file that a variable with the suffix _FILE names. An empty file is an error, because a publicly known default would
+// otherwise apply.
 func ValueInFile(variable, file string) (string, error) {
 	content, err := textfile.Read(file)
 	if err != nil {
@@ -89,10 +91,11 @@ func (e Environment) Honours(variable string) bool {
 	return e.getenv != nil && slices.ContainsFunc(variables(), func(line string) bool { return slices.Contains(strings.Fields(line), name) })
 }
 
-// standIns maps RabbitMQ's variables to Bitnami's names for them.
-var standIns = map[string]string{"NODENAME": "NODE_NAME", "NODE_PORT": "NODE_PORT_NUMBER", "CONFIG_FILE": "CONF_FILE"}
+// bitnamiNames maps RabbitMQ's variables to Bitnami's names for them.
+var bitnamiNames = map[string]string{"NODENAME": "NODE_NAME", "NODE_PORT": "NODE_PORT_NUMBER", "CONFIG_FILE": "CONF_FILE"}
 
-// Getenv looks up a variable of an Environment from Read. Where one of RabbitMQ's is not set, Bitnami's variable or file stands in.
+// Getenv looks up a variable in an Environment that Read returned. If a variable of RabbitMQ is not set, Getenv falls back to Bitnami's
+// equivalent variable or file.
 func (e Environment) Getenv(variable string) string {
 	name, ofRabbitMQ := strings.CutPrefix(variable, prefix)
 	if own := e.getenv(variable); own != "" || !ofRabbitMQ {
@@ -110,13 +113,14 @@ func (e Environment) Getenv(variable string) string {
 			return "rabbitmq_prometheus," + listed
 		}
 	case "CONFIG_FILE":
-		return cmp.Or(e.values[standIns[name]], e.file("rabbitmq.conf"))
+		return cmp.Or(e.values[bitnamiNames[name]], e.file("rabbitmq.conf"))
 	}
-	return e.values[standIns[name]]
+	return e.values[bitnamiNames[name]]
 }
 
-// file finds a file of the configuration, or returns "". Bitnami's image copies the first of these directories over the second.
-// A directory that cannot be looked into counts as having the file, so that the node reports it and does not start without its settings.
+// file returns the path of a configuration file, or "" if there is none. The first directory wins, because Bitnami's image copies it over
+// the second. A directory that cannot be searched counts as containing the file, so that the node reports the error instead of starting
+// without its settings.
 func (e Environment) file(name string) string {
 	for _, dir := range []string{"bitnami/rabbitmq/conf", "opt/bitnami/rabbitmq/etc/rabbitmq"} {
 		path := filepath.Join(e.root, dir, name)
@@ -132,7 +136,7 @@ func (e Environment) file(name string) string {
 // CustomFile is the file whose lines are added to the configuration, or "" if there is none.
 func (e Environment) CustomFile() string { return e.file("custom.conf") }
 
-// Cookie returns the cookie, and the variable that has it. Both are empty if none has.
+// Cookie returns the cookie and the name of the variable that supplied it. Both are empty if no variable did.
 func (e Environment) Cookie() (cookie, variable string) {
 	return e.values["ERL_COOKIE"], e.names["ERL_COOKIE"]
 }

@@ -33,7 +33,7 @@ func (e Environment) Ignored() map[string]string {
 			}
 		}
 	}
-	if e.meant() && e.getenv(prefix+"USE_LONGNAME") != "" { // RabbitMQ has this variable too, and its operator always sets it
+	if e.writtenForBitnami() && e.getenv(prefix+"USE_LONGNAME") != "" { // RabbitMQ has this variable too, and its operator always sets it
 		ignored[prefix+"USE_LONGNAME"] = "a node's name may be short or long"
 	}
 	for name, given := range e.names {
@@ -44,11 +44,11 @@ func (e Environment) Ignored() map[string]string {
 	return ignored
 }
 
-// whyIgnored says why a variable that Warren honours has no effect beside the others, or returns "".
+// whyIgnored returns the reason why a supported variable has no effect in combination with the other variables, or "" if it has an effect.
 func (e Environment) whyIgnored(name string) string {
 	t := translation{Environment: e}
 	replacements := map[string]string{"DEFAULT_USER": "USERNAME", "DEFAULT_PASS": "PASSWORD", "DEFAULT_VHOST": "VHOST", "ERLANG_COOKIE": "ERL_COOKIE"}
-	maps.Copy(replacements, standIns)
+	maps.Copy(replacements, bitnamiNames)
 	for stronger, weaker := range replacements {
 		if value := e.getenv(prefix + stronger); weaker == name && value != "" && value != e.values[name] {
 			return prefix + stronger + " is set"
@@ -74,7 +74,7 @@ func (e Environment) whyIgnored(name string) string {
 	return ""
 }
 
-// Omissions tell, in whole sentences, what else Bitnami's image would do for this container.
+// Omissions returns warnings, in whole sentences, about things that Bitnami's image would do for this container and Warren does not.
 func (e Environment) Omissions(internodeTLS bool) (texts []string) {
 	if e.getenv == nil {
 		return nil

@@ -26,8 +26,8 @@ type translation struct {
 	faults   error
 }
 
-// Settings returns what the variables say about the configuration. The error names each variable with a value that Bitnami's image
-// refuses, too.
+// Settings translates the variables into configuration settings. The error names each variable whose value Bitnami's image would refuse
+// too.
 func (e Environment) Settings() ([]config.Variable, error) {
 	t := &translation{Environment: e}
 	t.firstUser()
@@ -38,19 +38,19 @@ func (e Environment) Settings() ([]config.Variable, error) {
 	return t.settings, t.faults
 }
 
-// add sets a key because of a variable.
+// add sets a configuration key, and records the variable that caused the setting.
 func (t *translation) add(key, value, variable string) {
 	t.settings = append(t.settings, config.Variable{Name: t.names[variable], Setting: config.Setting{Key: key, Value: value}})
 }
 
-// pass gives a key the value of a variable, or else the fallback unless that is empty.
+// pass sets a key to the value of a variable, or to the fallback if the variable is unset. If both are empty, it sets nothing.
 func (t *translation) pass(key, variable, fallback string) {
 	if value := cmp.Or(t.values[variable], fallback); value != "" {
 		t.add(key, value, variable)
 	}
 }
 
-// yes reads a variable that is yes or no.
+// yes parses a boolean variable. It returns the fallback if the variable is unset or invalid, and records an error if it is invalid.
 func (t *translation) yes(variable string, fallback bool) bool {
 	switch strings.ToLower(t.values[variable]) {
 	case "":
@@ -66,22 +66,23 @@ func (t *translation) yes(variable string, fallback bool) bool {
 
 func (t *translation) fail(variable, fault string) {
 	value := strconv.Quote(t.values[variable])
-	if strings.HasSuffix(t.names[variable], "_FILE") { // RABBITMQ_LOAD_DEFINITIONS_FILE may be taken for the name of a file with passwords
+	// never print the content: RABBITMQ_LOAD_DEFINITIONS_FILE may mistakenly name a file with passwords
+	if strings.HasSuffix(t.names[variable], "_FILE") {
 		value = "the content of its file"
 	}
 	t.faults = errors.Join(t.faults, fmt.Errorf("environment variable %s: %s %s", t.names[variable], value, fault))
 }
 
-// meant reports whether the container was surely written for Bitnami's image, and so expects its first user. Other variables, such as
-// RABBITMQ_VHOST, may come from a file that the container shares with its applications.
-func (e Environment) meant() bool {
+// writtenForBitnami reports whether the container was certainly written for Bitnami's image, and so expects that image's first user. Other variables,
+// such as RABBITMQ_VHOST, prove nothing: they may come from a file that the container shares with its applications.
+func (e Environment) writtenForBitnami() bool {
 	signs := []string{"USERNAME", "PASSWORD", "NODE_TYPE", "CLUSTER_NODE_NAME", "MANAGEMENT_ALLOW_WEB_ACCESS"}
 	hasOwnCookie := strings.HasPrefix(e.names["ERL_COOKIE"], prefix+"ERL_COOKIE") // the older name, RABBITMQ_ERLANG_COOKIE, is RabbitMQ's too
 	return e.hasVolume || hasOwnCookie || slices.ContainsFunc(signs, func(name string) bool { return e.values[name] != "" })
 }
 
 func (t *translation) firstUser() {
-	if t.meant() {
+	if t.writtenForBitnami() {
 		t.pass("default_user", "USERNAME", defaultUser)
 		t.pass("default_pass", "PASSWORD", defaultPassword)
 	}
@@ -89,7 +90,7 @@ func (t *translation) firstUser() {
 	for i, name := range strings.Fields(t.values["VHOSTS"]) {
 		t.add("warren.default_vhosts."+strconv.Itoa(i+1), name, "VHOSTS")
 	}
-	t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) // for its fault; see Access
+	t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) // only validated here; Access applies it
 	if t.yes("LOAD_DEFINITIONS", false) {
 		t.pass("load_definitions", "DEFINITIONS_FILE", filepath.Join(t.root, "app/load_definition.json"))
 		if t.values["PASSWORD"] != "" {
@@ -98,7 +99,7 @@ func (t *translation) firstUser() {
 	}
 }
 
-// Access returns the setting that says from where the first user of a configuration may log in, if the variable says so.
+// Access returns the loopback_users setting for the first user of c, if RABBITMQ_MANAGEMENT_ALLOW_WEB_ACCESS is set.
 func (e Environment) Access(c *config.Config) []config.Variable {
 	const variable = "MANAGEMENT_ALLOW_WEB_ACCESS"
 	t := &translation{Environment: e}
@@ -108,12 +109,12 @@ func (e Environment) Access(c *config.Config) []config.Variable {
 	return t.settings
 }
 
-// LoopbackPassword returns the default password, unless the operator has chosen it or allowed it from other hosts. The rule is about the
-// password and not about a user, because the variables do not tell which password a user has: the cluster may have been formed with
-// other variables, or by another node.
+// LoopbackPassword returns the password that may be used only over loopback: Bitnami's default, or "" if the operator has chosen that
+// password or allowed it from other hosts. The rule concerns the password and not a user, because the variables do not show which password
+// a user has: the cluster may have been formed with other variables, or by another node.
 func (e Environment) LoopbackPassword() string {
 	t := translation{Environment: e}
-	if !e.meant() || e.values["PASSWORD"] == defaultPassword || t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) {
+	if !e.writtenForBitnami() || e.values["PASSWORD"] == defaultPassword || t.yes("MANAGEMENT_ALLOW_WEB_ACCESS", false) {
 		return ""
 	}
 	return defaultPassword
@@ -163,7 +164,7 @@ func (t *translation) limits() {
 		t.add("disk_free_limit.absolute", limit, "DISK_FREE_LIMIT")
 	}
 	t.pass("disk_free_limit.relative", "DISK_FREE_RELATIVE_LIMIT", "")
-	t.pass("disk_free_limit.absolute", "DISK_FREE_ABSOLUTE_LIMIT", "") // the last one counts
+	t.pass("disk_free_limit.absolute", "DISK_FREE_ABSOLUTE_LIMIT", "") // the last setting wins
 
 	const watermark = "VM_MEMORY_HIGH_WATERMARK"
 	number, isPercentage := strings.CutSuffix(t.values[watermark], "%")
@@ -183,7 +184,7 @@ func (e Environment) hasTLS(group string) bool {
 	return e.values[group+"CACERTFILE"]+e.values[group+"CERTFILE"]+e.values[group+"KEYFILE"] != ""
 }
 
-// managementHasTLS is also true if only the AMQP listener has files, which the HTTP API then shares.
+// managementHasTLS reports whether the HTTP API uses TLS. Without certificate files of its own, it shares those of the AMQP listener.
 func (e Environment) managementHasTLS() bool { return e.hasTLS("SSL_") || e.hasTLS("MANAGEMENT_SSL_") }
 
 func (t *translation) listeners() {
@@ -201,7 +202,7 @@ func (t *translation) listeners() {
 	t.tls("management.ssl.", "MANAGEMENT_SSL_", "verify_peer", true)
 }
 
-// tls translates a group of variables. The last two arguments are its defaults.
+// tls translates the variables that begin with group into the settings that begin with keys. verify and needsCertificate are the defaults.
 func (t *translation) tls(keys, group, verify string, needsCertificate bool) {
 	for _, file := range []string{"CACERTFILE", "CERTFILE", "KEYFILE"} {
 		t.pass(keys+strings.ToLower(file), group+file, t.values["SSL_"+file])
@@ -213,6 +214,7 @@ func (t *translation) tls(keys, group, verify string, needsCertificate bool) {
 	t.add(keys+strings.ToLower(required), strconv.FormatBool(t.yes(group+required, needsCertificate && verifies)), group+required)
 }
 
+// directory translates the variables for LDAP.
 func (t *translation) directory() {
 	if !t.yes("ENABLE_LDAP", false) {
 		return

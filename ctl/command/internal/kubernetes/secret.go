@@ -31,7 +31,7 @@ const (
 
 var errConflict = errors.New("others keep changing it")
 
-// Secret is one on an API server.
+// Secret is a client for one Secret object on the Kubernetes API server.
 type Secret struct {
 	client     *http.Client
 	url, token string
@@ -69,8 +69,8 @@ func SecretOfPod(name string, getenv func(string) string) (Secret, error) {
 	}, nil
 }
 
-// Fill adds those of the keys that the secret lacks, and names them. An empty value stands for a random one. If several
-// pods do that at once, the first one wins. The annotation "warren/KEY: generated" tells the chart to leave a key alone.
+// Fill adds the keys that the secret lacks, and returns their names. An empty value is replaced by a random one. If several pods call Fill
+// at once, the first one wins. The annotation "warren/KEY: generated" tells the chart to leave a key alone.
 func (s Secret) Fill(ctx context.Context, values map[string][]byte) (added []string, err error) {
 	for range maxAttempts {
 		now, err := s.send(ctx, http.MethodGet, nil)
@@ -91,8 +91,8 @@ func (s Secret) Fill(ctx context.Context, values map[string][]byte) (added []str
 	return added, errConflict
 }
 
-// nextPatch first adds the missing keys. Then it gives up their ownership, or a server-side apply of another cookie
-// would be refused as a conflict. It is nil when both are done.
+// nextPatch returns the next patch for Fill, or nil when none is needed. The first patch adds the missing keys. The second gives up the
+// ownership of those fields, because a server-side apply of another cookie would otherwise be refused as a conflict.
 func nextPatch(now object, values map[string][]byte) *object {
 	patch := &object{metadata{Version: now.Metadata.Version, Annotations: map[string]string{}}, map[string][]byte{}}
 	for key, value := range values {

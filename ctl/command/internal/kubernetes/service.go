@@ -11,7 +11,8 @@ import (
 
 const (
 	lookupInterval = 2 * time.Second
-	// denialsNeeded is how often in a row DNS must deny a name. A server that has just started denies names that exist.
+	// denialsNeeded is the number of "not found" answers in a row that prove a deletion. A DNS server that has just started gives that
+	// answer even for names that exist.
 	denialsNeeded = 5
 )
 

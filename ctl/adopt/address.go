@@ -22,33 +22,35 @@ import (
 )
 
 const (
-	// inletPrefix begins the names of the exchanges through which messages go back to the old cluster.
+	// inletPrefix begins the name of each inlet. An inlet is a fanout exchange that the mover declares in the old (RabbitMQ) cluster, so
+	// that a message which moves back there reaches exactly one queue and keeps its routing key.
 	inletPrefix = "warren.adopt."
-	// originalExchange is the header in which such a message has its own exchange.
+	// originalExchange is the header that preserves the exchange of a message that is published through an inlet.
 	originalExchange = "x-original-exchange"
 	// sharedStoreSize is RabbitMQ's default for queue_index_embed_msgs_below: from this size on, properties included, a classic queue keeps a
 	// message in the store of its virtual host instead of its own files.
 	sharedStoreSize = 4096
 )
 
-// moverSuffix is the rest of the name of an inlet or a probe.
+// moverSuffix matches what follows inletPrefix in the name of an inlet or a probe (an exchange that identifies a cluster).
 var moverSuffix = regexp.MustCompile(`^([0-9a-f]{24}(\.federated)?|probe\.[A-Z2-7]{26,})$`)
 
-// ofMover reports whether an exchange is an inlet or a probe that a mover has declared. The prefix alone does not tell,
+// isMoverExchange reports whether an exchange is an inlet or a probe that a mover has declared. The prefix alone does not tell,
 // since an application may use it too.
-func ofMover(exchange string) bool {
+func isMoverExchange(exchange string) bool {
 	suffix, has := strings.CutPrefix(exchange, inletPrefix)
 	return has && moverSuffix.MatchString(suffix)
 }
 
-// addresser says how the messages of one queue are published in the other cluster (adoption.md, Moving messages).
+// addresser chooses the exchange and the properties with which the messages of one queue are published in the other cluster (adoption.md,
+// Moving messages).
 type addresser struct {
 	*carrier
 	queue  queue
 	hashes map[string]string // the hash exchange that led a message to the queue, by the exchange that it was published to
-	via    string            // the hash exchange that Warren's channel is set to
+	via    string            // the hash exchange that the channel to Warren has declared last
 	life   int64             // the queue's time to live for messages, in milliseconds
-	inlets map[string]bool   // that have been declared in the old cluster
+	inlets map[string]bool   // by name: whether the inlet is known to exist in the old cluster
 }
 
 // addresser prepares the addressing of one queue's messages.
@@ -61,8 +63,8 @@ func (c *carrier) addresser(name string) *addresser {
 	return a
 }
 
-// noteExpiry counts a message that is about to be published by the time from which it can expire, so that a later count
-// does not take it for lost. expiration is its property, and may be empty.
+// noteExpiry records in the ledger when a message that is about to be published can expire, so that a later count does not report it as
+// lost. expiration is the message's property, and may be empty.
 func (a *addresser) noteExpiry(expiration string) {
 	life := a.life
 	if expiration != "" {
@@ -88,7 +90,7 @@ func (a *addresser) open() (*amqpclient.Channel, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find it in the other cluster: %w", err)
 	}
-	for name := range a.inlets { // they are lost with a node of the old cluster
+	for name := range a.inlets { // a node failure in the old cluster may have deleted the inlets
 		a.inlets[name] = false
 	}
 	a.via = ""
@@ -98,7 +100,8 @@ func (a *addresser) open() (*amqpclient.Channel, error) {
 // close deletes the inlets that were declared in the old cluster.
 func (a *addresser) close() {
 	for _, name := range slices.Sorted(maps.Keys(a.inlets)) {
-		_ = a.to.Do(func(ch *amqpclient.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) }) // or the next attempt does
+		// if this fails, the next attempt deletes the inlet
+		_ = a.to.Do(func(ch *amqpclient.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) })
 	}
 }
 
@@ -113,7 +116,7 @@ func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 	if count, counted := p.Header(deliveryCountHeader); counted && counts && (d.Redelivered || count == int64(0)) {
 		p.DeleteHeader(deliveryCountHeader)
 	}
-	if ofMover(l.Exchange) && !strings.HasSuffix(l.Exchange, foreignHeader) {
+	if isMoverExchange(l.Exchange) && !strings.HasSuffix(l.Exchange, federatedInletSuffix) {
 		if own, _ := p.Header(originalExchange); own != nil {
 			l.Exchange = fmt.Sprint(own)
 			p.DeleteHeader(originalExchange)
@@ -129,8 +132,9 @@ func (a *addresser) address(d *amqpclient.Received) bridge.Letter {
 	return l
 }
 
-// foreignHeader ends the name of an inlet whose messages had the header originalExchange before, from federation. It stays as it is.
-const foreignHeader = ".federated"
+// federatedInletSuffix ends the name of an inlet for messages to which federation has already given the header originalExchange. That header is
+// left unchanged.
+const federatedInletSuffix = ".federated"
 
 // backward routes a message on the way back so that it reaches only its queue, or the hash exchange that chooses the queue,
 // and keeps its routing key. Its own exchange might lead to other queues too, so it mostly goes through an inlet. backward
@@ -142,7 +146,7 @@ func (a *addresser) backward(l *bridge.Letter, p *property.Editor) {
 	if hashed := l.Via != "" && l.Via == l.Exchange && !a.shards.internal[l.Via]; !direct && !hashed {
 		inlet := fmt.Sprintf("%s%.12x", inletPrefix, sha256.Sum256([]byte(a.queue.Name+l.Via)))
 		if _, federated := p.Header(originalExchange); federated {
-			inlet += foreignHeader
+			inlet += federatedInletSuffix
 		} else {
 			p.SetHeader(originalExchange, l.Exchange)
 		}
@@ -160,7 +164,7 @@ func (a *addresser) backward(l *bridge.Letter, p *property.Editor) {
 	}
 }
 
-// longestFilter is the length in bytes up to which RabbitMQ takes a header for text.
+// longestFilter is the length in bytes up to which RabbitMQ treats a header as text.
 const longestFilter = 4096
 
 // renameUnfitFilter moves a filter value to another header if it is no text. RabbitMQ 3.13.7 crashes the channel that publishes one.
@@ -187,7 +191,7 @@ func dateIfExpiring(properties []byte, p *property.Editor, now time.Time) {
 // that one.
 func (a *addresser) prepare(ch *amqpclient.Channel, l *bridge.Letter) (err error) {
 	switch {
-	case !a.to.URI.Local && ofMover(l.Exchange) && !a.inlets[l.Exchange]:
+	case !a.to.URI.Local && isMoverExchange(l.Exchange) && !a.inlets[l.Exchange]:
 		err = ch.ExchangeDeclare(door.ExchangeDeclare{Name: l.Exchange, Type: "fanout", AutoDelete: true})
 		if err == nil && l.Via != "" {
 			err = ch.ExchangeBind(door.Binding{Source: l.Exchange, Destination: l.Via})

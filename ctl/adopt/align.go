@@ -12,7 +12,8 @@ import (
 	"warren/dataplane/exchange"
 )
 
-// align has the other side route as the home does, and returns the part of the home that moves. It deletes no queue.
+// align makes the exchanges, queues and bindings of the other cluster match those of home, the cluster that serves the clients. It returns
+// the part of the home's topology that moves. It deletes no queue.
 func align(ctx context.Context, home, other side) (want topology, err error) {
 	var have topology
 	var types []string
@@ -29,7 +30,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	}
 	atHome := want.objects()
 	own := have.dependents(func(o object) bool { return o.kind == kindExchange && !atHome[o] })
-	// A delayed exchange would take its messages along, and not all of those can be counted.
+	// Deleting a delayed exchange would delete its messages, and not all of them can be counted.
 	precious := func(x info.Exchange) bool {
 		return x.Type == exchange.Delayed || own.of(object{kindExchange, x.Name}) != object{}
 	}
@@ -50,8 +51,8 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	return want, nil
 }
 
-// alignDuringMove is align that also replaces Warren's empty queues which have other properties. A switch begins without any, so a client
-// has declared them anew since, and the old limits could drop its messages.
+// alignDuringMove calls align, and also replaces Warren's empty queues whose properties differ from the home's. No such queue exists when a
+// switch begins, so a client has redeclared it since, and the outdated limits could drop its messages.
 func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 	t, err := align(ctx, home, other)
 	warren, isHere := other.(here)
@@ -69,8 +70,9 @@ func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 	return align(ctx, home, other)
 }
 
-// compared returns the part of the home's topology, whole, that the other side's exchange types allow. have is the other
-// side's topology. The result also has the other side's objects that keep their bindings, and the notes for the operator.
+// compared returns the topology that the destination should have: the part of whole, the home's topology, that the destination's exchange
+// types allow. have is the destination's current topology. The result also lists the destination's objects that keep their bindings, and
+// the notes for the operator.
 func compared(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
 	want = whole.within(types)
 	want.there, want.ofOld, want.diverting = have.Queues, whole.ofOld, have.feedsStaying
@@ -101,9 +103,9 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 	return want, nil
 }
 
-// rebind changes a side's topology from have to want: it removes stale bindings and declares what is lacking. Removals come
-// first, because a hash exchange ignores a second binding of a queue. But a binding whose removal could make its
-// auto-delete exchange vanish goes last, and only if that exchange gets another.
+// rebind changes a side's topology from have to want: it removes stale bindings and declares what is missing. Removals come first, because
+// a hash exchange ignores a second binding of a queue. But a binding whose removal could delete its auto-delete exchange is removed last,
+// and only if that exchange gets another binding.
 func rebind(ctx context.Context, of side, have, want topology, own dependents) (err error) {
 	stale := have.stale(want)
 	if first := except(stale, own.fragile); len(first) > 0 {

@@ -9,8 +9,10 @@ import (
 	"warren/metadata/policy"
 )
 
-// Policies do not go back, and those that only Warren has stay at a switch. So an exchange can lose the alternate exchange that a policy
-// gives it, and then confirms and drops what no binding matches.
+// alternateKey names the alternate exchange in an exchange's arguments and in a policy.
+//
+// Policies are not copied back to RabbitMQ, and policies that only Warren has stay in force after a switch. A move can therefore take away
+// the alternate exchange that a policy gave to an exchange, which then confirms and drops unroutable messages.
 
 const alternateKey = "alternate-exchange"
 

@@ -10,15 +10,15 @@ import (
 	"warren/metadata/policy"
 )
 
-// The destination confirms a message and may drop it all the same, by limits that the source does not have. So these are
-// looked at before a move, and what has stayed is counted after it (adoption.md, The destination's limits).
+// The destination of a move can confirm a message and still drop it, because of limits that the source does not have. This file compares
+// the limits before a move, and afterwards counts the messages that remain (adoption.md, The destination's limits).
 
 const deadLetterKey, deadLetterRoutingKey = "dead-letter-exchange", "dead-letter-routing-key"
 
 // queuePair pairs a queue at the source with the queue of the same name at the destination.
 type queuePair struct{ from, to queue }
 
-// load is what a queue holds.
+// load is a number of messages and their total size.
 type load struct{ messages, bytes uint64 }
 
 // tighter reports whether the destination has a limit that the source lacks, or a lower one.
@@ -28,7 +28,7 @@ func (p queuePair) tighter(key string) bool {
 	return limited && (!wasLimited || there < was)
 }
 
-// maxAge is a stream's retention by time, and its text.
+// maxAge returns a stream's retention time, in milliseconds and as configured. text is empty if there is no such limit.
 func (q queue) maxAge() (millis int64, text string) {
 	for _, a := range q.values("max-age") {
 		if n, ok := policy.ParseAge(a.Value.Text); ok && (text == "" || n < millis) {
@@ -77,11 +77,11 @@ func (p queuePair) threats(now, most load) (all []string) {
 	if p.from.Durable && !p.to.Durable || p.to.AutoDelete || p.to.Exclusive {
 		all = append(all, "a temporary queue of that name")
 	}
-	return append(all, p.threatsToLetters()...)
+	return append(all, p.deadLetterThreats()...)
 }
 
-// threatsToLetters names the destination's settings by which dead letters take another way, which may lead nowhere.
-func (p queuePair) threatsToLetters() (all []string) {
+// deadLetterThreats names the destination's settings that route dead letters differently, and possibly to no queue.
+func (p queuePair) deadLetterThreats() (all []string) {
 	if !p.from.has(deadLetterKey) {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (p queuePair) threatsToLetters() (all []string) {
 	return all
 }
 
-// queuePairs pairs the queues that move with their namesakes among there.
+// queuePairs pairs each moving queue in from with the queue of the same name in there, the destination's queues.
 func queuePairs(from, there []queue) (all []queuePair) {
 	byName := map[string]queue{}
 	for _, q := range there {
@@ -113,9 +113,9 @@ func queuePairs(from, there []queue) (all []queuePair) {
 	return all
 }
 
-// foresee returns the home's queues with the policies that they will have in the other cluster, and with the numbers of
+// predictDestination returns the home's queues with the policies that they will have in the other cluster, and with the numbers of
 // messages that they hold there now.
-func foresee(ctx context.Context, home, other side, queues []queue, r record) ([]queue, error) {
+func predictDestination(ctx context.Context, home, other side, queues []queue, r record) ([]queue, error) {
 	existing, err := other.queues(ctx, true)
 	if err != nil {
 		return nil, err
@@ -140,16 +140,16 @@ func foresee(ctx context.Context, home, other side, queues []queue, r record) ([
 		there, exists := byName[q.Name]
 		all[i].Messages, all[i].Bytes = there.Messages, there.Bytes
 		all[i].absent, all[i].inOld, all[i].paused = !exists, r.Here, there.paused
-		if exists && r.Here { // a switch declares it anew if it differs, but the way back takes it as it is
+		if exists && r.Here { // a switch redeclares a queue that differs, but the way back leaves it unchanged
 			all[i] = there
 		}
 	}
 	return all, nil
 }
 
-// threatened names the queues whose destination can drop what arrives. The source's figures are seconds old, and its
-// publishers go on until the cut, so a tighter limit must leave a margin. shared is the load of all queues behind hash
-// exchanges, which any of them may get.
+// threatened names the queues whose destination can drop the moved messages. The source's figures are seconds old, and publishers continue
+// until the cutover, so a tighter limit must leave a margin. shared is the load of all queues behind hash exchanges, because any one of
+// them may receive all of it.
 func (e inventory) threatened(sharded []string, shared load) (all []string) {
 	for _, p := range queuePairs(e.queues, e.there) {
 		now := load{p.from.Messages + p.to.Messages, p.from.Bytes + p.to.Bytes}
@@ -157,7 +157,7 @@ func (e inventory) threatened(sharded []string, shared load) (all []string) {
 		if slices.Contains(sharded, p.from.Name) {
 			most = load{shared.messages + p.to.Messages, shared.bytes + p.to.Bytes}
 		}
-		if most.bytes == 0 && (most.messages > 0 || p.from.uncounted) { // only the statistics have bytes
+		if most.bytes == 0 && (most.messages > 0 || p.from.uncounted) { // RabbitMQ reports sizes only if its statistics are on
 			most.bytes = unknownSize
 		}
 		if p.from.uncounted {
@@ -174,9 +174,9 @@ func (e inventory) threatened(sharded []string, shared load) (all []string) {
 // unknownSize is more than any limit, and can still be doubled.
 const unknownSize = 1 << 62
 
-// checkArrivals notes what the destination's limits have done to the messages that were moved since the last check. The
-// destination may have changed its policies since the move began, and a forced move has not looked at them. there are the
-// destination's queues; nil if they have to be listed.
+// checkArrivals records whether the destination's limits have dropped messages that were moved since the last check. The destination's
+// policies may have changed since the move began, and a forced move has not checked them. there holds the destination's queues, or is nil
+// if they have to be listed.
 func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
 	source = except(source, func(q queue) bool {
 		t := c.ledger.tally(q.Name)
@@ -200,7 +200,8 @@ func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, ther
 	for _, q := range there {
 		known[q.Name] = true
 	}
-	there = slices.Concat(there, except(source, func(q queue) bool { return known[q.Name] })) // declared since, as in the source
+	// queues declared since the listing are like the source's
+	there = slices.Concat(there, except(source, func(q queue) bool { return known[q.Name] }))
 	for _, p := range queuePairs(ours.apply(source, false), theirs.apply(there, false)) {
 		p.from.inOld, p.to.inOld = c.to.URI.Local, !c.to.URI.Local
 		c.checkArrival(p)
@@ -208,7 +209,7 @@ func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, ther
 	return nil
 }
 
-// inherits reports whether the worker before this one may have moved messages of a queue, which nobody has checked.
+// inherits reports whether the previous worker may have moved messages of a queue without checking their arrival.
 func (c *carrier) inherits(queue string) (may bool) {
 	c.ledger.locked(func() { may = !c.sweeping && c.ledger.interrupted(queue) })
 	return may
@@ -225,7 +226,8 @@ func (c *carrier) checkArrival(p queuePair) {
 	}
 	q, err := c.to.Inspect(t.Name)
 	hashes, _ := c.shards.hashesOf(t.Name)
-	// Clients take messages, hash exchanges send them elsewhere, and RabbitMQ's figures of a stream are seconds old.
+	// The count proves nothing if clients consume, if a hash exchange routes messages to other queues, or for a stream in RabbitMQ, whose
+	// figures are seconds old.
 	countable := (err == nil || amqpclient.Missing(err)) && !c.sweeping && q.Consumers == 0 &&
 		!c.inherits(t.Name) && len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
 	var dropped uint64
@@ -236,9 +238,9 @@ func (c *carrier) checkArrival(p queuePair) {
 	now, most := load{}, load{held, held * size}
 	if dropped > 0 {
 		now = most
-	} else if !countable { // a queue that is just full may have dropped some
+	} else if !countable { // a queue that is exactly full may have dropped messages
 		most = load{held + 1, (held + 1) * size}
-		if t.sharded { // also of its siblings' messages, which did not have its limit at the source
+		if t.sharded { // it may also have dropped messages from other shards, which did not have this limit at the source
 			now = most
 		}
 	}
@@ -250,8 +252,9 @@ func (c *carrier) checkArrival(p queuePair) {
 	}
 }
 
-// displaced names those of a destination's streams whose retention can remove messages that only they have, to make room for the copy.
-// With retention in the source, the next move would take those for messages that it has removed.
+// displaced names the destination's streams in which retention, to make room for the copy, can remove messages that exist nowhere else. It
+// also names a stream whose source has retention, because the next move would assume that retention had removed those messages from the
+// source.
 func (s *Service) displaced(ctx context.Context, vhost string, all []queuePair) []string {
 	retains := func(q queue) bool { _, age := q.maxAge(); return age != "" || q.has("max-length-bytes") }
 	limited := pick(all, func(p queuePair) (string, bool) {

@@ -11,7 +11,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A round finds only what a consumer would be given. The audit, which ends an account, counts the rest (adoption.md, The account).
+// The mover empties the source's queues in rounds, and a round finds only messages that a consumer can receive. The audit counts all other
+// messages, and so completes the account that the operator gets of a move (adoption.md, The account).
 
 // auditTimeout is how long a queue may still be listed with messages that have left: RabbitMQ renews the figures of a
 // quorum queue every five seconds.
@@ -20,7 +21,7 @@ const auditTimeout = 2 * statisticsLag
 // audit records in the ledger the messages that are left in the source although no round finds them: unacknowledged and
 // delayed ones, waiting dead letters, those of absent copies, and those of streams that the other cluster lacks.
 func (c *carrier) audit(ctx context.Context, from side) error {
-	delayed, err := from.delays(ctx) // first: a message that becomes due meanwhile is then found in its queue
+	delayed, err := from.delays(ctx) // ask first, so that a message that becomes due meanwhile is found in its queue
 	if err != nil {
 		return err
 	}
@@ -28,7 +29,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	if err != nil {
 		return err
 	}
-	// The figures of such a queue may not show yet what was dead-lettered just before the cut.
+	// The figures of an at-least-once queue may not yet include messages that were dead-lettered just before the cutover.
 	if slices.ContainsFunc(all, queue.keepsDeadLetters) && !c.from.URI.Local && retry.Sleep(ctx, statisticsLag) {
 		if all, err = c.listWithFigures(ctx, from); err != nil {
 			return err
@@ -51,7 +52,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	}
 	suspects := names(all, holds)
 	for end := time.Now().Add(auditTimeout); len(suspects) > 0 && time.Now().Before(end) && retry.Sleep(ctx, rest/2); {
-		if _, err := c.round(ctx, suspects, false); err != nil { // they may have just arrived
+		if _, err := c.round(ctx, suspects, false); err != nil { // the messages may have just arrived
 			return err
 		}
 		if all, err = c.listWithFigures(ctx, from); err != nil {
@@ -83,7 +84,7 @@ func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
 		}
 		err := whole(c.from, name)
 		t := c.ledger.update(name, func(t *tally) { t.awaitsCopy = errors.Is(err, bridge.ErrAwaitsCopy) })
-		if t.awaitsCopy || amqpclient.Missing(err) { // the account names it, or it is gone
+		if t.awaitsCopy || amqpclient.Missing(err) { // the account reports the queue, or it was deleted
 			return nil
 		}
 		return err
@@ -99,7 +100,7 @@ func whole(conn *bridge.Connection, name string) (err error) {
 	return err
 }
 
-// keepsDeadLetters says whether dead letters wait in the queue until their target has them.
+// keepsDeadLetters reports whether dead letters stay in the queue until their target has confirmed them (at-least-once).
 func (q queue) keepsDeadLetters() bool {
 	return q.Type == quorum && slices.Contains([]string{
 		textOf(q.Arguments, "x-dead-letter-strategy"), textOf(q.Policy, "dead-letter-strategy"),

@@ -16,27 +16,28 @@ import (
 )
 
 const (
-	// window is how many messages of a queue are under way, and so come twice after a failure; fewer if they are large.
+	// window is the most messages of a queue that are in flight, and so can be duplicated by a failure. windowBytes lowers the number for
+	// large messages.
 	window      = 1000
 	windowBytes = 8 << 20
-	// windowsPerRun is after how many windows the window is fitted to the size of the messages again.
+	// windowsPerRun is the number of windows after which the window is adjusted to the message size again.
 	windowsPerRun = 50
-	// idle is how long a message is waited for that was counted: it may have expired.
+	// idle is how long the mover waits for a message that it has counted, which may have expired since.
 	idle = 250 * time.Millisecond
-	// recountInterval is how often a run looks whether the messages that it waits for still exist.
+	// recountInterval is how often a run checks that the messages it waits for still exist.
 	recountInterval = time.Second
-	// publishAttempts is how often a message is published before it counts as being in the way.
+	// publishAttempts is how often a message is published before it counts as blocking its queue.
 	publishAttempts = 3
 )
 
-// carrier moves messages between queues of the same name.
+// carrier moves messages from the queues of one cluster to the queues of the same name in the other.
 type carrier struct {
 	from, to *bridge.Connection
 	ledger   *Ledger
 	shards   shards
-	// impersonates: the old cluster takes messages with any user_id.
+	// impersonates is true if the old cluster lets the mover publish messages with any user_id.
 	impersonates bool
-	// sweeping: the destination serves the clients.
+	// sweeping is true after the cutover, when the destination serves the clients and only late messages are moved.
 	sweeping bool
 	moved    func(int)
 	refused  func(error)
@@ -50,8 +51,8 @@ func (c *carrier) close() {
 	c.to.Close()
 }
 
-// carry moves count messages of a queue, the first of which may have been got on source already. It ends early when the
-// queue is empty, because counted messages can expire or be removed. The caller closes source.
+// carry moves count messages of a queue. got holds the first messages, if the caller has already fetched them on source. carry ends early
+// when the queue is empty, because counted messages can expire or be removed. The caller closes source.
 func (c *carrier) carry(ctx context.Context, source *amqpclient.Channel, name string, count int, got []amqpclient.Received) error {
 	to := c.addresser(name)
 	defer to.close()
@@ -79,18 +80,19 @@ func (c *carrier) carry(ctx context.Context, source *amqpclient.Channel, name st
 				return to.address(d)
 			},
 		}
-		flow.Window, flow.Count = 1, 1 // after a failure, one message is all that may have to go back; and it shows their size
+		flow.Window, flow.Count = 1, 1 // Start with a single message: it shows the message size, and another failure requeues only that one.
 		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven && !t.lastDeliveries {
 			flow.Window = min(max(c.from.Share(lanes, windowBytes)/t.size, 1), most)
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
 		err := flow.Run(ctx)
 		asked := min(int(flow.Count), moved+flow.Window)
-		orderly := !started || errors.Is(err, ctx.Err()) // a run that is told to end reads what it has asked for
+		orderly := !started || errors.Is(err, ctx.Err()) // a cancelled run still reads the deliveries that it has requested
 		leftSome := !orderly && len(deliveries.counts) < asked
-		// unread: deliveries whose counts nobody has seen may have gone back to the source.
+		// unread is true if deliveries may have been requeued at the source before the mover saw their delivery counts.
 		unread := err != nil && deliveries.limit >= 0 && (source.Err() != nil || leftSome)
-		// A delivery that crosses the cancel of a short run goes back, too. It is fresh, so only a limit of 0 drops it.
+		// If a run ends short, a delivery that crosses the consumer's cancel is requeued too. It is a first delivery, so only a delivery
+		// limit of 0 drops it.
 		endedShort := err == nil && moved < int(flow.Count)
 		unread = unread || (endedShort && deliveries.limit == 0)
 		c.ledger.update(name, func(t *tally) {
@@ -133,7 +135,8 @@ func (c *carrier) awaitConfirms(ctx context.Context, t tally) error {
 	return nil
 }
 
-// noteFull remembers how many messages a destination holds that has refused one, so that the next are taken only when there is room.
+// noteFull records the length of a destination queue that has rejected a publish, so that further messages are consumed only when it has
+// room.
 func (c *carrier) noteFull(t tally, err error) {
 	if !errors.Is(err, bridge.ErrNacked) || !t.rejects() {
 		return
@@ -153,7 +156,7 @@ func (c *carrier) makeRoom(t tally, count int) (most int, release func(), err er
 	q, err := c.to.Inspect(t.Name)
 	length, byLength := t.limit("max-length")
 	excess := int(q.Messages) + count - length
-	if t.Type == quorum { // it takes one more, and counts what the consumer gives back
+	if t.Type == quorum { // a quorum queue accepts one message above its limit, and counts those that the consumer requeues
 		excess--
 	}
 	if bytes, byBytes := t.limit("max-length-bytes"); byBytes && (int(q.Messages)+count)*max(t.size, 1) > bytes {
@@ -172,6 +175,6 @@ func (c *carrier) makeRoom(t tally, count int) (most int, release func(), err er
 	if err != nil {
 		return 0, nil, fmt.Errorf("make room in the old cluster: %w", err)
 	}
-	// The limit is checked before the consumer is served, so a burst must not reach it.
+	// RabbitMQ checks the limit before it delivers to the consumer, so the window must be too small to reach the limit.
 	return min(cmp.Or(length/2, 1), window), holder.Close, nil
 }

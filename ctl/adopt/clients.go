@@ -27,11 +27,12 @@ type client struct {
 	Mechanism  string         `json:"auth_mechanism"`
 	Properties info.Arguments `json:"client_properties"`
 	Protocol   string         `json:"protocol"`
-	// via is "" for a client of its own; otherwise door.ViaMover, viaLink, or anything else for one that Warren passes through.
+	// via says who opened the connection: "" for an application that connects directly, door.ViaMover for the mover, viaLink for a shovel
+	// or federation link, and anything else for a client that Warren passes through.
 	via string
 }
 
-// speaks reports whether the client's protocol has one of the names in its own, as "Web STOMP 1.2" has STOMP.
+// speaks reports whether the name of the client's protocol contains one of the names, as "Web STOMP 1.2" contains "STOMP".
 func (c client) speaks(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(c.Protocol, name) })
 }
@@ -48,7 +49,7 @@ func (c client) label() string {
 	return c.Name
 }
 
-// overview is what the old cluster says of itself.
+// overview is the answer of the old cluster's HTTP API to GET /api/overview.
 type overview struct {
 	Release      release                 `json:"rabbitmq_version"`
 	NoStatistics bool                    `json:"disable_stats"`
@@ -66,8 +67,9 @@ func (o old) overview(ctx context.Context) (v overview, err error) {
 	return v, err
 }
 
-// clients joins two lists. RabbitMQ's statistics have the client properties, but are seconds old and may be switched off. Its register of
-// connections is always up to date, and has only names and users.
+// clients lists the connections to the virtual host in the old cluster, and sets their via. It merges two lists. RabbitMQ's statistics have
+// the client properties, but are seconds old and may be switched off. Its register of connections is always up to date, but has only names
+// and users.
 func (o old) clients(ctx context.Context) (all []client, err error) {
 	v, err := o.overview(ctx)
 	if err == nil && !v.NoStatistics {
@@ -152,7 +154,7 @@ func (d *channelDetails) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*plain)(d))
 }
 
-// consumers lists nothing, with known false, where the statistics are switched off.
+// consumers lists the consumers in the old cluster. known is false, and the list empty, if its statistics are switched off.
 func (o old) consumers(ctx context.Context) (all []consumer, known bool, err error) {
 	v, err := o.overview(ctx)
 	if err != nil || v.NoStatistics {
@@ -162,8 +164,8 @@ func (o old) consumers(ctx context.Context) (all []consumer, known bool, err err
 	return all, true, err
 }
 
-// noConsumers refuses while a direct client consumes from a queue that moves: a cut would wait for it. Without statistics, only the cut
-// finds that out.
+// noConsumers returns an error if a directly connected client consumes from a queue that moves, because the cutover would wait for that
+// consumer. Without statistics, the consumer is only detected during the cutover.
 func (o old) noConsumers(ctx context.Context, theirs stock) error {
 	all, _, err := o.consumers(ctx)
 	moving, direct := names(theirs.queues, queue.movesOrIsCopied), map[string]string{}

@@ -2,8 +2,9 @@ package adopt
 
 import "math"
 
-// Equal offsets of two streams need not hold equal messages: either stream may have been declared anew, have lost its
-// head, or have had publishers of its own. So the streams are compared by their messages (adoption.md, Streams).
+// This file finds the messages of a stream that its copy in the other cluster lacks. Equal offsets need not hold equal messages, because
+// either stream may have been redeclared, have lost its oldest messages, or have had publishers of its own. So the streams are compared by
+// the content of their messages (adoption.md, Streams).
 
 const (
 	// headLength is how many of a stream's oldest messages are looked for in the other one.
@@ -20,7 +21,7 @@ type mark struct {
 	fingerprint uint64
 }
 
-// markReader goes through a stream. After an error it behaves as at the stream's end.
+// markReader reads the marks of a stream in order. After an error it behaves as at the stream's end.
 type markReader struct {
 	// read returns up to most marks from an offset on, and none only at the end.
 	read  func(from int64, most int) ([]mark, error)
@@ -30,7 +31,7 @@ type markReader struct {
 	err   error
 }
 
-// at returns a few marks from an offset on.
+// at returns up to headLength marks, starting at an offset.
 func (r *markReader) at(offset int64) (marks []mark) {
 	if r.err == nil {
 		marks, r.err = r.read(offset, headLength)
@@ -55,9 +56,9 @@ func (r *markReader) pop() (m mark, ok bool) {
 	return m, true
 }
 
-// locate finds the offset at which this stream has head, the oldest messages of the other stream. It first looks at their
-// own offset. Elsewhere a match counts only if the messages of head all differ; with whole, all of them must match there,
-// and not just the first.
+// locate finds the offset at which this stream contains head, the oldest messages of the other stream. It first tries the offset that head
+// has in the other stream. A match elsewhere counts only if the messages of head all differ from each other. With whole, all of head must
+// match there, and not just its first message.
 func (r *markReader) locate(head []mark, whole bool) (offset int64, found bool) {
 	if there := r.at(head[0].offset); agree(there, head) && there[0].offset == head[0].offset {
 		return head[0].offset, true
@@ -88,8 +89,8 @@ func (r *markReader) find(other mark) (offset int64, found bool) {
 	return 0, false
 }
 
-// proves reports whether a head that was located at an offset is more than a coincidence, such as a heartbeat that recurs. A short one
-// must be at its own offset, and either end the stream or not occur earlier.
+// proves reports whether a match of head at an offset is more than a coincidence, such as a recurring heartbeat message. A head shorter
+// than headLength must be at its original offset, and must either end this stream or not occur earlier in it.
 func (r *markReader) proves(head []mark, offset int64) bool {
 	switch {
 	case len(head) >= headLength:
@@ -113,12 +114,13 @@ func agree(a, b []mark) bool {
 	return len(a) > 0 && len(b) > 0
 }
 
-// span is the offsets from first to before end.
+// span is a range of offsets that includes first and excludes end.
 type span struct{ first, end int64 }
 
-// difference is what a destination lacks of a source.
+// difference describes the messages of the source stream that the destination lacks.
 type difference struct {
-	// lacking are in order. The last one has no end: it covers what the source gets after the comparison.
+	// lacking holds the missing offsets in ascending order. The last span has no end, so it covers messages that the source receives after
+	// the comparison.
 	lacking []span
 	// outdated is how many of the source's offsets lie before the oldest message that the destination retains.
 	outdated int64
@@ -154,10 +156,11 @@ func compare(source, destination *markReader) difference {
 	if len(theirs) == 0 {
 		return lacksFrom(first)
 	}
-	if theirs[0].offset > 0 { // its retention has removed messages, which must not come back
+	if theirs[0].offset > 0 { // the destination's retention has removed messages, which must not be copied again
 		if offset, found := source.locate(theirs, true); found {
 			if offset > first && !source.proves(theirs, offset) {
-				return lacksFrom(first) // also those that it has, or its retention might remove them for older ones
+				// Copy even the messages that the destination has, because its retention might remove them to make room for older ones.
+				return lacksFrom(first)
 			}
 			d := subtract(source, offset, destination, 0)
 			d.outdated = offset - first
@@ -167,7 +170,7 @@ func compare(source, destination *markReader) difference {
 	if first == 0 {
 		return subtract(source, 0, destination, 0)
 	}
-	// What the source has removed must not stand in for equal messages that it has now.
+	// The destination's copies of messages that the source has removed must not be matched with equal messages that the source has now.
 	if offset, found := destination.locate(ours, false); found {
 		return subtract(source, first, destination, offset)
 	}

@@ -11,12 +11,12 @@ import (
 	"warren/metadata/state"
 )
 
-// A link can cross into another virtual host of its cluster. It must not run in the old cluster while Warren serves that one: the old
-// cluster lacks the newer bindings, and would confirm and drop the messages.
+// A link (a shovel or a federation upstream) can use another virtual host of its cluster. Such a link must not run in the old cluster while
+// Warren serves that other virtual host, because the old cluster lacks the newer bindings, and would confirm and drop the messages.
 
-// otherVHosts are the virtual hosts of its own cluster that a link uses, but for the one that it is defined in.
+// otherVHosts returns the virtual hosts of the local cluster that a link uses, except own, in which it is defined.
 func (l link) otherVHosts(own string) []string {
-	uris, _ := parameter.Addresses(l.Component, string(l.Value)) // one that cannot be read names none
+	uris, _ := parameter.Addresses(l.Component, string(l.Value)) // an unreadable definition yields no URIs
 	return pick(uris, func(u parameter.URI) (string, bool) { return u.VHost, u.Local && u.HasVHost && u.VHost != own })
 }
 
@@ -29,7 +29,8 @@ func (s *Service) awaitedBy(l link, own string) []string {
 	})
 }
 
-// waitingLinks names the links that have not followed their virtual host back yet, because they await another.
+// waitingLinks names the links that have not yet moved back to the old cluster with their virtual host, because they use another virtual
+// host that Warren still serves.
 func (s *Service) waitingLinks(r record) []string {
 	if r.Here || !r.Handover {
 		return nil
@@ -59,7 +60,8 @@ func (s *Service) usedBy(own string) (all []string) {
 	return all
 }
 
-// visitors names the links of the old cluster's other virtual hosts that use this one.
+// visitors names the links that use this virtual host and are defined in another virtual host of the old cluster, except in those listed in
+// moved.
 func (o old) visitors(ctx context.Context, moved []string) (all []string, _ error) {
 	byVHost, err := o.linksByVHost(ctx)
 	for vhost, links := range byVHost {
@@ -81,9 +83,9 @@ func (o old) clearedLinks(ctx context.Context) ([]link, error) {
 	return links, err
 }
 
-// noVisitorsApart refuses to finish a virtual host while a link of another virtual host uses it, and that one has its home
-// in the other cluster or is moving. Without the record, the link would use the abandoned copy of this virtual host.
-func (s *Service) noVisitorsApart(r record) error {
+// checkForeignLinks refuses to finish an adoption while a link of another virtual host uses the adopted one, and that other virtual host is
+// served by the other cluster or is moving. Once the record is deleted, the link would use the abandoned copy of the adopted virtual host.
+func (s *Service) checkForeignLinks(r record) error {
 	var vhosts []*state.Vhost
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
 	apart := pick(vhosts, func(v *state.Vhost) (string, bool) {
@@ -100,7 +102,8 @@ func (s *Service) noVisitorsApart(r record) error {
 	return nil
 }
 
-// tiedLinks names the links that reach the old cluster by one of the record's addresses, and so go on doing that from Warren.
+// tiedLinks names the links that connect to the old cluster by one of the record's addresses, and so would still connect to it when they
+// run in Warren.
 func (r record) tiedLinks(links []link) []string {
 	endpoint := func(u parameter.URI) string {
 		if host := strings.ToLower(u.Host); host != "127.0.0.1" && host != "::1" {
@@ -113,7 +116,7 @@ func (r record) tiedLinks(links []link) []string {
 		return endpoint(u), err == nil
 	})
 	return pick(links, func(l link) (string, bool) {
-		uris, _ := parameter.Addresses(l.Component, string(l.Value)) // one that cannot be read names none
+		uris, _ := parameter.Addresses(l.Component, string(l.Value)) // an unreadable definition yields no URIs
 		return l.Name, slices.ContainsFunc(uris, func(u parameter.URI) bool { return slices.Contains(nodes, endpoint(u)) })
 	})
 }

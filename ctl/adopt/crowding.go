@@ -1,12 +1,14 @@
 package adopt
 
-// An interrupted move copies some messages twice, and the copies count against a length limit. Warren exempts its mover from
-// that limit, so the oldest messages are still there when they are counted, and the next publish drops them.
+// An interrupted move copies its messages in flight twice, and the duplicates count against the destination's length limit. Warren exempts
+// its mover from that limit, so the oldest messages are still there when they are counted, and the next publish drops them. This file keeps
+// the window of messages in flight small for such queues, and detects the overflow.
 
-// narrowestWindow still moves a short queue within the time that clients may wait.
+// narrowestWindow is the smallest window used. It still moves a short queue within the time that clients may wait.
 const narrowestWindow = 32
 
-// sparingWindow is the largest window for a queue of count messages. It leaves room for the repeats of two interruptions.
+// sparingWindow returns the largest window for a queue of count messages that leaves room under the length limit for the duplicates of two
+// interruptions.
 func (t *tally) sparingWindow(count int) int {
 	most := window
 	for count <= cutMessages && most > narrowestWindow && t.wouldDrop(uint64(count+2*most)) {
@@ -15,13 +17,13 @@ func (t *tally) sparingWindow(count int) int {
 	return most
 }
 
-// crowds reports whether a destination that holds so many messages has more than the source had at first, and must drop its
-// oldest for its length limit.
+// crowds reports whether a destination queue with held messages is longer than the source was at first, and must drop its oldest messages
+// because of its length limit.
 func (t *tally) crowds(held uint64, inWarren bool) bool {
 	if held <= t.firstLength || t.taken.messages == 0 {
 		return false
 	}
-	if !inWarren { // it has dropped them already, and is just full
+	if !inWarren { // RabbitMQ has dropped the excess already, so the queue is exactly full
 		held++
 	}
 	q := t.queue

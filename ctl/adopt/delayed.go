@@ -47,10 +47,11 @@ func (o old) delays(ctx context.Context) (delays, error) {
 	return found, nil
 }
 
-// delays are none: Warren's delayed messages wait in queues.
+// delays returns nothing for Warren, whose delayed messages wait in queues.
 func (here) delays(context.Context) (delays, error) { return nil, nil }
 
-// outside leaves out the exchanges whose messages wait in one of the queues, as they do if the old cluster is a Warren.
+// outside returns d without the exchanges whose delayed messages wait in one of the given queues, as they do if the old cluster is a
+// Warren.
 func (d delays) outside(all []queue) delays {
 	out := maps.Clone(d)
 	maps.DeleteFunc(out, func(name string, _ uint64) bool {
@@ -71,12 +72,13 @@ func (d delays) countable(ctx context.Context, o old) error {
 	return err
 }
 
-// waiting are the exchanges, sorted, that are known to hold messages.
+// waiting returns the sorted names of the exchanges that are known to hold messages.
 func (d delays) waiting() []string {
 	return except(slices.Sorted(maps.Keys(d)), func(name string) bool { return d[name] == 0 })
 }
 
-// rows are their lines in the account, under the names of the queues that Warren has for them.
+// rows returns a line of the operator's account for each exchange with delayed messages, under the name of the queue in which Warren would
+// keep them.
 func (d delays) rows() (all []info.QueueAccount) {
 	for _, name := range d.waiting() {
 		all = append(all, info.QueueAccount{
@@ -87,7 +89,7 @@ func (d delays) rows() (all []info.QueueAccount) {
 	return all
 }
 
-// notes say what the account cannot know.
+// notes returns a warning that the account's counts of delayed messages may be too low.
 func (d delays) notes() []string {
 	if len(d) == 0 {
 		return nil

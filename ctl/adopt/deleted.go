@@ -13,12 +13,13 @@ import (
 	"warren/metadata/state"
 )
 
-// A virtual host that the old cluster has deleted takes its record along, and with that the knowledge of which users were imported for it.
-// So those users are brought up to date first, and the records of the other virtual hosts follow them from then on.
+// This file handles a virtual host that was deleted in the old cluster while it was being adopted. Deleting it in Warren also deletes its
+// adoption record, which lists the users that were imported for it. So those users are updated first, and are then added to the records of
+// the other virtual hosts, whose imports keep them up to date.
 
-// standingBeside returns the records of the virtual hosts whose home is the old cluster at one of these addresses. living
-// are those that its settings still have, and deleted the settled ones that they lack.
-func (s *Service) standingBeside(settings []entry, uris []string) (living, deleted []*record) {
+// recordsOfOldCluster returns the adoption records of the virtual hosts that are served by the old cluster at one of uris. living are those that
+// still appear in settings, the old cluster's definitions. deleted are those that no longer appear and are not moving.
+func (s *Service) recordsOfOldCluster(settings []entry, uris []string) (living, deleted []*record) {
 	var vhosts []*state.Vhost
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
 	for _, v := range vhosts {
@@ -74,9 +75,10 @@ func (r *record) inheritUsers(from *record) {
 	}
 }
 
-// withdrawVHost is the switch of a virtual host that the old cluster has deleted.
+// withdrawVHost takes the place of a switch for a virtual host that was deleted in the old cluster: it deletes the virtual host in Warren
+// too.
 func (s *Service) withdrawVHost(ctx context.Context, r record, settings []entry) (report admin.ImportReport, err error) {
-	heirs, _ := s.standingBeside(settings, r.URIs)
+	heirs, _ := s.recordsOfOldCluster(settings, r.URIs)
 	p := plan{users: map[string]string{}}
 	if err := s.planDeleted(ctx, &p, settings, []*record{&r}, heirs); err != nil {
 		return report, err

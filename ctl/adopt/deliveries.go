@@ -10,19 +10,20 @@ import (
 	"warren/metadata/parameter"
 )
 
-// A quorum queue of RabbitMQ counts each message that a mover gives back, and drops it at its delivery limit. The count comes with
-// the message, so it holds for all attempts of all movers.
+// A quorum queue of RabbitMQ counts how often each message is requeued, also by the mover, and drops the message at its delivery limit.
+// This file keeps the mover from using up that limit. The count arrives with each delivery, so it covers all attempts of all movers.
 
 const (
-	// spareReturns is how many returns a mover leaves a message: one for its successor, and one for an operator's look.
+	// spareReturns is how many requeues the mover leaves unused for a message: one for the next mover, and one for an operator who inspects
+	// the message.
 	spareReturns = 2
-	// deliveryCountHeader says how often a quorum queue has got a message back.
+	// deliveryCountHeader says how often a message was requeued in a quorum queue.
 	deliveryCountHeader = "x-delivery-count"
 )
 
-// deliveryCounts are those of the messages that one run has taken, in their order.
+// deliveryCounts holds the delivery counts of the messages that one run of the mover has consumed, in order.
 type deliveryCounts struct {
-	limit  int64 // negative: the source counts no return
+	limit  int64 // the delivery limit; negative if the source does not count requeues
 	counts []int64
 }
 
@@ -36,21 +37,21 @@ func (c *carrier) deliveryCounts(q queue) *deliveryCounts {
 	return &deliveryCounts{limit: int64(limit)}
 }
 
-// take records how often the source had got a delivery back before.
+// take records how often a delivered message had been requeued before.
 func (d *deliveryCounts) take(r *amqpclient.Received) {
 	if d.limit < 0 {
 		return
 	}
 	header, _ := property.Edit(r.Properties).Header(deliveryCountHeader)
 	count, _ := header.(int64)
-	if !r.Redelivered { // the header is the publisher's
+	if !r.Redelivered { // on a first delivery, the header can only come from the publisher
 		count = 0
 	}
 	d.counts = append(d.counts, count)
 }
 
-// giveBack notes in t what it costs that the run's deliveries return to the source, except the first ones, which were
-// moved. A message beyond the limit is dropped, and one near it stops further attempts.
+// giveBack records in t the cost of requeueing the run's deliveries, except the first moved ones, which have arrived. The source drops a
+// message beyond the limit, and a message near the limit stops further attempts.
 func (d *deliveryCounts) giveBack(t *tally, moved int) {
 	t.lastDeliveries = d.limit > 0 && slices.ContainsFunc(d.counts, func(count int64) bool { return count >= d.limit })
 	for _, count := range d.counts[min(moved, len(d.counts)):] {
@@ -63,8 +64,8 @@ func (d *deliveryCounts) giveBack(t *tally, moved int) {
 	}
 }
 
-// giveBackUnread notes in t that deliveries may have been on their way when the run ended, whose counts nobody has seen. A quorum
-// queue delivers returned messages first, so those behind a fresh one are fresh, too.
+// giveBackUnread records in t that deliveries with unknown counts may have been in flight when the run ended. It records nothing if the
+// last delivery seen was a first delivery: a quorum queue delivers requeued messages first, so those that follow are first deliveries too.
 func (d *deliveryCounts) giveBackUnread(t *tally) {
 	if n := len(d.counts); n > 0 && d.counts[n-1] == 0 && d.limit > 0 {
 		return
@@ -73,9 +74,9 @@ func (d *deliveryCounts) giveBackUnread(t *tally) {
 	t.nearLimit = t.nearLimit || t.attempts >= len(attemptPauses)
 }
 
-// sparesAtOnce reports whether the mover must make no further attempt, because a message is near its delivery limit. With a
+// mustStopRetrying reports whether the mover must make no further attempt, because a message is near its delivery limit. With a
 // limit below lowDeliveryLimit, the operator has accepted that risk.
-func (t *tally) sparesAtOnce() bool {
+func (t *tally) mustStopRetrying() bool {
 	limit, given := t.limit("delivery-limit")
 	return t.nearLimit && (!given || limit >= lowDeliveryLimit)
 }
@@ -91,7 +92,7 @@ func (t *retries) obstacle() string {
 
 var errInherited = errors.New("this worker does not know how often those before it have given its messages back")
 
-// takeOver notes the record in which a mover has found the work of another one.
+// takeOver records that this mover continues the work of another, and the adoption's state at that moment.
 func (l *Ledger) takeOver(a parameter.Adoption) { l.locked(func() { l.inherited = &a }) }
 
 // inherit updates the tally of a queue with a delivery limit when a mover that has taken the work over first looks at it.

@@ -7,8 +7,9 @@ import (
 	"warren/dataplane/exchange"
 )
 
-// What only one cluster has cannot be copied again, and its messages may be on their way: a delayed exchange that the other lacks
-// holds some. So nothing is deleted that would take such an object or its binding along.
+// An exchange or queue that exists in only one cluster cannot be copied again once it is deleted, and may hold messages, as a delayed
+// exchange does. This file finds the deletions that would also remove such an object or one of its bindings, so that the adoption can avoid
+// them.
 
 // dependents finds the objects that a deletion would harm. An object is "own" if only this cluster has it.
 type dependents struct {
@@ -36,8 +37,8 @@ func (t topology) dependents(own func(object) bool) dependents {
 	return s
 }
 
-// of returns an own object that is bound to o, or to an auto-delete exchange that may go with o; none is the zero value. It does
-// not ask whether such an exchange has other bindings, since those may go as well.
+// of returns an own object that is bound to o, or to an auto-delete exchange that may be deleted along with o. It returns the zero value if
+// there is none. It ignores the other bindings of such an exchange, since they may be removed as well.
 func (s dependents) of(o object) object {
 	seen := map[object]bool{o: true}
 	for going := []object{o}; len(going) > 0; going = going[1:] {
@@ -55,7 +56,7 @@ func (s dependents) of(o object) object {
 	return object{}
 }
 
-// fragile reports whether the removal of a binding may have its exchange delete itself, and harm an own object.
+// fragile reports whether removing a binding may delete its auto-delete exchange, and so harm an own object.
 func (s dependents) fragile(b binding) bool {
 	source := object{kindExchange, b.Source}
 	return s.autoDelete[source] && (s.own(source) || s.of(source) != object{})

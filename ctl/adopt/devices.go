@@ -16,15 +16,15 @@ import (
 	"warren/metadata/state"
 )
 
-// A session of MQTT is queues and bindings in both clusters, and moves as those do. Only the options of a subscription have
-// another form (adoption.md, MQTT).
+// This file moves MQTT sessions. In both clusters a session consists of queues and bindings, which move like any others. Only the options
+// of a subscription are stored differently, and have to be translated (adoption.md, MQTT).
 
 const (
 	// bindingKey is the argument by which a subscription of MQTT 5 is known in RabbitMQ.
 	bindingKey = "x-binding-key"
 	// largestID is the largest subscription identifier that is looked for. Each further one costs time, and makes a wrong match likelier.
 	largestID = 10_000
-	// mostRemembered bounds the results of searches that a node keeps.
+	// mostRemembered limits the size of a node's cache of subscription options.
 	mostRemembered = 1 << 18
 )
 
@@ -39,7 +39,8 @@ func (b binding) subscribes() bool {
 	return b.DestinationKind == string(state.KindQueue) && state.IsSessionQueue(b.Destination)
 }
 
-// options are those of a subscription that outlast its SUBSCRIBE, but for the QoS, which is its queue's.
+// options are the options of an MQTT subscription that persist after its SUBSCRIBE, except the QoS, which follows from the queue. known is
+// false if they could not be determined.
 type options struct {
 	noLocal, retainAsPublished bool
 	id                         uint32
@@ -77,7 +78,7 @@ func optionsIn(b binding, qos uint32) options {
 	return options{}
 }
 
-// searches remembers what optionsIn has found, so that clients do not wait for it during a cut.
+// searches caches the results of optionsIn, so that clients do not wait for the search during a cutover.
 type searches struct {
 	mu    sync.Mutex
 	found map[search]options
@@ -104,7 +105,7 @@ func (s *searches) optionsOf(b binding) options {
 	if s.found == nil || len(s.found) >= mostRemembered {
 		s.found = map[search]options{}
 	}
-	if o.id > 0 || !o.known { // the others are found at once
+	if o.id > 0 || !o.known { // options without an identifier are found quickly, and need no cache
 		s.found[asked] = o
 	}
 	return o
@@ -129,9 +130,9 @@ func (s *searches) translate(ctx context.Context, all []binding) error {
 	return nil
 }
 
-// fitting returns t with MQTT subscriptions that the other cluster can take. RabbitMQ fails to resume a session whose
-// binding has arguments but not its own Erlang record. So a subscription that it lacks goes there without options, and a
-// shared one not at all.
+// fitting returns t with MQTT subscriptions that the other cluster accepts. RabbitMQ fails to resume a session whose binding has arguments
+// but lacks RabbitMQ's own Erlang record. So a subscription that RabbitMQ does not have yet is copied without options, and a shared
+// subscription is left out.
 func (t topology) fitting(other topology) topology {
 	if !other.ofOld {
 		return t

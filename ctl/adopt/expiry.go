@@ -12,13 +12,15 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A queue with x-expires has no consumers while it moves, and would take its messages with it. Warren lets no queue expire meanwhile.
-// The old cluster cannot be told so: the mover keeps using its queues, and the account says if one has gone all the same.
+// A queue with x-expires has no consumers while it moves, so it could expire and lose its messages. Warren suspends expiry during a move.
+// The old cluster cannot do that, so the mover keeps using its queues, and the operator's account reports a queue that has expired
+// nevertheless.
 
 const (
 	// moverAbsence is how long a mover may be away, if its node fails together with others.
 	moverAbsence = 5 * time.Minute
-	// longestMove counts for RabbitMQ's quorum queues. Only a get or a consumer renews them, and neither can leave the messages alone.
+	// longestMove is the duration assumed for a move when the expiry of RabbitMQ's quorum queues is judged. Only a get or a consumer renews
+	// such a queue, and both would take messages.
 	longestMove = 24 * time.Hour
 )
 
@@ -28,7 +30,8 @@ func (q queue) expiresWithin(d time.Duration) bool {
 	return set && q.moves() && int64(millis) < d.Milliseconds()
 }
 
-// expiryFindings adds the queues that the mover may fail to keep. ahead are those that are copied before the cut.
+// expiryFindings adds the findings about queues and messages that can expire during a move. ahead names the queues that are copied before
+// the cutover.
 func (e inventory) expiryFindings(add func(risk, text string, about []string), s shards, ahead []string) {
 	add("limits", "consumers hold messages of these queues beyond their time to live, which are dropped when they reconnect; let them "+
 		"finish, or route the dead letters to a queue with room", e.overdueLosses())
@@ -44,9 +47,9 @@ func (e inventory) expiryFindings(add func(risk, text string, about []string), s
 		names(e.queues, func(q queue) bool { return q.Type == quorum && q.expiresWithin(longestMove) }))
 }
 
-// keep declares queues with x-expires passively until ctx ends, so that they do not expire. During a move it does so for
-// those of the old cluster, and otherwise for those whose messages have still to follow. It has a connection of its own,
-// since an alarm blocks one that publishes.
+// keep declares queues with x-expires passively until ctx ends, so that they do not expire. During a move it renews the old cluster's
+// queues, and otherwise the queues whose messages have yet to be moved. It uses its own connection, because a resource alarm blocks a
+// connection that publishes.
 func (j *job) keep(ctx context.Context, r record) {
 	_, in := j.sides(r)
 	if r.Split() {
@@ -54,18 +57,18 @@ func (j *job) keep(ctx context.Context, r record) {
 	}
 	var conn *bridge.Connection
 	for ok := true; ok; ok = retry.Sleep(ctx, time.Second/2) {
-		queues := j.ledger.dueForUse(r.Split())
+		queues := j.ledger.dueForRenewal(r.Split())
 		if conn != nil && (conn.Err() != nil || len(queues) == 0) {
 			conn.Close()
 			conn = nil
 		}
 		if conn == nil && len(queues) > 0 {
-			conn, _ = in.dial(ctx) // the move reports a cluster that is away
+			conn, _ = in.dial(ctx) // the move itself reports an unreachable cluster
 		}
 		if conn == nil {
 			continue
 		}
-		_ = eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error { // a round reports failures
+		_ = eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error { // the mover's next round reports failures
 			_, err := l.look(name)
 			if err == nil || amqpclient.Refused(err, door.NotFound) {
 				j.ledger.update(name, func(t *tally) { t.used = time.Now() })
@@ -78,8 +81,9 @@ func (j *job) keep(ctx context.Context, r record) {
 	}
 }
 
-// dueForUse names the queues that expire and have not been used for a tenth of their time; without emptyToo, only those with messages.
-func (l *Ledger) dueForUse(emptyToo bool) (due []string) {
+// dueForRenewal names the queues with x-expires that have not been renewed for a tenth of that time. Without emptyToo, it names only queues
+// with messages.
+func (l *Ledger) dueForRenewal(emptyToo bool) (due []string) {
 	l.locked(func() {
 		for name, t := range l.queues {
 			millis, expires := t.limit("expires")

@@ -34,7 +34,7 @@ func TestQueueThatHasExpiredAtItsSourceIsInTheAccount(t *testing.T) {
 	c.ledger.list([]queue{{Name: "withheld", Arguments: expires}, {Name: "waiting", Arguments: expires}, {Name: "empty", Arguments: expires}}, true)
 	c.ledger.counted("waiting", 3)
 	c.ledger.update("waiting", func(t *tally) { t.swept = true })
-	if due := c.ledger.dueForUse(false); !slices.Equal(due, []string{"waiting"}) {
+	if due := c.ledger.dueForRenewal(false); !slices.Equal(due, []string{"waiting"}) {
 		t.Errorf("after a move, the mover keeps %q", due)
 	}
 	c.ledger.noteMissing(topology{}, []string{"withheld"})

@@ -10,9 +10,11 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// What Warren's queues can do and RabbitMQ's cannot. The way back does without it.
+// This file deals with queue features that Warren has and RabbitMQ lacks. When a virtual host moves back to RabbitMQ, its queues lose these
+// features.
 
-// argumentOwners are the arguments that RabbitMQ gives to some types of queues, and refuses in the others. It ignores those that no type has.
+// argumentOwners maps a queue argument to the queue types for which RabbitMQ accepts it. RabbitMQ refuses the argument for other types, and
+// ignores arguments that no type knows.
 var argumentOwners = map[string][]string{
 	"x-expires":                       {"classic", quorum},
 	"x-message-ttl":                   {"classic", quorum},
@@ -59,7 +61,7 @@ func (r release) refused(q queue) []string {
 	return pick(q.Arguments, func(a info.Argument) (string, bool) { return a.Name, r.refuses(q, a) })
 }
 
-// withoutExtensions returns copies of the queues, which the old cluster can declare.
+// withoutExtensions returns copies of the queues without the arguments that the old cluster would refuse.
 func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error) {
 	const strictest = release("")
 	all = slices.Clone(all)

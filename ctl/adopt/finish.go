@@ -23,7 +23,8 @@ func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
 	return repeatIfStale(func() error { return s.finish(ctx, c) })
 }
 
-// finish removes the record, and with it the adoption. Without Force, nothing may depend on the other cluster any more.
+// finish ends an adoption by deleting its record. Without Force, it refuses while anything depends on the cluster being retired, which is
+// the one that does not serve the clients.
 func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
 	r, err := s.record(c.VHost)
 	if err == nil && !c.Force {
@@ -31,7 +32,8 @@ func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
 			err = fmt.Errorf("%w (--force finishes anyway)", err)
 		}
 	}
-	for _, l := range s.links(r.vhost) { // they would begin to run here, too, and take the old cluster's messages
+	// Without the record, the imported links would start in Warren too, and consume the old cluster's messages.
+	for _, l := range s.links(r.vhost) {
 		if _, imported := r.Imported[keyOf(l.Component, l.Name)]; err == nil && !r.Here && imported {
 			err = s.remove(ctx, withdrawal{vhost: r.vhost, kind: l.Component, name: l.Name})
 		}
@@ -44,7 +46,7 @@ func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
 	return err
 }
 
-// nothingLeft makes sure that neither clients nor messages depend on the cluster that is not the home.
+// nothingLeft checks that no clients, links or messages depend on the cluster being retired.
 func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool) error {
 	if r.Phase != parameter.Settled {
 		return errors.New("it is moving: wait for the move to finish")
@@ -55,13 +57,13 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 			fmt.Errorf("the shovels or upstreams %s wait for another virtual host to go back: move that, or clear them", some(waiting)))
 	}
 	clients, messages := s.noClientsLeft(ctx, r, ignoreClients), s.noMessagesLeft(ctx, r, ignoreClients)
-	if clients != nil && messages != nil && clients.Error() == messages.Error() { // the cluster does not answer
+	if clients != nil && messages != nil && clients.Error() == messages.Error() { // both checks failed because the cluster does not answer
 		messages = nil
 	}
-	return errors.Join(append(refusals, s.noVisitorsApart(r), clients, messages)...)
+	return errors.Join(append(refusals, s.checkForeignLinks(r), clients, messages)...)
 }
 
-// noMessagesLeft makes sure that the cluster that is not the home has no messages.
+// noMessagesLeft checks that the cluster being retired has no messages.
 func (s *Service) noMessagesLeft(ctx context.Context, r record, ignoreClients bool) error {
 	_, other := s.sides(r)
 	if warren, isHere := other.(here); isHere {
@@ -69,7 +71,7 @@ func (s *Service) noMessagesLeft(ctx context.Context, r record, ignoreClients bo
 			return cmp.Or(err, fmt.Errorf("wills or messages with QoS 2 wait in %s for a queue that is full or down", some(left)))
 		}
 	}
-	delayed, err := other.delays(ctx) // first: a message that becomes due meanwhile is then found in its queue
+	delayed, err := other.delays(ctx) // ask first, so that a message that becomes due meanwhile is found in its queue
 	if err != nil {
 		return err
 	}
@@ -89,7 +91,7 @@ func (s *Service) noMessagesLeft(ctx context.Context, r record, ignoreClients bo
 	return nil
 }
 
-// noClientsLeft makes sure that no client can still reach the cluster that is not the home.
+// noClientsLeft checks that no client still uses the cluster being retired.
 func (s *Service) noClientsLeft(ctx context.Context, r record, ignore bool) error {
 	if !r.Here {
 		theirs, err := takeStock(ctx, s.old(r))
@@ -117,7 +119,8 @@ func (s *Service) noClientsLeft(ctx context.Context, r record, ignore bool) erro
 
 // queuesEmpty makes sure that a side's queues have neither messages nor consumers.
 func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients bool) error {
-	// A passive declaration does not count what a client holds. And it calls a quorum queue empty whose leader is slow or away.
+	// The listed figures are checked too, because a passive declaration omits unacknowledged messages, and reports a quorum queue as empty
+	// if its leader is slow or down.
 	held := func(q queue) bool {
 		inQuorumQueue, withClients := q.Type == quorum && q.Messages > 0, ignoreClients && q.Unacknowledged > 0
 		return q.moves() && (inQuorumQueue || q.letters || withClients)
@@ -155,8 +158,8 @@ func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []str
 	return err
 }
 
-// leftInStreams names the streams that have messages which the home lacks. It has the mover count again, which knows where its copy
-// ended, or else compares the streams.
+// leftInStreams names the streams with messages that the serving cluster lacks. It asks the mover to count again. The mover knows where its
+// copy ended, or else compares the streams.
 func (s *Service) leftInStreams(ctx context.Context, vhost string, streams []string) ([]string, error) {
 	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Retry: true})
 	for end := time.Now().Add(recountTimeout); err == nil && !account.Complete; {

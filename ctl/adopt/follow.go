@@ -13,8 +13,9 @@ import (
 	"warren/metadata/state"
 )
 
-// followsDuringMove reports whether the definition with this key is imported again while messages move. The mover copies the
-// topology itself, and clears the old cluster's shovels and upstreams, which an import would take for deleted.
+// followsDuringMove reports whether the definition with this key is imported again while messages move. The topology is not, because the
+// mover copies it itself. Nor are shovels and upstreams, because the mover clears them in the old cluster, and an import would then delete
+// them in Warren.
 func followsDuringMove(key string) bool {
 	return slices.Contains([]string{
 		admin.SectionUsers, admin.SectionPermissions, admin.SectionTopicPermissions, admin.SectionPolicies,
@@ -22,11 +23,11 @@ func followsDuringMove(key string) bool {
 	}, withdrawalOf("", key).kind)
 }
 
-// followSettings imports users, permissions, policies and limits before a cut. Copying can take hours, and a right that was taken
-// away meanwhile must not come back. The caller writes the record.
+// followSettings imports users, permissions, policies and limits again just before a cutover. Copying can take hours, and a permission that
+// was revoked meanwhile must not come back. The caller writes the record.
 func (j *job) followSettings(ctx context.Context, r *record) error {
 	settings, err := j.old(*r).settings(ctx)
-	if err != nil && r.Here { // the way back may be urgent, and does not depend on them
+	if err != nil && r.Here { // the move back to the old cluster may be urgent, and does not need the settings
 		j.ledger.note("the old cluster's users and permissions could not be read; run warren adopt start before you change them")
 		return nil
 	}
@@ -62,14 +63,13 @@ func (j *job) followSettings(ctx context.Context, r *record) error {
 	return nil
 }
 
-// outdated is the digest of a user whom the next import takes, however the old cluster has the user then.
+// outdated replaces the digest of an imported definition. It matches no real digest, so the next import copies the user again.
 const outdated = "outdated"
 
-// resumeFollowing updates the record's list of imported definitions on the way back, to include what the old cluster has
-// got since the switch. Later imports then also follow the removal of those rights. Users that have changed are marked as
-// outdated.
+// resumeFollowing runs on the move back to the old cluster. It adds the definitions that the old cluster has gained since the switch to the
+// record's list of imported ones, so that later imports also notice their removal. Changed users are marked as outdated.
 func (s *Service) resumeFollowing(r *record, settings []entry) {
-	if r.Imported == nil { // an earlier release has written it
+	if r.Imported == nil { // the record was written by an earlier release
 		return
 	}
 	now := map[string]string{}
@@ -83,9 +83,9 @@ func (s *Service) resumeFollowing(r *record, settings []entry) {
 	}
 }
 
-// shareUsers notes what a plan does to users in the records of the other virtual hosts that have those users, and returns
-// all records to write. Users belong to no virtual host. With outdated records, a later import would miss a change back to
-// an older digest, take a new user for one who was never imported, and take a deletion by this plan for an operator's.
+// shareUsers records a plan's changes to users in the adoption records of the other virtual hosts that have those users, and returns all
+// records to write. Users are shared by all virtual hosts. With a stale record, a later import would miss a change back to an older digest,
+// treat a new user as never imported, and mistake a deletion by this plan for an operator's.
 func (s *Service) shareUsers(p plan, records []*record) []*record {
 	var vhosts []*state.Vhost
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
@@ -109,7 +109,7 @@ func (s *Service) shareUsers(p plan, records []*record) []*record {
 
 // noteUsers does the work of shareUsers for one record, and reports whether it has changed the record.
 func (s *Service) noteUsers(p plan, r *record) (changed bool) {
-	if r.Imported == nil { // an earlier release has written it
+	if r.Imported == nil { // the record was written by an earlier release
 		return false
 	}
 	for key, before := range r.Imported {
@@ -135,11 +135,12 @@ func (s *Service) noteUsers(p plan, r *record) (changed bool) {
 	return changed
 }
 
-// routesPause is the least time between two comparisons of followRoutes. They take a third of the time at most.
+// routesPause is the shortest pause between two alignments by followRoutes, which spends at most a third of its time aligning.
 const routesPause = 250 * time.Millisecond
 
-// followRoutes aligns the destination again and again until ctx ends, if a queue that is copied ahead has a dead letter exchange. Its messages
-// can die at the destination, and need the bindings that clients have made at home since the copying began.
+// followRoutes keeps copying the topology to the destination until ctx ends, if a queue that is copied before the cutover has a dead letter
+// exchange. Its messages can be dead-lettered at the destination, and then need the bindings that clients have made at the source since the
+// copying began.
 func (j *job) followRoutes(ctx context.Context, r record) error {
 	if !slices.ContainsFunc(r.Withheld, func(name string) bool { return j.ledger.tally(name).has(deadLetterKey) }) {
 		<-ctx.Done()

@@ -19,11 +19,11 @@ import (
 	"warren/metadata/state"
 )
 
-// here is a virtual host of this cluster.
+// here is Warren's side of a virtual host that is being adopted. It implements side; old is its counterpart for RabbitMQ.
 type here struct {
 	*Service
 	vhost string
-	skip  bool // what Warren cannot have is left out
+	skip  bool // imports leave out what Warren does not support
 }
 
 func (h here) dial(ctx context.Context) (*bridge.Connection, error) {
@@ -34,10 +34,10 @@ func (h here) queues(ctx context.Context, figures bool) ([]queue, error) {
 	return h.named(ctx, "", figures)
 }
 
-// named lists one queue, or with "" all.
+// named lists the queue with this name, or all queues if name is empty. With figures, it also gets their sizes and policies.
 func (h here) named(ctx context.Context, name string, figures bool) (all []queue, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Name: name, Figures: figures}, func(q info.Queue) error {
-		// A history has only copies, and no consumer gets the rows of a table.
+		// Internal queues do not move: a history queue holds only copies, and a table's rows are never consumed.
 		if state.IsHistoryQueue(q.Name) || state.IsTable(q.Name) || name != "" && q.Name != name {
 			return nil
 		}
@@ -52,7 +52,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 			}
 		}
 		if figures {
-			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its letters itself
+			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its own dead letters
 			one.uncounted, one.lost = q.State == "down" || q.State == "unknown", q.Lost
 			_ = json.Unmarshal([]byte(q.EffectivePolicy), &one.Policy) // a queue without a policy has no definition
 			if millis, _ := one.limit("message-ttl"); one.expiresByPolicy() && one.overdue == 0 && !one.delayed && outlived(q.OldestAge, millis) {
@@ -65,7 +65,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 	return all, err
 }
 
-// stalls says whether a queue lets its publishers wait for a majority.
+// stalls reports whether a queue cannot confirm publishes because it lacks a majority of synchronised copies.
 func (h here) stalls(name string) (stalls bool) {
 	h.View(func(st *state.State) {
 		q, exists := st.Queue(h.vhost, name)
@@ -110,7 +110,7 @@ func (h here) topology(ctx context.Context) (t topology, err error) {
 	}
 	t.Exchanges, err = admin.ListExchanges.All(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost})
 	for _, b := range h.bindings() {
-		table, _ := field.DecodeTable(b.Arguments) // no bytes are no arguments
+		table, _ := field.DecodeTable(b.Arguments) // empty bytes mean no arguments
 		t.Bindings = append(t.Bindings, binding{Binding: describe(b), table: table})
 	}
 	return t.moving(), err
@@ -138,7 +138,7 @@ func (h here) clients(ctx context.Context) (all []client, err error) {
 	return all, err
 }
 
-// entries are the objects of t as an import takes them.
+// entries converts the objects of t into definitions for an import.
 func (t topology) entries() ([]admin.Definition, error) {
 	text, err := json.Marshal(t)
 	if err != nil {
@@ -198,7 +198,8 @@ func (h here) deleteExchange(ctx context.Context, name string) error {
 	return h.remove(ctx, withdrawal{vhost: h.vhost, kind: kindExchange, name: name})
 }
 
-// deleteDiffering deletes the queues that are empty and unprotected here, and that an import of the wanted ones finds to differ.
+// deleteDiffering deletes Warren's queues whose properties differ from those in wanted, as a dry run of an import shows. It spares queues
+// that are protected or may hold messages.
 func (h here) deleteDiffering(ctx context.Context, wanted []queue) (deleted bool, err error) {
 	if len(wanted) == 0 {
 		return false, nil

@@ -23,10 +23,10 @@ import (
 // probeWait is how long a new exchange may take to be listed by every node of its cluster.
 const probeWait = 3 * time.Second
 
-// A node that comes back with an empty disk is a cluster of its own, at the old address. It would say that nothing is left to move, and
-// that all users were deleted.
+// errOtherCluster reports an address that leads to a different cluster. A node that restarts with an empty disk forms a new cluster at the old
+// address. It would report that nothing is left to move, and that all users were deleted.
 
-var errStranger = errors.New("belongs to another cluster than the one that is being adopted")
+var errOtherCluster = errors.New("belongs to another cluster than the one that is being adopted")
 
 // ofAnotherCluster reports whether the record was made for another old cluster than the given adoption.
 func (r record) ofAnotherCluster(than parameter.Adoption) bool {
@@ -48,7 +48,7 @@ func (o old) id(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// checkID fails if the one address of the HTTP API has another ID than the record.
+// checkID fails if the HTTP API reports a different cluster ID than the adoption's record has. It is meant for a single address.
 func (o old) checkID(ctx context.Context) error {
 	if o.record.Cluster == "" {
 		return nil
@@ -56,7 +56,7 @@ func (o old) checkID(ctx context.Context) error {
 	id, err := o.id(ctx)
 	if err == nil && id != o.record.Cluster {
 		return fmt.Errorf("the HTTP API at %s %w, as after the loss of a disk. Stop that node or let it join again, "+
-			"or give warren adopt start the right nodes", parameter.Redact(o.record.Management[0]), errStranger)
+			"or give warren adopt start the right nodes", parameter.Redact(o.record.Management[0]), errOtherCluster)
 	}
 	return err
 }
@@ -69,7 +69,7 @@ func (o old) recognise(ctx context.Context, conn *bridge.Connection) error {
 	}
 	name, remove, err := declareProbe(conn)
 	if amqpclient.Refused(err, door.AccessRefused) {
-		return nil // such a user cannot begin a move
+		return nil // a user who may not declare exchanges cannot begin a move either
 	}
 	if err != nil {
 		return fmt.Errorf("declare an exchange at %s, to recognise its cluster: %w", conn.URI.Redacted(), err)
@@ -78,8 +78,8 @@ func (o old) recognise(ctx context.Context, conn *bridge.Connection) error {
 	return o.listsAll(ctx, map[string]string{name: conn.URI.Redacted()})
 }
 
-// oneCluster makes sure that all addresses which answer lead to the same cluster. The HTTP API says what there is to
-// move, so that of another cluster would make a move seem complete. Names prove nothing, since an import copies them.
+// oneCluster checks that all reachable addresses lead to the same cluster. The HTTP API lists what has to move, so the API of another
+// cluster would make a move seem complete. Equal names of queues prove nothing, since an import copies them.
 func (o old) oneCluster(ctx context.Context) error {
 	probes := map[string]string{} // the URIs, by the exchange that was declared through each
 	var failure error
@@ -105,7 +105,8 @@ func (o old) oneCluster(ctx context.Context) error {
 	return o.listsAll(ctx, probes)
 }
 
-// listsAll fails if an address of the HTTP API lacks a probe, or none answers. Once one has them all, a silent one is not waited for long.
+// listsAll fails if an address of the HTTP API does not list every probe, or if no address answers. Once one address has listed them all,
+// the others get only probeWait to answer.
 func (o old) listsAll(ctx context.Context, probes map[string]string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -118,7 +119,7 @@ func (o old) listsAll(ctx context.Context, probes map[string]string) error {
 			var unseen []string
 			unseen, silent[i] = o.at(address).unseen(ctx, probes)
 			switch {
-			case errors.Is(silent[i], errStranger):
+			case errors.Is(silent[i], errOtherCluster):
 				return silent[i]
 			case len(unseen) == 0:
 				if silent[i] == nil {
@@ -137,7 +138,7 @@ func (o old) listsAll(ctx context.Context, probes map[string]string) error {
 	return silent[0]
 }
 
-// declareProbe declares an exchange that no other cluster has, and that no move takes along.
+// declareProbe declares a probe: an exchange with a random name, which no other cluster has and no move copies.
 func declareProbe(conn *bridge.Connection) (name string, remove func(), err error) {
 	name = inletPrefix + "probe." + rand.Text()
 	err = conn.Do(func(ch *amqpclient.Channel) error {

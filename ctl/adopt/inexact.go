@@ -12,16 +12,16 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Bindings travel as JSON, which has fewer types than AMQP. A binding that matches headers can arrive with another value, and
-// then matches other messages.
+// Bindings are copied between the clusters as JSON, which has fewer types than AMQP. A binding that matches headers can therefore arrive
+// with a different value, and then matches different messages. This file finds such bindings.
 
-// What RabbitMQ's HTTP API writes for a value that is void, and before one that is not UTF-8.
+// RabbitMQ's HTTP API writes listedVoid for a void value, and listedBinary in front of a value that is not UTF-8.
 const (
 	listedVoid   = "undefined"
 	listedBinary = "Not UTF-8, base64 is: "
 )
 
-// inexactBindings is what the operator is told about them.
+// inexactBindings is the operator's warning about bindings that may route differently after the move.
 const inexactBindings = "these bindings have a key or a header's value that may not arrive as it is, and may then match nothing; " +
 	"bind them again by AMQP after the move"
 
@@ -40,7 +40,7 @@ func (t topology) inexact() []string {
 	return t.bindingsWith(func(b binding) bool { return !isText(b.RoutingKey) || matching[b.Source] && !t.exact(b) })
 }
 
-// retyped names the bindings that get other types of arguments, and so are other bindings for a client that unbinds them.
+// retyped names the bindings whose arguments change their types in the move, so that a client's unbind no longer finds them.
 func (t topology) retyped() []string {
 	return t.bindingsWith(func(b binding) bool {
 		return !b.subscribes() && slices.ContainsFunc(b.Arguments, func(a info.Argument) bool {
@@ -87,7 +87,7 @@ func survives(value any, listed bool) bool {
 		return false
 	case door.Decimal, float32, float64: // a decimal is listed as a float, and a whole float is read as an integer
 		return false
-	case door.Timestamp: // RabbitMQ matches none
+	case door.Timestamp: // RabbitMQ never matches a timestamp
 		return false
 	case string:
 		return isText(v) && (!listed || v != listedVoid && !strings.HasPrefix(v, listedBinary))
@@ -98,11 +98,11 @@ func survives(value any, listed bool) bool {
 	return true
 }
 
-// isText is false also for the replacement character, which is what JSON makes of other bytes.
+// isText reports whether s is valid UTF-8 without the replacement character, which JSON substitutes for invalid bytes.
 func isText(s string) bool { return !strings.ContainsRune(s, utf8.RuneError) }
 
-// declarable is t without what RabbitMQ would refuse to import, and with it the whole file: bindings to a queue that it cannot
-// have, and arguments that are void. A binding that matches by those stays behind.
+// declarable returns t without the parts for which RabbitMQ would refuse the whole import: bindings to a queue that it cannot declare, and
+// void arguments. A binding whose matching depends on a void argument is left out entirely.
 func (t topology) declarable(other topology) topology {
 	if !other.ofOld {
 		return t

@@ -18,34 +18,35 @@ import (
 )
 
 const (
-	// pollInterval is the time between two looks at the record, and between two attempts while clients wait.
+	// pollInterval is the time between two checks of the adoption's record, and between two attempts while clients wait.
 	pollInterval = 50 * time.Millisecond
 	// rest is the least time between two sweeps, and between other attempts.
 	rest = time.Second
-	// copyRounds ends the copying where publishers are as fast as the mover.
+	// copyRounds limits the rounds of the copying phase, which would never end if publishers are as fast as the mover.
 	copyRounds = 10
 	// cutoverTimeout is how long a cut may keep failing before publishers are let in again; cutLimit, how long one
 	// attempt may take.
 	cutoverTimeout = 5 * time.Second
 	cutLimit       = 30 * time.Second
-	// stallTimeout is how long a move that was called off may stand still before it is dropped, at the price of order.
+	// stallTimeout is how long a cancelled move may make no progress before it is abandoned, which costs the order of its messages.
 	stallTimeout = 15 * time.Second
-	// obeyLimit is how long nodes have to close their clients' connections.
-	obeyLimit = 10 * time.Second
+	// closeClientsTimeout is how long nodes have to close their clients' connections.
+	closeClientsTimeout = 10 * time.Second
 )
 
-// job is the work for one virtual host, on the node that the metadata name.
+// job is the mover of one adopted virtual host. It runs on the node that the metadata names, and carries out the phase in the adoption's
+// record: preparing, copying, cutting (the cutover, during which clients wait) or settled (late messages are swept to the serving cluster).
 type job struct {
 	*Service
 	vhost    string
 	term     uint64
 	progress *bridge.Progress
 	ledger   *Ledger
-	version  uint64    // of the record in the last step
+	version  uint64    // the record's version in the last step
 	since    time.Time // when the first step with that version began
 	refused  time.Time // since when the import before the cut has been failing; zero if it has not
-	steady   bool      // the last step has ended well
-	// takenOver is when the job was taken from a node that may still be at work; zero once that holds nothing.
+	steady   bool      // the last step succeeded
+	// takenOver is when the job was taken from a node that may still be running it. It is zero once that node holds no messages.
 	takenOver time.Time
 }
 
@@ -92,8 +93,8 @@ var (
 	errNewResults = errors.New("the record lacks results of the move")
 )
 
-// step carries out the phase of one version of the record, and writes the next phase. A change of the record cancels it. If
-// a cut keeps failing, it goes back to copying; if a move that was called off stalls, it drops the move.
+// step carries out the phase of one version of the record, and writes the next phase. A change of the record cancels the step. If the
+// cutover keeps failing, the move returns to copying. If a cancelled move stalls, it is abandoned.
 func (j *job) step(ctx context.Context, r record) error {
 	repeats := r.version == j.version
 	if !repeats {
@@ -163,7 +164,7 @@ func (j *job) stalls() bool {
 	return j.ledger.idleFor() > stallTimeout || !j.refused.IsZero() && time.Since(j.refused) > stallTimeout
 }
 
-// overdue says whether clients have waited long enough for a cut that fails.
+// overdue reports whether a failing cutover has kept clients waiting for longer than cutoverTimeout.
 func (j *job) overdue(r record) bool {
 	return r.Phase == parameter.Cutting && time.Since(j.since) > cutoverTimeout
 }
@@ -190,7 +191,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		return next, err
 	}
 	defer c.close()
-	if r.Phase != parameter.Cutting || !j.steady { // clients wait, and the step before has just used that node
+	if r.Phase != parameter.Cutting || !j.steady { // skip the check while clients wait, if the previous step has just used that node
 		if err := j.old(r).recognise(ctx, c.toOld(from)); err != nil {
 			return next, err
 		}
@@ -228,7 +229,8 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 	from, to := j.sides(r)
 	queues := names(t.Queues, queue.moves)
 	c.noteSharded(queues)
-	firstRead := r.Here && r.Phase == parameter.Preparing // it can find damage, so Warren's losses are noted before it
+	// the first read can find damaged messages, so Warren's loss counters are recorded before it
+	firstRead := r.Here && r.Phase == parameter.Preparing
 	if _, whole := j.ledger.split(); r.Phase == parameter.Copying || !whole || firstRead {
 		if _, err := c.listWithFigures(ctx, from); err != nil {
 			return next, err
@@ -249,7 +251,7 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 		if r.Return {
 			next.Phase = parameter.Preparing
 		}
-		for _, q := range t.Queues { // some may be new
+		for _, q := range t.Queues { // some queues may be new
 			j.ledger.update(q.Name, func(t *tally) { t.Type, t.Arguments = q.Type, q.Arguments })
 		}
 		if err := drain(ctx, c, queues); err != nil {
@@ -312,7 +314,7 @@ func (c *carrier) toOld(from side) *bridge.Connection {
 
 // awaitClosedClients waits until every running node has closed the client connections that this version of the record no longer allows.
 func (j *job) awaitClosedClients(ctx context.Context, r record) error {
-	ctx, cancel := context.WithTimeout(ctx, obeyLimit)
+	ctx, cancel := context.WithTimeout(ctx, closeClientsTimeout)
 	defer cancel()
 	var nodes []*state.Node
 	j.View(func(s *state.State) { nodes = s.Nodes() })
@@ -333,9 +335,9 @@ func (j *job) awaitClosedClients(ctx context.Context, r record) error {
 	return nil
 }
 
-// sweep keeps bringing home what arrives in the other cluster, such as delayed messages, and what the move has left there.
-// When the account waits for it, sweep also audits the source. It returns nil only when it has handed the links over, and
-// errNewResults when the record has to be saved.
+// sweep runs after the cutover. It keeps moving messages that arrive in the other cluster, such as delayed ones, or that the move has left
+// there, to the serving cluster. If the operator's account is not yet complete, sweep also audits the source. It returns nil only when it
+// has handed the shovels and upstreams over, and errNewResults when the record has to be saved.
 func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) error {
 	c.sweeping = true
 	for waiting := []string(nil); ; {
@@ -359,7 +361,7 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 		if err != nil {
 			return err
 		}
-		if _, differs := j.ledger.report(r.Report); differs { // the report is complete only when it would outlast this node
+		if _, differs := j.ledger.report(r.Report); differs { // the report counts as complete only once it is saved in the record
 			return errNewResults
 		}
 		if audited {
@@ -403,8 +405,8 @@ func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough
 	return c.round(ctx, names(all, queue.moves), thorough)
 }
 
-// prepare counts the queues in both clusters, which finds what would make a cut fail before any client notices. It returns
-// the next phase: copying if further queues are long enough to be withheld, and otherwise cutting.
+// prepare counts the queues in both clusters, so that a problem which would fail the cutover shows before clients are affected. It returns
+// the next phase: copying if further queues are long enough to be withheld from their consumers, and otherwise cutting.
 func prepare(ctx context.Context, c *carrier, home side, queues []string, a parameter.Adoption) (parameter.Adoption, error) {
 	all, err := c.listWithFigures(ctx, home)
 	if err == nil {
@@ -424,7 +426,7 @@ func prepare(ctx context.Context, c *carrier, home side, queues []string, a para
 	return a, err
 }
 
-// copyAhead empties the withheld queues, as far as their publishers let it.
+// copyAhead moves the messages of the withheld queues before the cutover, until few are left or copyRounds is reached.
 func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error {
 	queues = except(queues, func(name string) bool { _, ok := slices.BinarySearch(withheld, name); return !ok })
 
@@ -436,7 +438,8 @@ func copyAhead(ctx context.Context, c *carrier, queues, withheld []string) error
 	return nil
 }
 
-// drain empties queues that no client uses. Only a round that finds nothing ends it: dead letters go from queue to queue meanwhile.
+// drain empties queues that no client uses. It ends only after a round that finds nothing, because dead letters can pass from queue to
+// queue meanwhile.
 func drain(ctx context.Context, c *carrier, queues []string) error {
 	for verify := false; ; verify = true {
 		if found, err := c.round(ctx, queues, verify); err != nil || found == 0 && verify {
@@ -445,8 +448,8 @@ func drain(ctx context.Context, c *carrier, queues []string) error {
 	}
 }
 
-// retreat lets clients in again when a cut keeps failing, and withholds the queues that have lost their oldest messages to the other cluster.
-// If another node began the move, that may be any queue, and each such queue exists in this cluster.
+// retreat returns from a failing cutover to the copying phase, which admits clients again. It withholds from consumers the queues whose
+// oldest messages have moved already. If another node began the move, any queue may be affected, so it withholds all that exist in Warren.
 func (j *job) retreat(ctx context.Context, r record) error {
 	split, known := j.ledger.split()
 	if !known {

@@ -22,52 +22,53 @@ import (
 // queueTimeout is how long a move waits for a queue that is down or has a consumer, before it goes on without it.
 const queueTimeout = 20 * time.Second
 
-// attemptPauses are the waits between attempts that took messages and gave them back. Each such attempt counts against a delivery limit, so
-// the one after the last pause is the last.
+// attemptPauses are the pauses after failed attempts that consumed messages and requeued them. Each such attempt counts against a delivery
+// limit, so only one more follows the last pause.
 var attemptPauses = []time.Duration{time.Second, 10 * time.Second}
 
-// Ledger is a mover's account of one move. Its methods may be called from any goroutine.
+// Ledger records the progress of one move of a virtual host, with a tally for each queue. The mover (or worker) is the node that moves the
+// messages. It writes the ledger, from which the operator's account is built. The methods may be called from any goroutine.
 type Ledger struct {
-	wake chan struct{} // has room for one: the sweep is to begin at once
+	wake chan struct{} // capacity 1; tells the sweep to begin at once
 
 	mu       sync.Mutex
 	toWarren bool
-	whole    bool // it has seen the move from its start
+	whole    bool // this ledger has seen the move from its start
 	queues   map[string]*tally
 	progress time.Time // when a message was last moved, or a queue counted
-	retries  int       // that operators have asked for
+	retries  int       // how many retries operators have requested
 	complete uint64    // version of the record under which every queue was found empty or given up
 	unseen   error     // errUnseen, as of the last audit
 	delays   delays    // as of the last audit
 	notes    []string
 	faults   []string
 
-	inherited *parameter.Adoption // the record when this mover took the move over; nil if it has not
+	inherited *parameter.Adoption // the adoption's state when this mover took over; nil if it did not take over
 
 	sweeping bool // the destination serves the clients
-	shown    bool // somebody has got the complete report
+	shown    bool // an operator has received the complete report
 	// earlier are the results of the workers before this one, and of the moves before former.
 	earlier   []result
-	former    *Ledger // of the move before this one, if nobody has got its report
+	former    *Ledger // the previous move's ledger, if no operator has received its report
 	uncounted bool    // former was dropped before its cutover, and its destination has yet to be counted
 }
 
 // tally is one queue's part of the ledger: how far its messages have come.
 type tally struct {
-	queue // as it was listed last
+	queue // from the last listing
 	retries
 	sourceLosses
 	arrivals
 
 	found, moved, left uint64
-	hidden             uint64      // left where no round finds them; see audit
-	awaitsCopy         bool        // as of the last audit
-	checkpoint         *checkpoint // of a stream; nil: it has to be compared
-	size               int         // of its messages, as far as known; 0: unknown
-	lastDeliveries     bool        // the last run has met a message that one return would cost
-	seen               bool        // by a worker that has taken over; see inherit
-	touched            bool        // its oldest messages may have left
-	swept              bool        // it was counted after its clients had left, so none of them has emptied it
+	hidden             uint64      // messages left that no consumer can get; see audit
+	awaitsCopy         bool        // a copy that is away may still restore messages, as of the last audit
+	checkpoint         *checkpoint // how far a stream was copied; nil if the streams must be compared
+	size               int         // the estimated message size; 0 if unknown
+	lastDeliveries     bool        // the last run saw a message that one more requeue would drop
+	seen               bool        // a worker that took over has examined the queue; see inherit
+	touched            bool        // the queue's oldest messages may have moved
+	swept              bool        // counted after the clients had left, so no client has emptied the queue since
 	carried            time.Time   // when the worker last consumed from it
 	used               time.Time   // when the worker last kept it from expiring
 }
@@ -76,12 +77,13 @@ type tally struct {
 type retries struct {
 	problem  error // of the last attempt
 	since    time.Time
-	attempts int // that gave messages back, since the last progress
+	attempts int // failed attempts that requeued messages, since the last progress
 	next     time.Time
-	// skipped: the move does not wait for it. halted: nor is it tried again, until the operator asks or its destination has room.
+	// skipped means that the move does not wait for the queue. halted means that the queue is not retried either, until the operator asks
+	// or its destination has room.
 	skipped, halted bool
-	nearLimit       bool // a message that was given back has few deliveries left; see spareReturns
-	capacity        int  // how many messages its destination held when it was full; 0: it has not been
+	nearLimit       bool // a requeued message is near its delivery limit; see spareReturns
+	capacity        int  // the destination's length when it was full; 0 if it never was
 }
 
 func newLedger() *Ledger { return &Ledger{wake: make(chan struct{}, 1), queues: map[string]*tally{}} }
@@ -116,8 +118,8 @@ func (l *Ledger) begun() (begun bool) {
 	return begun
 }
 
-// list notes which queues the source has, and forgets or empties the tallies of those that are gone. Without figures it
-// keeps the sizes and policies that it knows.
+// list records which queues the source has. The tally of a deleted queue is removed, or its remaining counts are zeroed. Without figures,
+// the known sizes and policies are kept.
 func (l *Ledger) list(all []queue, figures bool) {
 	l.locked(func() {
 		gone := maps.Clone(l.queues)
@@ -204,7 +206,7 @@ func (l *Ledger) note(text string) {
 	})
 }
 
-// attemptError is the failure of an attempt that had taken messages.
+// attemptError is the failure of an attempt that had already consumed messages from the source.
 type attemptError struct{ error }
 
 // Unwrap returns the cause.
@@ -221,7 +223,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 		switch {
 		case !errors.As(err, new(attemptError)):
 			t.skipped = t.skipped || time.Since(t.since) > queueTimeout
-		case t.attempts >= len(attemptPauses), t.sparesAtOnce(), errors.As(err, &stuck) && lasting(stuck.Cause, t.queue):
+		case t.attempts >= len(attemptPauses), t.mustStopRetrying(), errors.As(err, &stuck) && lasting(stuck.Cause, t.queue):
 			t.skipped, t.halted = true, true
 			t.attempts++
 		default:
@@ -237,7 +239,8 @@ func lasting(cause error, q queue) bool {
 		errors.Is(cause, bridge.ErrNacked) && q.rejects()
 }
 
-// split returns the queues whose oldest messages may have left; ok is false if another node began the move.
+// split returns the queues whose oldest messages may have moved. ok is false if another node began the move, so that the list may be
+// incomplete.
 func (l *Ledger) split() (all []string, ok bool) {
 	l.locked(func() {
 		for name, t := range l.queues {
@@ -285,8 +288,8 @@ func (l *Ledger) drained() bool {
 	return true
 }
 
-// row is a queue's line in the account. risk names the risk that the operator has to accept for its messages: for those
-// that stay behind, or that were dropped.
+// row returns a queue's line in the account. risk names the risk that the operator must accept because messages of the queue stay behind or
+// were dropped.
 func (t *tally) row() (row info.QueueAccount, risk string) {
 	if !t.movesOrIsCopied() {
 		row = info.QueueAccount{Queue: t.Name, Found: t.Messages, Left: t.Messages, Stays: true}
@@ -326,7 +329,8 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	return row, risk
 }
 
-// Answer does what a request asks of the mover, and fills in its part of the answer.
+// Answer fills in the ledger's part of a node's answer about an adoption. If v asks for a retry, it also releases the halted queues and
+// wakes the sweep.
 func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -372,8 +376,8 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	}
 }
 
-// vanished explains the messages that were found, and are neither moved nor left. The source does not say which of the
-// reasons it was.
+// vanished returns a note on the messages that were counted, but were neither moved nor are still at the source. The note lists the
+// possible causes, because the source does not report the actual one.
 func (l *Ledger) vanished() []string {
 	gone := pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (string, bool) {
 		t := l.queues[name]

@@ -6,12 +6,13 @@ import (
 	"warren/metadata/state"
 )
 
-// Ledgers keeps a node's accounts while its jobs are stopped, as they are without a majority. The zero value is ready for use.
+// Ledgers holds a node's ledgers, which record the progress of moves, so that they survive while the node's jobs are stopped, as happens
+// without a majority. The zero value is ready for use.
 type Ledgers struct {
 	byTenure sync.Map // of *Ledger
 }
 
-// tenure is the time for which one node moves the messages of a virtual host.
+// tenure identifies the period during which one node moves the messages of a virtual host.
 type tenure struct {
 	vhost string
 	term  uint64

@@ -9,7 +9,9 @@ import (
 	"warren/dataplane/exchange/loss"
 )
 
-// A move takes at most leastMoveMillis, and millisPerMessage for each message. Both are far above what moves take.
+// This file predicts where a move would lose dead letters: expired messages whose target queue is full or missing.
+//
+// A move is assumed to take at most leastMoveMillis plus millisPerMessage for each message. Both are far above real durations.
 const (
 	leastMoveMillis  = 15 * 60 * 1000
 	millisPerMessage = 2
@@ -21,9 +23,9 @@ func (e inventory) expiresSoon(q queue) bool {
 	return set && uint64(ttl) < leastMoveMillis+millisPerMessage*(e.Messages+e.Bytes/messageBytes)
 }
 
-// amount is so many messages of the queue's average size.
+// amount estimates the size of a number of messages from the queue's average message size.
 func (q queue) amount(messages uint64) loss.Amount {
-	size := cmp.Or(q.Bytes/max(q.Messages, 1), messageBytes) // only the statistics have bytes
+	size := cmp.Or(q.Bytes/max(q.Messages, 1), messageBytes) // RabbitMQ reports sizes only if its statistics are on
 	return loss.Amount{Messages: int64(messages), Bytes: int64(min(messages, loss.Unbounded/size) * size)}
 }
 
@@ -38,8 +40,8 @@ func (q queue) limits() (l loss.Limits) {
 	return l
 }
 
-// predict follows the arrivals through the dead letter exchanges of the queues among, and says where they end up or are
-// lost. adjust completes the description of each queue.
+// predict follows the arrivals along the dead letter routes between the queues in among, and returns where they end up or are lost. adjust
+// completes the description of each queue.
 func (e inventory) predict(among []queue, arrivals []loss.Arrival, adjust func(queue, *loss.Queue)) loss.Outcome {
 	facts := map[string]*loss.Queue{}
 	for _, q := range among {
@@ -59,12 +61,13 @@ func (e inventory) predict(among []queue, arrivals []loss.Arrival, adjust func(q
 	return loss.TopologyOf(facts, e.topology.Exchanges, bindings, e.alternates).Predict(arrivals...)
 }
 
-// dying describes so many of the queue's messages as being dead-lettered, for predict.
+// dying describes a number of the queue's messages as being dead-lettered, as input for predict.
 func (q queue) dying(messages uint64) loss.Arrival {
 	return loss.Arrival{Queue: loss.Name{Name: q.Name}, Amount: q.amount(messages), Dying: true}
 }
 
-// overdueLosses names the queues whose overdue messages reach no other queue, or one that has no room for them.
+// overdueLosses names the queues whose overdue messages (held by consumers beyond their time to live) would be dead-lettered to no queue,
+// or to a full one.
 func (e inventory) overdueLosses() []string {
 	overdue := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.dying(q.overdue), q.moves() && q.overdue > 0 })
 	risks := e.predict(e.queues, overdue, func(queue, *loss.Queue) {}).Risks()
@@ -73,7 +76,8 @@ func (e inventory) overdueLosses() []string {
 	})
 }
 
-// floodedTargets names the queues that have no room for all that waits in the delay queues before them.
+// floodedTargets names the queues that lack room for all messages in the delay queues that dead-letter to them. A delay queue has a
+// message-ttl and no consumers.
 func (e inventory) floodedTargets() []string {
 	consumed := map[string]bool{}
 	for _, c := range e.consumers {
@@ -81,7 +85,7 @@ func (e inventory) floodedTargets() []string {
 	}
 	delays := func(q queue) bool { return q.moves() && q.has("message-ttl") && !consumed[q.Name] }
 	due := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.dying(q.Messages), delays(q) })
-	// By then, a target has passed on what it holds today.
+	// Assume that a target's present messages have been consumed when the delayed ones fall due.
 	outcome := e.predict(e.queues, due, func(q queue, f *loss.Queue) { f.Holds, f.Expires = loss.Amount{}, delays(q) && f.DeadLetters != nil })
 	risks := outcome.Risks()
 	return pick(outcome.Visits, func(v *loss.Visit) (string, bool) {
@@ -90,8 +94,9 @@ func (e inventory) floodedTargets() []string {
 	})
 }
 
-// waitingLosses names the queues that lose the messages which expire in those that are copied ahead, while their consumers wait. These
-// may double meanwhile. Without a message-ttl, any message may have an expiration of its own, which no listing shows.
+// waitingLosses names the queues that would lose dead letters from the queues in ahead, which are copied before the cutover while their
+// consumers wait. The queues in ahead are assumed to double meanwhile. Even without a message-ttl, any message may have its own expiration,
+// which no listing shows.
 func (e inventory) waitingLosses(ahead []string) []string {
 	soon, passing := names(e.queues, e.expiresSoon), names(e.queues, func(q queue) bool { return q.has(deadLetterKey) })
 	expiring := pick(e.queues, func(q queue) (loss.Arrival, bool) {
@@ -104,7 +109,7 @@ func (e inventory) waitingLosses(ahead []string) []string {
 	adjust := func(q queue, f *loss.Queue) { f.Expires = e.expiresSoon(q) }
 	risks := slices.Concat(e.predict(e.queues, expiring, adjust).Risks(), e.predict(there, expiring, adjust).Risks())
 	return pick(risks, func(l loss.Loss) (string, bool) {
-		// A mere guess of expirations is no reason to object to a queue's own route, such as a retry loop.
+		// If expirations are only assumed, a loss on the queue's own route, such as a retry loop, is not reported.
 		byRoute := l.Queue == l.Origin || (l.Cause == loss.Expired && slices.Contains(passing, l.Queue.Name))
 		return l.Queue.Name, !byRoute || slices.Contains(soon, l.Origin.Name)
 	})

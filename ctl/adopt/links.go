@@ -13,8 +13,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Shovels and federation links run in one cluster at a time. Warren has their definitions throughout, and runs them while it is the home. The
-// old cluster has to be relieved of them before messages move, and given them again when it is the home again.
+// Links (shovels and federation upstreams) run in one cluster at a time. Warren always has their definitions, and runs them while it serves
+// the virtual host. They are cleared in the old cluster before messages move, and set there again when the virtual host moves back.
 
 // link is a runtime parameter as the HTTP API lists it.
 type link struct {
@@ -78,7 +78,7 @@ func (j *job) prepareLinks(ctx context.Context, r record) error {
 	return j.takeLinks(ctx, r)
 }
 
-// takeLinks clears the old cluster's shovels and upstreams, as far as Warren has them.
+// takeLinks clears those shovels and upstreams in the old cluster that Warren has too.
 func (j *job) takeLinks(ctx context.Context, r record) error {
 	ours := j.links(r.vhost)
 	if len(ours) == 0 {
@@ -105,13 +105,13 @@ func (j *job) takeLinks(ctx context.Context, r record) error {
 		if slices.ContainsFunc(left, l.sameName) {
 			return fmt.Errorf("%s '%s' is still in the old cluster, although its HTTP API has agreed to clear it", l.Component, l.Name)
 		}
-		j.ledger.note(fmt.Sprintf("%s '%s' was cleared in the old cluster, and %s", l.Component, l.Name, j.prospectOf(l)))
+		j.ledger.note(fmt.Sprintf("%s '%s' was cleared in the old cluster, and %s", l.Component, l.Name, j.whenLinkRuns(l)))
 	}
 	return nil
 }
 
-// prospectOf says when a link runs in Warren. It cannot use a virtual host that the old cluster still serves.
-func (j *job) prospectOf(l link) string {
+// whenLinkRuns says when a link runs in Warren. It cannot use a virtual host that the old cluster still serves.
+func (j *job) whenLinkRuns(l link) string {
 	for _, vhost := range l.otherVHosts(j.vhost) {
 		if r, err := j.record(vhost); !j.knowsVHost(vhost) || err == nil && !r.Here {
 			return fmt.Sprintf("waits until vhost '%s' has switched, too", vhost)
@@ -160,7 +160,7 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 		return nil, err
 	}
 	for _, l := range set {
-		if !slices.ContainsFunc(theirs, l.sameName) { // or it has done its work at once
+		if !slices.ContainsFunc(theirs, l.sameName) { // a shovel may also have finished at once and deleted itself
 			j.ledger.note(fmt.Sprintf("%s '%s' was set in the old cluster, which does not list it", l.Component, l.Name))
 			continue
 		}
@@ -169,13 +169,13 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 	return faults, nil
 }
 
-// handOver gives the links to the home of a record that has settled, and reports whether all are there.
+// handOver transfers the links to the cluster that serves the virtual host after a move, and reports whether all of them were transferred.
 func (j *job) handOver(ctx context.Context, r record) (done bool, err error) {
 	if r.Here {
 		err = j.takeLinks(ctx, r)
 		return err == nil, err
 	}
-	waiting := j.waitingLinks(r) // first: their virtual hosts may go back meanwhile
+	waiting := j.waitingLinks(r) // ask first, because the awaited virtual hosts may move back meanwhile
 	faults, err := j.returnLinks(ctx, r)
 	j.ledger.locked(func() { j.ledger.faults = faults })
 	return err == nil && len(faults)+len(waiting)+len(j.waitingLinks(r)) == 0, err

@@ -8,12 +8,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// No single listing of RabbitMQ has all queues with their figures. The totals are up to date, and are there without statistics, too, but
-// they leave out the queues of a node that has died, and those that are slow to answer. Only the statistics have bytes.
+// queueColumns selects the fields of a queue in a listing by RabbitMQ's HTTP API.
+//
+// No single listing has all queues with their figures, so this file merges two. The totals (enable_queue_totals) are up to date and need no
+// statistics, but omit the queues of a dead node and queues that are slow to answer. Only the statistics have sizes in bytes.
 
 const queueColumns = "columns=name,vhost,type,durable,auto_delete,exclusive,arguments"
 
-// total is a queue among the totals.
+// total is a queue as the listing of totals shows it.
 type total struct {
 	queue
 	Count          *uint64 `json:"messages"`
@@ -53,9 +55,9 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	return except(all, queue.passesThrough), nil
 }
 
-// omittedFromTotals returns the queues that the totals leave out, without figures. others are those of the statistics. While a node
-// is down it also finds queues by their default bindings. While all nodes run, a temporary queue that is missing has just
-// come or gone, and is left out.
+// omittedFromTotals returns the queues that the totals leave out, without figures. others are the queues in the statistics. While a node is
+// down, queues are also found by their default bindings. While all nodes run, a missing temporary queue has just been declared or deleted,
+// and is left out.
 func (o old) omittedFromTotals(ctx context.Context, totals []total, others []queue, nodeIsDown bool) (absent []total, _ error) {
 	if nodeIsDown { // with management.enable_queue_totals, each listing of queues is that of the totals
 		var bindings []struct{ Source, Destination string }
@@ -95,7 +97,7 @@ func measure(totals []total, statistics []queue, rules policies) (all []queue) {
 		if t.Count != nil {
 			q.Messages = *t.Count
 		}
-		if q.isStream() { // RabbitMQ's totals call it empty, or have no figure for it
+		if q.isStream() { // the totals show a stream as empty, or have no count for it
 			q.Messages = max(q.Messages, m.Messages)
 		}
 		if m.Messages > 0 {

@@ -8,8 +8,9 @@ import (
 	"slices"
 )
 
-// What RabbitMQ does not list passes for deleted. But once its other nodes have restarted, it has the queues of a node that is down only
-// among the totals, and their bindings nowhere. When that node starts, it counts as running first; its queues follow, and then their bindings.
+// This file checks that the old cluster's listings are complete, because an adoption treats whatever RabbitMQ does not list as deleted. If
+// a node is down and the other nodes have restarted, RabbitMQ shows that node's queues only in the listing of totals, and their bindings
+// nowhere. When the node starts, it is listed as running first; its queues appear later, and their bindings last.
 
 // member is a node of the old cluster, as the HTTP API lists it.
 type member struct {
@@ -51,8 +52,8 @@ func (o old) unreadyNodes(ctx context.Context) (unready []string, _ error) {
 	return unready, err
 }
 
-// hidesNothing fails if a topology may lack queues or bindings of the nodes that were unready before it was listed.
-func (o old) hidesNothing(ctx context.Context, t topology, unready []string) error {
+// checkListingComplete fails if a topology may lack queues or bindings of the nodes that were unready before it was listed.
+func (o old) checkListingComplete(ctx context.Context, t topology, unready []string) error {
 	if len(unready) == 0 {
 		return nil
 	}
@@ -82,7 +83,8 @@ func (o old) hidesNothing(ctx context.Context, t topology, unready []string) err
 	return err
 }
 
-// errUnseen: with RabbitMQ's default settings, a node that is cut off goes on confirming messages, and looks to the others as if it were down.
+// errUnseen reports nodes of the old cluster whose messages cannot be counted. With RabbitMQ's default settings, a node that is cut off
+// goes on confirming messages, but looks to the others as if it were down.
 var errUnseen = errors.New("these nodes of the old cluster are down or cut off, and messages that only they hold are not counted")
 
 // allRun fails with errUnseen unless every member runs.

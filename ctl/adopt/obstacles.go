@@ -9,7 +9,7 @@ import (
 	"warren/metadata/parameter"
 )
 
-// CheckMove answers admin.CheckAdoptionMove.
+// CheckMove answers admin.CheckAdoptionMove. It returns the reasons for which a switch to Warren, or the move back, would be refused.
 func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 	r, err := s.record(c.VHost)
 	if err != nil || r.Phase != parameter.Settled || r.Here != c.Back {
@@ -25,8 +25,8 @@ func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 	return err
 }
 
-// obstacles surveys a virtual host, and returns all that stands in the way of its move in one error. next says that the
-// move begins at once, so its own import will report unsupported definitions.
+// obstacles inspects a virtual host, and returns every reason against its move in one error. next says that the move begins at once, so
+// that its own import will report unsupported definitions.
 func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChange, settings []entry, next bool) (e inventory, err error) {
 	if err := s.old(r).oneCluster(ctx); err != nil {
 		return e, err
@@ -59,7 +59,7 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 		e.types, err = other.exchangeTypes(ctx)
 	}
 	if err == nil {
-		e.there, err = foresee(ctx, home, other, e.queues, r)
+		e.there, err = predictDestination(ctx, home, other, e.queues, r)
 	}
 	if err == nil {
 		e.topology, err = e.topology.towards(ctx, other)
@@ -72,7 +72,7 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 		return e, errors.Join(clientsLeft, err)
 	}
 	err = errors.Join(clientsLeft, e.streamsFit(), e.namesFit(), e.accepted(c.Accept))
-	if !c.Back && (err != nil || !next) { // otherwise the import finds them at once
+	if !c.Back && (err != nil || !next) { // otherwise the move's own import reports unsupported definitions
 		err = errors.Join(err, s.unsupported(ctx, r, settings))
 	}
 	return e, err

@@ -268,7 +268,7 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 		return o.searches.translate(asking, t.Bindings)
 	})
 	if err = g.Wait(); err == nil {
-		err = o.hidesNothing(ctx, t, unready)
+		err = o.checkListingComplete(ctx, t, unready)
 	}
 	t = t.moving()
 	t.ofOld = true

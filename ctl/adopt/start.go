@@ -269,7 +269,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		return report, err
 	}
 	if q.VHost == "" {
-		_, deleted := s.standingBeside(settings, q.URIs)
+		_, deleted := s.recordsOfOldCluster(settings, q.URIs)
 		deleted = except(deleted, func(r *record) bool { return r.ofAnotherCluster(a) })
 		if err := s.planDeleted(ctx, &p, settings, deleted, imported); err != nil {
 			return report, err
@@ -328,7 +328,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 	e, err := survey(ctx, s.old(r), theirs)
 	e.release, e.mqttPorts, e.tied = v.Release, v.mqttPorts(), r.tiedLinks(e.links)
 	if err == nil && !r.Here && !fresh { // before the start, Warren may lack the virtual host
-		e.there, err = foresee(ctx, s.old(r), s.here(r), e.queues, r)
+		e.there, err = predictDestination(ctx, s.old(r), s.here(r), e.queues, r)
 	}
 	report.VHosts = append(report.VHosts, info.Adoption{VHost: vhost, Home: r.home(), Phase: string(r.Phase), Old: theirs.Census, Warren: ours.Census})
 	for _, f := range e.findings() {

@@ -145,7 +145,7 @@ func TestWayBackRefusesQueuesWithReservedNames(t *testing.T) {
 		{Name: "amq.gen-new", Messages: 1}, {Name: "plain", Messages: 1},
 	}
 	var err error
-	e.there, err = foresee(t.Context(), nil, other, e.queues, record{Adoption: parameter.Adoption{Here: true}})
+	e.there, err = predictDestination(t.Context(), nil, other, e.queues, record{Adoption: parameter.Adoption{Here: true}})
 	bt.Check(t, err)
 	if got := fmt.Sprint(e.namesFit()); !strings.HasSuffix(got, "another name: amq.gen-new") {
 		t.Errorf("the way back: %s", got)

@@ -167,7 +167,7 @@ func except[T any](all []T, f func(T) bool) []T { return slices.DeleteFunc(slice
 func (t topology) moving() (out topology) {
 	out.Queues = except(t.Queues, func(q queue) bool { return !q.movesOrIsCopied() })
 	out.Exchanges = except(t.Exchanges, func(x info.Exchange) bool {
-		return x.Name == "" || ofMover(x.Name) || ofLink(x.Name)
+		return x.Name == "" || isMoverExchange(x.Name) || ofLink(x.Name)
 	})
 	out.hasExchangePolicy = slices.ContainsFunc(out.Exchanges, func(x info.Exchange) bool { return x.Policy != "" })
 	has := out.objects()

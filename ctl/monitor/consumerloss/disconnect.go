@@ -12,10 +12,10 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Loss is what some queues lose for one cause.
+// Loss counts the messages that one cause would destroy, and lists the queues concerned.
 type Loss struct {
 	Messages uint64
-	// Remedy avoids it. It is the beginning of a sentence.
+	// Remedy tells the operator how to avoid the loss. It is the beginning of a sentence.
 	Remedy string
 
 	cause  string
@@ -29,7 +29,7 @@ func (l *Loss) add(q *info.Queue, messages uint64) {
 	}
 }
 
-// String describes a loss that has messages.
+// String describes the loss for an operator. The loss must have at least one message.
 func (l Loss) String() string {
 	return fmt.Sprintf("up to %d messages are dropped because %s (queues: %d, such as '%s' in vhost '%s')",
 		l.Messages, l.cause, len(l.queues), l.queues[0].Name, l.queues[0].VHost)
@@ -54,8 +54,8 @@ func (all *Losses) addDeleted(q *info.Queue, byMove bool) {
 	}
 }
 
-// HasBacklog says whether the deletion of an auto-delete queue counts as a loss. A subscriber of a transient queue that keeps up always
-// holds a few messages, and those do not count.
+// HasBacklog says whether the deletion of an auto-delete queue counts as a loss. In a transient queue only ready messages count, because
+// even a subscriber that keeps up always has a few unacknowledged ones.
 func HasBacklog(q *info.Queue) bool {
 	if q.Durable {
 		return q.Messages > 0
@@ -63,14 +63,15 @@ func HasBacklog(q *info.Queue) bool {
 	return q.MessagesReady > 0
 }
 
-// Plan says whose consumers are closed. Closing one node after the other saves nothing, since the consumers gather on the remaining ones.
+// Plan describes a command that closes the connections of all consumers on Nodes. Closing one node after the other does not avoid the
+// losses, since the consumers gather on the remaining nodes.
 type Plan struct {
 	Nodes []string
-	// Sheltered: a seal has the durable queues take dead letters beyond their limits.
+	// Sheltered means that the cluster will be sealed, so that durable queues accept dead letters beyond their length limits.
 	Sheltered bool
-	// Restarts: the nodes stop and start, one after the other.
+	// Restarts means that the nodes stop and start, one after the other.
 	Restarts bool
-	// Pause is how long a switch of sites keeps all consumers away.
+	// Pause is how long all consumers stay disconnected during a switch to the standby site.
 	Pause time.Duration
 }
 
@@ -97,6 +98,7 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 	return all, err
 }
 
+// judgeVHost adds the losses of one virtual host to all.
 func (p Plan) judgeVHost(ctx context.Context, n admin.Node, vhost string, all *Losses) error {
 	var queues, consumed []*info.Queue
 	err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: vhost, Figures: true}, func(q info.Queue) error {
@@ -122,6 +124,7 @@ func (p Plan) judgeVHost(ctx context.Context, n admin.Node, vhost string, all *L
 	return err
 }
 
+// expired counts the unacknowledged messages of q that would expire as soon as the consumers on the plan's nodes requeue them.
 func (p Plan) expired(q *info.Queue) (messages uint64) {
 	for _, node := range p.Nodes {
 		messages += q.ReturnLoss.Expired[node]
@@ -129,6 +132,8 @@ func (p Plan) expired(q *info.Queue) (messages uint64) {
 	return messages
 }
 
+// judge adds the losses that closing the consumers of q causes: requeued messages expire or overflow the queue, or the queue is
+// auto-deleted.
 func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losses) error {
 	all.Expiry.add(q, p.expired(q))
 	if !q.AutoDelete && q.ReturnLoss.Overflow == 0 {
@@ -148,7 +153,7 @@ func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losse
 	if q.AutoDelete && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays) {
 		all.addDeleted(q, slices.ContainsFunc(consumers, cancelled))
 	}
-	// Without a consumer, the messages were taken by basic.get, at any node.
+	// If the queue has no consumer, its unacknowledged messages were fetched with basic.get, possibly through one of the plan's nodes.
 	if len(consumers) == 0 || slices.ContainsFunc(consumers, func(c info.Consumer) bool { return c.Ack && closed(c) }) {
 		all.Overflow.add(q, q.ReturnLoss.Overflow)
 	}

@@ -16,6 +16,7 @@ import (
 	"warren/metadata/state"
 )
 
+// settingsOf reconstructs a queue's effective settings from the arguments and the policy in its listing.
 func settingsOf(q *info.Queue) declare.Settings {
 	record := &state.Queue{Name: q.Name, Compared: []state.Argument{{Key: state.ArgQueueType, Text: q.TypeName()}}}
 	record.Type, _ = state.ParseQueueType(q.TypeName())
@@ -27,7 +28,8 @@ func settingsOf(q *info.Queue) declare.Settings {
 	return declare.SettingsOf(record, field.TableOf(q.Arguments))
 }
 
-// topology describes a virtual host, whose queues are given, as the plan finds it.
+// topology fetches the exchanges, bindings and policies of a virtual host, and combines them with its queues into the model that predicts
+// where dead letters go.
 func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues []*info.Queue) (t loss.Topology, _ error) {
 	exchanges, err := admin.ListExchanges.All(ctx, n, admin.Named{VHost: vhost})
 	if err != nil {
@@ -60,13 +62,15 @@ func (p Plan) topology(ctx context.Context, n admin.Node, vhost string, queues [
 	return loss.TopologyOf(facts, exchanges, bindings, alternates), err
 }
 
+// dying describes messages that q is about to dead-letter, as input for the prediction.
 func dying(q *info.Queue, messages, bytes uint64) loss.Arrival {
 	amount := loss.Amount{Messages: int64(messages), Bytes: int64(bytes)}
 	return loss.Arrival{Queue: loss.Name{VHost: q.VHost, Name: q.Name}, Amount: amount, Dying: true}
 }
 
-// judgeLetters is about the messages that die because of the plan, in the queues of one virtual host. It clears the ReturnLoss
-// of the queues whose dead letters find room, and counts what expires during the pause.
+// judgeLetters follows the messages that the plan causes to be dead-lettered in the queues of one virtual host. It clears the ReturnLoss of
+// a queue whose dead letters all find room, because they are not lost. It also counts the messages that are lost by expiring during the
+// plan's pause.
 func (p Plan) judgeLetters(ctx context.Context, n admin.Node, queues []*info.Queue, all *Losses) error {
 	var returns []loss.Arrival
 	var expiring []*info.Queue

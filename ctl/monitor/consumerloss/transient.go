@@ -7,13 +7,15 @@ import (
 	"warren/metadata/state"
 )
 
-// keepsUp says whether a queue has only messages that its consumers are just taking. A busy one is never empty.
+// keepsUp says whether a queue's consumers keep up with its publishers, so that it has no backlog. The number of messages cannot show that,
+// because a busy queue is never empty.
 func keepsUp(q *info.Queue) bool {
 	age, known := q.Age()
 	return q.Consumers > 0 && (known && age == 0 || !known && q.MessagesReady == 0)
 }
 
-// judgeTransient counts what ends with a connection or with a node's process. It reports whether that is the whole queue.
+// judgeTransient counts the messages of q that the plan destroys because the queue is exclusive, or because they are transient and their
+// node restarts. It reports whether the whole queue disappears.
 func (p Plan) judgeTransient(q *info.Queue, all *Losses) (whole bool) {
 	switch {
 	case !slices.Contains(p.Nodes, q.Node), keepsUp(q), state.IsHistoryQueue(q.Name), state.IsTable(q.Name):

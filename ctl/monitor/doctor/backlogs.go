@@ -11,7 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// backlogs are notes: the broker is well, whatever its applications do.
+// backlogs reports the queues whose messages pile up, grouped by cause. These findings are only notes, because the fault lies with the
+// applications and the broker is healthy.
 func (e *examination) backlogs() {
 	var stuck, holding, blocked, returning, growing, paused subjects
 	byCause := map[string]*subjects{
@@ -61,6 +62,7 @@ func (e *examination) backlogs() {
 	}, func(s admin.Subject) string { return e.ctlAbout("resume_queue", s) })
 }
 
+// quotas reports the virtual hosts that are near or over their max-bytes.
 func (e *examination) quotas() {
 	for _, vhost := range slices.Sorted(maps.Keys(e.Quotas)) {
 		quota := e.Quotas[vhost]
@@ -80,13 +82,15 @@ func (e *examination) quotas() {
 	}
 }
 
-// footprintColumn has what a queue takes of a quota or a disk. Bodies may be the least of it.
+// footprintColumn is the column of list_queues that shows how much of a quota or a disk a queue uses. Message bodies may be only a small
+// part of that.
 const footprintColumn = "message_bytes_footprint"
 
-// culprits is how many queues are blamed.
+// culprits is the largest number of queues that blame names in a finding.
 const culprits = 3
 
-// blame has a finding name the queues that are largest by a column, memory or footprintColumn, and list their neighbours.
+// blame adds to a finding the names of the largest queues that among selects, and a command that lists the queues of the largest one's
+// virtual host. column is the measure of size: "memory" or footprintColumn.
 func (e *examination) blame(f *admin.Finding, column string, among func(*state.Queue) bool) {
 	of := e.bytesOf
 	if column == "memory" {
@@ -100,7 +104,7 @@ func (e *examination) blame(f *admin.Finding, column string, among func(*state.Q
 	var named []string
 	streams := false
 	for _, q := range all[:min(len(all), culprits)] {
-		if of(q) >= of(all[0])/10 { // a far smaller one would only look guilty
+		if of(q) >= of(all[0])/10 { // a much smaller queue is not the cause
 			named = append(named, fmt.Sprintf("'%s' in vhost '%s' (%s)", q.Name, q.Vhost, size(of(q))))
 			streams = streams || q.Type == state.Stream
 		}
@@ -122,7 +126,7 @@ func withCopyOn(node string) func(*state.Queue) bool {
 
 func (e *examination) bytesOf(q *state.Queue) uint64 { return e.Figures[q.ID].Footprint }
 
-// largest sorts some of the queues, the largest first.
+// largest returns the queues that among selects, sorted by the size that of returns, the largest first.
 func (e *examination) largest(among func(*state.Queue) bool, of func(*state.Queue) uint64) []*state.Queue {
 	all := slices.DeleteFunc(slices.Clone(e.Outlook.Queues), func(q *state.Queue) bool { return !among(q) })
 	slices.SortStableFunc(all, func(a, b *state.Queue) int { return cmp.Compare(of(b), of(a)) })

@@ -16,7 +16,8 @@ import (
 	"warren/metadata/state"
 )
 
-// reasonOf is an error of a shovel or link, which may quote anything that another broker has said.
+// reasonOf removes secrets from the error text of a shovel or federation link, and shortens it. The text may quote anything that another
+// broker has sent.
 func reasonOf(text string) string { return bounds.Clip(redact.Text(text), 2*bounds.Name) }
 
 // ShovelFailure says why a shovel moves no messages. It is empty if nothing is wrong.
@@ -30,6 +31,7 @@ func ShovelFailure(s info.Shovel) string {
 // LinkFailure is ShovelFailure for a federation link.
 func LinkFailure(l info.FederationLink) string { return reasonOf(l.Error) }
 
+// shovels reports the shovels that fail, and those that are defined but run on no node that answers.
 func (e *examination) shovels() {
 	var failing subjects
 	runner := e.Cluster.Node
@@ -60,6 +62,7 @@ func (e *examination) shovels() {
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "shovel_status") })
 }
 
+// links reports the federation links that fail.
 func (e *examination) links() {
 	var failing subjects
 	runner := ""
@@ -78,7 +81,8 @@ func (e *examination) links() {
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "federation_status") })
 }
 
-// linkQueues finds messages that wait for a shovel or a link, of any cluster, which does not take them.
+// linkQueues finds the internal queues of shovels and federation links that have messages but no consumer. The shovel or link may run in
+// another cluster.
 func (e *examination) linkQueues() {
 	var unread subjects
 	for _, q := range e.Outlook.Queues {
@@ -97,7 +101,7 @@ func (e *examination) linkQueues() {
 		})
 }
 
-// missingUpstream reports a policy that names an upstream or a set of them which its virtual host does not have.
+// missingUpstream reports a policy that names a federation upstream or upstream set which its virtual host does not have.
 func (e *examination) missingUpstream(p *state.Policy) {
 	wanted, _ := p.Definition.Upstreams()
 	component, name := parameter.ComponentUpstream, wanted.Name
@@ -116,7 +120,8 @@ func (e *examination) missingUpstream(p *state.Policy) {
 	})
 }
 
-// keyFiles notes the nodes at which a policymaker can give a shovel or link the key of somebody else.
+// keyFiles reports the nodes on which a user with the tag policymaker can define a shovel or federation link that logs in with somebody
+// else's TLS key file.
 func (e *examination) keyFiles() {
 	var open []string
 	for _, n := range e.Cluster.Nodes {

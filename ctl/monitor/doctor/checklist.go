@@ -14,23 +14,24 @@ import (
 
 // ChecklistFacts are the facts that only the checklist for production needs (docs/start/production.md).
 type ChecklistFacts struct {
-	// DefaultGuest: the user guest exists, and has the password guest.
+	// DefaultGuest means that the user guest exists and has the password guest.
 	DefaultGuest bool
 	// DefaultDiskLimit is the disk_free_limit of a node that does not set it, in bytes.
 	DefaultDiskLimit uint64
 }
 
 const (
-	// leastNodes is how many voters keep a majority when one fails.
+	// leastNodes is the smallest number of voters that keeps a majority when one fails.
 	leastNodes = 3
-	// leastInSync is the ha-min-in-sync with which a confirm never rests on one disk.
+	// leastInSync is the smallest ha-min-in-sync with which a confirmed message is always on more than one disk.
 	leastInSync = 2
 )
 
-// checklistNotes are the kinds of notes that are items of the checklist, and count as warnings there.
+// checklistNotes are the kinds of findings that are usually notes, but become warnings when the checklist for production is checked.
 var checklistNotes = []string{"queues_unmirrored", "key_files", "no_backup"}
 
-// checklist warns of the items of the checklist for production that are open, and names those that it cannot check.
+// checklist warns of each item of the checklist for production that the cluster does not meet, and names the items that the doctor cannot
+// check.
 func (e *examination) checklist() {
 	for i, f := range e.found {
 		if slices.Contains(checklistNotes, f.Kind) && f.Severity == admin.SeverityNote {
@@ -105,7 +106,7 @@ func (e *examination) plainPorts() {
 		hasTLS := slices.ContainsFunc(listeners, func(l info.Listener) bool { return slices.Contains(secureProtocols, l.Protocol) })
 		var open []string
 		for _, l := range listeners {
-			address, _ := netip.ParseAddr(strings.Trim(l.Interface, "[]")) // what is no address is not the loopback's either
+			address, _ := netip.ParseAddr(strings.Trim(l.Interface, "[]")) // an invalid address does not count as loopback
 			if tolerated := hasTLS && address.IsLoopback(); slices.Contains(plainProtocols, l.Protocol) && !tolerated {
 				open = append(open, fmt.Sprintf("%d (%s)", l.Port, l.Protocol))
 			}
@@ -125,8 +126,9 @@ func (e *examination) plainPorts() {
 	})
 }
 
-// weakMirroring finds the queues that need further keys because the feature flag warren_0_8 is not enabled yet. It goes by the queues,
-// since a queue's keys may come from a policy and an operator policy together.
+// weakMirroring finds the mirrored queues whose policies lack ha-sync-mode or ha-min-in-sync, which they need until the feature flag
+// warren_0_8 is enabled. It examines queues instead of policies, since a queue's keys may come from a policy and an operator policy
+// together.
 func (e *examination) weakMirroring() {
 	if slices.Contains(e.Outlook.Features, state.FeatureRelease8) {
 		return

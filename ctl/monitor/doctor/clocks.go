@@ -9,9 +9,11 @@ import (
 	"warren/ctl/admin"
 )
 
-// clockTolerance is far more than NTP leaves, and more than the nodes' even times can differ by.
+// clockTolerance is the deviation from the cluster's time at which a node's clock is reported. It is far more than the error that NTP
+// leaves, and more than the nodes' smoothed ("even") times can differ by.
 const clockTolerance = 2 * time.Second
 
+// clocks warns of each node whose clock deviates from the cluster's time by clockTolerance or more.
 func (e *examination) clocks() {
 	for _, node := range slices.Sorted(maps.Keys(e.Reports)) {
 		ahead := e.Reports[node].Vitals.ClockAhead

@@ -10,24 +10,25 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// KeptLetters counts the dead letters that stay in a queue until their targets have confirmed them.
+// KeptLetters counts the dead letters that their source queue keeps until the target queues have confirmed them.
 func KeptLetters(f info.Figures) uint64 {
 	return min(f.MessagesDLX, f.Messages-min(f.Messages, f.MessagesReady+f.MessagesDelayed+f.MessagesUnacknowledged))
 }
 
-// deadLetters finds the queues that have kept dead letters over two measurements, and passed none on in between.
+// deadLetters finds the queues that cannot forward their dead letters: the queue reports them as stalled, or it had dead letters waiting at
+// two measurements and forwarded none in between.
 func (e *examination) deadLetters() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {
-		if q.IsTable() { // see releasedMessages
+		if q.IsTable() { // releasedMessages reports MQTT's tables
 			continue
 		}
 		before, now := e.Earlier[q.ID], e.Figures[q.ID]
-		if _, delayed := q.HoldsFor(); !delayed && now.StalledLetters > 0 { // also while letters for other targets pass
+		if _, delayed := q.HoldsFor(); !delayed && now.StalledLetters > 0 { // even if other targets accept their dead letters
 			stuck.add(q.Vhost, q.Name, fmt.Sprintf("%d dead letters", now.StalledLetters))
 			continue
 		}
-		if KeptLetters(before) == 0 || now.Discarded.DeadLettered < before.Discarded.DeadLettered { // the latter: a new master
+		if KeptLetters(before) == 0 || now.Discarded.DeadLettered < before.Discarded.DeadLettered { // a lower count means a new master
 			continue
 		}
 		if died := now.Discarded.DeadLettered - before.Discarded.DeadLettered; KeptLetters(now) >= KeptLetters(before)+died {
@@ -42,7 +43,8 @@ func (e *examination) deadLetters() {
 	}, e.explain)
 }
 
-// letterCycles names the queues that dead-letter into each other. That is only a note, because the repeats are dropped.
+// letterCycles reports the groups of queues that dead-letter into each other. That is only a note, because Warren drops a dead letter that
+// would repeat a message in such a queue.
 func (e *examination) letterCycles() {
 	var cycles subjects
 	for _, vhost := range slices.Sorted(maps.Keys(e.LetterCycles)) {
@@ -66,7 +68,7 @@ func (e *examination) letterCycles() {
 // namedInCycle is how many further queues of a cycle a finding names.
 const namedInCycle = 5
 
-// delayedMessages finds the messages of x-delayed-message exchanges that are due, and that a queue does not take.
+// delayedMessages finds the x-delayed-message exchanges with messages whose delay has passed, but which a target queue does not accept.
 func (e *examination) delayedMessages() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {

@@ -15,68 +15,69 @@ import (
 	"warren/metadata/state"
 )
 
-// Facts are what one node knows, and what the others have told it.
+// Facts are the input of an examination: the view of the node that examines, and the reports that it has gathered from the other nodes.
 type Facts struct {
 	Now     time.Time
 	Cluster admin.Cluster
 	Outlook forecast.Cluster
-	// Votes counts the voters that the node hears.
+	// Votes counts the Raft voters, and how many of them this node reaches.
 	Votes forecast.Votes
 	// Quiet is for how long each other node has not answered.
 	Quiet map[string]time.Duration
 	// Empty are the nodes that do not answer as members, but run with an empty disk.
 	Empty []string
-	// Apart are the members that run, but in another cluster.
+	// Apart are the members that are running, but now belong to another cluster.
 	Apart []string
-	// Rivals are the nodes of other clusters that call this one as a member of theirs.
+	// Rivals are the nodes of other clusters that try to connect to this node because they count it as their member.
 	Rivals []string
 
-	// Unlinked are the other members that run and are not heard, each with the failure of the handshake, if it fails.
+	// Unlinked are the members that are running but have no link to this node. The value is the error of the handshake, if that fails.
 	Unlinked map[string]error
-	// Reports are those of the nodes that have answered.
+	// Reports holds the report of each node that has answered, by the node's name.
 	Reports map[string]admin.NodeReport
-	// Figures are those of the queues whose masters have answered, by ID.
+	// Figures holds the statistics of each queue whose master has answered, by the queue's ID.
 	Figures map[uint64]info.Figures
-	// Backlogs are by the ID of the queue, and Quotas by virtual host.
+	// Backlogs holds the analysis of each queue's backlog, by the queue's ID. Quotas holds the use of each virtual host's quota.
 	Backlogs map[uint64]*admin.Backlog
 	Quotas   map[string]info.Quota
-	// Earlier are the figures of a moment before, of the queues that kept dead letters then.
+	// Earlier holds a slightly older measurement of the queues that had dead letters waiting, which shows whether they make progress.
 	Earlier  map[uint64]info.Figures
 	Policies []*state.Policy
-	// LetterCycles are, by virtual host, the groups of queues whose dead letters go round.
+	// LetterCycles are, by virtual host, the groups of queues that dead-letter into each other.
 	LetterCycles map[string][][]string
 	// Upstreams are the parameters of federation.
 	Upstreams []*state.Parameter
-	// Shovels are those that are defined.
+	// Shovels names all shovels that are defined, whether they run or not.
 	Shovels    []admin.QueueName
 	LastBackup time.Time // zero: never
 	Standbys   []admin.Standby
 	Seal       state.Seal
-	// Restores are those that are unfinished.
+	// Restores are the restores of backups that are unfinished.
 	Restores []parameter.Restore
-	// RecoverCommand makes the node a cluster of its own.
+	// RecoverCommand is the command line that makes this node a cluster of its own.
 	RecoverCommand string
 	// ConnectionLimits are the max-connections of the virtual hosts that have one.
 	ConnectionLimits map[string]int64
-	// QueueLimits are the queues and max-queues of the virtual hosts that have that limit.
+	// QueueLimits holds the number of queues and the max-queues of each virtual host that has that limit.
 	QueueLimits map[string]Fill
 	UserLimits  []*state.Limits
-	// NoUsers: the cluster has no user, and this node asks no login service.
+	// NoUsers means that the cluster has no user, and that this node uses no external login service.
 	NoUsers bool
-	// Policymakers are the cluster's users with that tag who are no administrators.
+	// Policymakers are the users who have the tag policymaker and are not administrators.
 	Policymakers []string
-	// QueueCount counts the queues of all virtual hosts, but for the SessionQueues of MQTT, which have their own limit.
+	// QueueCount counts the queues of all virtual hosts except those of MQTT sessions. SessionQueues counts the latter, which have their
+	// own limit.
 	QueueCount, SessionQueues int
-	// Traffic is what the clients of the nodes that have answered did with each exchange, a row for each node.
+	// Traffic holds the message counts of the exchanges, with one row for each exchange and node that has answered.
 	Traffic []info.Traffic
 	// Checklist is nil unless the checklist for production is to be checked.
 	Checklist *ChecklistFacts
-	// Limited: only the nodes, and the queues and clients of VHosts, are examined.
+	// Limited restricts the examination to the nodes, and to the queues and clients of VHosts. The findings then omit paths and addresses.
 	Limited bool
 	VHosts  []string
 }
 
-// Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
+// Kinds lists all kinds of findings. Findings of equal severity are shown in this order, which puts causes before their effects.
 var Kinds = []string{
 	"node_unavailable", "no_majority", "sealed", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
 	"two_clusters", "alarm", "disk_filling", "deliveries_waiting", "vhost_quota",
@@ -96,10 +97,10 @@ var Kinds = []string{
 	"standby", "few_nodes", "low_disk_limit", "guest_user", "no_tls", "weak_mirroring", "checklist_unchecked",
 }
 
-// FormerKinds are never found any more. Scripts may still ask to ignore them.
+// FormerKinds are kinds that the doctor no longer reports. Scripts may still ask to ignore them.
 var FormerKinds = []string{"mqtt_disabled"}
 
-// PartOf has the kinds that an earlier release counted under another. Whoever ignores that one ignores them, too.
+// PartOf maps a kind to the broader kind under which an earlier release reported it. Ignoring the broader kind ignores both.
 var PartOf = map[string]string{"next_start": "certificate", "messages_in_doubt": "messages_lost"}
 
 var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
@@ -156,13 +157,13 @@ func Examine(f Facts) admin.Diagnosis {
 	return d
 }
 
-// eachQueue makes the findings that judge every queue by itself.
+// eachQueue runs the checks that look at one queue at a time.
 func (e *examination) eachQueue() {
 	e.queues()
 	e.stalledSyncs()
 	e.doubts()
 	e.slowness()
-	if e.acts() { // otherwise no queue passes anything on, whatever its targets
+	if e.isActive() { // on a paused node no queue makes progress, so these checks would mislead
 		e.deadLetters()
 		e.delayedMessages()
 		e.backlogs()
@@ -182,7 +183,8 @@ func Conclude(node, cluster string, findings []admin.Finding) admin.Diagnosis {
 	slices.SortStableFunc(d.Findings, func(a, b admin.Finding) int { return rank(a) - rank(b) })
 	for i, f := range d.Findings {
 		d.Findings[i].Mark = markOf(f)
-		// None hides behind a milder one, such as one that is ignored.
+		// A finding is shown under its cause only if the cause is present and at least as severe. The cause may be absent because it is
+		// ignored.
 		cause := slices.IndexFunc(d.Findings, func(c admin.Finding) bool { return c.Kind == f.Follows && c.Follows == "" })
 		if cause < 0 || slices.Index(severities, d.Findings[cause].Severity) > slices.Index(severities, f.Severity) {
 			d.Findings[i].Follows = ""
@@ -200,17 +202,18 @@ func Unavailable(node, cause, cure, command string) admin.Diagnosis {
 	}})
 }
 
+// examination is one run of the doctor. Its methods are the checks: each reads the Facts and adds what is wrong to found.
 type examination struct {
 	Facts
 	vitals why.Vitals
 	found  []admin.Finding
-	// toStart are the nodes that the cure of a lost majority starts.
+	// toStart are the nodes that the finding about a lost majority tells the operator to start.
 	toStart []string
 }
 
 func (e *examination) add(f admin.Finding) { e.found = append(e.found, f) }
 
-// Command is a call of a tool for a node, with arguments that the shell takes as they are.
+// Command returns a shell command line that runs a tool against a node, with the arguments quoted.
 func Command(tool, node string, args ...string) string {
 	line := tool + " -n " + why.Quote(node)
 	for _, arg := range args {
@@ -219,12 +222,12 @@ func Command(tool, node string, args ...string) string {
 	return line
 }
 
-// ctl is a call of rabbitmqctl for the node that examines.
+// ctl returns a rabbitmqctl command line for the node that examines.
 func (e *examination) ctl(args ...string) string {
 	return Command("rabbitmqctl", e.Cluster.Node, args...)
 }
 
-// ctlAbout is ctl for a subject, whose name must not be taken for an option.
+// ctlAbout returns a rabbitmqctl command line about one subject. It keeps a name that begins with a dash from being read as an option.
 func (e *examination) ctlAbout(command string, s admin.Subject) string {
 	if len(s.Name) > 0 && s.Name[0] == '-' {
 		return e.ctl(command, "-p", s.VHost, "--", s.Name)
@@ -232,14 +235,15 @@ func (e *examination) ctlAbout(command string, s admin.Subject) string {
 	return e.ctl(command, "-p", s.VHost, s.Name)
 }
 
-// namedSubjects is how many subjects a finding names.
+// namedSubjects is the largest number of subjects that a finding lists by name.
 const namedSubjects = 100
 
-// subjects are the things that one finding is about.
+// subjects collects the queues, exchanges or other objects that one finding is about. It counts all of them, and keeps the first
+// namedSubjects.
 type subjects struct {
 	count int
 	first []admin.Subject
-	// ofAbsence counts those that are concerned only because a node is away.
+	// ofAbsence counts the subjects that are affected only because a node is away.
 	ofAbsence int
 }
 
@@ -250,7 +254,8 @@ func (s *subjects) add(vhost, name, detail string) {
 	}
 }
 
-// addAbout adds a finding if it has subjects. one and many follow their number in the summary.
+// addAbout adds the finding f about the subjects s, unless there are none. The summary is their number followed by the singular phrase one
+// or the plural phrase many. command makes the suggested command from the first subject.
 func (e *examination) addAbout(s subjects, one, many string, f admin.Finding, command func(admin.Subject) string) {
 	if s.count == 0 {
 		return

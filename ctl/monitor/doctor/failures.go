@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/mirror"
 )
 
-// failingWork finds the queues that stay short because their messages are rejected or destroyed.
+// failingWork finds the queues that have no backlog only because their messages are rejected, dropped or expire.
 func (e *examination) failingWork() {
 	var rejecting, dropping, expiring subjects
 	for _, q := range e.Outlook.Queues {
@@ -45,7 +45,8 @@ func (e *examination) failingWork() {
 	}, e.explain)
 }
 
-// doubts finds the quarantined messages that their queues may lack. They are no loss, since they are on disk, and many were never confirmed.
+// doubts finds the queues that may lack messages which a returning copy has put in quarantine. These messages do not count as lost, since
+// they are on disk, and many were never confirmed.
 func (e *examination) doubts() {
 	var owed, kept, gone subjects
 	var first string
@@ -86,7 +87,8 @@ func (e *examination) doubts() {
 	}, e.explain)
 }
 
-// unconfirmedEnds names what any kill can leave behind. But only the operator knows whether several disks were set back.
+// unconfirmedEnds notes the quarantined messages that only one copy had, and that therefore seem never to have been confirmed. Any killed
+// node can leave such messages. They matter only if the other copies' disks were restored from snapshots, which only the operator knows.
 func (e *examination) unconfirmedEnds() {
 	var ends subjects
 	var first string
@@ -106,7 +108,8 @@ func (e *examination) unconfirmedEnds() {
 	}, func(admin.Subject) string { return first })
 }
 
-// blameQuarantine adds to a disk alarm the space of the queues that were deleted while the node was away.
+// blameQuarantine adds to the finding about a disk alarm how much quarantine space is used by queues that were deleted while the node was
+// away.
 func (e *examination) blameQuarantine(f *admin.Finding) {
 	var bytes uint64
 	for _, set := range e.Reports[f.Node].Quarantine {

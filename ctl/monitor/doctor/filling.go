@@ -20,7 +20,7 @@ func (e *examination) fillingDisks() {
 			Kind: "disk_filling", Severity: admin.SeverityWarning, Node: n.Name,
 			Summary: fmt.Sprintf("The disk of %s will be full in about %s, filled by %s", n.Name, admin.Span(filling.Left), filling.FilledBy()),
 			Cause: fmt.Sprintf("It has %d MiB free, and all publishers are blocked at %d MiB. In the last %s it has lost %s",
-				status.DiskFree>>20, status.DiskFreeLimit>>20, admin.Span(filling.Period), pace(filling.Rate)),
+				status.DiskFree>>20, status.DiskFreeLimit>>20, admin.Span(filling.Period), formatRate(filling.Rate)),
 			Cure: "Let consumers catch up, purge or limit the largest queues, or enlarge the disk.",
 		}
 		if filling.OwnKnown {
@@ -43,7 +43,8 @@ func (e *examination) fillingDisks() {
 	}
 }
 
-// spools finds the nodes on which slow clients hold up the others, because the disk does not take their messages.
+// spools finds the nodes on which slow clients delay the deliveries to other clients, because their unread messages cannot be moved from
+// memory to disk.
 func (e *examination) spools() {
 	for _, n := range e.Cluster.Nodes {
 		status := e.Reports[n.Name].Status
@@ -61,8 +62,8 @@ func (e *examination) spools() {
 	}
 }
 
-// pace writes bytes a second for people.
-func pace(rate float64) string {
+// formatRate formats a rate in bytes per second as MiB per minute or hour.
+func formatRate(rate float64) string {
 	if rate*60 >= 10<<20 {
 		return fmt.Sprintf("%.0f MiB a minute", rate*60/(1<<20))
 	}

@@ -12,20 +12,22 @@ import (
 	"warren/metadata/state"
 )
 
-// effectsOfPause are the kinds of findings that a node without a majority cannot judge, or that need no cure of their own.
+// effectsOfPause are the kinds of findings that are shown under the pause of the examining node, because a paused node cannot judge them or
+// because they end with the pause.
 var effectsOfPause = []string{
 	"queues_down", "queues_unknown", "queues_not_confirming", "queues_one_disk", "queues_short_of_copies", "shovels_failing",
 	"links_failing", "link_queues_unread",
 }
 
-// acts says whether the node that examines has a majority, and is not paused for another reason.
-func (e *examination) acts() bool {
+// isActive says whether the node that examines has a majority, and is not paused for another reason.
+func (e *examination) isActive() bool {
 	return e.Cluster.HasLeader && !e.Cluster.Knowledge.Stale && e.Cluster.Knowledge.Cause == ""
 }
 
-// fold marks the findings that only follow from the pause of the node that examines. That is the first finding.
+// fold marks the findings that are mere effects of the examining node being paused, so that they are shown under the finding about the
+// pause. That finding is always the first in e.found.
 func (e *examination) fold() {
-	if e.acts() {
+	if e.isActive() {
 		return
 	}
 	pause := e.found[0]
@@ -51,14 +53,14 @@ func (e *examination) lacksOnlyAbsentNodes(q *state.Queue, missing int) bool {
 	return slices.Contains(absent, q.Master) || away && missing <= len(absent) && !slices.ContainsFunc(q.Members, behind)
 }
 
-// start is the command that starts some nodes.
+// start returns a shell command line that starts the given nodes.
 func (e *examination) start(nodes ...string) string {
 	dataDir := e.Reports[e.Cluster.Node].Status.DataDir
 	var commands []string
 	for _, node := range nodes {
 		number, local := localNode.FindStringSubmatch(node), localDataDir.MatchString(dataDir)
 		switch {
-		case number != nil && local && e.Limited: // paths are not for everybody
+		case number != nil && local && e.Limited: // a user with limited access may not see paths
 			commands = append(commands, "warren cluster start-node "+number[1])
 		case number != nil && local:
 			commands = append(commands, "warren cluster start-node --dir "+why.Quote(path.Dir(path.Dir(dataDir)))+" "+number[1])
@@ -78,7 +80,8 @@ var (
 	podHost      = regexp.MustCompile(`^([a-z0-9-]+-\d+)\.[a-z0-9-]+-nodes\.([a-z0-9-]+)`)
 )
 
-// StartCommand starts a node on the host that its name has. Of a pod it shows why Kubernetes has not done so.
+// StartCommand returns a command line that starts a node on the host in the node's name. For a Kubernetes pod, the command shows why
+// Kubernetes has not started it.
 func StartCommand(node string) string {
 	const start = "systemctl start warren"
 	_, host, _ := strings.Cut(node, "@")
@@ -91,7 +94,8 @@ func StartCommand(node string) string {
 	return "ssh " + why.Quote(host) + " " + start
 }
 
-// Followers are the findings that are shown under the one at an index.
+// Followers returns the findings that are effects of all[index], and are shown under it. If several findings have that kind, only the first
+// has followers.
 func Followers(all []admin.Finding, index int) (some []admin.Finding) {
 	kind := all[index].Kind
 	if slices.IndexFunc(all, func(f admin.Finding) bool { return f.Kind == kind && f.Follows == "" }) != index {

@@ -10,7 +10,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Fill is how much there is of something, and how much may be.
+// Fill is the current count of a resource together with its limit.
 type Fill struct{ Count, Limit int64 }
 
 // vhostQueueLimits finds the virtual hosts that have reached max-queues.
@@ -25,7 +25,7 @@ func (e *examination) vhostQueueLimits() {
 			Cause: fmt.Sprintf("It has %d queues, and its max-queues is %d.", fill.Count, fill.Limit),
 			Cure:  "Delete queues, or raise the limit with set_vhost_limits.", Command: e.ctl("list_vhost_limits", "-p", vhost),
 		}
-		if fill.Limit == 0 { // an operator has closed it
+		if fill.Limit == 0 { // an operator has forbidden new queues on purpose
 			f.Severity = admin.SeverityWarning
 		}
 		e.add(f)

@@ -8,11 +8,12 @@ import (
 	"warren/ctl/monitor/why"
 )
 
-// marking is how the findings of one kind mark the queues that they are about.
+// marking is the badge that a kind of finding puts on each queue concerned in a listing: a mark (broken, attention or neutral) and a short
+// label.
 type marking struct{ mark, label string }
 
-// markings has the kinds of findings that mark queues. The others are not about single queues, or are about what an
-// operator has chosen, as with a queue that no policy mirrors.
+// markings holds the marking of each kind of finding that marks queues. The other kinds are not about single queues, or are about an
+// operator's choice, such as a queue that no policy mirrors.
 var markings = map[string]marking{
 	"queues_down":           {admin.MarkBroken, "down"},
 	"queues_not_confirming": {admin.MarkBroken, "no confirms"},
@@ -35,13 +36,13 @@ var markings = map[string]marking{
 	"queues_growing":         {admin.MarkAttention, "backlog"},
 	"queues_paused":          {admin.MarkAttention, "paused"},
 
-	// These go by their severities.
+	// The mark of these kinds follows from the finding's severity.
 	"messages_in_doubt": {label: "messages in doubt"},
 	"link_slow":         {label: "slow link"},
 	"confirms_slow":     {label: "slow confirms"},
 }
 
-// marks are in the order of severities.
+// marks holds the default mark for each entry of severities, the worst first.
 var marks = []string{admin.MarkBroken, admin.MarkAttention, admin.MarkNeutral}
 
 // markOf is the finding's own mark, or else that of its kind, or else that of its severity.
@@ -49,8 +50,8 @@ func markOf(f admin.Finding) string {
 	return cmp.Or(f.Mark, markings[f.Kind].mark, marks[max(slices.Index(severities, f.Severity), 0)])
 }
 
-// ExamineQueues says which of the findings of Examine mark each queue of the facts, in their order. It needs only the
-// facts about those queues, and of the nodes' reports the status, the vitals and the quarantine.
+// ExamineQueues returns, for each queue in f.Outlook and in that order, the findings of Examine that mark it. It needs only the facts about
+// those queues, and the status, vitals and quarantine in the nodes' reports.
 func ExamineQueues(f Facts) []admin.QueueDiagnosis {
 	all := make([]admin.QueueDiagnosis, 0, len(f.Outlook.Queues))
 	for queues := range slices.Chunk(f.Outlook.Queues, namedSubjects) { // so that each finding names all of its subjects
@@ -66,7 +67,7 @@ func ExamineQueues(f Facts) []admin.QueueDiagnosis {
 	return all
 }
 
-// byQueue hands the findings that mark queues out to their subjects, the reddest first.
+// byQueue groups the findings that mark queues by queue, the worst mark first.
 func byQueue(findings []admin.Finding) map[admin.QueueName][]admin.QueueFinding {
 	slices.SortStableFunc(findings, func(a, b admin.Finding) int { return slices.Index(marks, a.Mark) - slices.Index(marks, b.Mark) })
 	found := map[admin.QueueName][]admin.QueueFinding{}

@@ -12,17 +12,18 @@ import (
 // recentDrop is for how long after its last lost message a node's subscribers count as losing messages.
 const recentDrop = time.Minute
 
+// mqtt runs the doctor's checks of MQTT: the limits on sessions and retained messages, and messages that are stuck or dropped.
 func (e *examination) mqtt() {
 	e.nearCeiling(queueCeiling{
 		kind: "mqtt_session_limit", what: "queues of MQTT sessions", key: state.SessionLimit, count: e.SessionQueues,
 		cure: "Delete the queues of devices that are gone for good", limit: func(s *admin.NodeStatus) int { return s.MQTT.SessionLimit },
 	})
 	e.retainedLimits()
-	if e.acts() {
+	if e.isActive() {
 		e.releasedMessages()
 	}
 	e.slowFanOuts()
-	if !e.Limited { // a node counts for all virtual hosts together
+	if !e.Limited { // a node's counter includes all virtual hosts
 		e.slowSubscribers()
 	}
 }
@@ -35,7 +36,7 @@ func (e *examination) retainedLimits() {
 			continue
 		}
 		limits, figures := e.Reports[q.Master].Status.MQTT, e.Figures[q.ID]
-		if !figures.Known || limits.RetainedLimit == 0 || limits.RetainedBytes == 0 { // unknown, or none is to be retained
+		if !figures.Known || limits.RetainedLimit == 0 || limits.RetainedBytes == 0 { // the limits are unknown, or retaining is turned off
 			continue
 		}
 		count, bytes := int64(figures.MessagesReady), int64(figures.MessageBytesReady)
@@ -58,7 +59,8 @@ func (e *examination) retainedLimits() {
 	e.addAbout(near, "virtual host will soon refuse new retained messages", "virtual hosts will soon refuse new retained messages", f, list)
 }
 
-// releasedMessages finds the wills and messages with QoS 2 that have left their table's rows, and that a queue does not take.
+// releasedMessages finds the MQTT wills and QoS 2 messages that an internal table has released for routing, but that a target queue does
+// not accept.
 func (e *examination) releasedMessages() {
 	var stuck subjects
 	for _, q := range e.Outlook.Queues {
@@ -76,7 +78,8 @@ func (e *examination) releasedMessages() {
 		})
 }
 
-// slowFanOuts finds the nodes that cannot keep up with all their subscribers together.
+// slowFanOuts finds the nodes whose shared queue for QoS 0 subscribers has overflowed, because the node cannot deliver to all of them fast
+// enough.
 func (e *examination) slowFanOuts() {
 	var slow subjects
 	for _, q := range e.Outlook.Queues {
@@ -92,6 +95,7 @@ func (e *examination) slowFanOuts() {
 		}, func(s admin.Subject) string { return e.ctl("list_queues", "-p", s.VHost, "name", "messages") })
 }
 
+// slowSubscribers finds the nodes that have recently dropped QoS 0 messages because single subscribers read too slowly.
 func (e *examination) slowSubscribers() {
 	for _, n := range e.Cluster.Nodes {
 		s := e.Reports[n.Name].Status.MQTT

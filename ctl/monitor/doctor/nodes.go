@@ -14,7 +14,7 @@ import (
 	"warren/metadata/forecast"
 )
 
-// askOthers is for a node without a majority, whose list of voters may be out of date.
+// askOthers is advice for a node without a majority, whose list of voters may be out of date.
 const askOthers = "If this lasts, run 'warren doctor' on each other node: one that stopped later knows more, and says whether 'warren recover' is needed."
 
 func (e *examination) nodesThat(are func(info.Node) bool) (names []string) {
@@ -31,6 +31,8 @@ func (e *examination) answers(n info.Node) bool {
 	return ok
 }
 
+// majority checks that the examining node has a Raft majority, that some node serves clients, and that the majority would survive the
+// failure of a node or zone.
 func (e *examination) majority() {
 	if k := e.Cluster.Knowledge; k.Cause != "" {
 		e.paused(e.Cluster.Node, k)
@@ -70,7 +72,8 @@ func (e *examination) noService() {
 	e.add(f)
 }
 
-// serves says whether a node may serve some clients. What is unknown, or concerns one virtual host, has its own finding.
+// serves says whether a node may be serving at least some clients. A node without a report counts as not running. Refusals that concern one
+// virtual host, the disk or a login service do not count, because they have their own findings.
 func (e *examination) serves(n info.Node) bool {
 	report := e.Reports[n.Name]
 	all := slices.Concat(health.RefusalsOfState(report.Status), report.Refusals)
@@ -79,6 +82,7 @@ func (e *examination) serves(n info.Node) bool {
 	})
 }
 
+// lostMajority reports that the examining node has no majority, with the cure that fits the most likely cause.
 func (e *examination) lostMajority() {
 	missing := e.nodesThat(func(n info.Node) bool { return n.Voter && !e.answers(n) && !slices.Contains(e.Empty, n.Name) })
 	f := admin.Finding{
@@ -94,7 +98,7 @@ func (e *examination) lostMajority() {
 	}
 	stop := "this node"
 	for _, node := range e.nodesThat(func(n info.Node) bool { return n.Name != e.Cluster.Node }) {
-		if !slices.Contains(missing, node) && !slices.Contains(e.Empty, node) { // a recovery keeps one node
+		if !slices.Contains(missing, node) && !slices.Contains(e.Empty, node) { // a recovery gives up all nodes but this one
 			recover += " --lost " + why.Quote(node)
 			stop += " and " + node
 
@@ -134,7 +138,7 @@ func (e *examination) endangeredMajority(outlook forecast.Cluster) bool {
 	if len(needed) == 0 {
 		return false
 	}
-	acting := e.nodesThat(func(n info.Node) bool { // one that answers may be paused, or about to stop
+	acting := e.nodesThat(func(n info.Node) bool { // a node that answers may still be paused, or about to stop
 		return n.Voter && n.Running() && e.Reports[n.Name].Status.State != "paused" &&
 			!slices.Contains(outlook.Silent, n.Name) && !slices.Contains(outlook.Stopping, n.Name)
 	})
@@ -154,6 +158,7 @@ func (e *examination) endangeredMajority(outlook forecast.Cluster) bool {
 	return true
 }
 
+// zones warns of each zone whose failure would take the majority away.
 func (e *examination) zones(outlook forecast.Cluster) {
 	var zones []string
 	for _, n := range e.Cluster.Nodes {
@@ -172,7 +177,8 @@ func (e *examination) zones(outlook forecast.Cluster) {
 	}
 }
 
-// rivals reports nodes that are no members here. A member that runs in another cluster has its own finding.
+// rivals reports the nodes of other clusters that count this node as their member. It skips members of this cluster, which have their own
+// finding.
 func (e *examination) rivals() {
 	strangers := slices.DeleteFunc(slices.Clone(e.Rivals), func(name string) bool {
 		return slices.ContainsFunc(e.Cluster.Nodes, func(n info.Node) bool { return n.Name == name })
@@ -190,12 +196,13 @@ func (e *examination) rivals() {
 	})
 }
 
+// nodes reports each member that is absent, paused, starting or out of service, and its network and port faults.
 func (e *examination) nodes() {
 	for _, n := range e.Cluster.Nodes {
 		report, answers := e.Reports[n.Name]
 		status := report.Status
 		switch {
-		case !answers && e.Cluster.Knowledge.Cause != "": // the trouble is here, and says nothing about that node
+		case !answers && e.Cluster.Knowledge.Cause != "": // this node is paused by its own fault, so it cannot judge n
 		case !answers && slices.Contains(e.Empty, n.Name):
 			e.add(admin.Finding{
 				Kind: "node_starting", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " runs with an empty disk",
@@ -213,7 +220,7 @@ func (e *examination) nodes() {
 			e.unlinked(n.Name)
 		case !answers:
 			e.absent(n)
-		case e.Cluster.Knowledge.Stale: // the finding about the majority says it all
+		case e.Cluster.Knowledge.Stale: // the finding about the lost majority covers this
 		case status.State == "paused":
 			e.paused(n.Name, status.Knowledge)
 		case status.Maintenance:
@@ -228,7 +235,7 @@ func (e *examination) nodes() {
 				Cause: "An operator has run suspend_listeners.",
 				Cure:  "Open its listeners again.", Command: Command("rabbitmqctl", n.Name, "resume_listeners"),
 			})
-		case report.DiskFault != "": // it has a finding of its own
+		case report.DiskFault != "": // disks reports this
 		case !status.Running || !n.Running():
 			e.starting(n, status)
 		}
@@ -240,7 +247,7 @@ func (e *examination) nodes() {
 	}
 }
 
-// incomplete reports the sections that a running node has left without a result.
+// incomplete reports a running node whose report lacks some sections.
 func (e *examination) incomplete(node string, report admin.NodeReport) {
 	var missing []string
 	for _, s := range report.Missing() {
@@ -299,6 +306,7 @@ func (e *examination) unlinked(node string) {
 	e.add(f)
 }
 
+// absent reports a node that does not answer, according to its status in the metadata.
 func (e *examination) absent(n info.Node) {
 	silence := "It has not answered for at least " + admin.Span(e.Quiet[n.Name]) + "."
 	f := admin.Finding{
@@ -327,9 +335,9 @@ func (e *examination) absent(n info.Node) {
 	e.add(f)
 }
 
-// partitions finds the nodes that answer the node that examines, but not n.
+// partitions reports the peers that node n cannot reach although they answer the examining node. k is n's view of the cluster.
 func (e *examination) partitions(n info.Node, k admin.Knowledge) {
-	if k.Stale && (k.Cause != "" || k.Age < 0) { // it has a trouble of its own, or is starting
+	if k.Stale && (k.Cause != "" || k.Age < 0) { // n is paused by its own fault, or is starting
 		return
 	}
 	for _, silence := range k.Unreachable {
@@ -343,7 +351,7 @@ func (e *examination) partitions(n info.Node, k admin.Knowledge) {
 	}
 }
 
-// newLinks finds the nodes that have their links, and could not make them again.
+// newLinks finds the nodes whose existing links work, but which cannot open new connections to their peers. It also reports detours.
 func (e *examination) newLinks() {
 	for _, n := range e.Cluster.Nodes {
 		var peers []string
@@ -372,7 +380,7 @@ func (e *examination) newLinks() {
 	}
 }
 
-// detour reports a link that another node carries, once for its two ends.
+// detour reports a link that is routed through a third node. If both ends report the detour, only one finding is added.
 func (e *examination) detour(node string, fault admin.LinkFault) {
 	toldByPeer := func(f admin.LinkFault) bool { return f.Node == node && f.Via != "" }
 	if node > fault.Node && slices.ContainsFunc(e.Reports[fault.Node].LinkFaults, toldByPeer) {
@@ -436,6 +444,7 @@ func (e *examination) alarms() {
 	}
 }
 
+// closedPorts reports the ports that a node has failed to open.
 func (e *examination) closedPorts(node string, status admin.NodeStatus) {
 	for _, why := range status.ClosedHTTPPorts {
 		e.add(admin.Finding{

@@ -13,16 +13,17 @@ import (
 	"warren/metadata/state"
 )
 
-// queueTroubles are the queues by what is wrong with them.
+// queueTroubles groups the queues by what is wrong with them. Each group becomes one finding in reportOutages or reportRisks.
 type queueTroubles struct {
 	down, refusing, heldUp, lost, held, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects
-	// absentHolders are the nodes to start, so that the queues in held get their messages back.
+	// absentHolders are the absent nodes that may have messages which the queues in held lack.
 	absentHolders []string
-	// needsSyncQueue: a mirror on a running node waits for an operator.
+	// needsSyncQueue means that a mirror on a running node waits for an operator to run sync_queue.
 	needsSyncQueue bool
 }
 
-// addLoss notes a queue that lacks messages. They are not gone while a holder is left.
+// addLoss records a queue that lacks messages. They do not count as lost while the queue has a holder, which is a copy that may still have
+// them.
 func (t *queueTroubles) addLoss(q *state.Queue, number string, absent []string) {
 	holders := q.Holders()
 	if len(holders) == 0 {
@@ -37,6 +38,7 @@ func (t *queueTroubles) addLoss(q *state.Queue, number string, absent []string) 
 	}
 }
 
+// queues reports the queues that are unavailable, lack messages, or have too few copies.
 func (e *examination) queues() {
 	var t queueTroubles
 	several := len(e.nodesThat(func(n info.Node) bool { return !n.Witness })) > 1
@@ -92,7 +94,7 @@ func standIn(q *state.Queue) string {
 	return ""
 }
 
-// knowledgeOfNodes is what the nodes that answer know of each other.
+// knowledgeOfNodes returns each answering node's view of the cluster. Unreachable peers that do not answer this node either are omitted.
 func (e *examination) knowledgeOfNodes() map[string]admin.Knowledge {
 	known := map[string]admin.Knowledge{}
 	for node, report := range e.Reports {
@@ -116,6 +118,7 @@ func (e *examination) completeCopies(q *state.Queue) (copies int) {
 	return copies
 }
 
+// lossOf puts the number of a queue's lost messages into words.
 func lossOf(f info.Figures) string {
 	switch {
 	case f.Lost == 0:
@@ -126,6 +129,7 @@ func lossOf(f info.Figures) string {
 	return fmt.Sprint(f.Lost)
 }
 
+// awaited says what a queue that is down waits for.
 func (e *examination) awaited(q *state.Queue) string {
 	if node := q.Fallback(); node != "" {
 		return "waits for a complete copy; after warren.recovery_wait, the unsynchronised mirror on " + node + " is promoted instead"
@@ -154,6 +158,7 @@ func (e *examination) awaited(q *state.Queue) string {
 	return "waits for " + strings.Join(nodes, " or ")
 }
 
+// explain returns the "rabbitmqctl why" command line for a queue.
 func (e *examination) explain(s admin.Subject) string { return e.ctlAbout("why", s) }
 
 func (e *examination) reportOutages(t queueTroubles) {
@@ -235,6 +240,7 @@ func (e *examination) reportRisks(t queueTroubles) {
 	}, e.explain)
 }
 
+// policies reports the policies that have no effect, or that the cluster's nodes cannot satisfy.
 func (e *examination) policies() {
 	for _, p := range e.Policies {
 		e.uselessPolicy(p)
@@ -256,7 +262,7 @@ func (e *examination) policies() {
 	}
 }
 
-// uselessPolicy reports a policy whose keys no single type of queue has, so that it applies to none.
+// uselessPolicy reports a policy that applies to no queue, because no type of queue supports all of its keys.
 func (e *examination) uselessPolicy(p *state.Policy) {
 	reasons := check.PassedOver(p, nil)
 	if len(reasons) == 0 {

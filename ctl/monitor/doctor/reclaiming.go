@@ -2,7 +2,8 @@ package doctor
 
 import "warren/ctl/admin"
 
-// addReclaimable adds to a disk alarm how much space of removed messages has yet to come back, and whether that is enough.
+// addReclaimable adds to the finding about a disk alarm how much space of removed messages the node has yet to reclaim, and whether that is
+// enough to end the alarm.
 func addReclaimable(f *admin.Finding, status admin.NodeStatus) {
 	if status.DiskReclaimable == 0 {
 		return

@@ -27,17 +27,19 @@ func (e *examination) refuses(node, kind string) bool {
 	return slices.ContainsFunc(e.Reports[node].Refusals, func(r admin.Refusal) bool { return r.Kind == kind })
 }
 
+// sees says whether the examination covers a virtual host.
 func (e *examination) sees(vhost string) bool { return !e.Limited || slices.Contains(e.VHosts, vhost) }
 
-// withOwnFinding are the refusals that other findings report.
+// withOwnFinding are the kinds of refusals that the checks in this file skip, because other findings report them. A refusal is a reason for
+// which a node turns new clients away.
 var withOwnFinding = []string{admin.RefusalState, admin.RefusalSealed, admin.RefusalDisk, admin.RefusalLoginService}
 
-// ports finds the ports that turn clients away, unless a finding about their whole node has said so.
+// ports finds the ports that turn clients away, unless the same refusal is already reported for the whole node.
 func (e *examination) ports() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, p := range report.Prospects {
-			told := slices.ContainsFunc(report.Prospects, func(other admin.Prospect) bool { // ports may share their obstacle
+			told := slices.ContainsFunc(report.Prospects, func(other admin.Prospect) bool { // several ports may have the same refusal
 				return other.Refusal == p.Refusal && slices.Contains(report.Refusals, health.RefusalOfNode(other))
 			})
 			if r := p.Refusal; r.Kind == "" || told || !r.Trouble() || slices.Contains(withOwnFinding, r.Kind) {
@@ -76,6 +78,7 @@ func (e *examination) listConnections() string {
 	return e.ctl("list_connections", "node", "vhost", "user", "peer_host", "channels")
 }
 
+// refusal returns the finding for one reason for which a node turns new clients away.
 func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
 	f := admin.Finding{
 		Kind: "clients_refused", Severity: admin.SeverityCritical, Node: node, Summary: node + " turns new clients away",
@@ -102,7 +105,7 @@ func (e *examination) refusal(node string, r admin.Refusal) admin.Finding {
 	return f
 }
 
-// fullVHosts finds the virtual hosts that have reached max-connections, which holds for all nodes together.
+// fullVHosts finds the virtual hosts that have reached max-connections. That limit applies to all nodes together.
 func (e *examination) fullVHosts() {
 	for _, vhost := range slices.Sorted(maps.Keys(e.ConnectionLimits)) {
 		open, limit := int64(0), e.ConnectionLimits[vhost]
@@ -124,7 +127,7 @@ func (e *examination) fullVHosts() {
 	}
 }
 
-// loginServices finds the services of auth_backends that a node cannot use. One that no node can use is one finding.
+// loginServices finds the services of auth_backends that a node cannot use. A service that no node can use is reported only once.
 func (e *examination) loginServices() {
 	told := map[string]bool{}
 	for _, n := range e.Cluster.Nodes {
@@ -189,8 +192,8 @@ func (e *examination) queueLimit() {
 	})
 }
 
-// nearCeiling finds a cluster that has as many queues as a limit allows, or nearly. The setting of the node
-// that leads counts, and any node may come to lead, so the lowest one is taken.
+// nearCeiling reports a cluster that has reached a limit on its queues, or nearly. The setting of the metadata leader applies, and any node
+// may become leader, so the lowest setting is used.
 func (e *examination) nearCeiling(c queueCeiling) {
 	lowest, highest := 0, 0
 	for _, report := range e.Reports {

@@ -14,7 +14,7 @@ import (
 	"warren/metadata/state"
 )
 
-// notedConfirm is from when on slow confirms are noted although no disk, link or processor has a finding.
+// notedConfirm is the confirm latency from which a queue gets a note, even if no disk, link or processor is found to be slow.
 const notedConfirm = 100 * time.Millisecond
 
 // slowQueue is a queue whose confirms keep being slow.
@@ -23,10 +23,10 @@ type slowQueue struct {
 	*why.Slowness
 }
 
-// slowness finds what is slow, each with the queues that wait for it.
+// slowness is the part of an examination that finds slow disks, links and processors, and attributes the queues with slow confirms to them.
 type slowness struct {
 	*examination
-	unexplained []slowQueue // the slowest first
+	unexplained []slowQueue // slow queues without a known cause so far, the slowest first
 }
 
 func (e *examination) slowness() {
@@ -54,7 +54,8 @@ func (e *examination) slowness() {
 	}, e.explain)
 }
 
-// addSlow adds a finding about some nodes, with the queues whose slowest step it is, or that have left those nodes out.
+// addSlow adds a finding about a slow resource of some nodes. Its subjects are the queues whose confirms spend most time in that step on
+// those nodes, and the queues that have left a mirror on those nodes out of their ring.
 func (s *slowness) addSlow(f admin.Finding, step string, nodes []string) {
 	var concerned subjects
 	blamed := func(node string) bool { return slices.Contains(nodes, node) }
@@ -107,7 +108,8 @@ func (s *slowness) slowDisks() {
 	s.addSlow(f, admin.TroubleDisk, nodes)
 }
 
-// slowLinks warns of links that have become slow. Those that always were are a note, since distance is a choice.
+// slowLinks warns of links that have become slow. A link that has always been slow is only a note, since the operator has chosen the
+// distance.
 func (s *slowness) slowLinks() {
 	var faulty, distant [][2]string
 	nodes := slices.Sorted(maps.Keys(s.Reports))
@@ -158,7 +160,8 @@ func (s *slowness) throttledNodes() {
 	}
 }
 
-// leftOut says which mirrors a queue's master has left out, and why, in clauses that follow another.
+// leftOut says which mirrors a queue's master has left out of the ring, and why. Each clause begins with a semicolon, so that the result
+// can be appended to a text.
 func (e *examination) leftOut(q *state.Queue) (clauses string) {
 	for _, m := range q.Members {
 		if reason := e.Figures[q.ID].LeftOut[m.Node]; reason != "" {

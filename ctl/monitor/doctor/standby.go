@@ -8,6 +8,7 @@ import (
 	"warren/metadata/state"
 )
 
+// seal reports a sealed cluster: one that admits no clients because of a switch to the standby site.
 func (e *examination) seal() {
 	if !e.Seal.Set() {
 		return
@@ -25,6 +26,8 @@ func (e *examination) seal() {
 	e.add(f)
 }
 
+// standbys reports how far each standby is behind. A standby is a copy of the cluster's data at a second site, which a follower process
+// keeps up to date.
 func (e *examination) standbys() {
 	for _, s := range e.Standbys {
 		f := admin.Finding{

@@ -11,10 +11,10 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// unroutableMemory is for how long after its last message an exchange that has never routed one stays a finding.
+// unroutableMemory is for how long after its last message an exchange that has never routed any message is still reported.
 const unroutableMemory = 10 * time.Minute
 
-// unroutable finds the exchanges whose messages reach no queue: at present, or all of them.
+// unroutable finds the exchanges that are receiving unroutable messages now, or that have received only unroutable messages.
 func (e *examination) unroutable() {
 	sums := map[admin.Named]*info.Messages{}
 	for _, t := range e.Traffic {

@@ -11,9 +11,10 @@ import (
 	"warren/ctl/monitor/why"
 )
 
-// oldBackup is the age at which a nightly backup has been missed; the alert WarrenBackupOld has the same.
+// oldBackup is the age of the last backup at which a nightly one has been missed. The alert WarrenBackupOld uses the same threshold.
 const oldBackup = 26 * time.Hour
 
+// certificates reports the certificates that are due for renewal, unusable, or not valid yet.
 func (e *examination) certificates() {
 	for _, n := range e.Cluster.Nodes {
 		seen := map[[3]string]bool{} // several listeners may share a file
@@ -22,7 +23,7 @@ func (e *examination) certificates() {
 			if key := [3]string{c.File, c.Subject, c.PEM}; due && !seen[key] {
 				seen[key] = true
 				e.add(e.expiring(n.Name, c))
-				if c.Fault != "" && !c.NotAfter.IsZero() && !c.NotAfter.After(e.Now) { // its expiry must not hide that
+				if c.Fault != "" && !c.NotAfter.IsZero() && !c.NotAfter.After(e.Now) { // report the key mismatch as well as the expiry
 					e.add(unpaired(n.Name, c))
 				}
 			}
@@ -36,6 +37,7 @@ func (e *examination) certificates() {
 	}
 }
 
+// expiring returns the finding for a certificate that expires soon, has expired, is not valid yet, or cannot be used.
 func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	f := admin.Finding{
 		Kind: "certificate", Severity: admin.SeverityWarning, Node: node,
@@ -73,6 +75,7 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	return f
 }
 
+// unpaired returns the finding for a certificate that does not match its key.
 func unpaired(node string, c admin.Certificate) admin.Finding {
 	return admin.Finding{
 		Kind: "certificate", Severity: admin.SeverityWarning, Node: node, Summary: "A certificate of " + node + " cannot be used with its key",
@@ -81,13 +84,13 @@ func unpaired(node string, c admin.Certificate) admin.Finding {
 	}
 }
 
-// tlsFaults finds what the files of TLS do together.
+// tlsFaults reports the faults that show only when a node's TLS files are checked together, such as a next start that would fail.
 func (e *examination) tlsFaults() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, fault := range report.TLSFaults {
 			// A peer that is silent or of another version has a finding of its own.
-			if fault.Kind == admin.TLSUnchecked || tells(report, fault, e.Now) {
+			if fault.Kind == admin.TLSUnchecked || alreadyReported(report, fault, e.Now) {
 				continue
 			}
 			if e.Limited && fault.Kind == admin.TLSStopsStart { // the error may quote definitions of any virtual host
@@ -98,11 +101,11 @@ func (e *examination) tlsFaults() {
 	}
 }
 
-// tells says whether the finding about a single certificate or list reports a fault already.
-func tells(r admin.NodeReport, fault admin.TLSFault, now time.Time) bool {
+// alreadyReported says whether a finding about a single certificate or revocation list already covers a fault.
+func alreadyReported(r admin.NodeReport, fault admin.TLSFault, now time.Time) bool {
 	switch fault.Kind {
 	case admin.TLSStopsStart:
-		for line := range strings.Lines(fault.Text) { // one for each listener
+		for line := range strings.Lines(fault.Text) { // one line for each listener
 			if !slices.ContainsFunc(r.Certificates, func(c admin.Certificate) bool {
 				return (c.Fault != "" || c.NotAfter.IsZero() && !c.Part) && strings.Contains(line, c.File)
 			}) {
@@ -150,7 +153,8 @@ func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 	return f
 }
 
-// revocationLists warns of a list in the last tenth of its life: some are issued for a day, and some for a year.
+// revocationLists warns of a certificate revocation list that is unusable, expired, or in the last tenth of its validity. The margin is
+// relative because some lists are issued for a day, and some for a year.
 func (e *examination) revocationLists() {
 	for _, n := range e.Cluster.Nodes {
 		for _, l := range e.Reports[n.Name].Lists {
@@ -190,6 +194,7 @@ func (e *examination) logFiles() {
 	}
 }
 
+// strayData reports a data directory outside its container's volume, and data that a node has found but does not use.
 func (e *examination) strayData() {
 	for _, n := range e.Cluster.Nodes {
 		if cause := e.Reports[n.Name].Status.DataMisplaced; cause != "" {
@@ -212,7 +217,7 @@ func (e *examination) strayData() {
 func (e *examination) backups() {
 	f := admin.Finding{Command: "warren backup create -n " + why.Quote(e.Cluster.Node) + " DIRECTORY"}
 	switch age := e.Now.Sub(e.LastBackup); {
-	case e.Cluster.Knowledge.Age < 0: // the node may not have read that far
+	case e.Cluster.Knowledge.Age < 0: // the node may not have caught up with the metadata yet
 		return
 	case e.LastBackup.IsZero():
 		f.Kind, f.Severity, f.Summary = "no_backup", admin.SeverityNote, "The cluster has no complete backup yet"
@@ -243,13 +248,14 @@ func (e *examination) restores() {
 	}
 }
 
+// versions warns of nodes that run different versions, or else of feature flags that could be enabled.
 func (e *examination) versions() {
 	nodes := map[string][]string{}
 	for _, n := range e.Outlook.Nodes {
 		nodes[n.Versions.Software] = append(nodes[n.Versions.Software], n.Name)
 	}
 	var disabled []string
-	lacking := false // two builds may have one number
+	lacking := false // whether a node lacks a flag; two builds may have the same version number
 	for _, flag := range e.Cluster.FeatureFlags {
 		if flag.State != "enabled" {
 			disabled = append(disabled, flag.Name)

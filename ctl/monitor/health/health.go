@@ -12,14 +12,15 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Alarms returns the alarms of the node named of, or of all for "", and how far the node that was asked can know them.
+// Alarms returns the alarms of the node whose name is of, or of all nodes if of is empty. The Knowledge says how current the asked node's
+// view is, and which nodes it could not reach.
 func Alarms(ctx context.Context, node admin.Node, of string) ([]info.Alarm, admin.Knowledge, error) {
 	began := time.Now()
 	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: of})
 	if err != nil {
 		return nil, admin.Knowledge{}, err
 	}
-	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // after the wait for the peers, so that it is current
+	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // asked after the wait for the peers, so that it is current
 	all := slices.DeleteFunc(c.Alarms, func(a info.Alarm) bool { return of != "" && a.Node != of })
 	for i, a := range all {
 		if slices.ContainsFunc(c.Nodes, func(n info.Node) bool { return n.Name == a.Node && n.Status == "down" }) {
@@ -56,7 +57,7 @@ var protocolAliases = map[string][]string{
 	"clustering":       {"cli", "distribution"},
 }
 
-// Protocol is what listings call a protocol that may be given by another name.
+// Protocol returns the canonical name of a protocol, as listings show it, for any of its aliases.
 func Protocol(typed string) string {
 	typed = strings.ToLower(typed)
 	for name, aliases := range protocolAliases {
@@ -93,8 +94,8 @@ func Deadline(now time.Time, count int, unit string) (until time.Time, ok bool) 
 	return until, ok
 }
 
-// Expiring returns the certificates that are not valid beyond a time, and those that cannot be used: how long the one
-// that serves in their place is valid is unknown.
+// Expiring returns the certificates that expire by until. It includes those that cannot be used, because the expiry of the certificate that
+// serves in their place is unknown.
 func Expiring(all []admin.Certificate, until time.Time) []admin.Certificate {
 	return slices.DeleteFunc(slices.Clone(all), func(c admin.Certificate) bool { return c.NotAfter.After(until) && c.Fault == "" })
 }
@@ -116,8 +117,8 @@ type Verdict struct {
 // Safe reports whether nothing forbids the stop.
 func (v Verdict) Safe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
 
-// Critical asks a node what forbids stopping it: admin.CriticalQueues or admin.QuorumCritical. Nothing does if the cluster has no
-// other node.
+// Critical asks a node what forbids stopping it. request is admin.CriticalQueues or admin.QuorumCritical. The only node of a cluster may
+// always stop.
 func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (Verdict, error) {
 	critical, err := request.Ask(ctx, node, admin.None{})
 	if err != nil || critical.Alone {

@@ -7,9 +7,10 @@ import (
 	"warren/dataplane/broker/clients"
 )
 
-// NoListener is the refusal of a node that has no port that counts.
+// NoListener is the reason for turning clients away of a node that has no open port that RefusalsOfPorts considers.
 var NoListener = admin.Refusal{Kind: admin.RefusalNoListener, Text: "it has no listener for AMQP clients"}
 
+// obstacles maps the reason why a listener cannot serve a client to the kind of refusal in a node's report.
 var obstacles = map[clients.Obstacle]string{
 	clients.PortClosed:     admin.RefusalClosed,
 	clients.HandshakeFails: admin.RefusalCertificate,
@@ -28,8 +29,9 @@ func DescribePorts(prospects []clients.Prospect) (all []admin.Prospect) {
 	return all
 }
 
-// RefusalsOfPorts are the node's if none of the ports that count would serve a client. Those of other protocols count
-// only in a cluster that serves AMQP nowhere: their trouble must not take a node away from the clients of AMQP.
+// RefusalsOfPorts returns the reasons why none of a node's ports would serve a new client, or nil if one would. It considers only AMQP
+// ports, unless no node of the cluster serves AMQP, because a fault of another protocol must not take a node out of service for AMQP
+// clients.
 func RefusalsOfPorts(ports []admin.Prospect, amqpInCluster bool) (all []admin.Refusal) {
 	onlyAMQP := amqpInCluster || slices.ContainsFunc(ports, func(p admin.Prospect) bool { return p.AMQP })
 	for _, p := range ports {

@@ -5,8 +5,9 @@ import (
 	"warren/metadata/state"
 )
 
-// HeldUp says why a queue that runs by its record confirms nothing; "" if no reason is known. known has what some nodes
-// know. A master needs a link to each of its mirrors, and each message goes round the ring from neighbour to neighbour.
+// HeldUp says why a queue confirms nothing although the metadata lists it as running. It returns "" if no reason is known. known holds, by
+// node, which peers that node cannot reach. A master needs a link to each of its mirrors, and each message goes round the ring from
+// neighbour to neighbour.
 func HeldUp(q *state.Queue, known map[string]admin.Knowledge) string {
 	if q.Status != state.QueueRunning {
 		return ""

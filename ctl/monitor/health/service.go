@@ -7,7 +7,7 @@ import (
 	"warren/ctl/admin"
 )
 
-// RefusalsOfState are the reasons to turn clients away that the status of a node of any version shows.
+// RefusalsOfState derives from a node's status why it turns clients away. It works with the status of any version of Warren.
 func RefusalsOfState(s admin.NodeStatus) []admin.Refusal {
 	state := s.State
 	switch {
@@ -23,8 +23,8 @@ func RefusalsOfState(s admin.NodeStatus) []admin.Refusal {
 	return []admin.Refusal{{Kind: admin.RefusalState, Text: "it is " + state}}
 }
 
-// VHostTrouble says why a virtual host cannot be used on a node; "" if all can. As in RabbitMQ, they count as running
-// on a node that an operator has taken out of service.
+// VHostTrouble says why some virtual host cannot be used on a node, or returns "" if all can. As in RabbitMQ, virtual hosts count as
+// running on a node that an operator has taken out of service.
 func VHostTrouble(ctx context.Context, node admin.Node, s admin.NodeStatus) (string, error) {
 	if !s.Running {
 		return "the node is " + s.State, nil
@@ -36,17 +36,17 @@ func VHostTrouble(ctx context.Context, node admin.Node, s admin.NodeStatus) (str
 	return "", err
 }
 
-// SharedTrouble describes a node that is in service although it has refusals.
+// SharedTrouble describes a node that turns some clients away, but stays in service because no other node does better.
 func SharedTrouble(s admin.Service) string {
 	return "no other node serves clients better, but " + s.Refusals[0].Text
 }
 
-// Unfit says whether refusals take a node out of service whatever the state of the others.
+// Unfit says whether a node's reasons for turning clients away take it out of service, whatever the state of the other nodes.
 func Unfit(refusals []admin.Refusal) bool {
 	return slices.ContainsFunc(refusals, func(r admin.Refusal) bool { return !r.Trouble() || r.Kind == admin.RefusalDisk })
 }
 
-// ServesBetter says whether a node with the refusals other serves clients better than one with own. The order has no
+// ServesBetter says whether a node with the refusals in other serves clients better than a node with those in own. The relation has no
 // cycle, so at least one of the nodes that are not Unfit stays in service.
 func ServesBetter(other, own []admin.Refusal) bool {
 	if Unfit(other) {
@@ -58,11 +58,11 @@ func ServesBetter(other, own []admin.Refusal) bool {
 	return among(other, own) && !among(own, other)
 }
 
-// Whom a refusal turns away, from fewest to most.
+// The reach of a refusal says which clients it turns away. The values are ordered from fewest clients to most.
 const (
 	reachNobody = iota
 	reachVHost
-	reachUncached // those whose logins auth_cache does not hold
+	reachUncached // clients whose logins are not in auth_cache
 	reachAll
 )
 
@@ -80,7 +80,7 @@ func worstReach(refusals []admin.Refusal) (worst int) {
 	return worst
 }
 
-// among says whether all has each of some. The texts may differ between nodes.
+// among says whether every refusal in some is also in all. It ignores the texts, which may differ between nodes.
 func among(some, all []admin.Refusal) bool {
 	return !slices.ContainsFunc(some, func(r admin.Refusal) bool {
 		return !slices.ContainsFunc(all, func(s admin.Refusal) bool { return s.Kind == r.Kind && s.VHost == r.VHost })

@@ -8,17 +8,18 @@ import (
 	"warren/metadata/state"
 )
 
-// Survey is what the members say of themselves just before a forecast, which counts on nothing that is unknown.
+// Survey holds the reports that the node Self gathers from the members just before a forecast, which predicts the effect of stopping nodes.
+// The forecast relies on nothing that a report leaves unknown.
 type Survey struct {
 	Self  string
 	Nodes []*state.Node
-	// Reports are those of Self and of the members that it hears.
+	// Reports holds the reports of Self and of the members that Self reaches.
 	Reports map[string]admin.NodeReport
-	// Missed are the nodes that Self has not heard for long.
+	// Missed are the nodes from which Self has not heard for a long time.
 	Missed []string
 }
 
-// Sections are those that the survey needs of a member.
+// Sections returns the sections of a report that the survey requests from a member.
 func (s Survey) Sections(n *state.Node) []admin.ReportSection {
 	all := []admin.ReportSection{admin.ReportRefusals, admin.ReportLogins, admin.ReportProtocols, admin.ReportPorts}
 	if n.Name != s.Self {
@@ -30,14 +31,15 @@ func (s Survey) Sections(n *state.Node) []admin.ReportSection {
 	return all
 }
 
-// mute says whether another node that is up by the metadata has left open whether it can do its part.
+// mute says whether a peer that is up according to the metadata has failed to report on its links or its disk.
 func (s Survey) mute(n *state.Node) bool {
 	missing := s.Reports[n.Name].Missing()
 	return n.Name != s.Self && n.Status.Up() &&
 		(slices.Contains(missing, admin.ReportKnowledge) || slices.Contains(missing, admin.ReportDisk))
 }
 
-// serviceOf says whether a node has clients, whether it turns new ones away, and which login services it lacks.
+// serviceOf says whether a node is open for clients, whether it nevertheless turns new ones away (full), and which login services it cannot
+// use.
 func serviceOf(r admin.NodeReport) (open, full bool, noLogins []string) {
 	if !r.Fine(admin.ReportRefusals) || slices.Contains(r.Missing(), admin.ReportLogins) {
 		return false, false, nil
@@ -53,13 +55,14 @@ func serviceOf(r admin.NodeReport) (open, full bool, noLogins []string) {
 	return open, full, noLogins
 }
 
-// WithoutLogins are the refusals that no login service causes.
+// WithoutLogins returns the refusals that are not caused by a login service.
 func WithoutLogins(all []admin.Refusal) []admin.Refusal {
 	ofLogins := func(r admin.Refusal) bool { return r.Kind == admin.RefusalLoginService }
 	return slices.DeleteFunc(slices.Clone(all), ofLogins)
 }
 
-// protocolsOf says of each protocol for which a node is configured whether a new client would be served; nil: unknown.
+// protocolsOf says, for each protocol that a node is configured for, whether a new client would be served. It returns nil if the report
+// does not say.
 func protocolsOf(r admin.NodeReport) map[string]bool {
 	if !r.Fine(admin.ReportProtocols) {
 		return nil
@@ -74,7 +77,7 @@ func protocolsOf(r admin.NodeReport) map[string]bool {
 	return served
 }
 
-// cuts say whom each node cannot reach, or cannot connect to anew.
+// cuts lists the pairs of running nodes whose direct link is broken, or that cannot open new connections to each other.
 func (s Survey) cuts() (cuts []forecast.Cut) {
 	for _, from := range s.Nodes {
 		r := s.Reports[from.Name]
@@ -92,7 +95,7 @@ func (s Survey) cuts() (cuts []forecast.Cut) {
 	return cuts
 }
 
-// ownCuts lead to those of Missed that another node hears.
+// ownCuts lists the broken links from Self to those nodes in Missed that another node still reaches.
 func (s Survey) ownCuts() (cuts []forecast.Cut) {
 	for _, missed := range s.Missed {
 		if slices.ContainsFunc(s.Nodes, func(n *state.Node) bool {
@@ -105,7 +108,7 @@ func (s Survey) ownCuts() (cuts []forecast.Cut) {
 	return cuts
 }
 
-// Unchecked says what a forecast has to assume. It forbids no stop.
+// Unchecked lists the assumptions that a forecast cannot verify. They do not forbid a stop.
 func (s Survey) Unchecked() (all []string) {
 	if c := s.Complete(forecast.Cluster{}); len(c.Open) > 0 && len(c.NoLogins) == len(c.Open) {
 		all = append(all, "whether the clients of a node that stops can log in again: "+
@@ -114,14 +117,15 @@ func (s Survey) Unchecked() (all []string) {
 	return all
 }
 
+// restartCosts describes, by kind of fault, what would happen at a node's next start. Each text follows the node's name.
 var restartCosts = map[string]string{
 	admin.TLSStopsStart: " would not start again with its files as they are now",
 	admin.TLSDistrusted: " would not be let back into the cluster with its certificate and cookie",
 	admin.TLSUnserving:  " would turn all clients away after its start",
 }
 
-// RestartCosts says in clauses which of the nodes that were asked would not be back after a stop, and which could
-// not tell.
+// RestartCosts returns a clause for each surveyed node that would not come back after a stop, and in unchecked a clause for each node for
+// which that is unknown.
 func (s Survey) RestartCosts() (costs, unchecked []string) {
 	for _, n := range s.Nodes {
 		r := s.Reports[n.Name]
@@ -142,7 +146,7 @@ func (s Survey) RestartCosts() (costs, unchecked []string) {
 	return costs, unchecked
 }
 
-// Complete adds the reports to what Self knows, for a forecast about the nodes that are going.
+// Complete adds the reports to c, which is Self's own view of the cluster. going names the nodes whose stop is to be forecast.
 func (s Survey) Complete(c forecast.Cluster, going ...string) forecast.Cluster {
 	c.Open, c.Closed, c.Full, c.Unwritable, c.Unasked = nil, nil, nil, nil, nil
 	c.Protocols = map[string]map[string]bool{}
@@ -169,8 +173,8 @@ func (s Survey) Complete(c forecast.Cluster, going ...string) forecast.Cluster {
 	return s.withCuts(c, going)
 }
 
-// withCuts counts one of two nodes that cannot reach each other as failed: the one that is to go anyway, or else the
-// one with more broken links.
+// withCuts adds the broken links to c. Of two nodes that cannot reach each other, it counts one as failed: the one that is to stop anyway,
+// or else the one with more broken links.
 func (s Survey) withCuts(c forecast.Cluster, going []string) forecast.Cluster {
 	gone := slices.Concat(c.Silent, c.Stopping)
 	broken := map[string]int{}

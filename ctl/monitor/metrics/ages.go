@@ -7,13 +7,14 @@ import (
 	"warren/metadata/state"
 )
 
+// ofAge is the metric of the age of a queue's oldest message.
 var ofAge = metric[info.Queue]{
 	"queue_metrics", "queue_oldest_message_age_seconds",
 	"Age of the oldest message; without labels, the greatest among the queues that are neither streams nor the broker's own",
 	func(q *info.Queue) float64 { return float64(q.OldestAge) },
 }
 
-// ages reports how old the backlogs are. Their sum would mean nothing.
+// ages sends the age of each queue's oldest message. The aggregated endpoint gets the greatest age, because a sum would mean nothing.
 func (c *collector) ages(all []info.Queue, of func(*info.Queue) labels) {
 	if c.perObject {
 		known := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { _, known := q.Age(); return !known })

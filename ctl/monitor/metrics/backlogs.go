@@ -10,29 +10,30 @@ import (
 
 const backlogFamily = "queue_metrics"
 
-// judged is a queue, and why it has its messages.
-type judged struct {
+// analysedQueue is a queue together with the analysis of why its messages wait.
+type analysedQueue struct {
 	*info.Queue
 	backlog admin.Backlog
 }
 
 var (
-	ofBacklogs = []metric[judged]{
+	ofBacklogs = []metric[analysedQueue]{
 		{backlogFamily, "queue_consumers_stuck", "Consumers that hold messages for far longer than is usual, up to 8 for a queue",
-			func(q *judged) float64 { return float64(q.backlog.Stuck) }},
-		{backlogFamily, "queues_paused", "Queues that an operator has paused", func(q *judged) float64 { return is(q.Paused) }},
+			func(q *analysedQueue) float64 { return float64(q.backlog.Stuck) }},
+		{backlogFamily, "queues_paused", "Queues that an operator has paused", func(q *analysedQueue) float64 { return is(q.Paused) }},
 	}
-	ofWaiting = metric[judged]{
+	ofWaiting = metric[analysedQueue]{
 		backlogFamily, "queue_backlog_age_seconds", "Age of a backlog that is neither intended nor shrinking; without labels, the greatest",
-		func(q *judged) float64 { return is(q.backlog.Trouble) * float64(q.backlog.Waiting) },
+		func(q *analysedQueue) float64 { return is(q.backlog.Trouble) * float64(q.backlog.Waiting) },
 	}
 )
 
+// backlogs sends the metrics of stuck consumers, paused queues and the age of troublesome backlogs. of returns a queue's labels.
 func (c *collector) backlogs(queues []info.Queue, of func(*info.Queue) labels) {
 	if !c.wants(backlogFamily) {
 		return
 	}
-	all, greatest := make([]judged, len(queues)), 0.0
+	all, greatest := make([]analysedQueue, len(queues)), 0.0
 	for i := range queues {
 		q := &queues[i]
 		all[i].Queue = q
@@ -48,10 +49,11 @@ func (c *collector) backlogs(queues []info.Queue, of func(*info.Queue) labels) {
 	} else {
 		c.sendAs("warren_"+ofWaiting.name, ofWaiting.help, greatest, nil)
 	}
-	objects(c, "warren_", metrics, all, func(q *judged) labels { return of(q.Queue) })
+	objects(c, "warren_", metrics, all, func(q *analysedQueue) labels { return of(q.Queue) })
 }
 
-// tenants reports what virtual hosts use. Only quotas have labels at every path, since an alert must name its tenant.
+// tenants sends how many bytes each virtual host uses. The metrics of quotas have the vhost label even at the aggregated endpoint, since an
+// alert must name its tenant.
 func (c *collector) tenants(vhosts []info.VHost, queues []info.Queue) {
 	if !c.wants(backlogFamily) {
 		return

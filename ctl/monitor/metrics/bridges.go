@@ -10,7 +10,8 @@ import (
 	"warren/metadata/parameter"
 )
 
-// bridges sends the metrics of this node's shovels and federation links, and of adoptions. A node that cannot list them has none.
+// bridges sends the metrics of this node's bridges (shovels and federation links), and of adoptions (migrations of virtual hosts from an
+// old cluster). Whatever the node cannot list is omitted.
 func (c *collector) bridges() {
 	if !c.wants("warren") {
 		return
@@ -70,7 +71,8 @@ func (c *collector) sendRunning(value float64, l labels) {
 	c.sendAs("warren_bridge_running", help, value, l)
 }
 
-// unknownBridges keeps the shovels and links of the other nodes in sight while this one may be the last that is scraped.
+// unknownBridges sends NaN for the shovels and federation links of other nodes while this node has no majority. It may be the last node
+// that is scraped, and their series would otherwise vanish.
 func (c *collector) unknownBridges() {
 	if k, err := admin.Freshness.Ask(c.ctx, c.node, admin.None{}); err != nil || !k.Stale {
 		return

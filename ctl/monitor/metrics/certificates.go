@@ -7,7 +7,8 @@ import (
 	"warren/ctl/admin"
 )
 
-// certificates sends when the first certificate of each file expires. That is 0 for a file that cannot be used.
+// certificates sends, for each certificate file, the earliest time of expiry and of renewal among its certificates. Both are 0 for a file
+// that cannot be used.
 func (c *collector) certificates() error {
 	if !c.wants("warren") {
 		return nil

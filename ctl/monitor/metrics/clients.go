@@ -7,11 +7,11 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// seriesCost is about how many bytes one series takes until the answer is sent.
+// seriesCost is about how many bytes of memory one series needs until the response is sent.
 const seriesCost = 300
 
-// clientCounts is what the metrics keep of a node's clients. Descriptions are counted as they come and not kept, since a
-// node near its limit has no memory for those of a crowd.
+// clientCounts holds the metrics of a node's connections and channels. Their descriptions are counted as they arrive and then dropped,
+// since a node near its memory limit cannot keep those of many clients.
 type clientCounts struct {
 	channels, consumers     float64
 	connections             map[string]float64 // by info.ProtocolLabel
@@ -20,7 +20,8 @@ type clientCounts struct {
 	ofChannels              clientTable[info.Channel]
 }
 
-// clientTable has the values of the wanted metrics: a row for each object, or one row of sums.
+// clientTable holds the values of the wanted metrics of connections or channels. It has a column for each metric, and either a row for each
+// object or one row of sums.
 type clientTable[T any] struct {
 	metrics   []metric[T]
 	perObject bool
@@ -56,6 +57,7 @@ func (t *clientTable[T]) send(c *collector) {
 	}
 }
 
+// countClients lists the node's connections and channels in batches, and accumulates their metrics.
 func (c *collector) countClients() (clientCounts, error) {
 	n := clientCounts{
 		connections: map[string]float64{}, publishing: map[string]float64{}, consumersOf: map[string]float64{},

@@ -10,10 +10,10 @@ import (
 	"warren/dataplane/base/memory"
 )
 
-// selection says which metrics are wanted, and of which virtual hosts if not of all.
+// selection says which metrics a request wants. If vhosts is empty, it covers all virtual hosts.
 type selection struct {
 	perObject bool
-	detailed  bool // only families, under names of their own
+	detailed  bool // only the listed families, with the prefix rabbitmq_detailed_
 	families  []string
 	vhosts    []string
 }
@@ -26,18 +26,19 @@ func (s selection) wantsVHost(name string) bool {
 	return len(s.vhosts) == 0 || slices.Contains(s.vhosts, name)
 }
 
-// collector collects once, for one request.
+// collector gathers the metrics for one scrape. Its send methods add series to found, which answer then writes to the client.
 type collector struct {
 	selection
 	ctx   context.Context
 	node  admin.Node
 	about About
 	found families
-	sizes *info.Sizes // nil: not asked for
+	sizes *info.Sizes // histogram of message sizes; nil if not requested
 
-	listing memory.Listing // of the series of single clients
+	listing memory.Listing // accounts for the memory of the series of single clients
 }
 
+// collect queries the node, and adds all wanted metrics to found.
 func (c *collector) collect() error {
 	var f figures
 	var err error
@@ -101,7 +102,7 @@ func (c *collector) collect() error {
 	return c.queues(&f)
 }
 
-// prefix of all names that are RabbitMQ's.
+// prefix returns the prefix of the metrics that have RabbitMQ's names.
 func (c *collector) prefix() string {
 	if c.detailed {
 		return "rabbitmq_detailed_"
@@ -117,7 +118,7 @@ func (c *collector) sendAs(name, help string, value float64, l labels) {
 	c.found.series(name, help, 1, func(int) (float64, labels) { return value, l })
 }
 
-// identify sends what the panels of dashboards are joined with.
+// identify sends the info metrics with which dashboards join the other series to a node and its cluster.
 func (c *collector) identify(a admin.NodeActivity) {
 	endpoint := "aggregated"
 	switch {
@@ -135,7 +136,7 @@ func (c *collector) identify(a admin.NodeActivity) {
 	))
 }
 
-// objects sends the metrics of all objects: each with labels, or summed up.
+// objects sends metrics for a list of objects: a series for each object with the labels that of returns, or one sum, as the request asks.
 func objects[T any](c *collector, prefix string, metrics []metric[T], all []T, of func(*T) labels) {
 	metrics = slices.DeleteFunc(slices.Clone(metrics), func(m metric[T]) bool { return !c.wants(m.family) })
 	if !c.perObject {
@@ -225,8 +226,8 @@ func (c *collector) queues(f *figures) error {
 	return nil
 }
 
-// orphans are the queues whose master's node is not running. Only one node has any, so that a sum over the nodes counts each once: the
-// leader of the metadata or, without a majority, the first of those that are left.
+// orphans returns the queues whose master's node is not running. Only one node reports them, so that a sum over the nodes counts each once:
+// the leader of the metadata or, without a majority, the first node that still runs.
 func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
 	first := slices.IndexFunc(f.cluster.Nodes, info.Node.Running)
 	standsIn := f.cluster.Knowledge.Stale && first >= 0 && f.cluster.Nodes[first].Name == f.cluster.Node
@@ -235,12 +236,12 @@ func (c *collector) orphans(f *figures, vhost string) ([]info.Queue, error) {
 	}
 	queues, err := admin.ListQueues.All(c.ctx, c.node, admin.QueueQuery{VHost: vhost, Offline: len(f.cluster.Knowledge.Unreachable) == 0})
 	return slices.DeleteFunc(queues, func(q info.Queue) bool {
-		return q.Node == f.cluster.Node || // it counts among the local ones, whatever the state of this node
+		return q.Node == f.cluster.Node || // already counted as a local queue, whatever this node's state
 			slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == q.Node && n.Running() })
 	}), err
 }
 
-// worst sends figures of mirrors: of each queue, or of the one that is worst off.
+// worst sends the metrics in worstOfMirrors: for each mirrored queue, or only the greatest value among all queues.
 func (c *collector) worst(all []info.Queue, of func(*info.Queue) labels) {
 	if c.perObject {
 		mirrored := slices.DeleteFunc(slices.Clone(all), func(q info.Queue) bool { return !q.Mirrored })

@@ -10,7 +10,8 @@ func discardMetric(name, help string, of func(info.Discards) uint64) metric[info
 	return metric[info.Queue]{"queue_metrics", name, help, func(q *info.Queue) float64 { return float64(of(q.Discarded)) }}
 }
 
-// ofDiscards count the messages that left a queue without a consumer, since its master is where it is.
+// ofDiscards are the metrics that count the messages which a queue has refused, dropped or dead-lettered. They restart at zero when the
+// queue's master moves.
 var ofDiscards = []metric[info.Queue]{
 	discardMetric("queue_messages_expired_total", "Messages whose time to live ended", func(d info.Discards) uint64 { return d.Expired }),
 	discardMetric("queue_messages_maxlen_total", "Messages pushed out by a length limit", func(d info.Discards) uint64 { return d.OverLength }),
@@ -33,7 +34,7 @@ var ofDiscards = []metric[info.Queue]{
 		func(d info.Discards) uint64 { return d.Malformed }),
 }
 
-// ofExchange count what this node's clients published to an exchange in vain.
+// ofExchange are the metrics that count the unroutable messages which this node's clients have published to an exchange.
 var ofExchange = []metric[info.Traffic]{
 	{"exchange_metrics", "exchange_messages_unroutable_dropped_total", "Unroutable messages",
 		func(t *info.Traffic) float64 { return float64(t.Messages.Count(info.Dropped)) }},

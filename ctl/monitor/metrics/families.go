@@ -14,7 +14,7 @@ import (
 // labels are label pairs, sorted by name. Several series may share them.
 type labels []*dto.LabelPair
 
-// label makes labels of names and values in turn; the names are sorted.
+// label makes labels from alternating names and values. The caller must pass the names in sorted order.
 func label(pairs ...string) labels {
 	out := make(labels, len(pairs)/2)
 	for i := range out {
@@ -24,8 +24,8 @@ func label(pairs ...string) labels {
 	return out
 }
 
-// validText writes each byte that is not UTF-8 as the replacement character and two digits, which keeps names apart.
-// Prometheus rejects a whole scrape for one such byte.
+// validText replaces each byte that is not UTF-8 with the replacement character and two hexadecimal digits, so that different names stay
+// different. Prometheus rejects a whole scrape for one such byte.
 func validText(name string) string {
 	if utf8.ValidString(name) {
 		return name
@@ -42,10 +42,12 @@ func validText(name string) string {
 	return string(text)
 }
 
-// families are the metrics of one answer. They do not go through the client library's registry: docs/decisions/0005-metrics.md.
+// families holds the metrics of one response, by name. They do not go through the client library's registry
+// (docs/decisions/0005-metrics.md).
 type families map[string]*dto.MetricFamily
 
-// series makes n series of a family, for which set says value and labels. What counts up has a name that ends in _total.
+// series adds n series to the family called name. set returns the value and labels of each. The family is a counter if its name ends in
+// _total, and a gauge otherwise.
 func (f families) series(name, help string, n int, set func(i int) (float64, labels)) {
 	if n == 0 { // a family without series cannot be written
 		return

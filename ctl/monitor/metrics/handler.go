@@ -18,15 +18,15 @@ import (
 const (
 	requestTimeout     = 30 * time.Second
 	requestsAtOnce     = 8
-	requestsGuaranteed = 2 // for each client address, whatever the others do
+	requestsGuaranteed = 2 // for each client address, however many requests other addresses make
 )
 
-// About is what the metrics know of the node itself.
+// About describes the node whose metrics are served.
 type About struct {
 	Node           string
 	Version        string // of RabbitMQ, as clients are told
 	ProductVersion string
-	// Answers, which may be nil, is the node's pool for large answers.
+	// Answers is the node's memory pool for large responses. It may be nil.
 	Answers *memory.Pool
 }
 
@@ -38,8 +38,8 @@ type handler struct {
 	running *connlimit.Shares
 }
 
-// New returns what serves a node's metrics: sums under the configured path, below it those of each object (per-object), and chosen families
-// (detailed).
+// New returns the HTTP handler for a node's metrics. The configured path serves sums, its subpath /per-object serves a series for each
+// object, and /detailed serves the families that the request names.
 func New(cfg config.Prometheus, node admin.Node, about About, log *slog.Logger) http.Handler {
 	h := &handler{cfg: cfg, node: node, about: about, log: log}
 	h.running = &connlimit.Shares{Total: requestsAtOnce, PerUser: requestsAtOnce, Guaranteed: requestsGuaranteed}
@@ -65,7 +65,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, s selection) {
 		http.Error(w, "a user with the tag monitoring is needed", http.StatusUnauthorized)
 		return
 	}
-	host, _, _ := net.SplitHostPort(r.RemoteAddr) // addresses without a port count as one
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // all addresses without a port count as one client
 	release, ok := h.running.TryTake(host, 1)
 	if !ok {
 		http.Error(w, "too many requests at once", http.StatusServiceUnavailable)
@@ -80,13 +80,15 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, s selection) {
 		http.Error(w, "the metrics cannot be collected: "+err.Error(), http.StatusInternalServerError)
 		return
 	}
-	// A client that does not read gives its place up. Not every writer has deadlines.
+	// The deadline keeps a client that does not read from occupying a slot for ever. The error is ignored because not every writer supports
+	// deadlines.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout))
 	if err := c.answer(w, r); err != nil {
 		h.log.Debug("could not send metrics", "error", err)
 	}
 }
 
+// mayRead says whether the request has the credentials of a user with monitoring rights.
 func (h *handler) mayRead(ctx context.Context, r *http.Request) bool {
 	name, password, ok := r.BasicAuth()
 	if !ok {

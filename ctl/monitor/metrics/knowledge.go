@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// ofKnowledge are the metrics that say how far the others can be trusted.
+// ofKnowledge are the metrics of the node's contact with its cluster. They show how far the node's other metrics can be trusted.
 var ofKnowledge = []metric[figures]{
 	{"warren", "metadata_stale", "1 if the node is out of touch with a majority, so that its other metrics may be out of date",
 		func(f *figures) float64 { return is(f.cluster.Knowledge.Stale) }},
@@ -33,7 +33,7 @@ var ofKnowledge = []metric[figures]{
 	}},
 }
 
-// ofUnknown are the metrics of queues that have no others.
+// ofUnknown counts the queues that are missing from the other metrics.
 var ofUnknown = []metric[info.Queue]{
 	{"queue_mirrors", "queues_unmeasured", "Queues whose figures are missing from the other metrics, since they are down or did not answer",
 		func(q *info.Queue) float64 { return is(!q.Known) }},
@@ -58,10 +58,11 @@ func (c *collector) knowledge(f *figures) {
 	}
 }
 
-// hasMetadata is false until the node has reached a majority once since its start. It does not know which queues exist.
+// hasMetadata is false until the node has reached a majority once since its start. Until then, the node does not know which queues exist.
 func (f figures) hasMetadata() bool { return f.cluster.Knowledge.Age >= 0 }
 
-// knows says whether a metric of the node has a value. One that has none is left out, since 0 would be taken for one.
+// knows says whether the node can give a value for the named metric. A metric without a value is omitted, since 0 would be misread as a
+// measurement.
 func (f figures) knows(name string) bool {
 	switch name {
 	case "queues", "backup_last_success_timestamp_seconds", "maintenance", "mqtt_session_queues",

@@ -1,6 +1,6 @@
 package metrics
 
-// memory sends the figures of the node's pools.
+// memory sends the use and limits of the node's memory pools, and related figures.
 func (c *collector) memory(f *figures) {
 	plan := f.MemoryPlan
 	if plan == nil || !c.wants("warren") {

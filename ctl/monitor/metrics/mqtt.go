@@ -7,7 +7,7 @@ import (
 	"warren/metadata/state"
 )
 
-// ofMQTT are sent by nodes that serve MQTT.
+// ofMQTT are the metrics that only nodes which serve MQTT send.
 var ofMQTT = []metric[figures]{
 	{"warren", "mqtt_messages_dropped_total", "Messages with QoS 0 that slow subscribers have lost",
 		func(f *figures) float64 { return float64(f.MQTT.Dropped) }},
@@ -20,7 +20,8 @@ var ofMQTT = []metric[figures]{
 		func(f *figures) float64 { return float64(f.MQTT.RetainedBytes) }},
 }
 
-// servesMQTT stays true when the plugin is disabled after clients have used it, so that their counts do not vanish.
+// servesMQTT says whether the node sends the metrics of MQTT. It stays true if the plugin is disabled after clients have used it, so that
+// their counts do not vanish.
 func (f figures) servesMQTT() bool {
 	return slices.Contains(f.Plugins, info.PluginMQTT) || f.MQTT.SessionQueues > 0 ||
 		slices.ContainsFunc(f.Protocols, func(p info.ProtocolTraffic) bool {
@@ -39,7 +40,8 @@ func (c *collector) mqtt(f *figures) {
 	}
 }
 
-// retained sends the figures of the tables among some queues. They are never summed up, since the limits hold for each.
+// retained sends the number and size of retained MQTT messages, which each virtual host keeps in an internal queue. They are never summed
+// up, since the limits apply to each virtual host.
 func (c *collector) retained(queues []info.Queue) {
 	if !c.wants("queue_coarse_metrics") {
 		return

@@ -2,7 +2,8 @@ package metrics
 
 import "warren/ctl/admin"
 
-// neighbours sends what the node knows of its login services and of those who share its disk.
+// neighbours sends the metrics of the node's surroundings: when its disk will be full and who is filling it, and how many login services
+// are down.
 func (c *collector) neighbours(f *figures) error {
 	if !c.wants("warren") {
 		return nil

@@ -8,14 +8,16 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// metric is one figure of a T.
+// metric defines one Prometheus metric, whose value the function of reads from a T. The tables in this file list the metrics of nodes,
+// queues, connections and channels.
 type metric[T any] struct {
-	family string // by which /metrics/detailed is asked for it
-	name   string // without the prefix; what counts up ends in _total
+	family string // the family by which /metrics/detailed selects the metric
+	name   string // without the prefix; a counter's name ends in _total
 	help   string
 	of     func(*T) float64
 }
 
+// figures holds what one scrape has read about the node and its cluster.
 type figures struct {
 	admin.NodeStatus
 	admin.NodeActivity
@@ -25,6 +27,7 @@ type figures struct {
 	prospects []admin.Prospect
 }
 
+// is returns 1 for true and 0 for false.
 func is(b bool) float64 {
 	if b {
 		return 1
@@ -41,7 +44,7 @@ func (f figures) alarm(resource string) float64 {
 	return 0
 }
 
-// ofNode are the metrics without labels.
+// ofNode are the metrics of the whole node that have RabbitMQ's names. They have no labels.
 var ofNode = []metric[figures]{
 	{"connection_churn_metrics", "connections_opened_total", "Connections opened", func(f *figures) float64 { return float64(f.Churn.Count(info.ConnectionCreated)) }},
 	{"connection_churn_metrics", "connections_closed_total", "Connections closed", func(f *figures) float64 { return float64(f.Churn.Count(info.ConnectionClosed)) }},
@@ -80,7 +83,7 @@ func (f figures) leads() bool {
 	return slices.ContainsFunc(f.cluster.Nodes, func(n info.Node) bool { return n.Name == f.cluster.Node && n.Leader })
 }
 
-// ofWarren are metrics without labels that RabbitMQ has not.
+// ofWarren are the metrics of the whole node that RabbitMQ does not have. They have no labels.
 var ofWarren = []metric[figures]{
 	{"warren", "backup_last_success_timestamp_seconds", "When the last complete backup was finished; 0 if there was none",
 		func(f *figures) float64 { return float64(f.LastBackup) }},
@@ -126,7 +129,8 @@ var ofQueue = []metric[info.Queue]{
 	{"queue_metrics", "queue_messages_paged_out_bytes", "Size of messages on disk alone", func(q *info.Queue) float64 { return float64(q.MessageBytes - min(q.MessageBytes, q.MessageBytesRAM)) }},
 }
 
-// ofConnection are the metrics of connections: with a label channel, which is the connection as in RabbitMQ, or their sum.
+// ofConnection are the metrics of connections, sent for each connection or as a sum. As in RabbitMQ, the label that identifies a connection
+// is called channel.
 var ofConnection = []metric[info.Connection]{
 	{"connection_coarse_metrics", "connection_incoming_bytes_total", "Bytes received", func(c *info.Connection) float64 { return float64(c.Received) }},
 	{"connection_coarse_metrics", "connection_outgoing_bytes_total", "Bytes sent", func(c *info.Connection) float64 { return float64(c.Sent) }},
@@ -180,7 +184,7 @@ var ofOutages = []metric[info.Queue]{
 	{"queue_mirrors", "queues_down", "Queues that wait for a node to return or for an operator", func(q *info.Queue) float64 { return is(q.State == "down") }},
 }
 
-// worstOfMirrors are figures of which the sum over queues says nothing: their greatest is sent.
+// worstOfMirrors are the metrics for which a sum over the queues would mean nothing, so the greatest value is sent instead.
 var worstOfMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "mirror_lag_operations", "Operations of the master that the slowest mirror has not received yet", func(q *info.Queue) float64 { return float64(q.MirrorLag) }},
 	{"queue_mirrors", "mirror_lag_seconds", "For how long the slowest mirror is behind its master", func(q *info.Queue) float64 { return q.MirrorLagSeconds }},
@@ -195,7 +199,7 @@ func syncSecondsToGo(q *info.Queue) float64 {
 	return q.SyncTimeToGo
 }
 
-// ofEvents are the helps of counters of what happened to queues.
+// ofEvents holds the help texts of the counters of queue events, by the event's name.
 var ofEvents = map[string]string{
 	"promotions": "Queues whose master came to this node", "lossy_promotions": "Promotions of unsynchronised mirrors on this node",
 	"mirrors_dropped": "Mirrors that left queues whose masters are on this node", "mirrors_synchronised": "Mirrors that were synchronised from this node",

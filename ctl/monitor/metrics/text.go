@@ -14,7 +14,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// answer sends what was collected in Prometheus's text format, which every scraper takes.
+// answer writes the collected metrics to the client in Prometheus's text format, which every scraper accepts.
 func (c *collector) answer(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Type", string(expfmt.NewFormat(expfmt.TypeTextPlain)))
 	if !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
@@ -38,7 +38,8 @@ func (c *collector) write(w io.Writer) error {
 	return err
 }
 
-// sizeHistogram is written here because dashboards choose buckets by the text of their bounds: RabbitMQ's 1000000 is 1e+06 in the library.
+// sizeHistogram formats the histogram of message sizes without the client library, because dashboards select buckets by the text of their
+// bounds. RabbitMQ writes 1000000 where the library writes 1e+06.
 func sizeHistogram(s *info.Sizes) []byte {
 	const name, protocol = "rabbitmq_message_size_bytes", `protocol="amqp091"`
 	text := fmt.Appendf(nil, "# HELP %s Size of the bodies of published messages\n# TYPE %[1]s histogram\n", name)

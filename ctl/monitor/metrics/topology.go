@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// topology sends the families of /metrics/detailed that are the same on every node.
+// topology sends the families of /metrics/detailed that describe virtual hosts and exchanges. Every node sends the same series.
 func (c *collector) topology(f *figures) error {
 	if !c.detailed || !f.hasMetadata() || !slices.ContainsFunc([]string{"vhost_status", "exchange_names", "exchange_bindings"}, c.wants) {
 		return nil

@@ -6,15 +6,16 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// deeds is a metric that counts what is done with messages.
-type deeds struct {
+// operationCounter defines a counter of message operations, such as publishes or deliveries. Its value is the sum of the counts of the operations in
+// of.
+type operationCounter struct {
 	name, help string
 	of         []info.Deed
 }
 
 // published and consumed are counted for the whole node, by protocol and by type of queue.
 var (
-	published = []deeds{
+	published = []operationCounter{
 		{"received_total", "Messages published", []info.Deed{info.Published}},
 		{"received_confirm_total", "Messages published by clients that wait for confirms", []info.Deed{info.ToConfirm}},
 		{"routed_total", routedHelp, []info.Deed{info.Enqueued}},
@@ -22,7 +23,7 @@ var (
 		{"unroutable_dropped_total", "Unroutable messages", []info.Deed{info.Dropped}},
 		{"unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
 	}
-	consumed = []deeds{
+	consumed = []operationCounter{
 		{"acknowledged_total", "Messages acknowledged", []info.Deed{info.Acked}},
 		{"delivered_total", "Messages delivered", []info.Deed{info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck}},
 		{"delivered_consume_auto_ack_total", "Messages delivered to consumers that do not acknowledge", []info.Deed{info.DeliveredNoAck}},
@@ -33,7 +34,7 @@ var (
 		{"redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
 	}
 	// ofVHost are counted by virtual host, as RabbitMQ's plugin counts them by channel.
-	ofVHost = []deeds{
+	ofVHost = []operationCounter{
 		{"channel_messages_published_total", "Messages published", []info.Deed{info.Published}},
 		{"channel_messages_confirmed_total", "Messages confirmed", []info.Deed{info.Confirmed}},
 		{"channel_messages_unroutable_returned_total", "Unroutable messages, returned to their publishers", []info.Deed{info.Returned}},
@@ -46,11 +47,12 @@ var (
 		{"channel_messages_redelivered_total", "Messages delivered again", []info.Deed{info.Redelivered}},
 		{"channel_messages_acked_total", "Messages acknowledged", []info.Deed{info.Acked}},
 	}
-	// publishing is how many of ofVHost belong to the family channel_exchange_metrics; the others are of channel_queue_metrics.
+	// publishing is how many leading entries of ofVHost belong to the family channel_exchange_metrics. The rest belong to
+	// channel_queue_metrics.
 	publishing = 4
 )
 
-// global sends what concerns all of the node's clients.
+// global sends the counters that cover all of the node's clients, such as rabbitmq_global_*.
 func (c *collector) global(f figures) {
 	c.protocols(f)
 	for i, protocol := range info.GlobalLabels() {
@@ -85,7 +87,7 @@ const deathsHelp = "Messages dropped or dead-lettered for this reason"
 
 func queueTypeLabel(queueType string) string { return "rabbit_" + queueType + "_queue" }
 
-// globalOf sends what the clients of one of info.GlobalLabels do.
+// globalOf sends the global counters of one protocol. name is one of info.GlobalLabels.
 func (c *collector) globalOf(f *figures, name string) {
 	protocol := label("protocol", name)
 	c.send("global_publishers", "Channels that publish", f.clients.publishing[name], protocol)
@@ -110,7 +112,7 @@ func (c *collector) globalOf(f *figures, name string) {
 	}
 }
 
-// protocols sends what the metrics with RabbitMQ's names do not tell apart: those count STOMP and AMQP 1.0 as amqp091.
+// protocols sends Warren's own metrics for each protocol. The metrics with RabbitMQ's names count STOMP and AMQP 1.0 as amqp091.
 func (c *collector) protocols(f figures) {
 	connections := f.clients.connections
 	for _, p := range f.Protocols {
@@ -125,10 +127,10 @@ func (c *collector) protocols(f figures) {
 
 const routedHelp = "Messages that went to queues, once for each queue"
 
-// traffic sends what clients did in each virtual host, or in all.
+// traffic sends the message counters of the node's clients, for each virtual host or as a sum.
 func (c *collector) traffic(traffic []info.Traffic) {
 	var metrics []metric[info.Traffic]
-	add := func(family string, all ...deeds) {
+	add := func(family string, all ...operationCounter) {
 		for _, d := range all {
 			metrics = append(metrics, metric[info.Traffic]{family, d.name, d.help, func(t *info.Traffic) float64 { return float64(t.Messages.Count(d.of...)) }})
 		}
@@ -136,7 +138,7 @@ func (c *collector) traffic(traffic []info.Traffic) {
 	add("channel_exchange_metrics", ofVHost[:publishing]...)
 	if !c.perObject { // otherwise they are sent by queue
 		add("channel_queue_metrics", ofVHost[publishing:]...)
-		add("channel_queue_exchange_metrics", deeds{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
+		add("channel_queue_exchange_metrics", operationCounter{"queue_messages_published_total", routedHelp, []info.Deed{info.Enqueued}})
 	}
 	vhosts := slices.DeleteFunc(slices.Clone(traffic), func(t info.Traffic) bool { return t.OfExchange })
 	objects(c, c.prefix(), metrics, vhosts, func(t *info.Traffic) labels { return label("vhost", t.VHost) })
@@ -147,7 +149,7 @@ func (c *collector) wantsQueueTraffic() bool {
 	return c.perObject && (c.wants("channel_queue_metrics") || c.wants("channel_queue_exchange_metrics"))
 }
 
-// queueTraffic sends what was done with each queue whose master is here. A stream's readers are counted on their own nodes.
+// queueTraffic sends the message counters of each queue whose master is on this node. A stream's readers are counted on their own nodes.
 func (c *collector) queueTraffic(queues []info.Queue, streams []info.QueueTraffic) {
 	if !c.wantsQueueTraffic() {
 		return

@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/base/info/vitals"
 )
 
-// vitals sends how long confirms take, and what they wait for.
+// vitals sends the latency of confirms, and the figures of the disk, links and processor that explain it.
 func (c *collector) vitals(t *vitals.Totals) {
 	if !c.wants("warren") {
 		return
@@ -48,10 +48,11 @@ func (f families) histogram(name, help string, h vitals.Histogram, l labels) {
 	f[name].Metric = append(f[name].Metric, &dto.Metric{Label: l, Histogram: out})
 }
 
-// mostFailing is how many queues each of ofFailures names where other queues have no series of their own.
+// mostFailing limits how many queues each metric of ofFailures names at the aggregated endpoint.
 const mostFailing = 100
 
-// ofFailures have a series only while they are not 0. They have labels at every path, since an alert must name its queue.
+// ofFailures are the metrics of queues that reject their messages or drop their dead letters. A queue has a series only while its value is
+// not 0. The series have labels even at the aggregated endpoint, since an alert must name its queue.
 var ofFailures = []metric[info.Queue]{
 	{backlogFamily, "queue_rejecting_since_timestamp_seconds", "Since when the consumers have rejected everything, or nearly; absent otherwise",
 		func(q *info.Queue) float64 {

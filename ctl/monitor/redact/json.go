@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// JSON hides the secrets in a JSON document, such as the value of a parameter or exported definitions. Order and layout stay as they
-// are. A list or an object with the name of a secret is hidden whole. What is not JSON is treated as Text.
+// JSON hides the secrets in a JSON document, such as the value of a parameter or exported definitions. Order and layout stay as they are. A
+// list or object whose key names a secret is hidden whole. Input that is not valid JSON is passed to Text.
 func JSON(document string) string {
 	if !json.Valid([]byte(document)) {
 		return Text(document)
 	}
 	var out strings.Builder
-	name := "" // of the value that comes next
+	name := "" // the key of the next value
 	for rest := document; rest != ""; {
 		if strings.IndexByte(" \t\r\n:,]}", rest[0]) >= 0 || !IsSecret(name) && (rest[0] == '{' || rest[0] == '[') {
 			out.WriteByte(rest[0])
@@ -49,7 +49,7 @@ func jsonValue(name string, raw json.RawMessage) string {
 	return string(raw)
 }
 
-// unquote is the text of a JSON string, and empty for other values.
+// unquote returns the text of a JSON string, or "" for any other value.
 func unquote(raw json.RawMessage) (text string) {
 	_ = json.Unmarshal(raw, &text)
 	return text

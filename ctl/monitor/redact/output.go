@@ -9,7 +9,7 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// longestValue bounds each value in a line of the log, in bytes. Names and errors quote what clients have sent, often before any login.
+// longestValue is the limit in bytes for each value in a log line. Names and errors quote what clients have sent, often before any login.
 const longestValue = 2048
 
 // Attr is a slog.HandlerOptions.ReplaceAttr that hides the secrets in a value, and then clips the value. In the other order, a clipped
@@ -34,7 +34,7 @@ func Attr(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// Writer passes lines on without their secrets. It holds an unfinished line back until Flush.
+// Writer is an io.Writer that removes the secrets from each line before it passes the line on. It buffers an unfinished line until Flush.
 type Writer struct {
 	to      io.Writer
 	pending []byte
@@ -56,7 +56,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Flush writes what is held back.
+// Flush writes the buffered text, without its secrets.
 func (w *Writer) Flush() error {
 	var shown bytes.Buffer
 	for line := range bytes.Lines(w.pending) {

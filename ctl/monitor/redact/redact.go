@@ -1,6 +1,6 @@
-// Package redact takes secrets out of what may leave the operator's hands: reports, archives for bug reports, and the log. It knows a
-// secret by its place (the login or an option of a URI, a value whose name says so) or by its form (a JSON Web Token). Every function
-// keeps the rest of its input, and changes nothing when it is applied again.
+// Package redact removes secrets from output that an operator may pass on: reports, archives for bug reports, and the log. It recognises a
+// secret by its place (the login or an option of a URI, or a value whose name marks it as secret) or by its form (a JSON Web Token). Every
+// function keeps the rest of its input, and is idempotent.
 package redact
 
 import (
@@ -9,21 +9,22 @@ import (
 	"strings"
 )
 
-// Hidden stands for a secret.
+// Hidden is the text that replaces a secret.
 const Hidden = "(hidden)"
 
-// secretName matches the names of secrets by their end: "ssl_options.password" is one, "cookie_file" is none.
+// secretName matches the last word of a secret's name, so "ssl_options.password" counts as a secret and "cookie_file" does not.
 const secretName = `(?:password(?:[_-]?hash)?|passwd|passphrase|secret|token|cookie|credentials?|authorization|` +
 	`(?:api|access|private|secret)[_-]?key|(?:\b|_)(?:pass|pwd|sig|signature))`
 
 var (
 	wholeName = regexp.MustCompile(`(?i)` + secretName + `$`)
-	// A password may hold an @, so the last one before the path ends it.
+	// login matches the password in a URI. A password may contain an @, so it ends at the last @ before the path.
 	login = regexp.MustCompile(`(:(?:\\?/){2}[^\s:/"]*:)[^\s/"]*@`)
-	// A web service chooses how it takes its key: as the user of its URL, or as an option of any name.
+	// webUser and webOptions match the user and the whole query of an HTTP URL, because a web service may take its key in either, under any
+	// name.
 	webUser    = regexp.MustCompile(`(?i)(https?:(?:\\?/){2})[^\s:/?"]+@`)
 	webOptions = regexp.MustCompile(`(?i)(https?:(?:\\?/){2}[^\s"?]*\?)(?:[^\s"\\]|\\[^"n])+`)
-	// NAME=VALUE in a URI or a log line, "NAME":"VALUE" in JSON, and {"NAME","VALUE"} in an Erlang term.
+	// These match a secret as NAME=VALUE in a URI or a log line, "NAME":"VALUE" in JSON, and {"NAME","VALUE"} in an Erlang term.
 	assigned = regexp.MustCompile(`(?i)(` + secretName + `=)(?:"(?:[^"\\]|\\.)*"|(?:[^\s&"\\]|\\[^"u])+)`)
 	quoted   = regexp.MustCompile(`(?i)(` + secretName + `(?:":\s*|"(?:>>)?,(?:"?longstr"?,)?(?:<<)?)")(?:[^"\\]|\\.)*("[^:])`)
 	escaped  = regexp.MustCompile(`(?i)(` + secretName + `\\":\s*\\").*?(\\"\s*[,}])`) // JSON within a JSON string
@@ -53,7 +54,7 @@ func Text(text string) string {
 	return escaped.ReplaceAllString(text, "${1}"+Hidden+"${2}")
 }
 
-// mayNameSecret spares most lines the regular expressions, which are a hundred times slower.
+// mayNameSecret is a quick filter that lets most lines skip the regular expressions, which are a hundred times slower.
 func mayNameSecret(text string) bool {
 	text = strings.ToLower(text)
 	parts := []string{"pass", "pwd", "secret", "token", "cookie", "credential", "authorization", "key", "sig"}
@@ -66,7 +67,7 @@ func URI(uri string) string {
 	if !ok {
 		return Text(uri)
 	}
-	// The options come first: one of them may hold an @.
+	// The options are handled before the password, because an option may contain an @.
 	address, query, hasQuery := strings.Cut(rest, "?")
 	if hasQuery {
 		options := strings.Split(query, "&")
@@ -85,7 +86,7 @@ func URI(uri string) string {
 	return Text(scheme + "://" + rest)
 }
 
-// Setting is the value of a configuration key, an environment variable or a field, without its secrets.
+// Setting returns the value of a configuration key, an environment variable or a field with its secrets hidden.
 func Setting(name, value string) string {
 	scheme, _, isURI := strings.Cut(value, "://")
 	switch {
@@ -99,7 +100,7 @@ func Setting(name, value string) string {
 	return Text(value)
 }
 
-// Arguments hides the secrets of a command line, among them each word that follows the name of one, as in "-setcookie WORD".
+// Arguments hides the secrets of a command line. That includes each word that follows a secret's name, as in "-setcookie WORD".
 func Arguments(words []string) []string {
 	shown := make([]string, len(words))
 	for i, word := range words {

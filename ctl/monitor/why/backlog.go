@@ -18,17 +18,19 @@ const (
 	usualTimes       = 10
 	longestTimes     = 2
 	leastRepeats     = 3
-	// leastGrowth tells consumers that never began from those at their first long task.
+	// leastGrowth is by how many messages a queue must grow before consumers that have never finished a message count as stuck, and not as
+	// busy with a long first task.
 	leastGrowth = 10
-	// fewRetries is how many messages may go round in a quiet queue that is well otherwise.
+	// fewRetries is how many messages may keep being retried in an otherwise idle queue before that counts as trouble.
 	fewRetries = 10
-	// hoardMillis is how long messages must wait at a consumer to be a backlog.
+	// hoardMillis is how long unacknowledged messages must wait at a consumer to count as a backlog.
 	hoardMillis = 5000
 	// restartMillis is how long a worker that has crashed may take to come back. Supervisors back off for five minutes.
 	restartMillis = 600_000
 )
 
-// Queue is what a backlog is judged by.
+// Queue holds the facts from which Backlog explains a queue's backlog. Most come from Figures.Work, the master's summary of its consumers'
+// progress. Each method that returns an *admin.Backlog tests one possible cause, and returns nil if that cause does not apply.
 type Queue struct {
 	Name           string
 	Stream, Paused bool
@@ -40,17 +42,17 @@ func QueueOf(q *state.Queue, f info.Figures) Queue {
 	return Queue{q.Name, q.Type == state.Stream, q.Paused, f}
 }
 
-// Client is what is known of a consumer's connection. Blocked: it has published, and is not read any more.
+// Client describes a consumer's connection. Blocked means that the connection has published, and that the node has stopped reading from it.
 type Client struct {
 	Name    string
 	Blocked bool
 }
 
-// Clients finds the connection of a channel, if it can.
+// Clients looks up the connection of a channel. It returns the zero Client if the channel is unknown.
 type Clients func(channel info.PID) Client
 
-// Backlog says why a queue has its messages; nil if none waits, or the master does not answer. A consumer without a
-// name is called by its tag.
+// Backlog explains why messages wait in a queue. It returns nil if none waits, or if the master does not answer. A consumer whose
+// connection has no name is called by its tag.
 func Backlog(q Queue, clients Clients) *admin.Backlog {
 	switch {
 	case q.Paused && !q.Known:
@@ -71,7 +73,8 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 		return nil
 	}
 	b.Waiting = q.waited() / 1000
-	if state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name) { // devices sleep, and bridges have findings of their own
+	// MQTT devices may sleep, and shovels and federation links have their own findings
+	if state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name) {
 		b.Trouble, b.Stuck = false, 0
 	}
 	return b
@@ -86,7 +89,8 @@ func (q *Queue) gracePeriod() int64 {
 	return max(leastGraceMillis, usualTimes*q.Work.Usual, longestTimes*q.Work.Longest)
 }
 
-// hoarder is the consumer with which a backlog lies, as it does without a prefetch; nil if there is none.
+// hoarder returns the consumer that holds the backlog as unacknowledged messages, as happens without a prefetch limit. It returns nil if
+// there is none.
 func (q *Queue) hoarder() *info.Holder {
 	h := q.Work.Fullest
 	if h == nil || h.Messages <= info.Hoard && h.Prefetch > 0 || q.Work.Now.Sub(h.Reached) < hoardMillis {
@@ -95,8 +99,8 @@ func (q *Queue) hoarder() *info.Holder {
 	return h
 }
 
-// waited is for how many milliseconds messages have been ready, or lain with a consumer. The oldest may have waited for
-// a retry instead.
+// waited returns for how many milliseconds messages have been waiting, either ready or at a hoarder. The age of the oldest message is only
+// an upper bound, since that message may have waited for a retry.
 func (q *Queue) waited() (millis int64) {
 	if h := q.hoarder(); h != nil {
 		millis = q.Work.Now.Sub(h.Reached)
@@ -118,7 +122,7 @@ func (q *Queue) waiting() string {
 	return fmt.Sprintf("it has %s ready, and its oldest is %s old", counted(q.MessagesReady, "message"), age)
 }
 
-// stillHeld tells of the messages that a pause does not take back.
+// stillHeld returns a sentence on the unacknowledged messages that consumers keep while the queue is paused.
 func (q *Queue) stillHeld() string {
 	if q.MessagesUnacknowledged == 0 {
 		return ""
@@ -126,7 +130,7 @@ func (q *Queue) stillHeld() string {
 	return fmt.Sprintf(" Consumers still hold %s.", counted(q.MessagesUnacknowledged, "message"))
 }
 
-// quiet counts the consumers that had been quiet for the grace period at the given time.
+// quiet counts the consumers that, at the given time, had held messages without settling any for the grace period.
 func (q *Queue) quiet(at clock.Even) (n int) {
 	for n < len(q.Work.Quiet) && at.Sub(q.Work.Quiet[n].Since) >= q.gracePeriod() {
 		n++
@@ -144,12 +148,13 @@ func (q *Queue) allQuiet() int64 {
 	case named == 0:
 	case named >= working:
 		return w.Now.Sub(w.Quiet[named-1].Since)
-	case named == info.MostQuiet && w.Finished == 0: // of the others, only the trend tells
+	case named == info.MostQuiet && w.Finished == 0: // the other consumers are not listed, so only the queue's trend shows their progress
 		return min(w.Now.Sub(w.Quiet[named-1].Since), w.Period)
 	}
 	return 0
 }
 
+// stuck detects consumers that have settled nothing for the grace period, and distinguishes those that may only be blocked from publishing.
 func (q *Queue) stuck(clients Clients) *admin.Backlog {
 	w := q.Work
 	stuck := q.quiet(w.Now)
@@ -192,6 +197,7 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 	return b
 }
 
+// returning detects a backlog that consumers cause by requeueing the same messages again and again.
 func (q *Queue) returning() *admin.Backlog {
 	w := q.Work
 	switch {
@@ -206,7 +212,7 @@ func (q *Queue) returning() *admin.Backlog {
 	return q.poisoned()
 }
 
-// poisoned tells of a message that comes back, however slowly.
+// poisoned detects a single message that consumers keep returning, however slowly.
 func (q *Queue) poisoned() *admin.Backlog {
 	w, p := q.Work, q.Work.Poison
 	if p.Times < leastRepeats || w.Now.Sub(p.Last) > max(restartMillis, 2*(p.Last.Sub(p.First))/(p.Times-1)) {
@@ -219,7 +225,7 @@ func (q *Queue) poisoned() *admin.Backlog {
 	return verdict(admin.BacklogReturning, w.Now.Sub(p.First) >= leastGraceMillis, "The same messages keep coming back: "+how, p.Times, span(w.Now.Sub(p.First)))
 }
 
-// retrying tells of a queue in which every attempt fails, and only leads to a delayed retry.
+// retrying detects a queue in which every delivery fails and only leads to a delayed retry.
 func (q *Queue) retrying() *admin.Backlog {
 	w, r := q.Work, q.Work.Retries
 	over := q.MessagesDelayed == 0 && w.Now.Sub(r.Last) >= q.gracePeriod()
@@ -231,6 +237,7 @@ func (q *Queue) retrying() *admin.Backlog {
 		span(w.Now.Sub(r.First)), r.Times, counted(q.Messages, "message"))
 }
 
+// unconsumed detects ready messages without a consumer. That is intended in a queue that delays messages or parks dead letters.
 func (q *Queue) unconsumed() *admin.Backlog {
 	w := q.Work
 	switch polled := w.Finished > 0 || q.MessagesUnacknowledged > 0; {
@@ -248,6 +255,7 @@ func (q *Queue) unconsumed() *admin.Backlog {
 	return verdict(admin.BacklogNoConsumer, q.waited() >= leastGraceMillis, "The queue has no consumer; %s.", q.waiting())
 }
 
+// trend explains the backlog of a queue whose consumers work: either it is shrinking, or they are too busy.
 func (q *Queue) trend(clients Clients) *admin.Backlog {
 	w, hoarder, length := q.Work, q.hoarder(), q.MessagesReady
 	if hoarder != nil {
@@ -268,7 +276,7 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 	firstTask := w.Usual == 0 && q.MessagesUnacknowledged > 0
 	trouble := !firstTask && q.waited() >= q.gracePeriod()
 	if q.MessagesReady == 0 {
-		// A batch that came within the period is no growth.
+		// A single batch that arrived within the measured period does not count as trouble.
 		return verdict(admin.BacklogBusy, trouble && hoarder.Messages > info.Hoard && q.waited() > w.Period,
 			"%s%s.", q.hoarding(hoarder, clients), after("; ", growth))
 	}
@@ -310,7 +318,7 @@ func (q *Queue) hoarding(h *info.Holder, clients Clients) string {
 		cmp.Or(clients(h.Channel).Name, h.Tag), prefetch, counted(h.Messages, "message"), span(q.Work.Now.Sub(h.Reached)))
 }
 
-// after puts a separator before a text, if there is one.
+// after returns separator followed by text, or "" if text is empty.
 func after(separator, text string) string {
 	if text == "" {
 		return ""
@@ -326,7 +334,7 @@ func counted[N int64 | uint64](n N, thing string) string {
 }
 
 func span(millis int64) string {
-	const century = 100 * 365 * 24 * 3600_000 // a Duration ends soon after
+	const century = 100 * 365 * 24 * 3600_000 // a time.Duration overflows at about three centuries
 	if millis < 1000 {
 		return fmt.Sprintf("%d ms", max(millis, 1))
 	}

@@ -6,7 +6,7 @@ import (
 	"warren/ctl/admin"
 )
 
-// group says how many members a quorum queue or stream has, and why.
+// group says how many members a quorum queue or stream needs for a confirm, and warns if it has fewer members than it should.
 func group(queue admin.Named, r admin.RingInfo) []Reason {
 	kind := map[string]string{"quorum": "a quorum queue", "stream": "a stream"}[r.Type]
 	all := []Reason{{Kind: OK, Text: fmt.Sprintf("Queue '%s' is %s: a confirm needs %d of %d members.", queue.Name, kind, r.MinCopies, r.Voters)}}
@@ -16,7 +16,8 @@ func group(queue admin.Named, r admin.RingInfo) []Reason {
 	return all
 }
 
-// confirms says what a confirm of a replicated queue rests on now, if that is less than an operator may expect.
+// confirms says on how many copies a replicated queue confirms now, or why it does not confirm. It returns nothing if the queue is as safe
+// as an operator would expect.
 func confirms(r admin.RingInfo) []Reason {
 	if r.Mode == "" || r.Status != "running" {
 		return nil

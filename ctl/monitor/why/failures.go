@@ -12,7 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Troubles says what the length of a queue does not show.
+// Troubles lists the problems of a queue that its length does not show: slow confirms, rejections, dropped dead letters, expiry and
+// overflow.
 func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []admin.Trouble) {
 	if s := v.Slowness(q); s != nil {
 		all = append(all, s.Trouble)
@@ -33,7 +34,7 @@ func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []ad
 	return all
 }
 
-// Rejecting is the rest of a sentence that begins with the queue.
+// Rejecting describes a queue's rejections. The caller puts the queue's name before the text.
 func Rejecting(r *info.Rejections, now time.Time) string {
 	text := fmt.Sprintf("has rejected everything %s: %s", since(r.Run, now), counted(r.Messages, "message"))
 	if r.Acknowledged > 0 {
@@ -45,11 +46,12 @@ func Rejecting(r *info.Rejections, now time.Time) string {
 	return text
 }
 
-// expiryMemory is for how long after its last use an empty queue is still said to let messages expire.
+// expiryMemory is for how long after its last use an empty queue is still reported for letting messages expire.
 const expiryMemory = time.Hour
 
-// Expiring is the rest of a sentence that begins with the queue, if its messages expire into nothing and no client has
-// ever consumed one; otherwise "". Devices may sleep, and a queue of dead letters has its time to live to clear them away.
+// Expiring describes a queue whose messages expire without being dead-lettered, and from which no client has ever consumed. The caller puts
+// the queue's name before the text. It returns "" for other queues, and for those where expiry is expected: an MQTT device may sleep, and a
+// queue of dead letters uses its time to live to clear them away.
 func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
 	consumed := f.Consumers > 0 || f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) > 0
 	destroys := f.Discarded.Expired > 0 && f.Discarded.DeadLettered == 0
@@ -62,7 +64,7 @@ func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
 	return fmt.Sprintf("has no consumer and no dead letter exchange: %s expired, and none was consumed", counted(f.Discarded.Expired, "message"))
 }
 
-// Dropping is the rest of a sentence that begins with a queue's dead letters.
+// Dropping says why a queue's dead letters are dropped. The caller puts a subject such as "its dead letters" before the text.
 func Dropping(d *info.DroppedLetters, now time.Time) string {
 	dropped := fmt.Sprintf(", and %s dropped %s", were(d.Messages), since(d.Run, now))
 	switch {
@@ -100,7 +102,7 @@ func were(n int64) string {
 	return fmt.Sprintf("%d were", n)
 }
 
-// since says when a run began and, unless it is under way, when it last went on.
+// since says when a series of failures began and, unless it is still going on, when the last failure was.
 func since(r info.Run, now time.Time) string {
 	ago, layout := time.Duration(r.First)*time.Millisecond, "15:04 MST"
 	if ago > 12*time.Hour {
@@ -113,7 +115,7 @@ func since(r info.Run, now time.Time) string {
 	return text
 }
 
-// inDoubt reports whether a set has messages that count as in doubt for the queue.
+// inDoubt reports whether a quarantined set has messages that q may have confirmed and now lacks.
 func inDoubt(q *state.Queue, set admin.AsideSet) bool {
 	return set.Reason != mirror.WhyUnconfirmed && set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name
 }
@@ -137,8 +139,8 @@ func Owing(q *state.Queue, reports map[string]admin.NodeReport, features []strin
 	return "they return from " + Listed(nodes) + " by themselves " + when
 }
 
-// SalvageCommand publishes those messages in doubt of a queue that need an operator; "" if no report has any. Several copies may
-// have the same end, so it takes the longest.
+// SalvageCommand returns the command line that republishes a queue's messages in doubt if they do not return by themselves, or "" if no
+// report has such messages. Several copies may have quarantined the same messages, so it picks the largest set.
 func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (command string) {
 	most := 0
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
@@ -151,7 +153,7 @@ func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (comman
 	return command
 }
 
-// doubt tells of quarantined messages that the queue may lack.
+// doubt describes the quarantined messages that the queue may lack, and how they come back.
 func doubt(r admin.RingInfo) Reason {
 	text := fmt.Sprintf("A copy has returned with %s that the queue lacks, possibly confirmed", counted(r.Late, "message"))
 	if r.Salvage == "" && r.Owing != "" {

@@ -11,14 +11,14 @@ import (
 	"warren/metadata/state"
 )
 
-// slowConfirm is from when on the time of a confirm is explained.
+// slowConfirm is the confirm latency from which Slowness gives an explanation.
 const slowConfirm = 20 * time.Millisecond
 
 // Slowness says why the confirms of a queue are slow. The package comment explains the estimate.
 type Slowness struct {
 	admin.Trouble
 	vitals.Reading
-	// Nodes are those whose disks, links or processors are the slowest Step.
+	// Step is the cause that takes most of the time: disks, links or processors. Nodes are the nodes on which that step is slow.
 	Step  string
 	Nodes []string
 }
@@ -30,7 +30,8 @@ type step struct {
 	nodes       []string
 }
 
-// Slowness explains the confirms of a queue at the node where they take longest; nil if they are quick, or there are none.
+// Slowness explains the latency of a queue's confirms, as measured on the node where it is highest. It returns nil if the confirms are
+// quick, or if there are none.
 func (v Vitals) Slowness(q *state.Queue) *Slowness {
 	var confirms vitals.Confirms
 	var entry string
@@ -59,7 +60,8 @@ func (v Vitals) Slowness(q *state.Queue) *Slowness {
 	}
 	rest := total - links.takes - disks.takes
 	processor := v.processor(append(slices.Clip(ring), entry), rest)
-	// A ping overtakes the messages that wait for a full link, so it shows that they wait, but not for how long.
+	// A ping overtakes the messages that wait for a saturated link, so its round trip shows that they wait, but not for how long. Such a
+	// link is therefore blamed for the unexplained time.
 	full := v.links(slices.DeleteFunc(hops, func(hop [2]string) bool { return !v.congested(hop[0], hop[1]) }))
 	if full.takes > 0 && 2*rest > total && (processor.takes == 0 || full.takes >= slowLink) {
 		links = step{admin.TroubleLink, full.name + ", where messages wait to be sent", links.takes + rest, full.nodes}
@@ -69,7 +71,7 @@ func (v Vitals) Slowness(q *state.Queue) *Slowness {
 	return &Slowness{Trouble: slowest.explain(total, unknown), Reading: confirms.Reading, Step: slowest.cause, Nodes: slowest.nodes}
 }
 
-// explain names a step as the cause if it takes a good part of the total. unknown are the nodes without readings.
+// explain names the step as the cause if it takes at least a third of the total. unknown are the nodes without readings.
 func (s step) explain(total time.Duration, unknown []string) admin.Trouble {
 	text := "Confirms take " + Took(total) + "."
 	if s.takes >= time.Millisecond {
@@ -86,10 +88,10 @@ func (s step) explain(total time.Duration, unknown []string) admin.Trouble {
 	return admin.Trouble{Cause: admin.TroubleLoad, Text: text}
 }
 
-// alike says whether a time is so near the worst that curing only that one would be of little use.
+// alike says whether a time is so close to the worst time that curing only the worst would be of little use.
 func alike(took, worst time.Duration) bool { return 3*took >= 2*worst }
 
-// disks work at the same time, so the slowest counts.
+// disks estimates the time that a confirm waits for disks. The copies write in parallel, so the slowest disk counts.
 func (v Vitals) disks(ring []string) step {
 	s := step{cause: admin.TroubleDisk}
 	commit := func(node string) time.Duration { return max(v[node].Disk.Took-v.lag(node), 0) }
@@ -104,7 +106,7 @@ func (v Vitals) disks(ring []string) step {
 	return s
 }
 
-// hopsOf is the way of a publish: to the master, once round the ring, and back.
+// hopsOf lists the hops of a publish: from its entry node to the master, once round the ring, and back.
 func hopsOf(entry, master string, ring []string) [][2]string {
 	hops := [][2]string{{entry, master}, {master, entry}}
 	for i, node := range ring {
@@ -113,7 +115,7 @@ func hopsOf(entry, master string, ring []string) [][2]string {
 	return hops
 }
 
-// links are passed one after the other, so their times add up.
+// links estimates the time that a confirm waits for the network. The hops follow each other, so their times add up.
 func (v Vitals) links(hops [][2]string) step {
 	s := step{cause: admin.TroubleLink}
 	var worst time.Duration
@@ -126,7 +128,7 @@ func (v Vitals) links(hops [][2]string) step {
 	return s
 }
 
-// NameLinks names some links, each given by its ends. nodes are those in the name.
+// NameLinks returns a phrase for some links, each given by its two ends, and the nodes that the phrase mentions.
 func NameLinks(links [][2]string) (name string, nodes []string) {
 	for _, ends := range links {
 		nodes = append(nodes, ends[:]...)
@@ -144,7 +146,7 @@ func NameLinks(links [][2]string) (name string, nodes []string) {
 	return "the links between " + Listed(nodes), nodes
 }
 
-// processor blames the time that disks and links do not explain on the node that lacks processor time most, if one does.
+// processor attributes the time that disks and links do not explain to the node that is shortest of processor time, if any is short.
 func (v Vitals) processor(nodes []string, rest time.Duration) step {
 	nodes = slices.DeleteFunc(nodes, func(node string) bool { return v.Shortage(node) == "" })
 	if len(nodes) == 0 {

@@ -6,7 +6,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// raisedLimits says why a queue may be longer than its limits allow.
+// raisedLimits explains why a queue may be longer than its length limits: they are raised temporarily after a restore or a switch to the
+// standby site.
 func raisedLimits(s info.Surplus) (all []Reason) {
 	add := func(key string, by int64) {
 		if by > 0 {

@@ -10,11 +10,11 @@ import (
 	"warren/dataplane/broker/queues/mastership"
 )
 
-// The thresholds of docs/reference/rules/vitals.md. The packaged alerts have the same.
+// The thresholds of docs/reference/rules/vitals.md. The packaged alerts use the same values.
 const (
 	slowLink        = 20 * time.Millisecond
 	unusualFactor   = 4
-	hopelessLink    = 1200 * time.Millisecond // a cluster may span one second
+	hopelessLink    = 1200 * time.Millisecond // a cluster may have round trips of up to one second
 	leastCongestion = 2 * time.Millisecond
 	throttledShare  = 0.25
 	waitingShare    = 0.5
@@ -25,10 +25,10 @@ const (
 	timeSlice   = 10 * time.Millisecond
 )
 
-// Vitals are the readings of the nodes that have told theirs.
+// Vitals holds, by node, the measurements of disk, link and processor times from the nodes that have reported them.
 type Vitals map[string]vitals.Readings
 
-// VitalsOf takes them from reports.
+// VitalsOf extracts the Vitals from the nodes' reports.
 func VitalsOf(reports map[string]admin.NodeReport) Vitals {
 	v := Vitals{}
 	for node, r := range reports {
@@ -39,7 +39,7 @@ func VitalsOf(reports map[string]admin.NodeReport) Vitals {
 	return v
 }
 
-// lag is by how much a node's lack of processor time may lengthen whatever it measures or answers.
+// lag estimates by how much a node's lack of processor time inflates the times that it measures, and delays its answers.
 func (v Vitals) lag(node string) time.Duration {
 	p := v[node].Processor
 	lag := p.Turn.Took + time.Duration(p.Throttled*float64(limitPeriod))
@@ -49,13 +49,14 @@ func (v Vitals) lag(node string) time.Duration {
 	return lag
 }
 
-// Throttled says whether a limit keeps stopping a node.
+// Throttled says whether the processor limit of its container or service keeps stopping a node.
 func (v Vitals) Throttled(node string) bool {
 	p := v[node].Processor
 	return p.Turn.Lasting() && p.Throttled >= throttledShare
 }
 
-// ThrottledFor says how much of the time that is. It is an upper bound, since the node may also have been idle in those periods.
+// ThrottledFor says in words for what share of the time the processor limit stops a node. The share is an upper bound, since the node may
+// also have been idle in those periods.
 func (v Vitals) ThrottledFor(node string) string {
 	if share := v[node].Processor.Throttled; share < busyShare {
 		return fmt.Sprintf("for up to %.0f%% of the time", 100*share)
@@ -82,7 +83,7 @@ func (v Vitals) SlowDisk(node string) bool {
 	return latency.Lasting() && latency.Took-v.lag(node) >= vitals.SlowDisk
 }
 
-// Link is the link between two nodes, by the better of their readings.
+// Link returns the measurements of the link between two nodes. Both ends measure it, and the lower reading is used.
 func (v Vitals) Link(a, b string) vitals.Link {
 	there, back := v[a].Links[b], v[b].Links[a]
 	if there.Periods == 0 || back.Periods > 0 && back.Took < there.Took {
@@ -94,12 +95,12 @@ func (v Vitals) Link(a, b string) vitals.Link {
 	return there
 }
 
-// roundTrip is the network's part of a link's reading.
+// roundTrip returns a link's round-trip time without the part that a lack of processor time at its ends explains.
 func (v Vitals) roundTrip(a, b string) time.Duration {
 	return max(v.Link(a, b).Took-v.lag(a)-v.lag(b), 0)
 }
 
-// SlowLink says whether a link keeps being slow. faulty: distance is not a likely reason.
+// SlowLink says whether a link keeps being slow. faulty means that distance is unlikely to be the reason.
 func (v Vitals) SlowLink(a, b string) (slow, faulty bool) {
 	l, trip := v.Link(a, b), v.roundTrip(a, b)
 	slow = l.Lasting() && trip >= slowLink
@@ -112,7 +113,7 @@ func (v Vitals) congested(a, b string) bool {
 	return usual > 0 && v.roundTrip(a, b) >= max(unusualFactor*usual, usual+leastCongestion)
 }
 
-// LeftOut adds to a master's reason for leaving a mirror out what that node measures now.
+// LeftOut takes the reason for which a master has left the mirror on node out of its ring, and adds that node's current measurements.
 func (v Vitals) LeftOut(reason, node, master string) string {
 	slow, _ := v.SlowLink(master, node)
 	disk, link := reason == string(mastership.CauseDisk), reason == string(mastership.CauseLink)
@@ -131,7 +132,7 @@ func (v Vitals) LeftOut(reason, node, master string) string {
 	return reason
 }
 
-// Took writes a short time for people.
+// Took formats a short duration for display.
 func Took(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:

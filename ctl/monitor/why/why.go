@@ -13,23 +13,24 @@ import (
 // Kinds of reasons, by what they mean for the queue's messages.
 const (
 	OK   = "ok"
-	Warn = "warn" // one more fault can stop the queue, or cost messages
+	Warn = "warn" // one more fault can stop the queue, or lose messages
 	Bad  = "bad"  // the queue is down, or has lost messages
 )
 
-// Reason is a fact about a queue's copies. Node is the one whose copy it is about; empty: it is about the queue.
+// Reason is one statement in the explanation of a queue's copies. Node names the node whose copy it is about, and is empty for a statement
+// about the whole queue.
 type Reason struct {
 	Kind string `json:"kind"`
 	Node string `json:"node"`
 	Text string `json:"text"`
-	Cure *Cure  `json:"cure"` // nil: nothing to cure, or not from here
+	Cure *Cure  `json:"cure"` // nil if no command is needed or can be offered
 }
 
-// Actions of cures.
+// The values of Cure.Action.
 const (
 	Synchronise = "sync"    // copy to the mirrors what they lack
 	Mirror      = "mirror"  // set a policy that mirrors the queue
-	Promote     = "promote" // go on from the copy of a mirror
+	Promote     = "promote" // continue from a mirror's copy
 	Examine     = "examine" // find out what is wrong with the cluster
 )
 
@@ -50,7 +51,8 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	}
 	all = append(all, retries(r)...)
 	all = append(all, raisedLimits(r.Surplus)...)
-	behind := r.SyncWaitsFor != "" // one cure is for all mirrors, and none is needed for a synchronisation that has been started
+	// whether a cure is offered or needless: one sync_queue covers all mirrors, and a synchronisation may be pending
+	behind := r.SyncWaitsFor != ""
 	for _, m := range r.Members {
 		reason := Reason{Kind: OK, Node: m.Node, Text: m.Node + " " + memberPhrase(r, m)}
 		if m.State != "up" || !m.Synchronised {
@@ -133,6 +135,7 @@ func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
 	return nil
 }
 
+// kindOf rates the outcome of losing the master: OK if a mirror takes over and the queue serves on without loss, Warn otherwise.
 func kindOf(s admin.Successor) string {
 	if s.Node == "" || s.Loss || s.Refuse || s.NoMajority || s.NoService {
 		return Warn
@@ -140,10 +143,11 @@ func kindOf(s admin.Successor) string {
 	return OK
 }
 
+// downPhrase says what a queue that is down waits for.
 func downPhrase(r admin.RingInfo) string {
 	down := "The queue is down: its last master was " + r.Master + ". "
 	if slices.ContainsFunc(r.Members, func(m admin.RingMember) bool { return m.Node == r.Master && m.State == "joining" }) {
-		down = "The queue is down. " // the record names an heir once the last master has been removed
+		down = "The queue is down. " // r.Master names a successor once the last master has been removed
 	}
 	if len(r.Recoverers) == 0 && len(r.Awaited) > 0 {
 		return down + "The copies that are up are empty, so it waits for " + strings.Join(r.Awaited, " or ") +
@@ -161,6 +165,7 @@ func downPhrase(r admin.RingInfo) string {
 	return down + "It can be recovered from the disk of " + strings.Join(r.Recoverers, " or ") + ", once that node is back."
 }
 
+// lossPhrase says how many messages the queue has lost, and how.
 func lossPhrase(r admin.RingInfo) string {
 	when, positions := "because a disk could not read them any more", ""
 	if r.LossEpoch > 0 && r.Mode == "" {
@@ -190,7 +195,8 @@ func lossPhrase(r admin.RingInfo) string {
 	return fmt.Sprintf("%d messages %s.%s", r.Lost, verb+when, positions)
 }
 
-// awaitsHolders reports whether the queue lacks messages, or may, and a holder can still bring them back.
+// awaitsHolders reports whether the queue may lack messages that a holder can still bring back. A holder is a copy that may have confirmed
+// messages which its queue lacks.
 func awaitsHolders(r admin.RingInfo) bool {
 	lacks := !r.LossKnown || r.Lost > 0 || r.LostMore
 	return lacks && slices.ContainsFunc(r.Members, func(m admin.RingMember) bool { return m.Holder })
@@ -222,6 +228,7 @@ func policyPhrase(r admin.RingInfo, none, some string) string {
 	return fmt.Sprintf(some, r.Policy)
 }
 
+// memberPhrase describes the state of one copy. The caller puts the name of its node before the text.
 func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 	stands := ""
 	if m.Replaces != "" {
@@ -279,10 +286,11 @@ func standInPhrase(m admin.RingMember) string {
 	return "is a temporary stand-in: it gives new messages a second disk, and gets no older ones" + leaves
 }
 
-// Compared tells whether a mirror that is not synchronised lacks nothing that is known: the master is still comparing what both have.
+// Compared reports whether a mirror is unsynchronised only because the master is still comparing their contents, and is not known to lack
+// any message.
 func Compared(m admin.RingMember) bool { return m.Answered && m.Missing == 0 && !m.More }
 
-// Lacks puts the number of messages that a mirror lacks into a text; "" if it is not known.
+// Lacks formats the number of messages that a mirror lacks with the format string text. It returns "" if the number is unknown.
 func Lacks(m admin.RingMember, text string) string {
 	switch {
 	case !m.Answered || m.More && m.Missing == 0:
@@ -293,6 +301,8 @@ func Lacks(m admin.RingMember, text string) string {
 	return fmt.Sprintf(text, strconv.Itoa(m.Missing))
 }
 
+// successorPhrase says what happens when the master's node goes away. key is the policy key that decides whether an unsynchronised mirror
+// may be promoted.
 func successorPhrase(r admin.RingInfo, s admin.Successor, key string) string {
 	mirror := func(m admin.RingMember) bool { return m.State == "up" && m.Node != r.Master }
 	switch {
@@ -326,7 +336,7 @@ func lackPhrase(returns bool) string {
 	return "the messages that it lacks are lost"
 }
 
-// ctl is a call of rabbitmqctl about a queue or another thing in a virtual host.
+// ctl returns a rabbitmqctl command line about a queue or another object in a virtual host.
 func ctl(command string, of admin.Named) string {
 	line := "rabbitmqctl " + command
 	if of.VHost != "/" {

@@ -10,7 +10,7 @@ import (
 // Rebalance is the action of the cure that spreads a queue's copies over the zones.
 const Rebalance = "rebalance"
 
-// zones says what the failure of each zone would do to a queue.
+// zones says what the failure of each availability zone would do to a queue, and warns if its copies could be spread better.
 func zones(queue admin.Named, r admin.RingInfo) (all []Reason) {
 	for _, f := range r.Zones {
 		kind, text := zonePhrase(r, f)

@@ -17,10 +17,11 @@ import (
 	"warren/dataplane/broker/host/datadir"
 )
 
-// A file is a byte with its format, the content in msgpack, and the CRC-32 of both.
+// format is the version of the history files. A file consists of this byte, the content in msgpack, and the CRC-32 of both.
 const format = 1
 
-// The losses are in both files. Their own is small, and so can be written as soon as one happens.
+// The names of the two history files. The events about lost messages are in both. The file with only those events is small, so it can be
+// written as soon as a loss happens.
 const (
 	wholeFile  = "past"
 	lossesFile = "losses"
@@ -31,17 +32,19 @@ type content struct {
 	Parts  []storedPart    `msgpack:"parts"`
 }
 
+// storedPart holds the samples of one run of one node, in the form in which nodes exchange them: Offer describes the part, and News has its
+// samples.
 type storedPart struct {
 	Offer series.Offer  `msgpack:"offer"`
 	News  []series.News `msgpack:"news"`
 }
 
-// ErrUnreadable says that the file is damaged, or of a later version. Nothing but the past is lost with it.
+// ErrUnreadable says that a file is damaged, or was written by a later version. Only the history is lost with it.
 var ErrUnreadable = errors.New("the file is damaged, or has a format that this version does not know")
 
 func fileIn(dataDir, name string) string { return filepath.Join(dataDir, datadir.History, name) }
 
-// Open adds what Save and SaveLosses have stored in a data directory, and prepares that for them.
+// Open creates the history's directory if needed, and loads the events and samples that Save and SaveLosses have stored there.
 func (p *Past) Open(files vfs.FS, dataDir string) error {
 	if err := files.MkdirAll(filepath.Join(dataDir, datadir.History)); err != nil {
 		return fmt.Errorf("create the directory of the history: %w", err)
@@ -86,8 +89,8 @@ func (p *Past) decode(b []byte) error {
 	return nil
 }
 
-// Save stores the past. It fails with fs.ErrNotExist if the data directory was emptied since Open: the past is then
-// that of a cluster which the node has left.
+// Save stores all events and samples. It fails with fs.ErrNotExist if the data directory was emptied since Open, because the history then
+// belongs to a cluster that the node has left.
 func (p *Past) Save(files vfs.FS, dataDir string) error {
 	c := content{Events: p.Events.News(history.Cursor{}, math.MaxInt).Events}
 	for _, o := range p.Series.Offers(nil) {
@@ -98,7 +101,7 @@ func (p *Past) Save(files vfs.FS, dataDir string) error {
 	return c.write(files, fileIn(dataDir, wholeFile))
 }
 
-// SaveLosses stores the events that tell of lost messages. It fails as Save does.
+// SaveLosses stores only the events that report lost messages. It fails as Save does.
 func (p *Past) SaveLosses(files vfs.FS, dataDir string) error {
 	losses := p.Events.Read(history.Query{Kinds: []history.Kind{history.Loss}, Everywhere: true, Limit: MostEvents})
 	return content{Events: losses}.write(files, fileIn(dataDir, lossesFile))

@@ -11,7 +11,7 @@ import (
 	"warren/ctl/admin/series"
 )
 
-// Limits of what a node keeps.
+// The limits of a node's history: the bytes of samples, and the number of events.
 const (
 	SeriesBytes = 64 << 20
 	MostEvents  = 10_000
@@ -22,15 +22,16 @@ const (
 	callTimeout  = 10 * time.Second
 )
 
-// Past is one node's copy. Fetch is for one goroutine at a time; all else may be used from any.
+// Past is one node's copy of the cluster's history: the samples for the console's charts, and the events. Only one goroutine at a time may
+// call Fetch; everything else is safe for concurrent use.
 type Past struct {
 	Series *series.Store
 	Events *history.Log
 
-	cursors map[string]history.Cursor // by peer
+	cursors map[string]history.Cursor // how far each peer's events have been fetched
 }
 
-// New makes the Past of a node whose run begins now.
+// New returns the empty Past of a node that starts at now.
 func New(node string, now time.Time, kinds map[string]series.Kind) *Past {
 	return &Past{
 		Series: series.New(series.PartID{Node: node, Began: now.UnixMilli()}, kinds, SeriesBytes),
@@ -38,7 +39,7 @@ func New(node string, now time.Time, kinds map[string]series.Kind) *Past {
 	}
 }
 
-// Handlers answer the Fetch of other nodes.
+// Handlers returns the handlers for the requests that Fetch sends from other nodes.
 func (p *Past) Handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleQuery(admin.OfferPast, func(_ context.Context, has admin.PastHeld) (admin.PastOffer, error) {
@@ -54,7 +55,7 @@ func (p *Past) Handlers() []admin.Handler {
 	}
 }
 
-// Fetch takes what a peer has and this node lacks. That includes the peer's copies of what others have recorded.
+// Fetch copies the events and samples that a peer has and this node lacks, including those that the peer has copied from other nodes.
 func (p *Past) Fetch(ctx context.Context, name string, peer admin.Node) error {
 	offer, err := ask(ctx, admin.OfferPast, peer, admin.PastHeld{Series: p.Series.Holdings(), Events: p.cursors[name]})
 	if err != nil {
@@ -68,6 +69,7 @@ func (p *Past) Fetch(ctx context.Context, name string, peer admin.Node) error {
 	return err
 }
 
+// fetchPart copies, page by page, the samples that a peer offers of one part. A part is what one node has recorded during one run.
 func (p *Past) fetchPart(ctx context.Context, peer admin.Node, o series.Offer) error {
 	for page := range o.Pages {
 		news, err := ask(ctx, admin.SeriesPage, peer, series.PageQuery{Holding: o.Holding, Page: page, Pages: o.Pages})

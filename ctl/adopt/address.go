@@ -56,7 +56,7 @@ type addresser struct {
 // addresser prepares the addressing of one queue's messages.
 func (c *carrier) addresser(name string) *addresser {
 	hashes, _ := c.shards.hashesOf(name)
-	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, life: endlessLife}
+	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, life: unlimitedTTL}
 	if ttl, limited := a.queue.limit("message-ttl"); limited {
 		a.life = int64(ttl)
 	}
@@ -72,7 +72,7 @@ func (a *addresser) noteExpiry(expiration string) {
 			life = min(life, own)
 		}
 	}
-	if life < endlessLife {
+	if life < unlimitedTTL {
 		a.ledger.update(a.queue.Name, func(t *tally) { t.expiries = t.expiries.with(time.Duration(life) * time.Millisecond) })
 	}
 }

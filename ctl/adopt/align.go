@@ -46,7 +46,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 	}
 	if kept := pick(outdated, func(x info.Exchange) (string, bool) { return x.Name, precious(x) }); len(kept) > 0 {
 		return want, fmt.Errorf("these exchanges have other properties in the other cluster, where they delay messages or are bound to an "+
-			"exchange that cannot be replaced; delete them there when no message waits for them: %s", some(kept))
+			"exchange that cannot be replaced; delete them there when no message waits for them: %s", listNames(kept))
 	}
 	return want, nil
 }
@@ -88,17 +88,17 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 	slices.Sort(unbound)
 	if len(unbound) > 0 {
 		want.notes = append(want.notes, "only the destination has these, so they are unbound from the exchanges that move; "+
-			"bind them again if they should get messages: "+some(unbound))
+			"bind them again if they should get messages: "+listNames(unbound))
 	}
 	diverts := func(x info.Exchange) (string, bool) {
 		return x.Name, exchange.Hashes(x.Type) && want.diverting[x.Name]
 	}
 	if hashes := pick(want.Exchanges, diverts); len(hashes) > 0 {
 		want.notes = append(want.notes, "these hash exchanges lead to streams or temporary queues at the destination, which get a share of the new "+
-			"messages; waiting ones stay in their queues: "+some(hashes))
+			"messages; waiting ones stay in their queues: "+listNames(hashes))
 	}
 	if inexact := want.inexact(); len(inexact) > 0 {
-		want.notes = append(want.notes, inexactBindings+": "+some(inexact))
+		want.notes = append(want.notes, inexactBindings+": "+listNames(inexact))
 	}
 	return want, nil
 }

@@ -265,7 +265,7 @@ func (s *Service) displaced(ctx context.Context, vhost string, all []queuePair) 
 	}
 	left, err := s.leftInStreams(ctx, vhost, limited)
 	if err != nil {
-		return []string{fmt.Sprintf("perhaps %s (%v)", some(limited), err)}
+		return []string{fmt.Sprintf("perhaps %s (%v)", listNames(limited), err)}
 	}
 	return left
 }

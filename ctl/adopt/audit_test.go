@@ -132,7 +132,7 @@ func TestChangesFollowRedirects(t *testing.T) {
 		}))
 		defer web.Close()
 		behind := func(front string) old {
-			return old{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL + front}}, last: new(answered)}
+			return old{record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL + front}}, last: new(lastWorking)}
 		}
 		for method, body := range map[string]string{http.MethodDelete: "", http.MethodPut: "{}"} {
 			bt.Check(t, behind("/front").request(t.Context(), method, "parameters/shovel/%2F/s", []byte(body), nil))

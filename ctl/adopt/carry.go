@@ -82,7 +82,7 @@ func (c *carrier) carry(ctx context.Context, source *amqpclient.Channel, name st
 		}
 		flow.Window, flow.Count = 1, 1 // Start with a single message: it shows the message size, and another failure requeues only that one.
 		if proven := t.moved > 0 || !t.has("delivery-limit"); t.attempts == 0 && t.size > 0 && proven && !t.lastDeliveries {
-			flow.Window = min(max(c.from.Share(lanes, windowBytes)/t.size, 1), most)
+			flow.Window = min(max(c.from.Share(parallelQueues, windowBytes)/t.size, 1), most)
 			flow.Count = int64(min(count, flow.Window*windowsPerRun))
 		}
 		err := flow.Run(ctx)

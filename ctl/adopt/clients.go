@@ -181,7 +181,7 @@ func (o old) noConsumers(ctx context.Context, theirs stock) error {
 		}
 	}
 	if len(consuming) > 0 {
-		return fmt.Errorf("%s in the old cluster: point these clients to Warren", some(consuming))
+		return fmt.Errorf("%s in the old cluster: point these clients to Warren", listNames(consuming))
 	}
 	return err
 }

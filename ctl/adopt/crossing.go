@@ -97,7 +97,7 @@ func (s *Service) checkForeignLinks(r record) error {
 	})
 	if len(apart) > 0 {
 		return fmt.Errorf("shovels or upstreams of the virtual hosts %s use it from the other cluster: bring both into one cluster, "+
-			"or clear those links in Warren", some(apart))
+			"or clear those links in Warren", listNames(apart))
 	}
 	return nil
 }

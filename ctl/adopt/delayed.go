@@ -67,7 +67,7 @@ func (d delays) countable(ctx context.Context, o old) error {
 	}
 	down, err := o.downNodes(ctx)
 	if len(down) > 0 {
-		return fmt.Errorf("delayed messages may wait on nodes of the old cluster that are down; start them: %s", some(down))
+		return fmt.Errorf("delayed messages may wait on nodes of the old cluster that are down; start them: %s", listNames(down))
 	}
 	return err
 }
@@ -95,5 +95,5 @@ func (d delays) notes() []string {
 		return nil
 	}
 	return []string{"RabbitMQ counts delayed messages only on the node that is asked, so more may wait in " +
-		some(slices.Sorted(maps.Keys(d))) + ": finish after the longest delay"}
+		listNames(slices.Sorted(maps.Keys(d))) + ": finish after the longest delay"}
 }

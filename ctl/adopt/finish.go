@@ -54,7 +54,7 @@ func (s *Service) nothingLeft(ctx context.Context, r record, ignoreClients bool)
 	var refusals []error
 	if waiting := s.waitingLinks(r); len(waiting) > 0 {
 		refusals = append(refusals,
-			fmt.Errorf("the shovels or upstreams %s wait for another virtual host to go back: move that, or clear them", some(waiting)))
+			fmt.Errorf("the shovels or upstreams %s wait for another virtual host to go back: move that, or clear them", listNames(waiting)))
 	}
 	clients, messages := s.noClientsLeft(ctx, r, ignoreClients), s.noMessagesLeft(ctx, r, ignoreClients)
 	if clients != nil && messages != nil && clients.Error() == messages.Error() { // both checks failed because the cluster does not answer
@@ -68,7 +68,7 @@ func (s *Service) noMessagesLeft(ctx context.Context, r record, ignoreClients bo
 	_, other := s.sides(r)
 	if warren, isHere := other.(here); isHere {
 		if left, err := warren.tablesWith(ctx, func(q info.Queue) uint64 { return q.MessagesDLX }); err != nil || len(left) > 0 {
-			return cmp.Or(err, fmt.Errorf("wills or messages with QoS 2 wait in %s for a queue that is full or down", some(left)))
+			return cmp.Or(err, fmt.Errorf("wills or messages with QoS 2 wait in %s for a queue that is full or down", listNames(left)))
 		}
 	}
 	delayed, err := other.delays(ctx) // ask first, so that a message that becomes due meanwhile is found in its queue
@@ -80,7 +80,7 @@ func (s *Service) noMessagesLeft(ctx context.Context, r record, ignoreClients bo
 		return err
 	}
 	if left := delayed.outside(all).waiting(); len(left) > 0 {
-		return fmt.Errorf("delayed messages are left in the cluster being retired, in the exchanges %s", some(left))
+		return fmt.Errorf("delayed messages are left in the cluster being retired, in the exchanges %s", listNames(left))
 	}
 	if err := queuesEmpty(ctx, other, all, ignoreClients); err != nil {
 		return err
@@ -126,7 +126,7 @@ func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients boo
 		return q.moves() && (inQuorumQueue || q.letters || withClients)
 	}
 	if left := names(all, held); len(left) > 0 {
-		return fmt.Errorf("messages are left in the cluster being retired, in the queues %s", some(left))
+		return fmt.Errorf("messages are left in the cluster being retired, in the queues %s", listNames(left))
 	}
 	conn, err := other.dial(ctx)
 	if err != nil {
@@ -153,7 +153,7 @@ func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients boo
 func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []string) error {
 	left, err := s.leftInStreams(ctx, vhost, streams)
 	if len(left) > 0 {
-		return fmt.Errorf("messages that the other cluster lacks are left in the streams %s; copy them with a shovel", some(left))
+		return fmt.Errorf("messages that the other cluster lacks are left in the streams %s; copy them with a shovel", listNames(left))
 	}
 	return err
 }

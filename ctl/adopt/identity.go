@@ -85,7 +85,7 @@ func (o old) oneCluster(ctx context.Context) error {
 	var failure error
 	for _, uri := range o.record.URIs {
 		one := o
-		one.record.URIs, one.last = []string{uri}, new(answered)
+		one.record.URIs, one.last = []string{uri}, new(lastWorking)
 		conn, err := one.dial(ctx)
 		if err != nil {
 			failure = err

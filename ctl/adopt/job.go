@@ -215,7 +215,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		j.ledger.note(note)
 	}
 	if unlike := t.unlike(); len(unlike) > 0 && r.Phase == parameter.Cutting {
-		j.ledger.note("these queues have other arguments at the destination, so a client's declaration can fail: " + some(unlike))
+		j.ledger.note("these queues have other arguments at the destination, so a client's declaration can fail: " + listNames(unlike))
 	}
 	c.shards = t.shards()
 	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.moves)) {
@@ -420,7 +420,7 @@ func prepare(ctx context.Context, c *carrier, home side, queues []string, a para
 		return withheld || c.ledger.tally(q.Name).skipped
 	})
 	a.Phase = parameter.Cutting
-	if more := long(all); len(more) > 0 {
+	if more := longQueues(all); len(more) > 0 {
 		a.Phase, a.Withheld = parameter.Copying, c.shards.withSiblings(slices.Concat(a.Withheld, more), queues)
 	}
 	return a, err

@@ -388,5 +388,5 @@ func (l *Ledger) vanished() []string {
 		return nil
 	}
 	return []string{"messages that were found, but are neither moved nor left, expired at their source, or a limit, " +
-		"a consumer, a deletion or the failure of a node removed them there: " + some(gone)}
+		"a consumer, a deletion or the failure of a node removed them there: " + listNames(gone)}
 }

@@ -74,7 +74,7 @@ func (o old) checkListingComplete(ctx context.Context, t topology, unready []str
 	})
 	if len(hidden) > 0 {
 		return fmt.Errorf("the old cluster does not show the bindings of these queues until their node is up; "+
-			"start that node, or remove it with forget_cluster_node: %s", some(hidden))
+			"start that node, or remove it with forget_cluster_node: %s", listNames(hidden))
 	}
 	now, err := o.unreadyNodes(ctx)
 	if err == nil && !slices.Equal(now, unready) {
@@ -91,7 +91,7 @@ var errUnseen = errors.New("these nodes of the old cluster are down or cut off, 
 func (o old) allRun(ctx context.Context) error {
 	down, err := o.downNodes(ctx)
 	if len(down) > 0 {
-		return fmt.Errorf("%w: %s. Start them, or empty them and remove them with forget_cluster_node", errUnseen, some(down))
+		return fmt.Errorf("%w: %s. Start them, or empty them and remove them with forget_cluster_node", errUnseen, listNames(down))
 	}
 	return err
 }

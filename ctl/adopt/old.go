@@ -33,31 +33,32 @@ const (
 	requestTimeout = time.Minute
 	// callTimeout is how long one queue may keep the mover waiting for an answer.
 	callTimeout = 15 * time.Second
-	// metadataWritten is when all nodes of RabbitMQ have a new queue in their files. Mnesia's log stays in the process for
-	// two seconds, and a crash of all nodes would take the queue with the messages that it has confirmed.
+	// metadataWritten is how long it takes until all nodes of RabbitMQ have written a new queue to disk. Mnesia buffers its log for two
+	// seconds, so a crash of all nodes before then would lose the queue with the messages that it has confirmed.
 	metadataWritten = 3 * time.Second
 	moverName       = "warren adopt"
 )
 
-// old is a virtual host of the old cluster, through AMQP and the management plugin's HTTP API.
+// old is a virtual host in the old cluster, the RabbitMQ from which Warren adopts it. It is reached by AMQP and by the management plugin's
+// HTTP API.
 type old struct {
 	vhost    string
 	record   parameter.Adoption
 	dialer   bridge.Dialer
-	last     *answered
+	last     *lastWorking
 	searches *searches
 	// outgoing returns the kinds of Warren's own connections by their local addresses.
 	outgoing func(context.Context) map[string]string
-	// takesLinks: a switch clears the cluster's shovels and upstreams.
+	// takesLinks is true if a switch to Warren is still to clear the cluster's shovels and upstreams.
 	takesLinks bool
 	// movedFirst are the virtual hosts that the same command switches before this one. Their links will be gone by then.
 	movedFirst []string
 }
 
-// answered are the addresses that worked last, and are tried first.
-type answered struct{ amqp, http atomic.Int32 }
+// lastWorking holds the indexes of the AMQP and HTTP addresses that worked last, which are tried first.
+type lastWorking struct{ amqp, http atomic.Int32 }
 
-// anyOf tries addresses until one works.
+// anyOf calls try for each address until one succeeds, beginning with the index in last.
 func anyOf(addresses []string, last *atomic.Int32, try func(string) error) (err error) {
 	first := int(last.Load())
 	for n := range addresses {
@@ -67,7 +68,7 @@ func anyOf(addresses []string, last *atomic.Int32, try func(string) error) (err 
 			last.Store(int32(i))
 			return nil
 		}
-		if down := new(net.OpError); err == nil || errors.As(err, &down) { // a refusal says more than a node that is down
+		if down := new(net.OpError); err == nil || errors.As(err, &down) { // prefer a refusal to the error of a node that is down
 			err = failed
 		}
 	}
@@ -121,7 +122,7 @@ func (o old) firstURI() parameter.URI {
 	return u
 }
 
-// request asks the HTTP API, with the login and the certificates of the first URI. answer may be nil.
+// request sends a request to the HTTP API, with the login and the certificates of the first URI. answer may be nil.
 func (o old) request(ctx context.Context, method, path string, body []byte, answer any) error {
 	first := o.firstURI()
 	user, password := first.Credentials()
@@ -135,7 +136,7 @@ func (o old) request(ctx context.Context, method, path string, body []byte, answ
 		}
 		r.Header.Set("Content-Type", "application/json")
 		options := first.Options()
-		if options.ServerName == first.Host { // the URI has named no other
+		if options.ServerName == first.Host { // the URI sets no server name of its own
 			options.ServerName = r.URL.Hostname()
 		}
 		secure, err := bridge.TLSConfig(options)
@@ -171,7 +172,7 @@ func readAnswer(r *http.Response, answer any) error {
 		}
 		return fmt.Errorf("the user needs the tag administrator, and permissions in the virtual host (%s)", refusal.Reason)
 	case r.StatusCode >= http.StatusMultipleChoices:
-		text, _ := io.ReadAll(io.LimitReader(r.Body, 500)) // the status says enough
+		text, _ := io.ReadAll(io.LimitReader(r.Body, 500)) // if this fails, the status is enough
 		return fmt.Errorf("%s %s", r.Status, text)
 	case answer == nil:
 		return nil
@@ -184,7 +185,7 @@ func readAnswer(r *http.Response, answer any) error {
 func (o old) get(ctx context.Context, path string, answer any) error {
 	return anyOf(o.record.Management, &o.last.http, func(address string) error {
 		one := o.at(address)
-		var check errgroup.Group // at the same time, because clients may be waiting
+		var check errgroup.Group // check concurrently, because clients may be waiting
 		check.Go(func() error { return one.checkID(ctx) })
 		var text json.RawMessage
 		err := one.request(ctx, http.MethodGet, path, nil, &text)
@@ -200,7 +201,7 @@ func (o old) get(ctx context.Context, path string, answer any) error {
 
 // at returns a copy of o that uses only this address of the HTTP API.
 func (o old) at(address string) old {
-	o.record.Management, o.last = []string{address}, new(answered)
+	o.record.Management, o.last = []string{address}, new(lastWorking)
 	return o
 }
 
@@ -209,8 +210,8 @@ var uriText = regexp.MustCompile(`amqps?:\\?/\\?/[^\s"]*`)
 // withoutURIs takes the addresses, which may hold passwords, out of a refusal that quotes a parameter.
 func withoutURIs(text string) string { return uriText.ReplaceAllString(text, "amqp://…") }
 
-// recountEmpty asks by AMQP about some of the queues that seem empty or are uncounted: the cluster's statistics
-// may be missing or seconds old.
+// recountEmpty counts by AMQP the queues that which selects, if they seem empty or have no count. The cluster's statistics may be missing
+// or seconds old.
 func (o old) recountEmpty(ctx context.Context, all []queue, which func(queue) bool) {
 	seemsEmpty := func(q queue) bool { return (q.Messages == 0 || q.uncounted) && which(q) }
 	if !slices.ContainsFunc(all, seemsEmpty) {
@@ -282,7 +283,8 @@ func (o old) declare(ctx context.Context, t topology) error {
 		return err
 	}
 	for i, q := range t.Queues {
-		if textOf(q.Arguments, state.ArgQueueType) == "" { // or it would get the old cluster's default type, and that type's policies
+		// otherwise the queue would get the old cluster's default type, and that type's policies
+		if textOf(q.Arguments, state.ArgQueueType) == "" {
 			classic := info.Argument{Name: state.ArgQueueType, Value: info.Value{Kind: info.KindLongStr, Text: state.Classic.String()}}
 			t.Queues[i].Arguments = append(slices.Clip(q.Arguments), classic)
 		}

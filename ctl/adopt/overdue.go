@@ -13,15 +13,19 @@ import (
 )
 
 const (
-	// RabbitMQ samples a queue every sampleSeconds. Only with a longer consumer_timeout than its default is a message held for more
-	// than longestHold seconds.
+	// This file finds messages in the old cluster that are older than their queue's message-ttl, and so are affected by a move. An overdue
+	// message is held by a consumer, and expires when it is requeued. An ageless message arrived before the policy was set, and would get
+	// the time to live by moving.
+	//
+	// RabbitMQ samples a queue every sampleSeconds. With its default consumer_timeout, no consumer holds a message for more than
+	// longestHold seconds.
 	sampleSeconds = 5
 	longestHold   = 1800
 	// overdueAtOnce is how many queues are asked for their samples at a time.
 	overdueAtOnce = 8
 )
 
-// recentDeliveries are RabbitMQ's statistics of a queue. The samples are totals, the newest first.
+// recentDeliveries are RabbitMQ's statistics of a queue. The samples are running totals, the newest first.
 type recentDeliveries struct {
 	Held  uint64 `json:"messages_unacknowledged"`
 	Stats struct {
@@ -44,7 +48,8 @@ func (s sampled) growth() uint64 {
 	return s.Samples[0].Sample - min(s.Samples[0].Sample, s.Samples[len(s.Samples)-1].Sample)
 }
 
-// lasting is how many messages have been ready throughout the samples, in a queue that has only grown by its publishes.
+// lasting returns how many messages have been ready throughout the samples. It returns 0 unless the queue has delivered nothing and has
+// grown only by publishes.
 func (d recentDeliveries) lasting() uint64 {
 	lengths := d.Ready.Samples
 	neverShorter := slices.IsSortedFunc(lengths, func(a, b sample) int { return cmp.Compare(b.Sample, a.Sample) })
@@ -55,7 +60,8 @@ func (d recentDeliveries) lasting() uint64 {
 	return min(lengths[len(lengths)-1].Sample, lengths[0].Sample-min(lengths[0].Sample, arrived))
 }
 
-// expiresByPolicy says whether a queue that drops old messages may have some from before that rule.
+// expiresByPolicy reports whether a queue drops old messages because of a policy, so that it may hold messages from before the policy was
+// set.
 func (q queue) expiresByPolicy() bool {
 	return q.expires() && slices.ContainsFunc(q.Policy, func(a info.Argument) bool { return a.Name == "message-ttl" })
 }
@@ -63,7 +69,7 @@ func (q queue) expiresByPolicy() bool {
 // outlived reports whether a message's age is surely above a time to live. The age is known only within a second or 2 %.
 func outlived(ageSeconds int64, ttlMillis int) bool { return (ageSeconds-1)*980 > int64(ttlMillis) }
 
-// earlier is how many of the held messages were delivered before the oldest sample, at least.
+// earlier returns a lower bound for the unacknowledged messages that were delivered before the oldest sample.
 func (d recentDeliveries) earlier() uint64 {
 	samples := d.Stats.Details.Samples
 	if len(samples) == 0 {
@@ -73,8 +79,9 @@ func (d recentDeliveries) earlier() uint64 {
 	return d.Held - min(d.Held, since)
 }
 
-// countOverdue finds messages that consumers have held for longer than their queue's message-ttl. RabbitMQ tells no message's age,
-// but a queue that has more outstanding than it has delivered in that time must have such messages. It finds the ageless ones likewise.
+// countOverdue sets overdue and ageless in the queues. RabbitMQ does not report a message's age. But if a queue has more unacknowledged
+// messages than it has delivered within its message-ttl, the rest must be overdue. Ageless messages are inferred likewise from the queue's
+// length.
 func (o old) countOverdue(ctx context.Context, all []queue) {
 	var asking errgroup.Group
 	asking.SetLimit(overdueAtOnce)

@@ -24,7 +24,8 @@ type listedPolicy struct {
 	Definition    info.Arguments
 }
 
-// policies are those of a virtual host in one cluster. They tell the limits of a queue before it exists there.
+// policies are the policies of a virtual host in one cluster. They are used to predict the limits that a queue will have there before it is
+// declared.
 type policies struct{ user, operator []listedPolicy }
 
 func (o old) policies(ctx context.Context) (p policies, err error) {
@@ -52,8 +53,8 @@ func (h here) policies(ctx context.Context) (p policies, err error) {
 	return p, err
 }
 
-// refreshed returns Warren's policies as they will be when theirs, the old cluster's, have been imported again. imported
-// lists what the last import brought.
+// refreshed returns Warren's policies as they will be after the next import. theirs are the old cluster's policies, and imported lists the
+// definitions of the last import.
 func (p policies) refreshed(theirs policies, imported map[string]string) policies {
 	join := func(kind string, ours, theirs []listedPolicy) []listedPolicy {
 		return slices.Concat(theirs, except(ours, func(l listedPolicy) bool {
@@ -83,7 +84,7 @@ func ranked(all []listedPolicy, anyOfEqual bool) func(name string, fits func(lis
 	})
 	matchers := make([]*policy.Matcher, len(all))
 	for i, l := range all {
-		matchers[i], _ = policy.StoredMatcher(l.Pattern) // matches takes nil
+		matchers[i], _ = policy.StoredMatcher(l.Pattern) // a nil matcher is allowed; see matches
 	}
 	return func(name string, fits func(listedPolicy) bool) (chosen []listedPolicy) {
 		for i, l := range all {
@@ -114,8 +115,8 @@ func chooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
 	}
 }
 
-// worstOf takes the joined definitions of several policies, of which a queue gets any one. Nothing that keeps messages can be relied on,
-// nor that a policy replaces the limit of an argument.
+// worstOf returns the worst case for a queue that may get any one of several policies, whose definitions are concatenated. It removes the
+// settings that would preserve messages, and keeps the limits of the queue's arguments even where a policy would replace them.
 func worstOf(definitions info.Arguments, q queue) info.Arguments {
 	worst := except(definitions, func(a info.Argument) bool {
 		return a.Name == deadLetterKey || a.Name == "overflow" && (q.Type != quorum || a.Value.Text == rejectPublish)

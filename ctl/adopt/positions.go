@@ -15,7 +15,8 @@ import (
 	"warren/metadata/state"
 )
 
-// How far a shovel of RabbitMQ has come is known only to its process (adoption.md, Shovels).
+// This file decides where a shovel that reads a stream resumes when it moves to the other cluster. In RabbitMQ, only the shovel's process
+// knows its position, so the position cannot be copied (adoption.md, Shovels).
 
 // shovel returns the settings of a link that is a shovel.
 func (l link) shovel() (s parameter.Shovel, ok bool) {
@@ -26,19 +27,19 @@ func (l link) shovel() (s parameter.Shovel, ok bool) {
 	return s, err == nil // the import reports what cannot be read
 }
 
-// counts reports whether a link is a shovel that ends after so many messages.
+// counts reports whether a link is a shovel that ends after a number of messages.
 func (l link) counts() bool {
 	s, ok := l.shovel()
 	return ok && (s.Count > 0 || s.WholeQueue)
 }
 
-// streamShovels names the shovels whose source is a stream, or cannot be asked.
+// streamShovels names the shovels whose source is a stream, or whose source cannot be reached to find out.
 func streamShovels(ctx context.Context, home side, links []link) []string {
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
 	found := make([]string, len(links))
 	var asking errgroup.Group
-	asking.SetLimit(lanes)
+	asking.SetLimit(parallelQueues)
 	for i, l := range links {
 		s, ok := l.shovel()
 		if !ok || s.Source.Queue == nil {
@@ -53,11 +54,12 @@ func streamShovels(ctx context.Context, home side, links []link) []string {
 			return nil
 		})
 	}
-	_ = asking.Wait() // none fails
+	_ = asking.Wait() // the goroutines return no errors
 	return slices.DeleteFunc(found, func(name string) bool { return name == "" })
 }
 
-// readsStream reports whether a shovel's source queue is a stream. It asks the home, or the broker that the shovel names.
+// readsStream reports whether a shovel's source queue is a stream. It asks home, the serving cluster, or the remote broker that the shovel
+// names.
 func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, error) {
 	if _, named := s.ConsumerArgs[stream.OffsetHeader]; named {
 		return true, nil
@@ -95,15 +97,15 @@ func (o old) outward() bridge.Dialer { return o.dialer }
 
 func (h here) outward() bridge.Dialer { return h.dialer() }
 
-// resumed returns a shovel as the old cluster is to get it. RabbitMQ would start one from a stream at the stream's end,
-// so it is told where to begin. start is nil if the shovel stays as it is.
+// resumed returns the definition of a shovel for the move back to the old cluster. RabbitMQ would start reading a stream at its end, so the
+// definition gets a start offset, which is also returned. start is nil if the definition is unchanged.
 func (s *Service) resumed(ctx context.Context, r record, l link) (_ link, start any) {
 	settings, ok := l.shovel()
 	if !ok || settings.Source.Queue == nil {
 		return l, nil
 	}
 	if own, named := settings.ConsumerArgs[stream.OffsetHeader]; named && own != "next" && own != "last" {
-		return l, nil // it begins where it began in Warren
+		return l, nil // its own offset makes it begin where it began in Warren
 	}
 	var at *state.Position
 	s.View(func(st *state.State) {
@@ -119,7 +121,7 @@ func (s *Service) resumed(ctx context.Context, r record, l link) (_ link, start 
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
 	start = "first"
-	if *at == state.UnknownPosition(*settings.Source.Queue) { // other queues have that mark, too
+	if *at == state.UnknownPosition(*settings.Source.Queue) { // shovels from ordinary queues have this mark too
 		if is, err := readsStream(ctx, s.here(r), settings); err == nil && !is {
 			return l, nil
 		}
@@ -127,7 +129,7 @@ func (s *Service) resumed(ctx context.Context, r record, l link) (_ link, start 
 		start = at.Next
 	}
 	var value, arguments map[string]json.RawMessage
-	_ = json.Unmarshal(l.Value, &value) // it was read as a shovel
+	_ = json.Unmarshal(l.Value, &value) // it has been parsed as a shovel above
 	_ = json.Unmarshal(value[consumerArguments], &arguments)
 	if arguments == nil {
 		arguments = map[string]json.RawMessage{}
@@ -161,9 +163,9 @@ func (s *Service) sameOffsets(ctx context.Context, r record, settings parameter.
 	return marks[0] == marks[1]
 }
 
-// markShovels sets the positions of the imported shovels to unknown, before Warren runs them. A shovel from a stream then
-// begins at the stream's first message instead of its end, and skips nothing. A position from an earlier time in Warren may
-// be of another source.
+// markShovels sets the positions of the imported shovels to unknown before Warren runs them. A shovel from a stream then begins at the
+// stream's first message instead of its end, and skips nothing. A position left from an earlier run in Warren is overwritten, because it
+// may refer to another source.
 func (s *Service) markShovels(ctx context.Context, r record) error {
 	var marks []*state.ReplaceParameter
 	s.View(func(st *state.State) {

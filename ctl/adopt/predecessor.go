@@ -11,23 +11,24 @@ import (
 	"warren/metadata/parameter"
 )
 
-// A mover that was declared down may hold messages of the old cluster without having a consumer there: it cancels that
-// before it ends. They come back only with the end of its connection, and later messages must not be moved before them.
+// A mover (the node that moves a virtual host's messages) that was declared down may still hold unacknowledged messages of the old cluster.
+// No consumer shows that, because the mover cancels its consumer before it ends. The messages are requeued only when its connection closes,
+// so the next mover waits for that, to keep their order.
 
-// lastWork is how long after the takeover such a mover may go on, or wake up, before its silence begins to count.
-const lastWork = 20 * time.Second
+// predecessorGrace is how long after the takeover the previous mover may still run, or wake up, before its connection's timeout begins to count.
+const predecessorGrace = 20 * time.Second
 
 var errPredecessor = errors.New("the previous worker fell silent, and the old cluster still has its connection")
 
-// predecessorGone refuses while a mover that was declared down may hold messages of the source.
+// predecessorGone returns errPredecessor while a mover that was declared down may hold messages of the source.
 func (j *job) predecessorGone(ctx context.Context, r record, from side) error {
 	source, isOld := from.(old)
 	takesMessages := r.Phase == parameter.Copying || r.Phase == parameter.Cutting
 	if j.takenOver.IsZero() || !isOld || !takesMessages {
 		return nil
 	}
-	lost := bridge.LostConnection{At: j.takenOver, Grace: lastWork}
-	addresses := pick(source.record.URIs, func(text string) (parameter.URI, bool) { // it may have used any of them
+	lost := bridge.LostConnection{At: j.takenOver, Grace: predecessorGrace}
+	addresses := pick(source.record.URIs, func(text string) (parameter.URI, bool) { // the previous mover may have used any address
 		u, err := parameter.ParseURI(text)
 		return u, err == nil
 	})
@@ -42,8 +43,8 @@ func (j *job) predecessorGone(ctx context.Context, r record, from side) error {
 	return nil
 }
 
-// hasMover reports whether the old cluster has a connection that may be of a mover on a node that is down. Without
-// statistics only its user tells.
+// hasMover reports whether the old cluster has a connection that may belong to a mover on a node that is down. Without statistics, such a
+// connection can be recognised only by its user.
 func (o old) hasMover(ctx context.Context) (bool, error) {
 	all, err := o.clients(ctx)
 	user, _ := o.firstURI().Credentials()

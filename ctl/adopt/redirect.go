@@ -11,8 +11,9 @@ import (
 
 const maxRedirects = 10
 
-// followRedirect is the http.Client's CheckRedirect. After 301, 302 and 303 the client would repeat a change as a GET, which
-// succeeds and changes nothing. So a change keeps its method and its body, if the new address is that of the same object.
+// followRedirect is the CheckRedirect function of the client for RabbitMQ's HTTP API. After 301, 302 and 303, net/http would repeat a
+// modifying request as a GET, which succeeds and changes nothing. So followRedirect restores the method and the body, provided that the new
+// address names the same object.
 func followRedirect(next *http.Request, before []*http.Request) error {
 	first := before[0]
 	if len(before) >= maxRedirects {

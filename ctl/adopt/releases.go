@@ -9,13 +9,13 @@ import (
 	"warren/metadata/parameter"
 )
 
-// Warren's queues behave as those of RabbitMQ 3.13, and its AMQP 1.0 as that of RabbitMQ 4. What the old cluster's release does
-// otherwise stands in no definition, so no import can bring it along.
+// Warren's queues behave as those of RabbitMQ 3.13, and its AMQP 1.0 as that of RabbitMQ 4. Where the old cluster's release behaves
+// differently, no definition says so, and an import cannot preserve the behaviour. This file warns the operator of those differences.
 
-// defaultDeliveryLimit is that of RabbitMQ 4's quorum queues.
+// defaultDeliveryLimit is the delivery limit of RabbitMQ 4's quorum queues if none is set.
 const defaultDeliveryLimit = 20
 
-// release is a version of RabbitMQ, such as "4.2.5". One that cannot be read is before all others.
+// release is a version of RabbitMQ, such as "4.2.5". A version that cannot be parsed counts as older than all others.
 type release string
 
 // since reports whether the release is this version or a later one.
@@ -30,7 +30,7 @@ func (o old) release(ctx context.Context) (release, error) {
 	return v.Release, err
 }
 
-// deliveryLimit is the one that a quorum queue has in this release.
+// deliveryLimit returns the delivery limit that a quorum queue has in this release.
 func (r release) deliveryLimit(q queue) (n int, limited bool) {
 	if r.since(4, 0) && !q.has("delivery-limit") {
 		return defaultDeliveryLimit, true

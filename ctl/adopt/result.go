@@ -13,28 +13,31 @@ import (
 	"warren/metadata/parameter"
 )
 
-// Each queue of a move ends as verified, short by a number, or not verifiable (adoption.md, Results).
+// After a move, each queue is either verified, short of some messages, or not verifiable (adoption.md, Results). This file computes these
+// results, and keeps them across changes of the worker (the node that moves the messages) and across moves, until an operator has seen
+// them.
 
-// result is that of a queue which is not verified.
+// result is the outcome of a move for a queue that is not verified.
 type result = parameter.QueueResult
 
 const (
-	// storedResults is how many results the record has at most.
+	// storedResults is the most results that the adoption's record stores.
 	storedResults = 100
-	// beforeThisMove marks what a report says about a move that was reversed, and so has printed none.
+	// beforeThisMove labels the results of a previous move that was reversed before it printed a report.
 	beforeThisMove = "in the move before this one"
 )
 
 // sourceLosses are the messages of a queue that its source has lost during the move.
 type sourceLosses struct {
-	lostBefore   *uint64 // the source's own count of losses when the move first read it; nil: it has not
+	lostBefore   *uint64 // the source's count of lost messages when the move first read it; nil before that
 	damaged      uint64  // by how much that count has grown
-	spent        uint64  // given back with no delivery left, so the source has dropped them
-	perhapsSpent bool    // such messages may have gone back unseen: unread, or from the worker before this one
-	expired      bool    // the queue has gone, while messages may have waited in it
+	spent        uint64  // requeued at their delivery limit, so that the source dropped them
+	perhapsSpent bool    // messages may have been dropped at the limit unnoticed: in flight, or held by the previous worker
+	expired      bool    // the queue has vanished, possibly with messages
 }
 
-// followLosses notes what the source has lost since the move began. Its count falls when a copy brings messages back.
+// followLosses updates how many messages the source has lost since the move began. The source's count falls when a returning copy restores
+// messages.
 func (t *tally) followLosses() {
 	if t.uncounted {
 		return
@@ -97,8 +100,7 @@ func (l *Ledger) interrupted(name string) bool {
 	return l.inherited != nil && (l.inherited.Phase == parameter.Cutting || slices.Contains(l.inherited.Withheld, name))
 }
 
-// pastResults are the results of earlier workers, and of earlier moves whose reports nobody has seen. The caller holds
-// l.mu.
+// pastResults returns the results of earlier workers, and of earlier moves whose reports no operator has seen. The caller holds l.mu.
 func (l *Ledger) pastResults() (all []result) {
 	if l.former != nil {
 		l.former.locked(func() { all = asFormer(l.former.ownResults()) })
@@ -111,7 +113,7 @@ func asFormer(all []result) []result {
 	return pick(all, func(r result) (result, bool) { r.Former = true; return r, true })
 }
 
-// keepUnshown hands the results on to the next move, unless an operator has got them. The caller holds l.mu.
+// keepUnshown carries the results over to the next move, unless an operator has received them. The caller holds l.mu.
 func (l *Ledger) keepUnshown(nextIsSweep bool) {
 	if l.shown {
 		l.earlier, l.former, l.uncounted, l.shown = nil, nil, false, false
@@ -124,7 +126,8 @@ func (l *Ledger) keepUnshown(nextIsSweep bool) {
 	l.earlier, l.former, l.uncounted = bounded(asFormer(l.pastResults())), former, nextIsSweep && !l.sweeping
 }
 
-// countFormer counts the destination of a move that was dropped before its cutover, before the sweep empties that.
+// countFormer checks the arrivals of a previous move that was abandoned before its cutover. It must run before the sweep moves those
+// messages back.
 func (c *carrier) countFormer(ctx context.Context) error {
 	outward, due := &carrier{from: c.to, to: c.from, shards: c.shards, now: c.now}, false
 	c.ledger.locked(func() { outward.ledger, due = c.ledger.former, c.ledger.uncounted })
@@ -137,7 +140,8 @@ func (c *carrier) countFormer(ctx context.Context) error {
 	return err
 }
 
-// bounded puts the results first that fail a command, and sums up those beyond storedResults with all their risks.
+// bounded sorts the results so that those with risks, which fail the operator's command, come first. It merges the results beyond
+// storedResults into one that has all their risks.
 func bounded(all []result) []result {
 	slices.SortStableFunc(all, func(a, b result) int { return cmp.Compare(b.Risks, a.Risks) })
 	if len(all) <= storedResults {
@@ -150,8 +154,8 @@ func bounded(all []result) []result {
 	return append(all[:storedResults-1], sum)
 }
 
-// report returns the results as the record is to have them, and whether they differ from the stored ones. Reasons are not
-// compared: they change with each message that moves.
+// report returns the results to store in the adoption's record, and whether they differ from the stored ones. Reasons are not compared,
+// because they change with each message that moves.
 func (l *Ledger) report(stored parameter.MoveReport) (now parameter.MoveReport, differs bool) {
 	l.locked(func() {
 		if all := bounded(append(l.pastResults(), l.ownResults()...)); len(all) > 0 {
@@ -186,11 +190,11 @@ func (l *Ledger) addResults(out *admin.NodeAdoption) {
 		}
 	}
 	if len(short) > 0 {
-		out.Notes = append(out.Notes, "messages are missing at the destination: "+some(short))
+		out.Notes = append(out.Notes, "messages are missing at the destination: "+listNames(short))
 	}
 	if len(unverifiable) > 0 {
 		out.Notes = append(out.Notes, "these queues could not be counted at the destination; "+
-			"check them if a node there has failed: "+some(unverifiable))
+			"check them if a node there has failed: "+listNames(unverifiable))
 	}
 	if l.former != nil {
 		out.Notes = append(out.Notes, pick(l.former.notes, func(note string) (string, bool) {
@@ -199,7 +203,7 @@ func (l *Ledger) addResults(out *admin.NodeAdoption) {
 	}
 }
 
-// bothRisks joins two lists of risks.
+// bothRisks returns the union of two comma-separated lists of risks.
 func bothRisks(a, b string) string {
 	all := strings.Split(a, ",")
 	more := except(strings.Split(b, ","), func(risk string) bool { return slices.Contains(all, risk) })

@@ -19,10 +19,12 @@ var risks = []string{
 	"stream-shovels", "mqtt", "binding-values", "paused", "retries", "arguments",
 }
 
-// lowDeliveryLimit is the limit that a reconnect, the attempts of one mover and its death can use up together.
+// lowDeliveryLimit is the lowest delivery limit that is safe for a move. A reconnect, the attempts of one mover and that mover's failure
+// can together use up a lower one.
 const lowDeliveryLimit = 5
 
-// finding is something that a move does not carry over as it is. One with a risk can lose messages or their order.
+// finding warns of something that a move between the clusters does not preserve. If it can cost messages or their order, risk is the name
+// by which the operator must accept it. about names the queues, clients or links concerned.
 type finding struct {
 	risk, text string
 	about      []string
@@ -30,40 +32,41 @@ type finding struct {
 
 func (f finding) String() string {
 	if f.risk == "" {
-		return f.text + ": " + some(f.about)
+		return f.text + ": " + listNames(f.about)
 	}
-	return fmt.Sprintf("%s: %s (--accept %s)", f.text, some(f.about), f.risk)
+	return fmt.Sprintf("%s: %s (--accept %s)", f.text, listNames(f.about), f.risk)
 }
 
-// inventory is what the home of a virtual host has before a move.
+// inventory describes a virtual host in the cluster that serves it (its home), before a move. The findings are derived from it. "The way
+// back" is the move from Warren to the old cluster, and links are shovels and federation upstreams.
 type inventory struct {
 	stock
 	topology  topology
 	consumers []consumer
 	links     []link
-	// streamShovels are the names of those links that may read a stream.
+	// streamShovels names the shovels that may read a stream.
 	streamShovels []string
-	// stranded are the names of those that use a virtual host which cannot go back with them.
+	// stranded names the links that use a virtual host which cannot move back with them.
 	stranded []string
 	// visitors are the links of other virtual hosts that would go on using this one in the old cluster.
 	visitors []string
-	// tied are the names of its links that name a node of the old cluster, before a switch.
+	// tied names the links whose URIs point to a node of the old cluster. It is set before a switch to Warren.
 	tied []string
-	// alternates has the alternate exchange of each exchange, also one by a policy.
+	// alternates maps each exchange to its alternate exchange, from an argument or a policy.
 	alternates map[string]string
 	// losingAlternate are the exchanges whose alternate exchange the other cluster's policies change.
 	losingAlternate []string
 	// types are the exchange types of the old cluster, on the way back.
 	types []string
-	// release is that of the old cluster, in step 1 and on the way back.
+	// release is the old cluster's version. It is set when an adoption starts and on the way back.
 	release release
-	// mqttPorts are the old cluster's listeners for MQTT, in step 1.
+	// mqttPorts are the old cluster's listeners for MQTT. They are set when an adoption starts.
 	mqttPorts []string
 	// tables are Warren's tables of MQTT that may have rows, on the way back.
 	tables []string
-	// displaced are the limited streams that have messages of their own in the other cluster.
+	// displaced names the streams with retention that have messages which exist only in the other cluster.
 	displaced []string
-	// there are its queues as the other cluster will have them.
+	// there holds the queues as the other cluster will have them. back is true on the way back.
 	there []queue
 	back  bool
 }
@@ -80,7 +83,8 @@ func survey(ctx context.Context, home side, has stock) (e inventory, err error) 
 	if warren, isHere := home.(here); isHere && err == nil {
 		e.tables, err = warren.tablesWith(ctx, func(q info.Queue) uint64 { return q.Messages })
 	}
-	if o, isOld := home.(old); isOld && err == nil { // what such a queue holds decides on the risks of its siblings
+	// whether a quorum queue behind a hash exchange is empty decides the risks for the other shards
+	if o, isOld := home.(old); isOld && err == nil {
 		shards := e.topology.shards()
 		o.recountEmpty(ctx, e.queues, func(q queue) bool {
 			hashes, _ := shards.hashesOf(q.Name)
@@ -100,7 +104,7 @@ func (e inventory) findings() (all []finding) {
 		}
 	}
 	queues := func(f func(queue) bool) []string { return names(e.queues, f) }
-	ahead, moving, shards := long(e.queues), queues(queue.moves), e.topology.shards()
+	ahead, moving, shards := longQueues(e.queues), queues(queue.moves), e.topology.shards()
 	temporary := func(q queue) bool { return q.Exclusive || q.AutoDelete }
 	add("temporary-queues", "exclusive and auto-delete queues do not move, and their messages are lost",
 		queues(func(q queue) bool { return temporary(q) && q.mayHold() }))
@@ -209,8 +213,8 @@ func (e inventory) speaking(protocols ...string) []string {
 	return pick(e.clients, func(c client) (string, bool) { return c.label() + " (" + c.Protocol + ")", c.speaks(protocols...) })
 }
 
-// fateOfClients says what a move means for the clients of a protocol that Warren cannot pass through. kept names what they
-// find afterwards.
+// fateOfClients returns the warning for clients of a protocol that Warren cannot pass through. kept names what the clients will find in
+// Warren after the switch.
 func (e inventory) fateOfClients(protocol, kept string) string {
 	if e.back {
 		return protocol + " clients are closed and cannot be passed through; point them to the old cluster afterwards"
@@ -247,17 +251,17 @@ func (e inventory) exchanges(f func(name, kind string) bool) (out []string) {
 	return out
 }
 
-// fromExchange reports whether a link may have its messages wait in a queue of its own, which goes with it.
+// fromExchange reports whether a link may buffer its messages in a queue of its own, which is deleted with the link.
 func (e inventory) fromExchange(l link) bool {
 	var settings map[string]any
-	_ = json.Unmarshal(l.Value, &settings) // a set of upstreams is no object, and runs nothing
+	_ = json.Unmarshal(l.Value, &settings) // an upstream set is not a JSON object, and runs nothing
 	if l.Component == parameter.ComponentUpstream {
 		return settings["resource-cleanup-mode"] != "never" && e.topology.hasExchangePolicy
 	}
 	return settings["src-exchange"] != nil
 }
 
-// accepted refuses a move whose risks the operator has not named.
+// accepted returns an error that lists the risks of the move which the operator has not accepted.
 func (e inventory) accepted(accept []string) error {
 	var lines, missing []string
 	for _, f := range e.findings() {
@@ -272,22 +276,22 @@ func (e inventory) accepted(accept []string) error {
 		strings.Join(lines, "\n  "), strings.Join(slices.Concat(accept, missing), ","))
 }
 
-// streamsFit refuses a move of a stream whose name the other cluster has given to another type of queue. It could never
-// be compared with that, so the move would not end.
+// streamsFit refuses a move if a name belongs to a stream in one cluster and to another type of queue in the other. The two could never be
+// compared, so the move would not end.
 func (e inventory) streamsFit() error {
 	emptied := names(e.queues, queue.moves)
 	if unfit := names(e.there, func(q queue) bool { return e.back && q.isStream() && slices.Contains(emptied, q.Name) }); len(unfit) > 0 {
-		return fmt.Errorf("these queues are streams in the old cluster; delete them there: %s", some(unfit))
+		return fmt.Errorf("these queues are streams in the old cluster; delete them there: %s", listNames(unfit))
 	}
 	streams := names(e.queues, queue.isStream)
 	unfit := names(e.there, func(q queue) bool { return !q.isStream() && slices.Contains(streams, q.Name) })
 	if len(unfit) == 0 {
 		return nil
 	}
-	return fmt.Errorf("these streams are queues of another type in the other cluster; delete them there: %s", some(unfit))
+	return fmt.Errorf("these streams are queues of another type in the other cluster; delete them there: %s", listNames(unfit))
 }
 
-// cureForReserved is what helps a queue that the old cluster cannot have.
+// cureForReserved is the advice for queues whose names the old cluster cannot declare.
 const cureForReserved = "consume their messages in Warren, or move them to a queue with another name"
 
 // namesFit refuses a way back on which messages would find no queue, because the old cluster cannot declare its name.
@@ -297,5 +301,5 @@ func (e inventory) namesFit() error {
 	if !e.back || len(unfit) == 0 {
 		return nil
 	}
-	return fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %s", cureForReserved, some(unfit))
+	return fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %s", cureForReserved, listNames(unfit))
 }

@@ -16,20 +16,22 @@ import (
 )
 
 const (
-	// lanes is how many queues are worked on at once.
-	lanes = 16
-	// lingering is how long the mover's own consumer is waited for: a quorum queue counts it until its last acknowledgements are on disk.
-	lingering = 2 * time.Second
+	// parallelQueues is how many queues are worked on at once.
+	parallelQueues = 16
+	// ownConsumerTimeout is how long the mover waits for its own consumer to disappear. A quorum queue counts a consumer until its last
+	// acknowledgements are on disk.
+	ownConsumerTimeout = 2 * time.Second
 )
 
 var errConsumers = errors.New("it still has consumers in the source cluster: point them to Warren")
 
-// eachQueue calls f for queues, several at once. A failure does not keep the others from their turn; the first is returned.
+// eachQueue calls f for the queues, several at once. A failure does not stop the other calls. The error of the first failed queue is
+// returned.
 func eachQueue(ctx context.Context, c *bridge.Connection, queues []string, f func(l *queueInspector, name string) error) error {
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	failures := make([]error, len(queues))
-	for range min(lanes, len(queues)) {
+	for range min(parallelQueues, len(queues)) {
 		wg.Go(func() {
 			l := &queueInspector{conn: c}
 			defer l.close()
@@ -59,8 +61,8 @@ func (l *queueInspector) look(name string) (q door.QueueInfo, err error) {
 	return l.ch.QueueDeclare(door.QueueDeclare{Name: name, Passive: true})
 }
 
-// verify finds out whether a quorum queue is as empty as it is said to be: RabbitMQ says that, too, when the leader is slow or away. Only the
-// leader can answer a get. A message that it gives is on the queueInspector's channel.
+// verify checks by a basic.get that a quorum queue which was reported empty is empty. RabbitMQ also reports a queue as empty while its
+// leader is slow or down, but only the leader can answer a get. A message in got is unacknowledged on the inspector's channel.
 func (l *queueInspector) verify(name string) (q door.QueueInfo, got []amqpclient.Received, err error) {
 	d, ok, err := l.ch.Get(name)
 	switch {
@@ -78,9 +80,8 @@ func (l *queueInspector) close() {
 	}
 }
 
-// each calls f for the queues, several at once, and records their failures in the ledger. It skips the queues that were
-// given up, except in a sweep, and those whose next attempt is not due. A failure counts in the result until its queue is
-// given up.
+// each calls f for the queues, several at once, and records their failures in the ledger. It skips queues whose next attempt is not due
+// and, except in a sweep, queues that were given up. A queue's failure is returned until the queue is given up.
 func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *queueInspector, name string) error) error {
 	return eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error {
 		t := c.ledger.tally(name)
@@ -91,7 +92,7 @@ func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []st
 			return t.problem
 		}
 		err := f(l, name)
-		// A cluster that is away is not the queue's fault, but an attempt that gave messages back counts whatever its cause.
+		// A lost connection does not count against the queue, unless the attempt has requeued messages.
 		blameless := !errors.As(err, new(attemptError)) && (c.from.Err() != nil || c.to.Err() != nil)
 		if err == nil || errors.Is(ctx.Err(), context.Canceled) || blameless {
 			return err
@@ -103,8 +104,8 @@ func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []st
 	})
 }
 
-// round moves what the queues hold now, and returns how many messages it found in those that are not given up. With verify, it takes no
-// quorum queue's word for being empty.
+// round moves the messages that the queues hold now to the other cluster. It returns how many it found in the queues that are not given up.
+// With verify, it checks each quorum queue that is reported empty.
 func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int64, error) {
 	var found atomic.Int64
 	err := c.each(ctx, c.from, queues, func(l *queueInspector, name string) error {
@@ -119,7 +120,7 @@ func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int6
 // set out to move, and fails while the queue has another consumer.
 func (c *carrier) visit(ctx context.Context, l *queueInspector, name string, verify bool) (found int, err error) {
 	q, err := l.look(name)
-	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering &&
+	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < ownConsumerTimeout &&
 		retry.Sleep(ctx, pollInterval/5) {
 		q, err = l.look(name)
 	}
@@ -132,7 +133,8 @@ func (c *carrier) visit(ctx context.Context, l *queueInspector, name string, ver
 	}
 	c.ledger.counted(name, q.Messages)
 	t := c.ledger.update(name, func(t *tally) { t.swept = c.sweeping })
-	if q.Consumers > 0 { // it may hold older messages than the ready ones; so does the mover of a dead node, until the source has noticed
+	// A consumer may hold messages that are older than the ready ones. So may the mover of a dead node, until the source notices.
+	if q.Consumers > 0 {
 		return 0, errConsumers
 	}
 	t = c.inherit(t)
@@ -144,7 +146,7 @@ func (c *carrier) visit(ctx context.Context, l *queueInspector, name string, ver
 		return 0, err
 	}
 	defer c.ledger.update(name, func(t *tally) { t.carried = time.Now() })
-	defer l.close() // the source takes back what has not been moved
+	defer l.close() // closing requeues the messages that were not moved
 	if err := c.awaitConfirms(ctx, t); err != nil {
 		return 0, err
 	}
@@ -154,8 +156,8 @@ func (c *carrier) visit(ctx context.Context, l *queueInspector, name string, ver
 	return found, err
 }
 
-// allowance is how many of a queue's messages may be taken now without having to give them back. That is all of them
-// normally, none for a halted queue, and only as many as fit if the destination was found full.
+// allowance returns how many of a queue's messages can be consumed now without having to requeue them. That is normally all of them, none
+// for a halted queue, and only as many as fit if the destination was found full.
 func (c *carrier) allowance(t tally) (int, error) {
 	switch {
 	case !t.halted && (t.capacity == 0 || t.attempts > 0):
@@ -172,7 +174,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 	errSource := c.each(ctx, c.from, queues, func(l *queueInspector, name string) error {
 		q, err := l.look(name)
 		if t := c.ledger.tally(name); err == nil && t.Type == quorum && t.uncounted && q.Messages+q.Consumers == 0 {
-			q, _, err = l.verify(name) // without a leader, each cut would close the clients and then fail at this
+			q, _, err = l.verify(name) // if the queue has no leader, fail now, before a cutover closes the clients
 			l.close()
 		}
 		if err == nil {
@@ -183,7 +185,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *queueInspector, name string) error {
 		_, err := l.look(name)
 		if t := c.ledger.tally(name); amqpclient.Refused(err, door.NotFound) && t.reserved() && t.left == 0 && !c.to.URI.Local {
-			return nil // it stays behind, and nothing is to be moved
+			return nil // the old cluster cannot have this queue, and it is empty
 		}
 		return err
 	}))

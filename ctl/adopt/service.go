@@ -23,7 +23,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Service adopts virtual hosts on one node. No field may be left out. Its methods may be called from any goroutine.
+// Service carries out an operator's requests to adopt virtual hosts from an old cluster (RabbitMQ), on one node. All exported fields must
+// be set. Its methods may be called from any goroutine.
 type Service struct {
 	Self    string
 	Log     *slog.Logger
@@ -32,21 +33,21 @@ type Service struct {
 	Propose func(context.Context, state.Command) (state.Result, error)
 	// Now is the cluster's real time.
 	Now func() time.Time
-	// Node is a node of this cluster, also this one.
+	// Node returns a node of this cluster by name, which may be this node.
 	Node func(name string) admin.Node
-	// Import checks definitions and, unless something is refused, has them executed with more commands as one change.
+	// Import checks definitions and, unless one is refused, applies them together with the commands in more as one change.
 	Import func(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options, more ...state.Command) (check.Result, error)
 
-	last     answered
+	last     lastWorking
 	searches searches
 }
 
-// record is one version of a virtual host's adoption.
+// record is one version of the runtime parameter that holds the state of a virtual host's adoption.
 type record struct {
 	parameter.Adoption
 	vhost         string
 	version, term uint64
-	// settingsOnly: a move is under way, so an import takes only what followsDuringMove.
+	// settingsOnly is true while a move is under way. An import then takes only the definitions that followsDuringMove selects.
 	settingsOnly bool
 }
 
@@ -108,10 +109,10 @@ func (s *Service) sides(r record) (home, other side) {
 	return s.old(r), s.here(r)
 }
 
-// statusLimit is how long a status waits for other nodes, and for the old cluster.
+// statusLimit is how long a status request waits for other nodes and for the old cluster.
 const statusLimit = 10 * time.Second
 
-// List answers admin.ListAdoptions. What cannot be found out is a Problem of its row.
+// List answers admin.ListAdoptions. If the status of an adoption cannot be determined, its row has a Problem.
 func (s *Service) List(ctx context.Context, q admin.AdoptionQuery) ([]info.Adoption, error) {
 	var all []*state.Parameter
 	s.View(func(st *state.State) { all = st.AllParameters() })
@@ -122,14 +123,14 @@ func (s *Service) List(ctx context.Context, q admin.AdoptionQuery) ([]info.Adopt
 	defer cancel()
 	out := make([]info.Adoption, len(all))
 	var g errgroup.Group
-	g.SetLimit(lanes)
+	g.SetLimit(parallelQueues)
 	for i, p := range all {
 		g.Go(func() (err error) { out[i], err = s.status(ctx, p, q.Census); return err })
 	}
 	return out, g.Wait()
 }
 
-// Describe is an adoption without a census, from its record and the answer of its mover.
+// Describe builds the status of an adoption from its record and the answer of its mover, without counting clients and messages.
 func Describe(p *state.Parameter, a parameter.Adoption, mover admin.NodeAdoption) info.Adoption {
 	return info.Adoption{
 		VHost: p.Vhost, Home: record{Adoption: a}.home(), Phase: string(a.Phase), Node: p.Runner.Node, Withheld: len(a.Withheld),
@@ -153,7 +154,7 @@ func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (
 		theirs, errOld := takeStock(ctx, s.old(r))
 		out.Warren, out.Old, err = ours.Census, theirs.Census, cmp.Or(err, errHere, errOld)
 		if uncounted := slices.Concat(theirs.uncounted(), ours.uncounted()); err == nil && len(uncounted) > 0 {
-			err = fmt.Errorf("%s: %s", uncountedQueues, some(uncounted))
+			err = fmt.Errorf("%s: %s", uncountedQueues, listNames(uncounted))
 		}
 	}
 	if err != nil && out.Problem == "" {
@@ -203,8 +204,8 @@ func (s *Service) Move(ctx context.Context, c admin.AdoptionChange) (report admi
 	return report, err
 }
 
-// move handles a request to switch or to go back. Depending on the record, it begins a move, forces the home to change,
-// calls off a move in the other direction, or has the mover retry its stuck queues if the home is right already.
+// move handles a request to switch to Warren or to go back. Depending on the record, it begins a move, forces the change of the serving
+// cluster, or cancels a move in the other direction. If the requested cluster serves already, it has the mover retry its stuck queues.
 func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admin.ImportReport, err error) {
 	for _, name := range c.Accept {
 		if !slices.Contains(risks, name) {
@@ -242,8 +243,8 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 	return report, err
 }
 
-// alignIfPossible comes before a forced move, which has no phase that copies the topology. Without it, new queues would neither get what is
-// published after the move, nor their backlog. The old cluster may well be down, so a failure is only reported.
+// alignIfPossible copies the topology before a forced move, which has no phase that does so. Otherwise new queues would get neither their
+// backlog nor later publishes. The old cluster may well be down, so a failure is only reported.
 func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.ImportReport) {
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
@@ -264,7 +265,7 @@ func (s *Service) alignIfPossible(ctx context.Context, r record) (report admin.I
 	return report
 }
 
-// begin starts a move unless clients are left, or it has a risk that is not accepted.
+// begin starts a move, unless clients still use the old cluster or the operator has not accepted all risks.
 func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (report admin.ImportReport, err error) {
 	var settings []entry
 	if c.Back {
@@ -300,7 +301,7 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 // statisticsLag is how old RabbitMQ's statistics may be.
 const statisticsLag = 6 * time.Second
 
-// noClients refuses while clients use the old cluster directly; with ignore, only while they consume from a queue that moves.
+// noClients returns an error if clients use the old cluster directly. With ignore, only clients that consume from a moving queue count.
 func (o old) noClients(ctx context.Context, ignore bool) (stock, error) {
 	theirs, err := takeStock(ctx, o)
 	if err == nil && ignore {
@@ -319,7 +320,7 @@ func (o old) noClients(ctx context.Context, ignore bool) (stock, error) {
 	return theirs, err
 }
 
-// notSealed refuses to bring messages into a cluster that its clients have left for another site.
+// notSealed returns an error if this cluster is sealed, because its clients have left for another site and would not get adopted messages.
 func (s *Service) notSealed() (err error) {
 	s.View(func(st *state.State) {
 		if seal := st.Seal(); seal.Set() {
@@ -329,8 +330,9 @@ func (s *Service) notSealed() (err error) {
 	return err
 }
 
-// noRestore refuses to make the old cluster a home while a restore is unfinished. The mover would carry its messages on to queues whose
-// limits it does not see. A restore's record does not say which virtual hosts it fills.
+// noRestore returns an error while a restore is unfinished, so that no virtual host is handed to the old cluster then. The mover would pass
+// the restored messages on to queues whose limits the restore does not see. The check covers all virtual hosts, because a restore's record
+// does not say which ones it fills.
 func (s *Service) noRestore() (err error) {
 	s.View(func(st *state.State) {
 		for _, g := range st.Globals() {

@@ -8,16 +8,19 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// What the arguments and policies of a listed queue amount to, in either cluster.
+// rejectPublish is the value of "overflow" with which a full queue refuses messages.
+//
+// This file works out a queue's effective settings from its arguments and policies, for either cluster.
 
 const rejectPublish = "reject-publish"
 
-// policyFirst says whether a policy replaces the argument for a key. Otherwise the smaller limit counts, or the argument's text.
+// policyFirst reports whether a policy overrides the queue's argument for a key. Otherwise the smaller of two limits applies, and of two
+// texts the argument.
 func (q queue) policyFirst(key string) bool {
 	return q.isStream() || q.Type == quorum && (key == "overflow" || key == "expires")
 }
 
-// values are the argument and the policy entries that count for a key such as "max-length", the argument first.
+// values returns the argument and the policy entries that apply for a key such as "max-length", the argument first.
 func (q queue) values(key string) (all info.Arguments) {
 	all = except(q.Policy, func(a info.Argument) bool { return a.Name != key })
 	if len(all) > 0 && q.policyFirst(key) {
@@ -26,7 +29,7 @@ func (q queue) values(key string) (all info.Arguments) {
 	return append(except(q.Arguments, func(a info.Argument) bool { return a.Name != "x-"+key }), all...)
 }
 
-// setting is the text of the value that counts for a key; "" if there is none.
+// setting returns the effective text value of a key, or "" if it is not set.
 func (q queue) setting(key string) string {
 	if all := q.values(key); len(all) > 0 {
 		return all[0].Value.Text
@@ -34,27 +37,28 @@ func (q queue) setting(key string) string {
 	return ""
 }
 
-// rejects says whether the queue refuses messages when it is full; dropsHead, whether it drops its oldest.
+// rejects reports whether the queue has a length limit and refuses messages when it is full.
 func (q queue) rejects() bool {
 	overflow := q.setting("overflow")
-	if q.inOld && q.Type == quorum && overflow != rejectPublish { // it takes reject-publish-dlx for drop-head
+	if q.inOld && q.Type == quorum && overflow != rejectPublish { // RabbitMQ's quorum queues treat reject-publish-dlx as drop-head
 		return false
 	}
 	return q.has("max-length", "max-length-bytes") && strings.HasPrefix(overflow, rejectPublish)
 }
 
+// dropsHead reports whether the queue has a length limit and drops its oldest messages when it is full.
 func (q queue) dropsHead() bool { return q.has("max-length", "max-length-bytes") && !q.rejects() }
 
-// expires says whether messages are lost when they get old. What goes to a dead letter exchange is not.
+// expires reports whether the queue loses old messages: it has a message-ttl and no dead letter exchange.
 func (q queue) expires() bool { return q.has("message-ttl") && !q.has(deadLetterKey) }
 
-// wouldDrop says whether the queue might drop messages if it held so many of its average size.
+// wouldDrop reports whether the queue might drop messages if it held the given number, at its average message size.
 func (q queue) wouldDrop(messages uint64) bool {
 	sizeUnknown := q.Bytes == 0 && q.has("max-length-bytes")
 	return q.dropsHead() && (q.uncounted || sizeUnknown || q.limits().Exceeded(q.amount(messages)))
 }
 
-// limit is the smallest number that counts for a key. A negative one sets no limit.
+// limit returns the smallest number that applies for a key. A negative number sets no limit.
 func (q queue) limit(key string) (n int, ok bool) {
 	for _, a := range q.values(key) {
 		if v := int(cmp.Or(a.Value.Int, int64(a.Value.Float))); v >= 0 && (!ok || v < n) {

@@ -9,12 +9,12 @@ import (
 	"warren/dataplane/exchange"
 )
 
-// shards knows which queues lie behind consistent-hash exchanges. The two clusters map keys to such queues differently, and RabbitMQ's
-// mapping depends on the order of its bindings, which it does not tell. So a message that came through a hash exchange goes through it again
-// in the other cluster, and waits in the queue that its key's later messages will reach.
+// shards records which queues are behind consistent-hash exchanges. The two clusters map keys to such queues differently, and RabbitMQ's
+// mapping depends on the order of its bindings, which it does not report. So a message that came through a hash exchange is published
+// through that exchange again in the other cluster, and waits in the queue that later messages with its key will reach.
 type shards struct {
 	topology topology
-	hashes   map[string]bool // true if it leads straight to queues that move, and does nothing else
+	hashes   map[string]bool // all hash exchanges; true if one leads only and directly to moving queues, so that a backlog can pass through it
 	internal map[string]bool
 	feeders  map[object][]string // the exchanges that lead to a queue or an exchange
 }
@@ -46,7 +46,8 @@ func (t topology) shards() shards {
 	return s
 }
 
-// feedingStreams are the exchanges that are bound to a stream. A queue's backlog would meet its retention there, and take its offsets.
+// feedingStreams returns the exchanges to which a stream is bound. A queue's backlog that passed through them would be subject to the
+// stream's retention, and use up its offsets.
 func (t topology) feedingStreams() map[string]bool {
 	streams, all := names(t.Queues, queue.isStream), map[string]bool{}
 	for _, b := range t.Bindings {
@@ -57,7 +58,8 @@ func (t topology) feedingStreams() map[string]bool {
 	return all
 }
 
-// towards adds to t which of its hash exchanges could divert a message at a destination, as into a queue that ends with its client.
+// towards returns t with diverting set: the exchanges that, at the destination, could route a message to a stream or to a queue that does
+// not move, such as an exclusive one.
 func (t topology) towards(ctx context.Context, destination side) (topology, error) {
 	if len(t.shards().hashes) == 0 {
 		return t, nil
@@ -80,8 +82,8 @@ func (s shards) origins(name string) map[string]bool {
 	return all
 }
 
-// hashesOf says, by the exchange that a message was published to, which hash exchange has led it to a queue. unclear are the hash exchanges
-// for which that cannot be told, because another way leads to the queue, too.
+// hashesOf maps each exchange that a message may have been published to onto the hash exchange that led the message to the queue. unclear
+// lists the hash exchanges for which this is ambiguous, because another route leads to the queue too.
 func (s shards) hashesOf(queue string) (byOrigin map[string]string, unclear []string) {
 	feeders := s.feeders[object{"queue", queue}]
 	byOrigin = map[string]string{}
@@ -115,8 +117,8 @@ func (s shards) withSiblings(queues, candidates []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(queues, siblings))))
 }
 
-// avoidLimitedNewcomers keeps a backlog out of a hash exchange to which a queue with a limit has been bound since the risks were weighed.
-// The siblings of a long queue that were there before are withheld with it.
+// avoidLimitedNewcomers stops publishing the backlog through a hash exchange if a queue with a limit has been bound to it since the risks
+// were checked. Such a queue is recognised by not being withheld, because all earlier shards of a long queue were withheld with it.
 func (c *carrier) avoidLimitedNewcomers(queues []queue, withheld []string) {
 	limited := func(q queue) bool {
 		return q.has("max-length", "max-length-bytes", "message-ttl", "expires")
@@ -136,7 +138,8 @@ func (c *carrier) avoidLimitedNewcomers(queues []queue, withheld []string) {
 	}
 }
 
-// disordered are the hash exchanges, sorted, whose waiting messages stay in the queues that they are in.
+// disordered returns the sorted hash exchanges through which waiting messages cannot be published again. Those messages keep their queue,
+// while later ones with the same key may reach another.
 func (s shards) disordered(queues []queue) []string {
 	all := map[string]bool{}
 	for _, q := range queues {
@@ -158,7 +161,8 @@ func (s shards) disordered(queues []queue) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// weakerSiblings names the queues that can get, through a hash exchange, the messages of one that would keep them longer or safer.
+// weakerSiblings names the queues that can receive, through a hash exchange, the messages of a queue that keeps them longer or on more
+// copies.
 func (s shards) weakerSiblings(queues []queue) []string {
 	holding := map[string][]queue{} // by exchange
 	for _, q := range queues {

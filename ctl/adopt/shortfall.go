@@ -10,18 +10,18 @@ import (
 	"warren/dataplane/exchange/loss"
 )
 
-// arrivals compare what was sent to a queue with what its destination holds.
+// arrivals is the part of a queue's tally that compares the messages moved with those that the destination holds.
 type arrivals struct {
-	shortfall    uint64   // moved, and not there at the last count
-	missing      uint64   // moved and not there, although the source would have kept them
-	unverifiable bool     // its length there is unknown, or can include dead letters
-	expiries     expiries // of the moved messages
-	sharded      bool     // it has been behind a hash exchange, so it may have swapped messages with other queues
-	checked      uint64   // moved, and held against the destination's limits; see checkArrivals
-	threats      string   // those of the limits that drop its messages
-	firstLength  uint64   // at the source, when this worker began to take its messages
-	taken        load     // from the source, repeats included
-	crowded      bool     // see crowds
+	shortfall    uint64   // moved, but absent from the destination at the last count
+	missing      uint64   // the part of the shortfall that the source would have kept
+	unverifiable bool     // the length at the destination is unknown, or may include dead letters
+	expiries     expiries // when the moved messages can expire
+	sharded      bool     // the queue was behind a hash exchange, so it may have swapped messages with other queues
+	checked      uint64   // moved messages that were checked against the destination's limits; see checkArrivals
+	threats      string   // the destination's settings that can drop the queue's messages
+	firstLength  uint64   // the length at the source when this worker began to consume
+	taken        load     // consumed from the source, including repeats
+	crowded      bool     // duplicates or new messages have exceeded the length limit; see crowds
 }
 
 // noteSharded remembers which of the queues are behind hash exchanges now.
@@ -33,14 +33,14 @@ func (c *carrier) noteSharded(queues []string) {
 	}
 }
 
-// noteShortfall counts the queues at the destination, and records in the ledger which hold less than was sent to them. That
-// fails the move, unless the messages may have expired or met a limit, as they would have at the source. Queues behind hash
+// noteShortfall counts the queues at the destination, and records in the ledger which hold fewer messages than were sent to them. A
+// shortfall fails the move, unless the messages may have expired or met a limit, as they would have at the source. Queues behind hash
 // exchanges are counted together.
 func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
 	alone := except(queues, func(name string) bool { t := c.ledger.tally(name); return t.sharded || t.moved == 0 })
 	sharded := names(c.ledger.queuesListed(), func(q queue) bool { return c.ledger.tally(q.Name).sharded })
 	held := c.countArrived(ctx, slices.Concat(alone, sharded))
-	c.noteLetters(held)
+	c.noteDeadLetters(held)
 	for _, name := range alone {
 		c.compareArrived(held, name)
 		c.ledger.update(name, func(t *tally) { t.crowded = t.crowds(held[name], c.to.URI.Local) })
@@ -48,8 +48,8 @@ func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
 	c.compareArrived(held, sharded...)
 }
 
-// noteLetters marks the queues whose length proves nothing, because the dead letters of others may stand in for their own messages.
-func (c *carrier) noteLetters(held map[string]uint64) {
+// noteDeadLetters marks a queue as unverifiable if dead letters from other queues could hide a shortfall in its length.
+func (c *carrier) noteDeadLetters(held map[string]uint64) {
 	e := inventory{stock: stock{queues: c.ledger.queuesListed()}, topology: c.shards.topology}
 	died := pick(e.queues, func(q queue) (loss.Arrival, bool) {
 		moved := c.ledger.tally(q.Name).moved
@@ -69,7 +69,7 @@ func (c *carrier) noteLetters(held map[string]uint64) {
 func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]uint64 {
 	var mu sync.Mutex
 	held := map[string]uint64{}
-	_ = eachQueue(ctx, c.to, queues, func(l *queueInspector, name string) error { // the account names what does not answer
+	_ = eachQueue(ctx, c.to, queues, func(l *queueInspector, name string) error { // the account reports queues that do not answer
 		q, err := l.look(name)
 		if err == nil && q.Consumers == 0 {
 			mu.Lock()
@@ -81,9 +81,8 @@ func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]
 	return held
 }
 
-// compareArrived compares what was moved of a group of queues with what they hold at the destination. A surplus in one
-// makes up for a lack in another. The rest is each queue's shortfall, which counts as missing unless expiry or a length
-// limit explains it.
+// compareArrived compares the messages moved for a group of queues with their lengths at the destination. A surplus in one queue makes up
+// for a lack in another. The rest is each queue's shortfall, which counts as missing unless expiry or a length limit explains it.
 func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 	var surplus uint64
 	for _, name := range together {
@@ -101,7 +100,7 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 			lacks := t.moved - min(t.moved, held[name])
 			elsewhere := min(lacks, surplus)
 			t.shortfall, surplus = lacks-elsewhere, surplus-elsewhere
-			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
+			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.Local // RabbitMQ reports 0 while the leader is down
 			expired := t.expiries.due()
 			missing := t.shortfall - min(t.shortfall, expired)
 			exact := !t.unverifiable && expired == 0 // only an exact count may lower an earlier one
@@ -112,20 +111,20 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 	}
 }
 
-// metLimit says whether a length limit can have dropped messages of a queue that has kept so many. That leaves it full, but how
-// many messages fill a limit of bytes is known only roughly.
+// metLimit reports whether a length limit can explain that the queue has kept only the given number of messages. Such a queue must be full,
+// but for a limit in bytes that is known only roughly.
 func (t *tally) metLimit(kept uint64) bool {
 	return t.wouldDrop(2*t.moved) && (t.has("max-length-bytes") || t.wouldDrop(kept+1))
 }
 
-// endlessLife, in milliseconds, is longer than any move.
-const endlessLife = math.MaxInt32
+// unlimitedTTL is a time to live, in milliseconds, that is longer than any move.
+const unlimitedTTL = math.MaxInt32
 
 // expiries count messages by the Unix second from which they can expire. The ledger's lock guards them, also in a copy of a tally.
 type expiries map[int64]uint64
 
-// with counts one more message with this time to live, and returns the map. Far times are rounded down by up to a tenth of
-// the life, so that the map stays small.
+// with counts one more message with this time to live, and returns the map. Distant times are rounded down by up to a tenth of the time to
+// live, so that the map stays small.
 func (e expiries) with(life time.Duration) expiries {
 	if e == nil {
 		e = expiries{}
@@ -138,7 +137,7 @@ func (e expiries) with(life time.Duration) expiries {
 	return e
 }
 
-// due is how many can have expired, also by a clock that is a little ahead.
+// due returns how many messages can have expired by now, allowing for a clock that is a little ahead.
 func (e expiries) due() (n uint64) {
 	now := time.Now().Unix()
 	for at, count := range e {

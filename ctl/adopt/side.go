@@ -10,25 +10,26 @@ import (
 	"warren/dataplane/door"
 )
 
-// side is a virtual host in one of the two clusters.
+// side is a virtual host in one of the two clusters of an adoption: here (Warren) or old (RabbitMQ).
 type side interface {
 	dial(ctx context.Context) (*bridge.Connection, error)
-	// in is another virtual host of the same cluster.
+	// in returns another virtual host of the same cluster.
 	in(vhost string) side
-	// outward reaches other brokers.
+	// outward returns a dialer for connections to other brokers.
 	outward() bridge.Dialer
 	// queues lists all queues; with figures, which takes longer, also their sizes.
 	queues(ctx context.Context, figures bool) ([]queue, error)
-	// topology is the part that moves.
+	// topology returns the exchanges, queues and bindings that move.
 	topology(ctx context.Context) (topology, error)
 	clients(ctx context.Context) ([]client, error)
 	consumers(ctx context.Context) (all []consumer, known bool, err error)
 	links(ctx context.Context) ([]link, error)
 	delays(ctx context.Context) (delays, error)
 	policies(ctx context.Context) (policies, error)
-	// exchangeTypes are those that can be declared; nil if the import is left to decide.
+	// exchangeTypes returns the types that can be declared, or nil if only an import can find that out.
 	exchangeTypes(ctx context.Context) ([]string, error)
-	// cannotHave are those exchanges and queues of t that would be refused. That they are missing does not mean that they were deleted.
+	// cannotHave returns the exchanges and queues of t that this side would refuse. Their absence here does not mean that they were
+	// deleted.
 	cannotHave(ctx context.Context, t topology) (map[object]bool, error)
 	declare(ctx context.Context, t topology) error
 	unbind(ctx context.Context, all []binding) error
@@ -38,8 +39,8 @@ type side interface {
 // mostNamed is how many clients or queues a report names.
 const mostNamed = 10
 
-// some joins names for a message, and only counts those beyond mostNamed.
-func some(all []string) string {
+// listNames joins names for a message, and only counts those beyond mostNamed.
+func listNames(all []string) string {
 	if len(all) > mostNamed {
 		return fmt.Sprintf("%s and %d more", strings.Join(all[:mostNamed], ", "), len(all)-mostNamed)
 	}
@@ -59,7 +60,8 @@ func (s stock) uncounted() []string {
 	return names(s.queues, func(q queue) bool { return q.uncounted })
 }
 
-// takeStock lists and counts a side's queues and clients. Movers and the old cluster's own links are no clients.
+// takeStock lists and counts a side's queues and clients. The connections of movers, and of the old cluster's own shovels and federation
+// links, do not count as clients.
 func takeStock(ctx context.Context, of side) (s stock, err error) {
 	if s.queues, err = of.queues(ctx, true); err != nil {
 		return s, err

@@ -62,31 +62,31 @@ func (o old) settings(ctx context.Context) (out []entry, err error) {
 		if d.Section == admin.SectionVHosts {
 			e.VHost = e.Name
 		}
-		if e.Component != "exchange-delete-in-progress" { // RabbitMQ's note to itself
+		if e.Component != "exchange-delete-in-progress" { // an internal marker of RabbitMQ
 			out = append(out, e)
 		}
 	}
 	return out, err
 }
 
-// plan brings Warren's definitions in line with the old cluster's.
+// plan lists the imports and deletions that make Warren's definitions match the old cluster's.
 type plan struct {
 	definitions []admin.Definition
 	withdrawn   []withdrawal
-	// imported are the keys that the records listed before, by virtual host.
+	// imported holds the keys of the definitions that each virtual host's adoption record listed before this plan.
 	imported map[string]map[string]string
-	// known are the keys that they list now or listed before.
+	// known holds, by virtual host, the keys that the record listed before or lists now.
 	known map[string]map[string]string
 	// users are the digests of the users among the definitions, by their keys.
 	users map[string]string
 	// permitted are the keys of the users who have permissions in the old cluster, by virtual host.
 	permitted map[string][]string
-	// strict: nothing is imported while Warren has an exchange or a queue with other properties.
+	// strict means that nothing is imported while Warren has an exchange or a queue with different properties.
 	strict bool
 }
 
-// plan covers some virtual hosts and their users; with shared, also all other users and the global parameters. It updates the records'
-// lists of what is imported.
+// plan makes a plan for the virtual hosts in of and their users. With shared, it also covers all other users and the global parameters. It
+// updates the records' lists of imported definitions.
 func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shared bool) (p plan, err error) {
 	p.imported, p.users = map[string]map[string]string{}, map[string]string{}
 	p.known, p.permitted = map[string]map[string]string{}, map[string][]string{}
@@ -118,7 +118,8 @@ func (s *Service) plan(ctx context.Context, settings []entry, of []*record, shar
 	return p, nil
 }
 
-// objects are the exchanges, queues and bindings to import, and the keys that the record is to list beside those of the settings.
+// objects returns the exchanges, queues and bindings to import, and the keys that the record is to list in addition to those of the
+// settings.
 func (s *Service) objects(ctx context.Context, r record) ([]admin.Definition, map[string]string, error) {
 	if r.settingsOnly {
 		keys := map[string]string{}
@@ -134,9 +135,9 @@ func (s *Service) objects(ctx context.Context, r record) ([]admin.Definition, ma
 	return all, t.keys(), err
 }
 
-// choose sets take[i] for each of the settings that the virtual host needs imported, and lists in now the keys of all that
-// it has from the old cluster. With shared, that includes all users and the global parameters. A user is imported again
-// only after a change in the old cluster: another virtual host may have switched, and the user been changed or deleted in
+// choose sets take[i] for each setting that must be imported for the virtual host, and adds to now the keys of all settings that the
+// virtual host has from the old cluster. With shared, those include all users and the global parameters. A user is imported again only
+// after a change in the old cluster, because another virtual host may have switched, and the user may have been changed or deleted in
 // Warren since.
 func (s *Service) choose(r record, settings []entry, shared bool, take []bool, now map[string]string) {
 	users := map[string]bool{}
@@ -164,9 +165,9 @@ func (s *Service) choose(r record, settings []entry, shared bool, take []bool, n
 	}
 }
 
-// apply carries out a plan: it deletes what is withdrawn, and then imports the definitions and writes the records as one
-// change. It does nothing if the import would be refused. What the old cluster has declared anew with other properties is
-// replaced. The second result names what Warren still has with other properties.
+// apply carries out a plan: it deletes the withdrawn definitions, and then imports the others and writes the records as one change. It does
+// nothing if the import would be refused. Objects that the old cluster has redeclared with different properties are replaced. The second
+// result names the objects whose properties still differ in Warren.
 func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Options, records []*record) (admin.ImportReport, []string, error) {
 	o.Adopted = true
 	trial, err := s.Import(ctx, p.definitions, true, o)
@@ -210,7 +211,7 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	return report, result.Differing, err
 }
 
-// Start answers admin.StartAdoption. A virtual host that has left the old cluster only gets the new addresses and options.
+// Start answers admin.StartAdoption. For a virtual host that has already switched to Warren, it only updates the addresses and options.
 func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admin.AdoptionReport, err error) {
 	err = repeatIfStale(func() (err error) { report, err = s.start(ctx, q); return err })
 	return report, err
@@ -242,7 +243,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		r, err := s.look(ctx, e.VHost, a, settings, &report)
 		if err == nil && len(all) == 0 { // the addresses are the same for all
 			if err = s.old(r).oneCluster(ctx); amqpclient.Refused(err, door.AccessRefused) {
-				err = nil // a user who may only read can look and start; the switch asks again
+				err = nil // a read-only user may inspect and start; the switch repeats the check
 			}
 		}
 		if err != nil {
@@ -312,7 +313,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 			ours.Clients, ours.Messages)
 	}
 	if unknown := names(ours.queues, queue.mayHold); fresh && len(unknown) > 0 {
-		return r, fmt.Errorf("it may be in use in Warren: the queues %s are down or do not answer. Start their nodes, or delete them", some(unknown))
+		return r, fmt.Errorf("it may be in use in Warren: the queues %s are down or do not answer. Start their nodes, or delete them", listNames(unknown))
 	}
 	if err := s.noRestore(); fresh && err != nil {
 		return r, err
@@ -353,7 +354,7 @@ func (s *Service) refresh(ctx context.Context, r record, settings []entry) (repo
 	case len(differing) > 0:
 		err = fmt.Errorf("these have other properties in Warren than in the old cluster; delete them in Warren once no message is in them or delayed for them, "+
 			"and bind them again after the switch. An exchange cannot be deleted while clients are passed through: declare it in the old cluster "+
-			"as Warren has it, or switch with --force and declare it anew: %s", some(withReasons(differing, report)))
+			"as Warren has it, or switch with --force and declare it anew: %s", listNames(withReasons(differing, report)))
 	default:
 		err = fmt.Errorf("the old cluster has definitions that Warren does not support: %s", report.Refusals())
 	}

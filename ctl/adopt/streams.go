@@ -17,8 +17,8 @@ import (
 	"warren/dataplane/stream"
 )
 
-// A stream is copied, not emptied. The copy takes what the destination lacks, so it can be repeated at any time
-// (adoption.md, Streams).
+// isStream reports whether the queue is a stream. A move copies a stream and leaves the source as it is. It copies only the messages that
+// the destination lacks, so it can be repeated at any time (adoption.md, Streams).
 
 func (q queue) isStream() bool { return q.Type == "stream" }
 
@@ -27,8 +27,8 @@ var (
 	fingerprintSeed = maphash.MakeSeed()
 )
 
-// markOf returns a delivery's offset and fingerprint. The fingerprint leaves out the headers and the exchange, which change
-// on the way back.
+// markOf returns a delivery's offset and fingerprint. The fingerprint leaves out the headers and the exchange, which change when a message
+// moves back to RabbitMQ.
 func markOf(d *amqpclient.Received) mark {
 	offset, _ := bridge.Offset(d)
 	id := property.Edit(d.Properties).Text(property.MessageID)
@@ -36,13 +36,13 @@ func markOf(d *amqpclient.Received) mark {
 	return mark{offset, maphash.Comparable(fingerprintSeed, both)}
 }
 
-// checkpoint spares the next round a comparison: the destination has the source's messages up to last.
+// checkpoint records that the destination has the source's messages up to last, so that the next round need not compare the streams.
 type checkpoint struct {
 	last           mark
-	destinationEnd int64 // at least
+	destinationEnd int64 // a lower bound for the destination's end offset
 }
 
-// streamPair is a stream in both clusters, as of one look.
+// streamPair is the state of a stream in both clusters at one moment.
 type streamPair struct {
 	*carrier
 	name                      string
@@ -50,8 +50,8 @@ type streamPair struct {
 	difference
 }
 
-// copyStreams brings the destination's streams up to date, in rounds until one finds at most so many messages. Unlike a
-// queue, a stream is never given up: new messages would take the offsets of those that are missing.
+// copyStreams brings the destination's streams up to date, in rounds, until a round finds no more than most messages. Unlike a queue, a
+// stream is never skipped after failures, because new messages would take the offsets of the missing ones.
 func (c *carrier) copyStreams(ctx context.Context, streams []string, most int64) error {
 	return eachQueue(ctx, c.from, streams, func(_ *queueInspector, name string) error {
 		for range copyRounds {
@@ -80,7 +80,8 @@ func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err
 	return found, p.copy(ctx)
 }
 
-// examineStream finds out what the destination lacks. A stream that it does not have lacks everything.
+// examineStream finds out which messages of a stream the destination lacks. During a sweep, a stream that does not exist there lacks all of
+// them.
 func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair, err error) {
 	p = &streamPair{carrier: c, name: name}
 	var errDestination error
@@ -88,7 +89,8 @@ func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair
 	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idle) })
 	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idle)
 	asking.Wait()
-	if c.sweeping && (amqpclient.Missing(errDestination) || amqpclient.Refused(errDestination, door.PreconditionFailed)) { // or it is a queue now
+	// it was deleted, or redeclared as another type of queue
+	if c.sweeping && (amqpclient.Missing(errDestination) || amqpclient.Refused(errDestination, door.PreconditionFailed)) {
 		errDestination = nil
 	}
 	if err = errors.Join(err, errDestination); err != nil {
@@ -156,15 +158,15 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 	}}
 }
 
-// follow runs a flow that reads the stream from an offset on, until address reports that it has had enough. The deliveries
-// that are under way then are still handled. It fails if the stream stops delivering before that.
+// follow runs a flow that reads the stream from an offset on, until address returns enough. Deliveries that are in flight then are still
+// handled. follow fails if the stream stops delivering before that.
 func (p *streamPair) follow(
 	ctx context.Context, c *bridge.Connection, from int64, flow bridge.Flow,
 	address func(*amqpclient.Received) (l bridge.Letter, enough bool),
 ) error {
 	reached, done := make(chan struct{}), false
 	flow.Queue, flow.Arguments = p.name, door.Table{stream.OffsetHeader: from}
-	if c == p.from && amqpclient.TakesResends(c.Server) { // a message that is passed over would not count as left
+	if c == p.from && amqpclient.TakesResends(c.Server) { // wait for absent copies, because a skipped message would not be counted as left
 		flow.Arguments[stream.AwaitCopies] = true
 	}
 	flow.Count, flow.Mode, flow.Idle, flow.Pause = -1, transfer.OnConfirm, bridge.StreamTimeout, reached
@@ -186,13 +188,13 @@ func (p *streamPair) follow(
 	return err
 }
 
-// copy appends the lacking messages to the destination. Each keeps its offset in Warren unless that is taken.
+// copy appends the missing messages to the destination. In Warren each message keeps its offset, unless that offset is in use.
 func (p *streamPair) copy(ctx context.Context) error {
 	to := p.addresser(p.name)
 	defer to.close()
-	to.hashes = nil // a message keeps its stream, or it would not keep its offset
+	to.hashes = nil // bypass hash exchanges: in another stream a message would lose its offset
 	at, next, displaced := checkpoint{destinationEnd: p.destinationEnd}, p.destinationEnd, false
-	var underWay []bool // whether each delivery is copied
+	var underWay []bool // for each delivery in flight, whether it is copied
 	flow := bridge.Flow{Window: window, Open: to.open, Prepare: to.prepare, Attempts: 1, Refused: p.refused}
 	flow.Moved = func(n int) {
 		copied := len(except(underWay[:n], func(is bool) bool { return !is }))

@@ -2,8 +2,9 @@ package adopt
 
 import "encoding/binary"
 
-// termHash is the state of erlang:phash2 with the range 2^32, which Erlang keeps the same in all releases and on all machines. It
-// takes the parts of a term from left to right, and knows only those that the arguments of a subscription have.
+// termHash is the state of erlang:phash2 with the range 2^32, which is the same in all releases of Erlang and on all machines. RabbitMQ's
+// HTTP API shows the options of an MQTT subscription only as this hash. The methods add the parts of a term from left to right, and cover
+// only the types in a subscription's arguments.
 type termHash uint32
 
 // Each type of term is mixed in with a multiple of the golden ratio.
@@ -17,7 +18,7 @@ const (
 	blockBytes = 12
 )
 
-// mix is that of Bob Jenkins's lookup2.
+// mix is the mixing function of Bob Jenkins's lookup2 hash.
 func mix(a, b, c uint32) (uint32, uint32, uint32) {
 	for _, shifts := range [...][3]uint8{{13, 8, 13}, {12, 16, 5}, {3, 10, 15}} {
 		a = (a - b - c) ^ c>>shifts[0]
@@ -38,7 +39,7 @@ func (h termHash) number(n uint32) termHash { return h.with(n, golden) }
 // tuple adds the beginning of a tuple of this size; its elements follow.
 func (h termHash) tuple(size uint32) termHash { return h.with(size, forTuple) }
 
-// end ends a list, whose beginning leaves no trace.
+// end adds the end of a list. The beginning of a list does not affect the hash.
 func (h termHash) end() termHash { return h.with(tagOfEnd, forEnd) }
 
 // atom adds an atom. It must be ASCII, and not the first part of the term.

@@ -25,17 +25,17 @@ type queue struct {
 	Policy     info.Arguments `json:"effective_policy_definition,omitempty"`
 	Messages   uint64         `json:"messages,omitempty"`
 	Bytes      uint64         `json:"message_bytes,omitempty"`
-	// Unacknowledged is among Messages. uncounted: the cluster has listed no figures, which does not make the queue empty.
+	// Unacknowledged is included in Messages. uncounted means that the cluster has listed no figures, so the queue may not be empty.
 	Unacknowledged uint64 `json:"messages_unacknowledged,omitempty"`
 	uncounted      bool
-	lost           uint64 // what disks and promotions have cost it so far; only Warren tells
-	overdue        uint64 // of the Unacknowledged: they expire when they are given back
-	ageless        uint64 // they came before its message-ttl, and so have none
-	inOld          bool   // RabbitMQ reads its settings
-	letters        bool   // dead letters wait in it
+	lost           uint64 // messages lost so far to disks and promotions; known only for Warren
+	overdue        uint64 // unacknowledged messages past their time to live, which expire when requeued
+	ageless        uint64 // messages that arrived before the message-ttl was set, and so have none
+	inOld          bool   // the queue is in the old cluster, so RabbitMQ's rules apply to its settings
+	letters        bool   // dead letters wait in the queue
 	paused         bool   // only Warren pauses queues
-	delayed        bool   // messages wait in it for a retry; only Warren tells
-	absent         bool   // of a queue as the other cluster will have it: it is not there yet
+	delayed        bool   // messages wait for a retry; known only for Warren
+	absent         bool   // in a prediction for the destination: the queue does not exist there yet
 }
 
 const quorum = "quorum"
@@ -58,7 +58,7 @@ func (q queue) reserved() bool { return strings.HasPrefix(q.Name, "amq.") }
 // mayHold reports whether the queue has messages, or could not be counted.
 func (q queue) mayHold() bool { return q.Messages > 0 || q.uncounted }
 
-// names are those of the queues for which f holds, sorted.
+// names returns the sorted names of the queues for which f is true.
 func names(all []queue, f func(queue) bool) (out []string) {
 	for _, q := range all {
 		if f(q) {
@@ -69,15 +69,16 @@ func names(all []queue, f func(queue) bool) (out []string) {
 	return out
 }
 
-// What is left to move while clients wait: so many messages, of which a large one counts as several.
+// cutMessages is how many messages may be left for the cutover, during which clients wait. Each messageBytes of their size counts as one
+// more message.
 const (
 	cutMessages  = 1000
 	messageBytes = 16 << 10
 )
 
-// long are the queues, sorted, that have to be copied ahead so that the others together are short. Queues with limits are the last to be
-// chosen: they suffer from waiting.
-func long(all []queue) []string {
+// longQueues returns the sorted names of the queues that must be copied before the cutover, so that the rest hold at most cutMessages together.
+// Queues with limits are chosen last, because they can drop messages while their consumers wait.
+func longQueues(all []queue) []string {
 	weight := func(q queue) uint64 { return q.Messages + q.Bytes/messageBytes }
 	rank := func(q queue) uint64 {
 		if q.expires() || q.has("max-length", "max-length-bytes") {
@@ -102,13 +103,14 @@ func long(all []queue) []string {
 type binding struct {
 	info.Binding
 	Key string `json:"properties_key,omitempty"`
-	// optionsLost: it is a subscription of MQTT 5 whose options could not be read.
+	// optionsLost is true for a subscription of MQTT 5 whose options could not be read.
 	optionsLost bool
 	// table has the arguments with their exact types, if the binding is Warren's.
 	table door.Table
 }
 
-// identity is the same for equal bindings of both clusters, whatever the order of their arguments and the width of their numbers.
+// identity returns a key that is the same for equal bindings of both clusters, whatever the order of their arguments and the width of their
+// numbers.
 func identity(b info.Binding) string {
 	return canonical(b.Arguments, b.Source, b.DestinationKind, b.Destination, b.RoutingKey)
 }
@@ -116,28 +118,30 @@ func identity(b info.Binding) string {
 // canonical encodes properties and arguments as JSON with sorted keys, so that equal objects give equal text.
 func canonical(arguments info.Arguments, properties ...any) string {
 	var args any
-	text, _ := json.Marshal(arguments) // what JSON cannot hold counts as no arguments, on both sides
+	text, _ := json.Marshal(arguments) // arguments that JSON cannot encode count as none, in both clusters
 	_ = json.Unmarshal(text, &args)
 	text, _ = json.Marshal(append(properties, args))
 	return string(text)
 }
 
-// topology is the exchanges, queues and bindings of a virtual host, in the form of a file of definitions.
+// topology is the exchanges, queues and bindings of a virtual host in one cluster, in the form of a file of definitions. Aligning copies it
+// from the home, the cluster that serves the clients, to the other cluster.
 type topology struct {
 	Exchanges []info.Exchange `json:"exchanges,omitempty"`
 	Queues    []queue         `json:"queues,omitempty"`
 	Bindings  []binding       `json:"bindings,omitempty"`
-	// hasExchangePolicy: a policy applies to an exchange, and may federate it.
+	// hasExchangePolicy is true if a policy applies to an exchange, and so may federate it.
 	hasExchangePolicy bool
 	// there are the queues that the other cluster had when it was aligned.
 	there []queue
 	// spared are exchanges and queues of the other cluster that keep their bindings, because they cannot be copied.
 	spared map[object]bool
-	// feedsStaying are the exchanges that are bound to a stream or to a queue which does not move; diverting, those of the other cluster.
+	// feedsStaying are the exchanges that lead to a stream or to a queue which does not move. diverting is the same set for the other
+	// cluster.
 	feedsStaying, diverting map[string]bool
-	// notes say how the other cluster routes differently than before, or than this one, after it was aligned.
+	// notes tell the operator where the other cluster, after aligning, routes differently than before or than this cluster.
 	notes []string
-	// ofOld: it is the old cluster's.
+	// ofOld is true for the old cluster's topology.
 	ofOld bool
 }
 
@@ -183,7 +187,7 @@ func (t topology) moving() (out topology) {
 	return out
 }
 
-// without is what t has and other lacks. A broker makes its own exchanges itself.
+// without returns the objects of t that other lacks. It leaves out the amq.* exchanges, which every broker declares itself.
 func (t topology) without(other topology) topology {
 	has := other.objects()
 	return topology{
@@ -195,8 +199,8 @@ func (t topology) without(other topology) topology {
 	}
 }
 
-// stale are the bindings of t that were removed at home. Those of exchanges that the home does not have stay, and so do those to what is
-// spared.
+// stale returns the bindings of t that the home has removed. It leaves out bindings from exchanges that the home does not have, and
+// bindings to spared objects.
 func (t topology) stale(home topology) []binding {
 	has := home.objects()
 	return except(t.without(home).Bindings, func(b binding) bool {
@@ -216,7 +220,7 @@ func (t topology) bound(by []binding) topology {
 	}
 }
 
-// outdated are the exchanges of t that were declared anew at home, with other properties.
+// outdated returns the exchanges of t that the home has redeclared with different properties.
 func (t topology) outdated(home topology) []info.Exchange {
 	properties := func(x info.Exchange) string {
 		return canonical(x.Arguments, x.Type, x.Durable, x.AutoDelete, x.Internal)
@@ -243,7 +247,7 @@ func (t topology) unlike() []string {
 	return names(t.Queues, func(q queue) bool { was, exists := there[q.Name]; return exists && was != properties(q) })
 }
 
-// within returns the moving part of t without the exchanges of other types than these. An empty list allows all types.
+// within returns the moving part of t, restricted to exchanges of the given types. An empty list allows all types.
 func (t topology) within(types []string) topology {
 	if len(types) > 0 {
 		t.Exchanges = except(t.Exchanges, func(x info.Exchange) bool { return !slices.Contains(types, x.Type) })

@@ -8,7 +8,7 @@ import (
 )
 
 func TestLongQueues(t *testing.T) {
-	got := long([]queue{
+	got := longQueues([]queue{
 		{Name: "many", Messages: 700}, {Name: "fewer", Messages: 600}, {Name: "empty"}, {Name: "large", Messages: 2, Bytes: 1 << 30},
 		{Name: "own", Messages: 500, Exclusive: true}, {Name: "log", Messages: 1 << 20, Type: "stream"},
 	})

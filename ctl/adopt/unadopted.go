@@ -10,8 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// The old cluster may have virtual hosts without a record: they were made after the start, left out of it, or finished.
-// No mover accounts for them.
+// The old cluster may have virtual hosts that are not being adopted: they were created after the start, were left out of it, or are
+// finished. No mover counts their messages, so this file checks what switching off the old cluster would lose of them.
 
 // Unadopted answers admin.Unadopted.
 func (s *Service) Unadopted(ctx context.Context, c admin.AdoptionChange) (out admin.Remainder, err error) {
@@ -41,19 +41,19 @@ func (s *Service) Unadopted(ctx context.Context, c admin.AdoptionChange) (out ad
 		}
 		for _, e := range settings {
 			if e.definition.Section == admin.SectionVHosts && s.parameter(e.VHost) == nil {
-				r.vhost, r.Here = e.VHost, true // nothing is going to clear its shovels
-				s.judge(ctx, r, c.IgnoreClients, &out)
+				r.vhost, r.Here = e.VHost, true // no switch will clear its shovels, so they count as clients
+				s.checkUnadopted(ctx, r, c.IgnoreClients, &out)
 			}
 		}
 		if users := s.newUsers(settings, imported); len(users) > 0 {
-			out.Notes = append(out.Notes, "Warren lacks these users of the old cluster: "+some(users))
+			out.Notes = append(out.Notes, "Warren lacks these users of the old cluster: "+listNames(users))
 		}
 	}
 	out.Faults, out.Notes = slices.Compact(slices.Sorted(slices.Values(out.Faults))), slices.Compact(slices.Sorted(slices.Values(out.Notes)))
 	return out, nil
 }
 
-// newUsers are those that Warren has never had. A switch imports only the users of its virtual host.
+// newUsers names the old cluster's users that Warren has never had. A switch imports only the users of its own virtual host.
 func (s *Service) newUsers(settings []entry, imported map[string]bool) (all []string) {
 	s.View(func(st *state.State) {
 		all = pick(settings, func(e entry) (string, bool) {
@@ -64,8 +64,8 @@ func (s *Service) newUsers(settings []entry, imported map[string]bool) (all []st
 	return all
 }
 
-// judge adds to out what would be lost of a virtual host without a record if the old cluster were switched off.
-func (s *Service) judge(ctx context.Context, r record, ignoreClients bool, out *admin.Remainder) {
+// checkUnadopted adds to out what a virtual host that is not being adopted would lose if the old cluster were switched off.
+func (s *Service) checkUnadopted(ctx context.Context, r record, ignoreClients bool, out *admin.Remainder) {
 	fault := func(text string, args ...any) {
 		out.Faults = append(out.Faults, fmt.Sprintf("vhost '%s' of the old cluster is not being adopted, and ", r.vhost)+fmt.Sprintf(text, args...))
 	}
@@ -86,22 +86,23 @@ func (s *Service) judge(ctx context.Context, r record, ignoreClients bool, out *
 		fault("cannot be counted: %v", err)
 		return
 	}
-	// A stream keeps its messages when it is copied, and only the mover of a record compares them.
+	// A copied stream keeps its messages in the old cluster, and only an adoption compares streams. So a stream that has messages in Warren
+	// gets only a note.
 	filled := names(ours, func(q queue) bool { return q.isStream() && q.mayHold() })
 	copied := func(q queue) bool { return q.isStream() && slices.Contains(filled, q.Name) }
 	if left := names(theirs.queues, func(q queue) bool { return q.mayHold() && !copied(q) }); len(left) > 0 {
-		fault("has messages in %s", some(left))
+		fault("has messages in %s", listNames(left))
 	} else if err := s.nothingHidden(ctx, r, theirs.queues, ignoreClients); err != nil {
 		fault("%v", err)
 	} else if theirs.Clients > 0 && !ignoreClients {
 		fault("has %d clients", theirs.Clients)
 	}
 	if streams := names(theirs.queues, copied); len(streams) > 0 {
-		out.Notes = append(out.Notes, fmt.Sprintf("vhost '%s' is not being adopted, so its streams were not compared: %s", r.vhost, some(streams)))
+		out.Notes = append(out.Notes, fmt.Sprintf("vhost '%s' is not being adopted, so its streams were not compared: %s", r.vhost, listNames(streams)))
 	}
 }
 
-// nothingHidden finds what the list of queues does not show: delayed messages, and those of the last seconds.
+// nothingHidden checks for messages that the list of queues does not show: delayed ones, and those of the last few seconds.
 func (s *Service) nothingHidden(ctx context.Context, r record, all []queue, ignoreClients bool) error {
 	delayed, err := s.old(r).delays(ctx)
 	if err == nil {
@@ -111,7 +112,7 @@ func (s *Service) nothingHidden(ctx context.Context, r record, all []queue, igno
 		return fmt.Errorf("cannot be counted: %w", err)
 	}
 	if left := delayed.waiting(); len(left) > 0 {
-		return fmt.Errorf("has delayed messages in %s", some(left))
+		return fmt.Errorf("has delayed messages in %s", listNames(left))
 	}
 	if replicated := except(all, func(q queue) bool { return q.Type != quorum }); len(replicated) > 0 {
 		if err := queuesEmpty(ctx, s.old(r), replicated, ignoreClients); err != nil {

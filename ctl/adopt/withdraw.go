@@ -15,8 +15,8 @@ import (
 	"warren/metadata/state"
 )
 
-// An import removes nothing. So the record lists what Warren has from the old cluster, and what the old cluster has lost since is deleted in
-// Warren, too. What an operator has made in Warren alone is not on the list, and stays.
+// An import deletes nothing. So an adoption's record lists the definitions that Warren has imported, and this file withdraws (deletes)
+// those that the old cluster has deleted since. Definitions that an operator has made only in Warren are not on the list, and stay.
 
 // Kinds of definitions that have no section or component of their own.
 const (
@@ -27,7 +27,7 @@ const (
 // keyOf names a definition in parameter.Adoption.Imported.
 func keyOf(kind string, names ...string) string { return kind + "\x00" + strings.Join(names, "\x00") }
 
-// keys are those of a topology's exchanges and queues.
+// keys returns the keys (see keyOf) of a topology's exchanges and queues.
 func (t topology) keys() map[string]string {
 	all := map[string]string{}
 	for o := range t.without(topology{}).objects() {
@@ -42,7 +42,7 @@ func (t topology) keys() map[string]string {
 type withdrawal struct {
 	vhost, kind, name, exchange string
 	differs                     bool
-	// initial: the definition is the user guest that a new cluster begins with. The old cluster lacks that user.
+	// initial is true for the user guest that a new Warren cluster begins with, if the old cluster lacks that user.
 	initial bool
 	// dependent is an exchange or a queue that only Warren has, and that the deletion would harm.
 	dependent object
@@ -106,7 +106,7 @@ func (s *Service) withdraw(ctx context.Context, p plan, dryRun bool, report *adm
 	return nil
 }
 
-// stays says why Warren keeps what the old cluster has deleted; "" if it does not.
+// stays returns the reason why Warren keeps a definition that the old cluster has deleted, or "" if Warren deletes it too.
 func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string) {
 	switch {
 	case w.kind == admin.SectionUsers:
@@ -131,10 +131,10 @@ func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string)
 			why = "it may hold delayed messages here"
 		}
 	case slices.Contains(parameter.Components(), w.kind):
-		why = "it begins to run in Warren at the switch" // operators clear them there to make way for Warren's
+		why = "it begins to run in Warren at the switch" // operators clear links in the old cluster to make way for Warren's
 		for _, l := range s.links(w.vhost) {
 			if shovel, err := parameter.ParseShovel(string(l.Value)); l.Name == w.name && err == nil && (shovel.WholeQueue || shovel.Count >= 0) {
-				why = "" // it has done its work
+				why = "" // the shovel has finished and deleted itself
 			}
 		}
 	}
@@ -187,7 +187,7 @@ func (s *Service) remove(ctx context.Context, w withdrawal) (err error) {
 	return err
 }
 
-// withdrawn are the definitions of a record that are not among those that the old cluster has.
+// withdrawn returns the record's imported definitions that are not in has, the keys of the old cluster's current definitions.
 func (r record) withdrawn(has map[string]string) (all []withdrawal) {
 	for _, key := range slices.Sorted(maps.Keys(r.Imported)) {
 		if _, ok := has[key]; !ok {

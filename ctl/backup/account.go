@@ -10,7 +10,7 @@ import (
 	"warren/metadata/state"
 )
 
-// account completes the result with a line for each queue, and with the reasons for what is lacking.
+// account completes the result of a restore with a line for each queue, and with the reasons for missing messages.
 func (r *restoration) account() {
 	slices.SortFunc(r.queues.all, func(a, b *destination) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name.Name, b.Name.Name))
@@ -83,7 +83,7 @@ func (q *destination) readable() uint64 {
 	return n
 }
 
-// damage has a sentence for each damaged file of the queue.
+// damage returns one sentence for the operator about each damaged backup file of the queue.
 func (q *destination) damage() (sentences []string) {
 	var files []string
 	lost, causes := map[string]uint64{}, map[string]error{}

@@ -9,17 +9,18 @@ import (
 	"warren/ctl/backup/archive"
 )
 
-// attempt is what the parts of a restore share: the operator's request, its two ends, and the report so far.
+// attempt is the state that the parts of one call of Restore share: the operator's options, the backup directory, the target cluster, and
+// the report so far.
 type attempt struct {
 	RestoreOptions
-	// rehearsal: the cluster is a temporary one, in which no shovel or federation link may run.
+	// rehearsal is true if the cluster is a temporary one, in which no shovel or federation link may run.
 	rehearsal bool
 	cluster   *cluster
 	dir       *archive.Dir
 	meter     *meter
 	times     translation
 
-	// announced are the obstacles that were told. Definitions are checked more than once.
+	// announced holds the obstacles already reported, because definitions are checked more than once.
 	announced map[string]bool
 	noting    sync.Mutex // guards out.Notes while queues are filled
 	out       Restored
@@ -51,7 +52,7 @@ func (a *attempt) note(format string, args ...any) {
 	a.out.Notes = append(a.out.Notes, fmt.Sprintf(format, args...))
 }
 
-// tell says at once what the restore is going to change.
+// tell reports at once to the operator what the restore is going to change.
 func (a *attempt) tell(format string, args ...any) {
 	if a.Change != nil {
 		a.Change(fmt.Sprintf(format, args...))
@@ -64,7 +65,8 @@ func (a *attempt) refuse(q *destination, format string, args ...any) {
 	a.announce(q.refusal)
 }
 
-// choice is what to do with the messages that a queue has. It is IfNotEmpty, except that a spared queue is appended to.
+// choice returns what to do if the queue already has messages. It is the option IfNotEmpty, except that a spared queue, which must not be
+// purged, is appended to.
 func (a *attempt) choice(q *destination) IfNotEmpty {
 	if q.spared {
 		return Append
@@ -78,7 +80,7 @@ func (a *attempt) purges(q *destination) bool {
 	return a.choice(q) == Replace && (q.occupied > 0 || q.unknown && !a.out.Resumed)
 }
 
-// announce tells the operator of an obstacle, once for each text.
+// announce reports an obstacle to the operator, once for each text.
 func (a *attempt) announce(obstacle string) {
 	if a.Obstacle != nil && !a.announced[obstacle] {
 		a.announced[obstacle] = true
@@ -108,8 +110,8 @@ func (a *attempt) lose(format string, args ...any) {
 	a.out.Losses = append(a.out.Losses, text)
 }
 
-// holdBack gives a queue no messages in this attempt. If an earlier attempt has begun in the queue or it is spared, the
-// restore stays unfinished so that it can go on later. Otherwise the queue is taken out of the restore.
+// holdBack restores no messages to a queue in this attempt. If an earlier attempt has begun to fill the queue, or the queue is spared, the
+// restore stays unfinished so that it can be resumed. Otherwise the queue is taken out of the restore.
 func (a *attempt) holdBack(q *destination, reason string) {
 	if !q.earlier.Begun && !q.spared {
 		a.refuse(q, "%s", reason)

@@ -11,11 +11,11 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// smallestBatch crosses a line of a few kilobytes a second within callTimeout.
+// smallestBatch is small enough to cross a connection of a few kilobytes a second within callTimeout.
 const smallestBatch = 16 << 10
 
-// batchSize adapts the size of requests to the speed of the network. A slow line cannot carry a whole block within
-// callTimeout. The zero value asks for whole blocks.
+// batchSize adapts the size of the requests that carry messages to the speed of the network, because a slow connection cannot carry a whole
+// block within callTimeout. The zero value asks for whole blocks.
 type batchSize struct {
 	mu    sync.Mutex
 	bytes uint64
@@ -60,8 +60,9 @@ func (s *batchSize) limit() uint64 {
 	return cmp.Or(s.bytes, snapshot.BlockBytes)
 }
 
-// piece is how much of a block one request carries from an offset on. A batch ends after the message that passes its limit, and
-// still fits the first piece unless that message is large. The first piece tells whether the line is fast.
+// piece returns how many bytes of a block one request carries, from an offset on. A batch ends only after the message that exceeds the
+// limit, so a piece is an eighth larger and usually holds the whole batch. Later pieces are large only if the first has shown that the
+// network is fast.
 func (s *batchSize) piece(offset int) int {
 	limit := int(s.limit())
 	if offset > 0 && limit == snapshot.BlockBytes {

@@ -27,7 +27,7 @@ const (
 	// less.
 	failureTimeout = time.Minute
 	retryPause     = 250 * time.Millisecond
-	// redialAfter is how long a node that could not be dialled is asked through another.
+	// redialAfter is how long requests for a node that could not be dialled go through another node.
 	redialAfter = 30 * time.Second
 )
 
@@ -40,13 +40,13 @@ type Connection interface {
 // Dial connects to a node at its inter-node address. If node is empty, it connects to the one that the operator named.
 type Dial func(ctx context.Context, node, address string) (Connection, error)
 
-// cluster asks the nodes of one cluster. Its methods may be called from any goroutine.
+// cluster sends requests to the nodes of one cluster, over a pool of connections. Its methods may be called from any goroutine.
 type cluster struct {
 	dial      Dial
 	info      admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
-	described time.Time               // when info came
+	described time.Time               // when info was received
 	batchSize batchSize
-	// distant: it is a Site, which is asked every few seconds over a long line.
+	// distant is true for the cluster of a Site, which is polled every few seconds over a long-distance connection.
 	distant bool
 	delays  delays
 
@@ -65,7 +65,7 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 	}
 	info, err := awaitMembers(ctx, conn)
 	if err != nil {
-		_ = conn.Close() // the first error says more
+		_ = conn.Close() // the first error matters more
 		return nil, unanswered(err)
 	}
 	if !info.KeepsSurplus { // a restore or a switch of sites would lose messages there
@@ -117,7 +117,7 @@ func (c *cluster) close() {
 	clear(c.idle)
 }
 
-// request asks a node something. It may be run more than once.
+// request sends one request to a node. It may be run more than once.
 type request func(context.Context, admin.Node) error
 
 var errUnreached = errors.New("cannot be reached")
@@ -145,7 +145,7 @@ func (c *cluster) connection(ctx context.Context, node string) (conn Connection,
 	return conn, true, nil
 }
 
-// dialMember connects to a node. The one that the operator named is first tried as it was named.
+// dialMember connects to a node. For the node that the operator named, it first tries the address that the operator gave.
 func (c *cluster) dialMember(ctx context.Context, node string) (Connection, error) {
 	if node == c.info.Node {
 		if conn, err := c.dialAs(ctx, node, "", ""); err == nil {
@@ -172,7 +172,7 @@ func (c *cluster) dialAs(ctx context.Context, node, name, address string) (Conne
 		err = fmt.Errorf("%s of cluster %s answers in its place", info.Node, info.Name)
 	}
 	if err != nil {
-		_ = conn.Close() // it is of no use
+		_ = conn.Close() // the connection is not used
 		return nil, err
 	}
 	return conn, nil
@@ -196,8 +196,8 @@ func (c *cluster) direct(ctx context.Context, node string, timeout time.Duration
 			c.mu.Unlock()
 			return err
 		}
-		_ = conn.Close()   // it has failed
-		if fresh || late { // else the node may have closed a connection that was idle
+		_ = conn.Close()   // the connection has failed
+		if fresh || late { // otherwise retry: the node may have closed an idle connection
 			return err
 		}
 	}
@@ -225,12 +225,12 @@ func (c *cluster) through(ctx context.Context, timeout time.Duration, r request)
 		return err
 	}
 	c.mu.Lock()
-	clear(c.unreached) // any of them may be back by the next attempt
+	clear(c.unreached) // any node may be back by the next attempt
 	c.mu.Unlock()
 	return err
 }
 
-// at runs a request that is addressed to a node: there, or through another node if this machine cannot reach it.
+// at runs a request that is addressed to a node. If this machine cannot reach that node, the request goes through another.
 func (c *cluster) at(ctx context.Context, node string, r request) error {
 	err := c.direct(ctx, node, callTimeout, r)
 	if errors.Is(err, errUnreached) {
@@ -242,14 +242,15 @@ func (c *cluster) at(ctx context.Context, node string, r request) error {
 	return nil
 }
 
-// anywhere runs a request that every node can answer, until one does.
+// anywhere runs a request that any node can answer, and retries it on the other nodes after a failure.
 func (c *cluster) anywhere(ctx context.Context, r request) error {
-	// Each round trip between watch and mark is time in which the nodes keep all messages that pass.
+	// Skip the probe below for a distant cluster. During a backup's cut, each round trip prolongs the time in which the nodes must keep all
+	// removed messages.
 	if c.distant && c.through(ctx, callTimeout, r) == nil {
 		return nil
 	}
 	return unanswered(repeat(ctx, func() error {
-		// A node that has fallen silent is found out by a short request.
+		// Probe with a short timeout first, so that a silent node does not cost slowTimeout.
 		err := c.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
 			return err
@@ -273,7 +274,7 @@ func (c *cluster) queues(ctx context.Context) (all []admin.BackupQueue, err erro
 	return all, nil
 }
 
-// final reports whether the same request would be refused again.
+// final reports whether an error is a permanent refusal, so that a retry is pointless.
 func final(err error) bool {
 	var refused *admin.Error
 	return errors.As(err, &refused) &&
@@ -297,7 +298,7 @@ func repeat(ctx context.Context, try func() error) error {
 	}
 }
 
-// each calls f for all items, so many at a time. It stops at the first error.
+// each calls f for all items, atOnce at a time. It stops at the first error.
 func each[T any](ctx context.Context, atOnce int, items []T, f func(context.Context, T) error) error {
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)

@@ -5,10 +5,11 @@ import (
 	"fmt"
 )
 
-// Commands of RabbitMQ's tools about what is not there in Warren. They say so, with exit status 69, or 0 where a script's
-// purpose is served; they never pretend.
+// This file has the commands of RabbitMQ's tools for features that Warren lacks. They say so and exit with status 69, or with 0 if a
+// script's purpose is served anyway. They never pretend to have done anything.
 
-// absent is a command that is understood and refused: why follows "Error:". It is one of rabbitmqctl unless tools are named.
+// absent returns a command that is recognised but always fails, with why as the error message. It belongs to rabbitmqctl unless tools are
+// named.
 func absent(name, group, summary, usage string, least, most int, banner func(*call) []string, why string, tools ...string) command {
 	if tools == nil {
 		tools = []string{toolCtl}
@@ -19,7 +20,7 @@ func absent(name, group, summary, usage string, least, most int, banner func(*ca
 	}
 }
 
-// needless is a command whose purpose is served without it: note is what it says, with exit status 0.
+// needless returns a command that Warren does not need. It does nothing, prints note, and exits with status 0.
 func needless(name string, tools []string, group, summary, usage string, least, most int, banner func(*call) []string, note string) command {
 	return command{
 		name: name, tools: tools, group: group, summary: summary, usage: usage, least: least, most: most, banner: banner,
@@ -32,6 +33,7 @@ func needless(name string, tools []string, group, summary, usage string, least, 
 	}
 }
 
+// erlang is the reason for refusing commands that evaluate expressions.
 const erlang = "Warren is not written in Erlang and cannot evaluate expressions"
 
 func absentCommands() []command {

@@ -16,7 +16,9 @@ import (
 	"warren/metadata/parameter"
 )
 
-// warren adopt. The nodes do the work: the command may be stopped at any moment.
+// This file implements "warren adopt", which migrates virtual hosts from a running RabbitMQ cluster (the old cluster) to Warren. The
+// cluster that serves a virtual host is its home, and a move takes its messages and clients to the other cluster. The nodes do the work, so
+// the command may be stopped at any moment.
 
 func adoptCommand() command {
 	return command{
@@ -65,7 +67,7 @@ func adoptCommand() command {
 	}
 }
 
-// say prints a line for people.
+// say prints a line for human readers. It prints nothing under --silent or a machine-readable format.
 func (c *call) say(text string, args ...any) {
 	if !c.format.Machine() && !c.set["silent"] {
 		print(c.env.Stdout, fmt.Sprintf(text, args...)+"\n")
@@ -115,8 +117,8 @@ func startAdoption(ctx context.Context, c *call, node Client, q admin.AdoptionSt
 	return nil
 }
 
-// whereabouts is the first line about a virtual host.
-func whereabouts(a info.Adoption) string {
+// adoptionStatusLine returns the first status line of a virtual host: which cluster serves it, or how far its move is.
+func adoptionStatusLine(a info.Adoption) string {
 	home, other := "the old cluster", "Warren"
 	if a.Home == info.HomeWarren {
 		home, other = other, home
@@ -133,7 +135,7 @@ func whereabouts(a info.Adoption) string {
 }
 
 func (c *call) sayAdoption(a info.Adoption) {
-	c.say("%s", whereabouts(a))
+	c.say("%s", adoptionStatusLine(a))
 	if o := a.Old; o.Known {
 		c.say("  old cluster: %d queues, %d messages, %d bytes; %d clients left, %d through Warren", o.Queues, o.Messages, o.Bytes, o.Clients, o.Passed)
 	}
@@ -164,7 +166,8 @@ func adoptionStatus(ctx context.Context, c *call, node Client) error {
 	return nil
 }
 
-// sayNoneAdopted keeps a mistyped name from passing for the end of all adoptions.
+// sayNoneAdopted reports that nothing is being adopted. With --vhost it names that virtual host, so that a typo is not mistaken for the end
+// of all adoptions.
 func (c *call) sayNoneAdopted() {
 	if vhost := c.text["vhost"]; vhost != "" {
 		c.say("Nothing is being adopted in vhost '%s'. warren adopt status, without --vhost, shows the others.", vhost)
@@ -173,6 +176,7 @@ func (c *call) sayNoneAdopted() {
 	c.say("Nothing is being adopted.")
 }
 
+// changeAdoptions runs "switch", "back" or "finish" for the selected virtual hosts, one after the other.
 func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: c.text["vhost"]})
 	if err != nil {
@@ -193,7 +197,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	}
 	change := admin.AdoptionChange{Back: c.args[0] == "back", Force: c.set["force"], IgnoreClients: c.set["ignore-clients"]}
 	change.Accept = strings.FieldsFunc(c.text["accept"], func(r rune) bool { return r == ',' })
-	if c.args[0] != "finish" && !change.Force && len(all) > 1 { // a single move makes its own checks first
+	if c.args[0] != "finish" && !change.Force && len(all) > 1 { // a single move checks itself
 		if err := checkMoves(ctx, node, change, all); err != nil {
 			return err
 		}
@@ -217,7 +221,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 				c.say("vhost '%s': it has not moved to Warren; its messages and clients stay in the old cluster", a.VHost)
 			}
 		}
-		if errors.Is(err, errIncomplete) { // it does not hold up the other virtual hosts
+		if errors.Is(err, errIncomplete) { // continue with the other virtual hosts
 			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", a.VHost, err))
 		} else if err != nil {
 			if i > 0 {
@@ -232,7 +236,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", change.VHost, err))
 		}
 	}
-	if c.args[0] == "switch" && c.text["vhost"] == "" { // last: a virtual host can be made while the others move
+	if c.args[0] == "switch" && c.text["vhost"] == "" { // checked last, since a virtual host can be created during the moves
 		if len(incomplete) > 0 {
 			c.noteRemainder(ctx, node)
 		} else if err := c.wholeCluster(ctx, node); err != nil {
@@ -246,7 +250,7 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	return c.done()
 }
 
-// checkMoves returns in one error what the moves of some virtual hosts, in their order, would be refused for.
+// checkMoves checks the moves of several virtual hosts in their order, before any begins, and returns all refusals in one error.
 func checkMoves(ctx context.Context, node Client, change admin.AdoptionChange, all []info.Adoption) error {
 	var refusals *admin.Error
 	for _, a := range all {
@@ -269,8 +273,8 @@ func checkMoves(ctx context.Context, node Client, change admin.AdoptionChange, a
 	return refusals
 }
 
-// linkOwnersFirst puts each virtual host before those that its links use, as far as they form no cycle. The links then leave the old
-// cluster before their other end does.
+// linkOwnersFirst orders each virtual host before the virtual hosts that its shovels and federation links use, unless they form a cycle.
+// The links then leave the old cluster before their other end does.
 func linkOwnersFirst(all []info.Adoption) (ordered []info.Adoption) {
 	placed := map[string]bool{}
 	var place func(a info.Adoption)
@@ -292,7 +296,7 @@ func linkOwnersFirst(all []info.Adoption) (ordered []info.Adoption) {
 	return ordered
 }
 
-// moveAdoption begins a move, or finds it under way, and prints its progress until it has ended.
+// moveAdoption starts a move, or attaches to one in progress, and prints its progress until it has ended.
 func moveAdoption(ctx context.Context, c *call, node Client, change admin.AdoptionChange) error {
 	report, err := admin.MoveAdoption.Ask(ctx, node, change)
 	if err != nil {
@@ -305,24 +309,24 @@ func moveAdoption(ctx context.Context, c *call, node Client, change admin.Adopti
 			return errorf(exitUnavailable, "%v. The move continues; run the command again, on any node, to follow it", err)
 		}
 		settled := len(all) == 1 && all[0].Phase == string(parameter.Settled)
-		if len(all) == 0 && last == "" && report.Changed > 0 { // the report has said that it was deleted
+		if len(all) == 0 && last == "" && report.Changed > 0 { // the report has already said that the virtual host was deleted
 			return nil
 		}
 		if len(all) == 0 || settled && (all[0].Home == info.HomeOld) != change.Back {
 			return errorf(exitUnavailable, "The move of vhost '%s' was cancelled", change.VHost)
 		}
 		if all[0].Problem == problem {
-			all[0].Problem = "" // it was said
+			all[0].Problem = "" // already printed
 		} else {
 			problem = all[0].Problem
 		}
-		if now := whereabouts(all[0]); now != last {
+		if now := adoptionStatusLine(all[0]); now != last {
 			c.say("%s", now)
 			last = now
 		}
 		if settled {
 			return accountFor(ctx, c, node, change)
 		}
-		retry.Sleep(ctx, time.Second/2) // the next request fails
+		retry.Sleep(ctx, time.Second/2) // if ctx ends, the next request fails
 	}
 }

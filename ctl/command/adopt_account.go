@@ -15,12 +15,14 @@ import (
 	"warren/metadata/parameter"
 )
 
-// accountTimeout is how long the account of a move is waited for while the mover fails and moves nothing.
+// accountTimeout is how long a command waits for the account of a move while the move keeps failing without progress. In "warren adopt", a
+// move takes the messages of a virtual host from one cluster to the other. Its account lists how many messages of each queue were found,
+// moved and left behind.
 const accountTimeout = 30 * time.Second
 
 var errIncomplete = errors.New("not everything has arrived")
 
-// accountFor waits until the mover has counted every queue after a move, and prints what has become of its messages.
+// accountFor waits until the node has counted every queue after a move, prints the account, and fails if messages are missing.
 func accountFor(ctx context.Context, c *call, node Client, change admin.AdoptionChange) error {
 	account, err := awaitAccount(ctx, node, change.VHost)
 	if err == nil {
@@ -32,10 +34,11 @@ func accountFor(ctx context.Context, c *call, node Client, change admin.Adoption
 	return c.sayAccount(account, change)
 }
 
-// recount is for a virtual host that has moved before others. Their shovels may have published to it since, and its own may have waited for them.
+// recount checks the account of a virtual host again after other virtual hosts have moved. Their shovels may have published to it since its
+// own move, and its own shovels may have been waiting for them.
 func recount(ctx context.Context, node Client, change admin.AdoptionChange) error {
 	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
-	if err != nil || len(all) == 0 { // it was deleted
+	if err != nil || len(all) == 0 { // the virtual host was deleted
 		return err
 	}
 	if movedAgain(all[0], change) {
@@ -57,7 +60,8 @@ func movedAgain(a info.Adoption, change admin.AdoptionChange) bool {
 	return a.Phase != string(parameter.Settled) || (a.Home == info.HomeOld) != change.Back
 }
 
-// notReversed comes after an account. If the move was reversed while the command waited, that is the account of the other direction.
+// notReversed fails if the move was reversed while the command waited for its account. The account would then describe the opposite
+// direction.
 func notReversed(ctx context.Context, node Client, change admin.AdoptionChange) error {
 	all, err := admin.ListAdoptions.All(ctx, node, admin.AdoptionQuery{VHost: change.VHost})
 	if err == nil && len(all) == 1 && movedAgain(all[0], change) {
@@ -66,7 +70,7 @@ func notReversed(ctx context.Context, node Client, change admin.AdoptionChange) 
 	return err
 }
 
-// awaitAccount returns the account when it is complete.
+// awaitAccount polls the account of a move until it is complete.
 func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdoption, error) {
 	var moved uint64
 	for healthy := time.Now(); ; {
@@ -81,7 +85,7 @@ func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdo
 		case time.Since(healthy) > accountTimeout:
 			return account, fmt.Errorf("%w, as far as can be counted: %s", errIncomplete, account.Problem)
 		}
-		retry.Sleep(ctx, time.Second/10) // the next request fails
+		retry.Sleep(ctx, time.Second/10) // if ctx ends, the next request fails
 	}
 }
 
@@ -115,6 +119,7 @@ func (c *call) sayAccount(account admin.NodeAdoption, change admin.AdoptionChang
 	return judgeAccount(account, change)
 }
 
+// judgeAccount returns errIncomplete with the first few faults of an account, or nil if it has none.
 func judgeAccount(account admin.NodeAdoption, change admin.AdoptionChange) error {
 	const mostFaults = 10
 	if faults := faultsOf(account, change); len(faults) > 0 {
@@ -123,8 +128,8 @@ func judgeAccount(account admin.NodeAdoption, change admin.AdoptionChange) error
 	return nil
 }
 
-// faultsOf says what is left or dropped. The cluster that a move has left may be switched off, so the messages of queues
-// that stay count, too, unless the operator has given them up.
+// faultsOf describes the messages that a move has left behind or dropped. The source cluster may be switched off afterwards, so the
+// messages of queues that do not move count too, unless the operator has given them up with --accept.
 func faultsOf(account admin.NodeAdoption, change admin.AdoptionChange) []string {
 	faults := account.Faults
 	for _, q := range account.Queues {

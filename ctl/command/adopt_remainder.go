@@ -9,11 +9,13 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// A command without --vhost speaks for the whole old cluster, so it also looks at what is not being adopted.
+// Without --vhost, "warren adopt" implies that the whole old RabbitMQ cluster has moved to Warren. This file therefore checks the
+// remainder: the parts of the old cluster that are not being adopted, and would be lost if it were switched off.
 
 const remainderCure = "Adopt it with warren adopt start --vhost, delete it in the old cluster, or name each of the others with --vhost"
 
-// remainder prints the notes on what the old cluster has beside the adoptions, and returns what would be lost with it.
+// remainder prints the notes on the parts of the old cluster that are not being adopted, and returns a description of each loss that they
+// risk.
 func (c *call) remainder(ctx context.Context, node Client) (faults []string) {
 	r, err := admin.Unadopted.Ask(ctx, node, admin.AdoptionChange{IgnoreClients: c.set["ignore-clients"]})
 	if err != nil {
@@ -25,14 +27,14 @@ func (c *call) remainder(ctx context.Context, node Client) (faults []string) {
 	return r.Faults
 }
 
-// noteRemainder is for commands that promise nothing about other virtual hosts.
+// noteRemainder prints the remainder's faults as mere notes. It is for commands that promise nothing about other virtual hosts.
 func (c *call) noteRemainder(ctx context.Context, node Client) {
 	for _, fault := range c.remainder(ctx, node) {
 		c.say("note: %s", fault)
 	}
 }
 
-// wholeCluster fails if the old cluster has more than the adoptions.
+// wholeCluster fails if the old cluster has virtual hosts that are not being adopted and would be lost.
 func (c *call) wholeCluster(ctx context.Context, node Client) error {
 	if faults := c.remainder(ctx, node); len(faults) > 0 {
 		return errorf(exitUnavailable, "%s\n%s", strings.Join(faults, "\n"), remainderCure)
@@ -40,10 +42,11 @@ func (c *call) wholeCluster(ctx context.Context, node Client) error {
 	return nil
 }
 
-// mayFinish comes before any adoption is finished: with the last one, Warren forgets the old cluster.
+// mayFinish checks whether "warren adopt finish" may go ahead. It runs before any adoption is finished, because Warren forgets the old
+// cluster with the last one.
 func (c *call) mayFinish(ctx context.Context, node Client, all []info.Adoption) error {
 	switched := func(a info.Adoption) bool { return a.Home == info.HomeWarren }
-	if c.set["force"] || !slices.ContainsFunc(all, switched) { // the operator gives up, and keeps the old cluster
+	if c.set["force"] || !slices.ContainsFunc(all, switched) { // the operator is abandoning the adoption, and keeps the old cluster
 		return nil
 	}
 	if c.text["vhost"] != "" {

@@ -8,12 +8,13 @@ import (
 	"warren/ctl/admin/format"
 )
 
-// How a command answers programs. With the formatter json, every command prints one document that has the keys of RabbitMQ's.
+// This file has the helpers that print a command's result as text or as JSON. With --formatter json, every command prints one document that
+// has the same keys as RabbitMQ's.
 
-// fields are the keys of a JSON object.
+// fields is a JSON object.
 type fields = map[string]any
 
-// answer prints a sentence, or for a program an object with the sentence and further keys.
+// answer prints a sentence. With the JSON formatter, it prints an object with the sentence and the additional keys in more.
 func (c *call) answer(text string, more fields) error {
 	if c.format != format.FormatJSON {
 		return c.message(text)
@@ -23,10 +24,10 @@ func (c *call) answer(text string, more fields) error {
 	return c.document(all)
 }
 
-// value is answer for a command whose result is the text itself.
+// value prints like answer, for a command whose result is the text itself.
 func (c *call) value(text string) error { return c.answer(text, fields{"value": text}) }
 
-// failure is the error that a program gets instead of a sentence. It goes to standard error, as in RabbitMQ.
+// failure returns an error whose text is a JSON document. It is printed to standard error, as in RabbitMQ.
 func (c *call) failure(status int, text string, more fields) error {
 	all := fields{"node": c.node, "result": "error", "message": text}
 	maps.Copy(all, more)
@@ -37,7 +38,7 @@ func (c *call) failure(status int, text string, more fields) error {
 	return &exitError{status, string(document)}
 }
 
-// lines prints texts, each in a line of its own, or as the list that a formatter for programs makes of them.
+// lines prints each text on a line of its own, or all of them as a list with the JSON formatter.
 func (c *call) lines(all []string) error {
 	if c.format != format.FormatJSON {
 		for _, l := range all {
@@ -54,7 +55,7 @@ func (c *call) lines(all []string) error {
 	return rows.Close()
 }
 
-// term prints a value as Erlang's term.
+// term prints a value as an Erlang term.
 func (c *call) term(v any) error {
 	_, err := io.WriteString(c.env.Stdout, format.Term(v)+"\n")
 	return err
@@ -72,7 +73,7 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// runAndAnswer runs the command. If that succeeds in silence, a program that has asked for JSON still gets a document.
+// runAndAnswer runs the command. If JSON was requested and the command succeeds without output, it prints a success document.
 func (c *call) runAndAnswer(ctx context.Context) error {
 	if c.format != format.FormatJSON || c.command.streams {
 		return c.command.run(ctx, c)

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// flagKind says what a flag takes.
+// flagKind is the type of a flag's value.
 type flagKind uint8
 
 const (
@@ -36,7 +36,7 @@ func generalFlags() []flag {
 		{"help", '?', flagBool},
 		{"version", 0, flagBool},
 		{"print-stacktrace", 0, flagBool},
-		// Ours.
+		// Flags that RabbitMQ's tools do not have.
 		{"address", 0, flagText},
 		{"cookie-file", 0, flagText},
 		{"tls-cacertfile", 0, flagText},
@@ -45,10 +45,10 @@ func generalFlags() []flag {
 	}
 }
 
-// parsed is a command line taken apart. Flags may stand anywhere before "--".
+// parsed is a parsed command line. Flags may stand anywhere before "--".
 type parsed struct {
-	text    map[string]string // of flagText and flagInteger
-	set     map[string]bool   // of flagBool
+	text    map[string]string // values of flagText and flagInteger flags
+	set     map[string]bool   // values of flagBool flags
 	args    []string
 	invalid []badFlag
 }
@@ -56,8 +56,8 @@ type parsed struct {
 // badFlag is a flag that is unknown or has a wrong value, as it was typed.
 type badFlag struct{ name, value string }
 
-// parse takes argv apart by the rules of RabbitMQ's tools (Elixir's OptionParser): --flag value, --flag=value, -f value,
-// --no-flag for a boolean one; a value does not begin with "-" unless it is a negative number.
+// parse parses argv by the rules of RabbitMQ's tools (Elixir's OptionParser): --flag value, --flag=value, -f value, and --no-flag for a
+// boolean flag. A value cannot begin with "-" unless it is a negative number.
 func parse(argv []string, flags []flag) parsed {
 	p := parsed{text: map[string]string{}, set: map[string]bool{}}
 	for i := 0; i < len(argv); i++ {
@@ -133,7 +133,7 @@ func isInteger(s string) bool {
 	return ok
 }
 
-// columns splits the names of columns: "name,messages" is "name messages"; repeated ones count once.
+// columns returns the column names in args, which may be separated by commas, without duplicates.
 func columns(args []string) []string {
 	var names []string
 	seen := map[string]bool{}

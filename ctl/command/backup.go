@@ -23,15 +23,16 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// "warren backup": its command lines. What it prints is in backup_output.go.
+// This file defines the subcommands of "warren backup" and their flags. Their output is in backup_output.go.
 
-// repeated is a flag that may be given several times. Unlike the library's, it does not split at commas, which names may have.
+// repeated is a flag that may be given several times. Unlike the cli library's slice flag, it does not split at commas, which names may
+// contain.
 type repeated []string
 
 func (r *repeated) Set(value string) error { *r = append(*r, value); return nil }
 func (r *repeated) String() string         { return strings.Join(*r, " ") }
 
-// single is an option that refuses a second value, which would replace the first unnoticed.
+// single is a flag that refuses a second, different value, which would otherwise silently replace the first.
 type single string
 
 func (s *single) String() string { return string(*s) }
@@ -49,7 +50,7 @@ type backupCall struct {
 	*call
 	cc     *cli.Context
 	vhosts []string
-	server launch.Run // nil: the program has no node
+	server launch.Run // runs the node of a rehearsal; nil if the program has no broker
 }
 
 func backupCommand(env Env, server launch.Run) *cli.Command {
@@ -60,7 +61,7 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 	ofCluster := append([]cli.Flag{
 		text("node", "the `NODE` to ask first", "n"),
 		&cli.GenericFlag{Name: "vhost", Usage: "only this `VHOST`; may be repeated", Value: &vhosts},
-		// Not an alias: the library would set it to the text of all values so far, which would be one more virtual host.
+		// -p is not an alias: the library would set an alias to the text of all values so far, which would add a bogus virtual host.
 		&cli.GenericFlag{Name: "p", Usage: "the same as --vhost `VHOST`", Value: &vhosts},
 		text("max-rate", "copy at most `BYTES` per second, such as 50MB"),
 	}, addressFlags()...)
@@ -73,7 +74,7 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				if cc.NArg() != 1 && !cc.Bool("from-data") {
 					return &cliUsageError{fmt.Sprintf("backup %s takes one directory; see warren backup %[1]s --help", name)}
 				}
-				if name == "rehearse" && !signal.Ignored(syscall.SIGHUP) { // it removes its node when its terminal closes, too
+				if name == "rehearse" && !signal.Ignored(syscall.SIGHUP) { // also remove the temporary node when the terminal closes
 					var stop context.CancelFunc
 					cc.Context, stop = signal.NotifyContext(cc.Context, syscall.SIGHUP)
 					defer stop()
@@ -142,7 +143,7 @@ func (c *backupCall) failure(err error) error {
 	return c.describe(err)
 }
 
-// addressFlags reach a node on another machine.
+// addressFlags returns the flags for reaching a node on another machine.
 func addressFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "address", Usage: "`HOST:PORT` of the node's inter-node listener"},
@@ -152,11 +153,11 @@ func addressFlags() []cli.Flag {
 	}
 }
 
-// dial connects to the node that the command line names, and to the others of its cluster with the same cookie.
-func (c *backupCall) dial() (backup.Dial, error) { return c.dialWith(c.wayToNode()) }
+// dial returns a function that connects to the node that the command line names, or with the same cookie to other nodes of its cluster.
+func (c *backupCall) dial() (backup.Dial, error) { return c.dialWith(c.connectionOptions()) }
 
-// wayToNode are the options of the command line that name a node.
-func (c *backupCall) wayToNode() map[string]string {
+// connectionOptions returns the given command line options that say which node to contact, and how.
+func (c *backupCall) connectionOptions() map[string]string {
 	way := map[string]string{}
 	for _, name := range []string{"node", "address", "cookie-file", "tls-cacertfile", "tls-certfile", "tls-keyfile"} {
 		if c.cc.IsSet(name) {
@@ -174,7 +175,7 @@ func (c *backupCall) dialWith(way map[string]string) (backup.Dial, error) {
 	named := c.target()
 	other := named
 	if c.env.CookieFile != nil && c.env.Getenv(cookieVariable) == "" {
-		other.CookieFile, _ = c.env.CookieFile(named) // without it, the other nodes are asked through the named one
+		other.CookieFile, _ = c.env.CookieFile(named) // on failure, the other nodes are reached through the named one
 	}
 	return func(ctx context.Context, node, address string) (backup.Connection, error) {
 		t := named
@@ -190,6 +191,7 @@ func (c *backupCall) dialWith(way map[string]string) (backup.Dial, error) {
 	}, nil
 }
 
+// meter returns the progress callback and the rate limit (--max-rate) of a transfer.
 func (c *backupCall) meter(p *backupProgress) (m backup.Meter, err error) {
 	m.Progress = p.show
 	if c.cc.IsSet("max-rate") {
@@ -200,7 +202,8 @@ func (c *backupCall) meter(p *backupProgress) (m backup.Meter, err error) {
 	return m, nil
 }
 
-// refuseEmpty refuses flags with an empty value, such as a script's unset variable gives: they would mean "all" or "the newest".
+// refuseEmpty refuses flags with an empty value, as an unset variable in a script produces. An empty value would mean "all" or "the
+// newest".
 func (c *backupCall) refuseEmpty(names ...string) error {
 	for _, name := range names {
 		if c.cc.IsSet(name) && c.cc.String(name) == "" {

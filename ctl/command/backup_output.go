@@ -13,7 +13,8 @@ import (
 	"warren/ctl/backup/archive"
 )
 
-// backupProgress shows on standard error how far a command is: as a bar on a terminal, and as a line now and then in a log.
+// backupProgress shows the progress of a "warren backup" command on standard error: as a bar on a terminal, and otherwise as a line every
+// few seconds.
 type backupProgress struct {
 	env   Env
 	unit  string
@@ -22,7 +23,7 @@ type backupProgress struct {
 	mu           sync.Mutex
 	line         progress
 	began, shown time.Time
-	first        uint64 // what was done at began
+	first        uint64 // progress at the time began
 }
 
 func (c *backupCall) showProgress(unit string) *backupProgress {
@@ -40,7 +41,7 @@ func (p *backupProgress) show(done, total uint64) {
 	if p.line.w != nil {
 		every = 200 * time.Millisecond
 	}
-	if p.began.IsZero() { // what the command has waited for until now says nothing about the rate
+	if p.began.IsZero() { // measure the rate from the first report, without the waiting before it
 		p.began, p.shown, p.first = time.Now(), time.Now(), done
 	}
 	if p.quiet || done <= p.first || time.Since(p.shown) < every {
@@ -84,6 +85,7 @@ func (c *backupCall) sayNotes(notes []string) {
 	}
 }
 
+// sayCreated prints the result of "backup create", and fails if the backup is partial.
 func (c *backupCall) sayCreated(b *backup.Created) error {
 	c.sayNotes(b.Notes)
 	c.say("Backup %s is %s: %d messages in %d queues; copied %d messages, %s", b.ID, backupStatus(b.Backup), b.Messages(), len(b.Queues),
@@ -165,6 +167,7 @@ func (c *backupCall) listQueues(b *archive.Backup) error {
 	return errors.Join(err, rows.Close())
 }
 
+// sayVerified prints the result of "backup verify", and fails if files are damaged or no backup is finished.
 func (c *backupCall) sayVerified(dir *archive.Dir, found archive.Findings) error {
 	for _, err := range found.Leftovers {
 		c.say("Note: %v; no backup needs that file", err)
@@ -215,7 +218,8 @@ func (c *backupCall) sayPruned(p archive.Pruned) {
 	c.say("Kept %d backups; freed %s in %d files", p.Kept, sizeText(p.Bytes), p.Files)
 }
 
-// accountText is the account of one queue, or of all.
+// accountText describes what became of the backed-up messages of one queue, or of all queues. restored is the word to print for the
+// messages that arrived.
 func accountText(q backup.RestoredQueue, restored string) string {
 	text := fmt.Sprintf("%d in the backup, %d %s", q.InBackup, q.Messages, restored)
 	if q.Consumed > 0 {
@@ -239,7 +243,7 @@ func accountText(q backup.RestoredQueue, restored string) string {
 	return text
 }
 
-// sayAccount prints the notes and the account of a restore, and returns the sum of its queues.
+// sayAccount prints the notes of a restore and the message counts of each queue, and returns the totals.
 func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup.RestoredQueue) {
 	c.sayNotes(r.Notes)
 	if r.Resumed {
@@ -265,7 +269,7 @@ func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup
 	return all
 }
 
-// targetText is the account of a queue to which messages were passed on.
+// targetText describes the losses in a queue to which restored messages were forwarded, such as a dead-letter queue.
 func targetText(t backup.TargetDrops) string {
 	text := "Target " + t.Name.String()
 	if t.Rules != "" {
@@ -287,6 +291,7 @@ func targetText(t backup.TargetDrops) string {
 		"the backup still has those that came from it"
 }
 
+// sayRestored prints the result of "backup restore", and fails if the restore was refused, is unfinished or has lost messages.
 func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 	verb, restored := "Restored", "restored"
 	if dryRun {

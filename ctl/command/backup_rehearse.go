@@ -11,7 +11,8 @@ import (
 	"warren/ctl/command/internal/rehearsal"
 )
 
-// rehearse is "warren backup rehearse".
+// rehearse implements "warren backup rehearse". It proves that a backup works by restoring it into a temporary node inside this process,
+// and removes that node afterwards.
 func (c *backupCall) rehearse(ctx context.Context) (err error) {
 	if err := c.refuseEmpty("id", "work-dir"); err != nil {
 		return err
@@ -32,7 +33,7 @@ func (c *backupCall) rehearse(ctx context.Context) (err error) {
 	defer dir.Close()
 	var node *rehearsal.Node
 	o.Start = func(ctx context.Context, b *archive.Backup) (_ backup.Dial, err error) {
-		node, err = c.startScratch(ctx, b)
+		node, err = c.startTemporaryNode(ctx, b)
 		return func(ctx context.Context, _, _ string) (backup.Connection, error) { return node.Dial(ctx) }, err
 	}
 	restored, err := backup.Rehearse(ctx, dir, o)
@@ -46,7 +47,8 @@ func (c *backupCall) rehearse(ctx context.Context) (err error) {
 	return c.sayRehearsed(restored)
 }
 
-func (c *backupCall) startScratch(ctx context.Context, b *archive.Backup) (*rehearsal.Node, error) {
+// startTemporaryNode starts the temporary node, after checking that the disk has room for b.
+func (c *backupCall) startTemporaryNode(ctx context.Context, b *archive.Backup) (*rehearsal.Node, error) {
 	parent := os.TempDir()
 	if c.cc.IsSet("work-dir") {
 		parent = c.cc.String("work-dir")

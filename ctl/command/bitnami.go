@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// withBitnami lets the variables and files of Bitnami's image stand in for RabbitMQ's. They count only in Warren's image: elsewhere, names
-// such as RABBITMQ_PASSWORD belong to applications.
+// withBitnami returns an Env in which the variables and files of Bitnami's image replace RabbitMQ's where those are unset. This applies
+// only in Warren's container image, because elsewhere names such as RABBITMQ_PASSWORD belong to applications.
 func withBitnami(env Env) Env {
 	layout, inImage := volume.Of(env.Getenv)
 	if !inImage {
@@ -20,7 +20,7 @@ func withBitnami(env Env) Env {
 	return env
 }
 
-// readWithBitnami is config.Read with the settings of Bitnami's variables below the files.
+// readWithBitnami is config.Read with the settings that Bitnami's variables imply. The configuration files take precedence over them.
 func readWithBitnami(sources config.Sources, env Env) (*config.Config, []config.Warning, error) {
 	var err error
 	sources.Variables, err = env.bitnami.Settings()
@@ -31,7 +31,7 @@ func readWithBitnami(sources config.Sources, env Env) (*config.Config, []config.
 	if err != nil {
 		return nil, nil, err
 	}
-	// The key for the first user's access has that user's name, which the files and variables give together.
+	// The loopback_users key contains the first user's name, which is known only after a first read. So the configuration is read again.
 	if access := env.bitnami.Access(c); len(access) > 0 {
 		sources.Variables = append(sources.Variables, access...)
 		if c, warnings, err = config.Read(sources); err != nil {

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/monitor/health"
 )
 
+// certificatesCommand returns the command that prints the certificates of a node's TLS listeners.
 func certificatesCommand() command {
 	cmd := aboutProcess("certificates", groupConfiguration,
 		"Shows the certificate of each TLS listener of the node", "", "Certificates of node %s ...",
@@ -55,7 +56,7 @@ func certificateDocument(x admin.Certificate) map[string]any {
 	}
 }
 
-// period is how far check_certificate_expiration looks ahead.
+// period parses --within and --unit, which say how far check_certificate_expiration looks ahead.
 func period(c *call) (count int, unit string, until time.Time, err error) {
 	count, unit = 4, "weeks"
 	if text, ok := c.text["within"]; ok {

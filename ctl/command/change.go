@@ -11,12 +11,13 @@ import (
 	"warren/ctl/admin"
 )
 
-// Shapes that many commands share.
+// This file has helpers that many commands share: for banners (the lines that announce what a command is about to do), for wording errors
+// exactly as RabbitMQ's tools do, and for reading passwords.
 
-// readOnly are the tools that have the commands which only look.
+// readOnly returns the tools that offer the read-only commands.
 func readOnly() []string { return []string{toolCtl, toolDiagnostics} }
 
-// change makes run of a command that changes something and has nothing to say about it.
+// change builds the run function of a command that changes something and has no output of its own.
 func change(do func(context.Context, *call, Client) error) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
 		if err := do(ctx, c, node); err != nil {
@@ -36,15 +37,15 @@ func named(form string) func(*call) []string {
 	return line(func(c *call) string { return fmt.Sprintf(form, c.args[0]) })
 }
 
-// table prints a list whose rows are all known.
+// table prints a complete list of rows with the given columns.
 func table[R any](c *call, rows []R, columns ...column[R]) error {
 	return printRows(c, columns, rows, true)
 }
 
-// bracketed are words as banners list them: [a, b].
+// bracketed formats words as banners list them: [a, b].
 func bracketed(words []string) string { return "[" + strings.Join(words, ", ") + "]" }
 
-// plainNoSuch words a missing user or vhost as the commands about permissions do.
+// plainNoSuch rewords the error for a missing user or vhost as the plain sentence that RabbitMQ's permission commands print.
 func plainNoSuch(err error) error {
 	var refused *admin.Error
 	if errors.As(err, &refused) {
@@ -58,7 +59,7 @@ func plainNoSuch(err error) error {
 	return err
 }
 
-// termNoSuch words a missing user as the commands do that pass on an Erlang term.
+// termNoSuch rewords the error for a missing user as the Erlang term that some of RabbitMQ's commands print.
 func termNoSuch(err error) error {
 	var refused *admin.Error
 	if errors.As(err, &refused) && refused.Code == admin.CodeNoSuchUser {
@@ -67,7 +68,8 @@ func termNoSuch(err error) error {
 	return err
 }
 
-// badPattern words a regular expression that does not compile. RabbitMQ's quotes differ between its two commands.
+// badPattern rewords the error for an invalid regular expression as RabbitMQ prints it. quote is a parameter because RabbitMQ's two
+// commands use different quotes.
 func badPattern(err error, quote string) error {
 	var refused *admin.Error
 	if errors.As(err, &refused) && refused.Code == admin.CodePattern {
@@ -81,7 +83,7 @@ func badPattern(err error, quote string) error {
 // maxPassword bounds what is read from standard input as a password.
 const maxPassword = 64 << 10
 
-// password is argument i, or else the first line of standard input, for which it prompts.
+// password returns argument i. If that is missing, it prompts for the password and reads the first line of standard input.
 func (c *call) password(i int) (string, error) {
 	if len(c.args) > i {
 		return c.args[i], nil

@@ -50,7 +50,7 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 	}
 }
 
-// nextStart is launch.Config.NextStart.
+// nextStart implements launch.Config.NextStart: it reads the settings and the cookie that the node would use at its next start.
 func nextStart(cc *cli.Context, env Env) (launch.Config, error) {
 	s, _, err := serverSettings(cc, env)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// "warren client": the least that shows a queue at work, for a machine that has no AMQP client of its own.
+// This file implements "warren client", a minimal AMQP client for trying out a queue on a machine that has no other client.
 
 // clientTimeout bounds connecting and the wait for a confirm.
 const clientTimeout = 30 * time.Second
@@ -51,7 +51,7 @@ func withChannel(ctx context.Context, uri string, args []string, run func(contex
 	if err != nil {
 		return "", fmt.Errorf("connect to %s: %w", redacted(uri), err)
 	}
-	defer func() { _ = conn.Close() }() // what counts was answered
+	defer func() { _ = conn.Close() }() // the request has already been answered
 	ch, err := conn.Channel()
 	if err != nil {
 		return "", fmt.Errorf("open a channel: %w", err)
@@ -59,7 +59,7 @@ func withChannel(ctx context.Context, uri string, args []string, run func(contex
 	return run(ctx, ch, args)
 }
 
-// redacted is a URI without its password, for messages.
+// redacted returns only the host and port of a URI, so that error messages do not show its password.
 func redacted(uri string) string {
 	u, err := amqp.ParseURI(uri)
 	if err != nil {

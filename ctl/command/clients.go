@@ -25,7 +25,8 @@ func clientCommands() []command {
 	}
 }
 
-// streamed prints a list whose rows come one by one. Nodes that do not answer are missing from it, and named on standard error.
+// streamed prints a list whose rows arrive one by one. standard names the default columns. The rows of nodes that time out are omitted, and
+// a warning on standard error names those nodes.
 func streamed[R any](c *call, columns []column[R], standard []string, list func(row func(R) error) error) error {
 	chosen, err := choose(columns, c.args, standard)
 	if err != nil {
@@ -48,7 +49,8 @@ func streamed[R any](c *call, columns []column[R], standard []string, list func(
 	return rows.Close()
 }
 
-// tlsWord and tlsText are a value about a connection's TLS; without TLS there is none.
+// tlsWord and tlsText build a column's value from a connection's TLS details, as an Erlang atom or as a string. The value is nil without
+// TLS.
 func tlsWord(field func(*info.TLS) string) func(info.Connection) any {
 	return func(x info.Connection) any {
 		if x.TLS == nil {
@@ -216,7 +218,7 @@ func listConsumersCommand() command {
 
 var errPID = errors.New("not of the form <node@host.creation.id.serial>")
 
-// parsePID reads what lists show as a pid.
+// parsePID parses a connection's identifier, which the lists show in the form of an Erlang pid.
 func parsePID(text string) (p info.PID, err error) {
 	if !strings.HasPrefix(text, "<") || !strings.HasSuffix(text, ">") {
 		return p, errPID
@@ -270,7 +272,7 @@ func closeAllUserConnectionsCommand() command {
 		}),
 		run: change(func(ctx context.Context, c *call, node Client) error {
 			if c.args[0] == "" {
-				return nil // nobody has that name, and no name is all to the node
+				return nil // no user has an empty name, and the node would read it as "all users"
 			}
 			_, err := admin.CloseConnections.Ask(ctx, node, admin.CloseQuery{User: c.args[0], Reason: c.args[1]})
 			return err
@@ -304,7 +306,7 @@ func closeAllConnectionsCommand() command {
 			q := admin.CloseQuery{
 				VHost: c.vhost, ByHost: true, Limit: limit, Delay: time.Duration(max(delay, 0)) * time.Millisecond, Reason: c.args[0],
 			}
-			if c.set["global"] { // of the node, as in RabbitMQ
+			if c.set["global"] { // "global" means all vhosts of this node, as in RabbitMQ
 				q.VHost, q.ByHost, q.Here = "", false, true
 			}
 			closed, err := admin.CloseConnections.Ask(ctx, node, q)

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// amqp10Columns are those of RabbitMQ 3.13, in its order.
+// amqp10Columns returns the columns of list_amqp10_connections, which are those of RabbitMQ 3.13 in the same order.
 func amqp10Columns() (all []column[info.Connection]) {
 	type x = info.Connection
 	shared := connectionColumns()

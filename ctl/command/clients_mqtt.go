@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// mqttVersion takes the protocol of an MQTT connection apart. As in RabbitMQ, the version of MQTT 3.1 is {3,1,0}.
+// mqttVersion splits the protocol of an MQTT connection into name and version. As in RabbitMQ, the version of MQTT 3.1 is {3,1,0}.
 func mqttVersion(c info.Connection) (name string, version format.Version, ok bool) {
 	for _, name := range []string{info.ProtocolMQTT, info.ProtocolWebMQTT} {
 		text, ok := strings.CutPrefix(c.Protocol, name+" ")
@@ -21,7 +21,7 @@ func mqttVersion(c info.Connection) (name string, version format.Version, ok boo
 			text = "3-1-0"
 		}
 		for part := range strings.SplitSeq(text, "-") {
-			n, _ := strconv.Atoi(part) // the node has written it
+			n, _ := strconv.Atoi(part) // the node always writes numbers
 			version = append(version, n)
 		}
 		return name, version, true

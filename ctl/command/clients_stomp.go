@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// stompVersion takes the protocol of a STOMP connection apart.
+// stompVersion splits the protocol of a STOMP connection into name and version.
 func stompVersion(c info.Connection) (name, version string, ok bool) {
 	for _, name := range []string{info.ProtocolSTOMP, info.ProtocolWebSTOMP} {
 		if version, ok := strings.CutPrefix(c.Protocol, name+" "); ok {
@@ -49,7 +49,8 @@ func listSTOMPCommand() command {
 	}.command()
 }
 
-// protocolListing is a command that lists the connections of some plugins, or of a protocol that needs none.
+// protocolListing describes a command that lists the connections of one protocol. It selects a connection whose protocol equals protocol or
+// belongs to one of the RabbitMQ plugins in plugins. standard names the default columns.
 type protocolListing struct {
 	name, protocol, title, summary string
 	plugins, standard              []string

@@ -14,9 +14,9 @@ import (
 	"warren/ctl/command/localcluster"
 )
 
-// "warren cluster": a local cluster of real processes.
+// This file implements "warren cluster", which runs a cluster of real processes on this machine.
 
-// readyTimeout is how long one question whether a node is up may take.
+// readyTimeout bounds one readiness check of a node.
 const readyTimeout = 3 * time.Second
 
 // defaultClusterDir is where a local cluster lives if --dir is not given.
@@ -102,7 +102,7 @@ func newRunner(c *localcluster.Cluster, env Env) (*localcluster.Runner, error) {
 	}, nil
 }
 
-// nodeReady asks a node whether it serves and sees enough others.
+// nodeReady returns nil if a node serves clients and sees at least want running nodes.
 func nodeReady(ctx context.Context, env Env, n localcluster.Node, want int) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -156,7 +156,7 @@ func nodeArgument(cc *cli.Context, r *localcluster.Runner) (localcluster.Node, e
 
 func startCluster(cc *cli.Context, env Env) error {
 	nodes, offset := cc.Int("nodes"), cc.Int("port-offset")
-	if c, err := localcluster.Open(cc.String("dir")); err == nil { // what is not said is as it was
+	if c, err := localcluster.Open(cc.String("dir")); err == nil { // flags that are not given keep the existing cluster's values
 		if !cc.IsSet("nodes") {
 			nodes = c.Layout().Nodes
 		}
@@ -175,7 +175,7 @@ func startCluster(cc *cli.Context, env Env) error {
 	if err := r.Start(cc.Context); err != nil {
 		return err
 	}
-	printReach(r, env)
+	printAccessHints(r, env)
 	if cc.Bool("detach") {
 		r.Progress("The nodes run in the background; stop them with: %s cluster stop --dir %s", r.Binary, r.Dir())
 		return nil
@@ -189,8 +189,8 @@ func startCluster(cc *cli.Context, env Env) error {
 	return r.Stop(context.WithoutCancel(cc.Context))
 }
 
-// printReach says how to use the cluster.
-func printReach(r *localcluster.Runner, env Env) {
+// printAccessHints prints the addresses, the login and example commands for using the cluster.
+func printAccessHints(r *localcluster.Runner, env Env) {
 	tool := localcluster.Tool(r.Binary)
 	print(env.Stdout, "\n")
 	for _, n := range r.Nodes() {

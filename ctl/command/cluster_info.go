@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// The configuration, the report, and queues that do not answer.
+// This file has the commands environment, report and list_unresponsive_queues.
 
 func clusterInfoCommands() []command {
 	return []command{
@@ -50,14 +50,14 @@ func environmentCommand() command {
 	}
 }
 
-// reportCommand runs the commands that look, one after the other.
+// reportCommand returns the command "report", which runs the read-only commands one after the other and redacts their output.
 func reportCommand() command {
 	return command{
 		name: "report", tools: readOnly(), group: groupMonitoring, guides: []string{"monitoring"}, running: true,
 		summary: "Prints the output of all status commands, without secrets, for a support request",
 		banner:  line(func(c *call) string { return fmt.Sprintf("Reporting server status of node %s ...\n", c.node) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
-			var missing []string // a node in trouble reports what it can
+			var missing []string // failed parts are collected, so that a node in trouble reports what it can
 			sub := func(vhost, name string) {
 				cmd := newTool(toolCtl, c.tool.script).find(name)
 				one := *c
@@ -92,7 +92,7 @@ func reportCommand() command {
 	}
 }
 
-// unresponsiveColumns are those of list_queues that need no answer of the queue, and RabbitMQ's recoverable_slaves.
+// unresponsiveColumns returns the columns of list_queues that need no answer from the queue itself, plus RabbitMQ's recoverable_slaves.
 func unresponsiveColumns() []column[info.Queue] {
 	all := slices.DeleteFunc(queueColumns(), func(x column[info.Queue]) bool { return x.figure })
 	recoverable := func(q info.Queue) any { return mirrorList(q, q.InSync) }
@@ -140,7 +140,7 @@ func listUnresponsiveQueuesCommand() command {
 			if err != nil && admin.CodeOf(err) != admin.CodeTimeout {
 				return err
 			}
-			if down > 0 { // no rows, as in RabbitMQ: scripts delete what this command lists
+			if down > 0 { // queues that are down get no rows, as in RabbitMQ, because scripts delete what this command lists
 				c.warn(fmt.Sprintf("queues that are down are not listed, and there are %d; 'list_queues name state' shows them", down))
 			}
 			return rows.Close()

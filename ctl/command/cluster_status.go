@@ -11,7 +11,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// The cluster as one node sees it.
+// This file implements cluster_status, which shows the cluster as one node sees it, as text or as JSON with RabbitMQ's keys.
 
 func clusterStatusCommand() command {
 	return command{
@@ -28,7 +28,7 @@ func clusterStatusCommand() command {
 			}
 			if all, err := admin.ListListeners.All(ctx, node, admin.None{}); err == nil {
 				s.Listeners = all
-			} else if admin.CodeOf(err) != admin.CodeUnavailable { // as after stop_app
+			} else if admin.CodeOf(err) != admin.CodeUnavailable { // unavailable is normal after stop_app
 				return err
 			}
 			switch c.format {
@@ -43,7 +43,7 @@ func clusterStatusCommand() command {
 	}
 }
 
-// processors has the number of processors of the node that is asked. A tool cannot ask the other nodes, so they have no entry.
+// processors returns the CPU count of the node that is asked, keyed by its name. A tool cannot ask the other nodes, so they have no entry.
 func processors(ctx context.Context, node Client) format.Map {
 	s, err := admin.Status.Ask(ctx, node, admin.None{})
 	if err != nil || s.Processors == 0 {
@@ -52,7 +52,7 @@ func processors(ctx context.Context, node Client) format.Map {
 	return pairs(s.Name, s.Processors)
 }
 
-// members are the names of the nodes that keep is true for.
+// members returns the names of the nodes for which keep is true.
 func members(s admin.Cluster, keep func(info.Node) bool) []string {
 	var names []string
 	for _, n := range s.Nodes {
@@ -65,7 +65,7 @@ func members(s admin.Cluster, keep func(info.Node) bool) []string {
 
 func running(n info.Node) bool { return n.Running() }
 
-// alarmTexts are the alarms' own lines, which name their nodes.
+// alarmTexts returns the text of each alarm, which names the alarm's node.
 func alarmTexts(alarms []info.Alarm) (lines []string) {
 	for _, a := range alarms {
 		lines = append(lines, a.Text)

@@ -19,7 +19,8 @@ import (
 	"warren/metadata/state"
 )
 
-// upgradeStepLimit bounds each wait of an upgrade.
+// upgradeStepLimit bounds each step of "warren cluster upgrade", the rolling upgrade of a local cluster: the checks, and the restart of
+// each node.
 const upgradeStepLimit = 5 * time.Minute
 
 func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
@@ -76,11 +77,12 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	return acceptLosses(env, "upgrade", losses, cc.Bool)
 }
 
-// firstWithFloor is the first version whose nodes wait for the floor.
+// firstWithFloor is the first release whose nodes join a running cluster only if it has reached the floor: the feature flags of
+// state.FloorRelease, the oldest supported release.
 var firstWithFloor = [2]int{0, 8}
 
-// checkFlags refuses a binary whose first node would not come up: one from before a release whose feature flag is enabled, and one that needs the
-// floor in a cluster below it.
+// checkFlags refuses a binary with which the first upgraded node would not come up. That is a binary older than a release whose feature
+// flag is enabled, or a binary that needs the floor when the cluster has not reached it.
 func checkFlags(ctx context.Context, r *localcluster.Runner, env Env) error {
 	release, known := r.Release(ctx)
 	if !known {
@@ -114,7 +116,7 @@ func checkFlags(ctx context.Context, r *localcluster.Runner, env Env) error {
 	return nil
 }
 
-// upgradeCluster does design/upgrades.md's procedure, node by node, and stops at the first that fails: the nodes after it
+// upgradeCluster follows the procedure of design/upgrades.md, node by node. It stops at the first node that fails, and the remaining nodes
 // run as before.
 func upgradeCluster(ctx context.Context, r *localcluster.Runner, env Env) error {
 	for _, n := range r.Nodes() {
@@ -166,7 +168,8 @@ func upgradeNode(ctx context.Context, r *localcluster.Runner, env Env, n localcl
 	})
 }
 
-// awaitMajority waits until the cluster can do without a node. The one before it may not have its vote back yet.
+// awaitMajority waits until the cluster keeps its majority without the named node. The node that was restarted before it may not have its
+// vote back yet.
 func awaitMajority(ctx context.Context, node Client, name string) error {
 	var costs []string
 	err := waitFor(ctx, func() (bool, error) {
@@ -182,10 +185,11 @@ func awaitMajority(ctx context.Context, node Client, name string) error {
 	return err
 }
 
-// mirrorsLate is after how long an upgrade names the queues that it waits for.
+// mirrorsLate is how long an upgrade waits for mirrors before it names the queues concerned.
 const mirrorsLate = 10 * time.Second
 
-// awaitMirrors waits until no queue lacks a mirror. Those with manual synchronisation may wait for the operator, so it names them.
+// awaitMirrors waits until no queue lacks a synchronised mirror. It names the queues that take long, because those with manual
+// synchronisation may be waiting for the operator.
 func awaitMirrors(ctx context.Context, progress func(string, ...any), node string, lacking func() ([]admin.QueueName, error)) error {
 	const help = "%s: %s no synchronised mirror: %s. Under ha-sync-mode: manual, run `rabbitmqctl -n %s sync_queue -p VHOST QUEUE`"
 	var names string
@@ -229,8 +233,8 @@ func withNode(ctx context.Context, env Env, n localcluster.Node, do func(Client)
 	return errors.Join(do(client), client.Close())
 }
 
-// lackingMirrors are the queues whose mirror on a node is not synchronised, or has not entered the ring yet. A temporary stand-in
-// does not count, since it is never filled.
+// lackingMirrors returns the queues whose mirror on the named node is not synchronised, or has not rejoined the queue yet. A temporary
+// stand-in mirror does not count, since it never receives the backlog.
 func lackingMirrors(ctx context.Context, node Client, name string) (lacking []admin.QueueName, err error) {
 	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 	if err != nil {

@@ -9,22 +9,24 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// column is one column that a list offers of rows of type R. figure: its value may not be known for a row.
+// column is one column of a list command whose rows have type R.
 type column[R any] struct {
 	name   string
 	value  func(R) any
 	figure bool
 }
 
+// fixed returns a column whose value is always known.
 func fixed[R any](name string, value func(R) any) column[R] {
 	return column[R]{name: name, value: value}
 }
 
+// figure returns a column whose value may be unknown for a row, such as the message count of a queue that does not answer.
 func figure[R any](name string, value func(R) any) column[R] {
 	return column[R]{name: name, value: value, figure: true}
 }
 
-// exceptColumn returns the columns of a table but one.
+// exceptColumn returns the columns without the named one.
 func exceptColumn[R any](table []column[R], name string) []column[R] {
 	return slices.DeleteFunc(table, func(c column[R]) bool { return c.name == name })
 }
@@ -39,7 +41,7 @@ func columnNames[R any](table []column[R]) string {
 	return "must be one of " + strings.Join(names, ", ")
 }
 
-// choose finds the columns that a command line asks for, or those named by standard.
+// choose returns the columns that args name, or the default columns in standard if args is empty.
 func choose[R any](table []column[R], args, standard []string) ([]column[R], error) {
 	names := columns(args)
 	if len(names) == 0 {
@@ -62,7 +64,7 @@ func choose[R any](table []column[R], args, standard []string) ([]column[R], err
 	return chosen, nil
 }
 
-// headers are the names of columns, values those of one row.
+// headers returns the names of the columns.
 func headers[R any](chosen []column[R]) []string {
 	names := make([]string, len(chosen))
 	for i, c := range chosen {
@@ -79,7 +81,7 @@ func values[R any](chosen []column[R], row R) []any {
 	return all
 }
 
-// printRows prints a list of which all rows are known.
+// printRows prints a list whose rows have all been fetched. whole is passed on to format.NewRows.
 func printRows[R any](c *call, chosen []column[R], all []R, whole bool) error {
 	rows := c.rows(headers(chosen), whole)
 	for _, row := range all {
@@ -90,7 +92,7 @@ func printRows[R any](c *call, chosen []column[R], all []R, whole bool) error {
 	return rows.Close()
 }
 
-// checkColumns makes a check function of a table of columns.
+// checkColumns returns a command's check function, which refuses unknown column names.
 func checkColumns[R any](table []column[R]) func(*call) error {
 	return func(c *call) error {
 		_, err := choose(table, c.args, nil)
@@ -98,7 +100,7 @@ func checkColumns[R any](table []column[R]) func(*call) error {
 	}
 }
 
-// Values of the admin protocol in the form that format takes.
+// The functions below convert values of the admin protocol to the types that package format prints.
 
 func pidValue(p info.PID) any {
 	if p == (info.PID{}) {

@@ -8,10 +8,10 @@ const (
 	toolUpgrade     = "rabbitmq-upgrade"
 	toolStreams     = "rabbitmq-streams"
 	toolPlugins     = "rabbitmq-plugins"
-	toolAdmin       = "rabbitmqadmin" // works over HTTP: it is in a package of its own
+	toolAdmin       = "rabbitmqadmin" // uses the HTTP API, and is implemented in its own package
 )
 
-// toolNames maps subcommands of warren to the tools that they are.
+// toolNames maps each subcommand of warren to the tool that it runs.
 func toolNames() map[string]string {
 	return map[string]string{
 		"ctl": toolCtl, "queues": toolQueues, "streams": toolStreams, "diagnostics": toolDiagnostics, "upgrade": toolUpgrade, "plugins": toolPlugins,
@@ -45,7 +45,7 @@ func commands() []command {
 	return all
 }
 
-// newTool is the tool called name, run as script.
+// newTool returns the tool with the given name and its commands. script is the name by which the user called it.
 func newTool(name, script string) *tool {
 	t := &tool{script: script, name: name}
 	for _, cmd := range commands() {

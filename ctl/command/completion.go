@@ -9,10 +9,11 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// Completion of command lines in shells: the shell asks the tool ("autocomplete"), which knows its own commands and flags.
+// This file implements shell completion. The shell's script runs the tool's "autocomplete" command, which lists the matching commands or
+// flags.
 
-// completions are the words that may stand where prefix is being typed: names of commands, or, once there is one among the words
-// before, its flags.
+// completions returns the candidates for the word that begins with prefix: command names, or flags if prefix begins with "-". The flags
+// include those of a command among the words before.
 func (t *tool) completions(before []string, prefix string) (words []string) {
 	var cmd *command
 	for _, w := range before {
@@ -54,7 +55,7 @@ func autocompleteCommand() command {
 	}
 }
 
-// COMMANDS in the scripts stands for the subcommands of warren, TOOLS for those of them that are tools.
+// In the scripts, COMMANDS is replaced by the subcommands of warren, and TOOLS by the subcommands that are tools.
 const bashCompletion = `# Completion of warren and the tools for bash: source <(warren completion bash)
 _warren() {
 	local words=("${COMP_WORDS[@]:1:COMP_CWORD-1}") tool=("${COMP_WORDS[0]}")

@@ -18,7 +18,7 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// Export and import of definitions: files of RabbitMQ's form, in both directions.
+// This file implements export_definitions and import_definitions, which write and read RabbitMQ's JSON format.
 
 const groupDefinitions = "Definitions"
 
@@ -82,7 +82,7 @@ func exportDefinitions(ctx context.Context, c *call, node Client) error {
 		print(c.env.Stdout, b.String()+"\n")
 		return nil
 	}
-	// There are password hashes in it.
+	// The file contains password hashes.
 	if err := secretfile.WriteFile(c.args[0], b.Bytes()); err != nil {
 		return errorf(exitSoftware, "%v", err)
 	}
@@ -126,7 +126,7 @@ func importDefinitionsCommand() command {
 	}
 }
 
-// definitionFile is empty for standard input.
+// definitionFile returns the name of the file to import, or "" for standard input.
 func definitionFile(c *call) string {
 	if len(c.args) == 0 || c.args[0] == "-" {
 		return ""
@@ -154,7 +154,7 @@ func readDefinitions(c *call) ([]byte, error) {
 	return text, nil
 }
 
-// parseDefinitions reads a file's text, to find what is wrong with it before a node is asked; its errors are those of RabbitMQ's tool.
+// parseDefinitions validates the text of a definitions file before it is sent to a node. Its errors are worded as those of RabbitMQ's tool.
 func parseDefinitions(text []byte) error {
 	_, err := definitions.Parse(text)
 	var syntax *definitions.SyntaxError
@@ -195,8 +195,8 @@ func importDefinitions(ctx context.Context, c *call, node Client) error {
 	return c.reportImport(&report)
 }
 
-// reportImport prints what an import did or would do. Standard output stays as RabbitMQ's after an import, so that scripts find what they
-// look for; the report of a dry run is its result.
+// reportImport prints what an import did or would do. After a real import the report goes to standard error, so that standard output stays
+// as scripts expect it from RabbitMQ. The report of a dry run is the command's result, and goes to standard output.
 func (c *call) reportImport(r *admin.ImportReport) error {
 	dry, refused := c.set["dry-run"], r.Refused > 0 && !c.set["skip-unsupported"]
 	if dry && c.format == format.FormatJSON {

@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// rabbitmq-diagnostics: checks with exit status 0 or 69, and what they look at.
+// This file has the health checks of rabbitmq-diagnostics, which exit with status 0 or 69, and the commands that show the data behind them.
 
 func diagnosticCommands() []command {
 	return []command{
@@ -39,6 +39,7 @@ func diagnosticCommands() []command {
 	}
 }
 
+// diagnostic builds a command of rabbitmq-diagnostics. banner is a format that takes the node's name.
 func diagnostic(name, summary, usage string, banner string, run func(context.Context, *call, Client) error) command {
 	return command{
 		name: name, tools: []string{toolDiagnostics}, group: groupMonitoring, summary: summary, usage: usage,
@@ -49,10 +50,10 @@ func diagnostic(name, summary, usage string, banner string, run func(context.Con
 
 const timeoutUsage = "[--timeout <timeout>]"
 
-// unhealthy is a failed check: its text is on standard error alone, unless -s.
+// unhealthy returns the error of a failed check. Its text goes to standard error, unless --silent is given.
 func (c *call) unhealthy(text string) error { return c.unhealthyWith(text, nil) }
 
-// unhealthyWith is unhealthy with further keys for a program.
+// unhealthyWith is unhealthy with additional keys for the JSON output.
 func (c *call) unhealthyWith(text string, more fields) error {
 	switch {
 	case c.format == format.FormatJSON:
@@ -63,10 +64,10 @@ func (c *call) unhealthyWith(text string, more fields) error {
 	return &exitError{exitUnavailable, text}
 }
 
-// result prints a check's good outcome.
+// result prints the outcome of a check that has passed.
 func (c *call) result(text string) error { return c.resultWith(text, fields{}) }
 
-// resultWith is result with further keys for a program.
+// resultWith is result with additional keys for the JSON output.
 func (c *call) resultWith(text string, more fields) error {
 	if c.format == format.FormatJSON {
 		more["result"] = "ok"
@@ -78,6 +79,8 @@ func (c *call) resultWith(text string, more fields) error {
 	return c.message(text)
 }
 
+// alarmsCommand builds a command that reports resource alarms. With check it fails if there are any, and with local it considers only the
+// asked node. which is a phrase for the banner.
 func alarmsCommand(name, summary, which string, check, local bool) command {
 	return diagnostic(name, summary, timeoutUsage, "Asking node %s to report "+which+" resource alarms ...",
 		func(ctx context.Context, c *call, node Client) error {
@@ -187,7 +190,7 @@ func checkPortListenerCommand() command {
 			if err != nil {
 				return err
 			}
-			if port, _ := strconv.ParseUint(c.args[0], 10, 32); health.ListensOn(s.Listeners, port) { // check has seen it
+			if port, _ := strconv.ParseUint(c.args[0], 10, 32); health.ListensOn(s.Listeners, port) { // validated by cmd.check
 				return c.resultWith(fmt.Sprintf("A listener for port %s is running on node %s.", c.args[0], c.node),
 					fields{"node": c.node, "port": c.args[0]})
 			}
@@ -234,7 +237,7 @@ func checkProtocolListenerCommand() command {
 	return cmd
 }
 
-// connectTimeout is how long one port may take to accept.
+// connectTimeout bounds the attempt to connect to one listener.
 const connectTimeout = 5 * time.Second
 
 func checkPortConnectivityCommand() command {
@@ -251,7 +254,8 @@ func checkPortConnectivityCommand() command {
 			if !s.Running {
 				return c.unhealthy(fmt.Sprintf("Error:\nNode %s accepts no clients: it is %s", c.node, s.State))
 			}
-			// The system completes a connection that the node has no descriptor for.
+			// The kernel completes a TCP handshake even if the node has no file descriptor to accept it, so that case needs a check of its
+			// own.
 			short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: s.Name})
 			if err != nil {
 				return err
@@ -274,7 +278,7 @@ func checkPortConnectivityCommand() command {
 		})
 }
 
-// connect tries a listener from here: at its own address, or at the node's host if it listens everywhere.
+// connect opens and closes a connection to a listener: at the listener's address, or at the node's host if it listens on all interfaces.
 func (c *call) connect(ctx context.Context, l info.Listener) error {
 	host := strings.Trim(l.Interface, "[]")
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
@@ -373,7 +377,7 @@ func memoryBreakdownCommand() command {
 				document := make(format.Map, len(shares))
 				for i, m := range shares {
 					share := map[string]any{"bytes": m.Bytes, "percentage": number(m.Bytes)}
-					if m.Name == "heap_in_use" && s.MemoryPlan != nil { // scripts add up the top level
+					if m.Name == "heap_in_use" && s.MemoryPlan != nil { // nested, because scripts add up the top-level entries
 						share["pools"] = poolPairs(*s.MemoryPlan, number)
 					}
 					document[i] = format.Pair{Name: m.Name, Value: share}
@@ -387,7 +391,7 @@ func memoryBreakdownCommand() command {
 			for _, m := range shares {
 				print(c.env.Stdout, fmt.Sprintf("%s: %s (%s%%)\n", m.Name, inUnit(m.Bytes, unit), percent(m)))
 			}
-			if !c.set["quiet"] && !c.set["silent"] { // scripts take each line for a share
+			if !c.set["quiet"] && !c.set["silent"] { // scripts treat each line as a share of the total
 				print(c.env.Stdout, poolText(s.MemoryPlan, unit))
 			}
 			return nil
@@ -411,7 +415,7 @@ func serverVersionCommand() command {
 			if err != nil {
 				return err
 			}
-			release := cmp.Or(s.RabbitMQ, announcedRelease()) // a node after stop_app does not say
+			release := cmp.Or(s.RabbitMQ, announcedRelease()) // a node reports no release after stop_app
 			if c.format == format.FormatJSON {
 				return c.document(map[string]any{"result": "ok", "value": release})
 			}
@@ -459,7 +463,8 @@ func nodeHealthCheckCommand() command {
 			if !s.Running {
 				return errorf(exitSoftware, "health check failed. Message: the node is %s", s.State)
 			}
-			// Liveness probes run this command, and a restart would only take the node from the consumers that end its alarm.
+			// Alarms only cause warnings. Liveness probes run this command, and a restart would only cut off the consumers that can end the
+			// alarm.
 			for _, alarm := range s.Alarms {
 				c.warn(alarm)
 			}

@@ -8,7 +8,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// metadataCheck is the command for the HTTP API's health check metadata-store/initialized.
+// metadataCheck builds the command that corresponds to the HTTP API's health check metadata-store/initialized. It fails until the node has
+// reached a majority since its start, and with needsVHost also until a virtual host exists.
 func metadataCheck(name, summary string, needsVHost bool) command {
 	return diagnostic(name, summary, timeoutUsage, "Checking the metadata store on node %s ...",
 		func(ctx context.Context, c *call, node Client) error {

@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/link"
 )
 
-// unreachableError is a node that could not be talked to, with what was found out about why.
+// unreachableError reports that a tool could not talk to a node. Reasons holds the diagnosis, a line each.
 type unreachableError struct {
 	Node    string
 	Reasons []string
@@ -31,7 +31,7 @@ func (e *unreachableError) Error() string {
 // Unwrap returns the cause.
 func (e *unreachableError) Unwrap() error { return e.Err }
 
-// text is the block that RabbitMQ's tools print, with what is different here.
+// text returns the diagnostics block that RabbitMQ's tools print, adapted to Warren.
 func (e *unreachableError) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `Error: unable to perform an operation on node '%[1]s'. Please see diagnostics information and suggestions below.
@@ -63,16 +63,16 @@ attempted to contact: [%[1]s]
 // Dialer finds nodes through a registry and connects with the cookie handshake.
 type Dialer struct {
 	Registry locate.Registry
-	// Cookie, if not empty, is for nodes of which no cookie file is known: the tool runs in another container.
+	// Cookie, if not empty, is used for nodes without a known cookie file, as when the tool runs in another container.
 	Cookie string
-	// LastCookie, if not nil, is asked when nothing else has a cookie for a node. source is empty if it has none either.
+	// LastCookie, if not nil, is the last resort for finding a node's cookie. It returns an empty source if it finds none.
 	LastCookie func(node string) (secret []byte, source string)
 }
 
 // cookieVariable is where nodes and tools in containers get the cookie from.
 const cookieVariable = "RABBITMQ_ERLANG_COOKIE"
 
-// cookie returns the secret for a place, and where it is from.
+// cookie returns the secret with which to authenticate at p, and the file or variable that it came from.
 func (d Dialer) cookie(t Target, p place) (secret []byte, source string, err error) {
 	if d.Cookie != "" && t.CookieFile == "" && !p.known {
 		return []byte(strings.TrimSpace(d.Cookie)), cookieVariable, nil
@@ -90,7 +90,8 @@ func (d Dialer) cookie(t Target, p place) (secret []byte, source string, err err
 	return secret, source, err
 }
 
-// tlsOf is the client's side of TLS, nil for a connection without: with the files of t, or of the registry's entry.
+// tlsOf returns the client's TLS configuration from the files that t names, or else from those of the registry entry. It returns nil if
+// neither has any.
 func tlsOf(t Target, entry locate.Entry) (*tls.Config, error) {
 	files := t.TLS
 	switch {

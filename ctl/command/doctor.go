@@ -18,7 +18,7 @@ import (
 	"warren/ctl/monitor/doctor"
 )
 
-// shownSubjects is how many queues, shovels or links of a finding are printed. The JSON has more.
+// shownSubjects is how many of the queues, shovels or links that a finding concerns are printed as text. The JSON output lists more.
 const shownSubjects = 10
 
 func doctorCommand() command {
@@ -81,7 +81,8 @@ func runDoctor(ctx context.Context, c *call) error {
 	return err
 }
 
-// examine asks the node. That it cannot be reached is a finding like any other; node is nil then.
+// examine asks the node for its diagnosis. An unreachable node is reported as a finding instead of an error, and the returned client is
+// then nil.
 func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Client, err error) {
 	node, err = c.client(ctx)
 	if local := localNode(c); err != nil && local != "" {
@@ -104,7 +105,8 @@ func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Clie
 	return diagnosis, node, err
 }
 
-// localNode is a node on this machine that may stand in for the default one; "" if the user has named a node.
+// localNode returns a node on this machine to ask instead of the default node. It returns "" if the user has named a node, the default node
+// is running, or no node is.
 func localNode(c *call) string {
 	if _, named := c.text["node"]; named || c.text["address"] != "" || c.env.Getenv("RABBITMQ_NODENAME") != "" || c.env.LocalNodes == nil {
 		return ""
@@ -116,7 +118,7 @@ func localNode(c *call) string {
 	return all[0].Node
 }
 
-// startCommand starts the node that the tool has failed to reach.
+// startCommand returns the shell command that starts the node which the tool could not reach.
 func startCommand(c *call) string {
 	if own, err := c.env.Hostname(); c.assumed != "" || err == nil && strings.HasSuffix(c.node, "@"+own) {
 		return doctor.StartCommand("")
@@ -161,7 +163,7 @@ func diagnosisText(d admin.Diagnosis) string {
 	return b.String()
 }
 
-// printable keeps a name from beginning a line of its own or steering the terminal.
+// printable escapes control characters, so that a name cannot start a new line or control the terminal.
 func printable(text string) string {
 	var b strings.Builder
 	for _, r := range text {

@@ -25,7 +25,7 @@ import (
 // bundleTimeout is how long one node may take for its part of a bundle.
 const bundleTimeout = 20 * time.Second
 
-// writeBundle writes the archive for a bug report. node is nil if it cannot be reached.
+// writeBundle writes the archive of "warren doctor --bundle" for a bug report. node is nil if the node could not be reached.
 func writeBundle(ctx context.Context, c *call, node Client, diagnosis admin.Diagnosis, file string) error {
 	if node == nil {
 		return errorf(exitUnavailable, "no bundle was written: %s cannot be reached; ask another node with --node", c.node)
@@ -35,7 +35,7 @@ func writeBundle(ctx context.Context, c *call, node Client, diagnosis admin.Diag
 		return err
 	}
 	if !slices.ContainsFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == cluster.Node }) {
-		cluster.Nodes = append(cluster.Nodes, info.Node{Name: cluster.Node}) // it has not joined yet
+		cluster.Nodes = append(cluster.Nodes, info.Node{Name: cluster.Node}) // the node has not joined the cluster yet
 	}
 	files := []admin.BundleFile{jsonFile("findings.json", diagnosis), {Name: "findings.txt", Content: []byte(redact.Text(diagnosisText(diagnosis)))}}
 	var missing []string
@@ -98,7 +98,7 @@ func topologyFiles(ctx context.Context, node Client) ([]admin.BundleFile, error)
 	return []admin.BundleFile{jsonFile("queues.json", copies), jsonFile("policies.json", policies)}, nil
 }
 
-// writeArchive writes a file that only its owner can read, whole or not at all.
+// writeArchive atomically writes files as a .tar.gz archive that only its owner can read.
 func writeArchive(file string, files []admin.BundleFile) error {
 	if existing, err := os.Lstat(file); err == nil && !existing.Mode().IsRegular() {
 		return errors.New("it exists, and is no regular file")
@@ -110,7 +110,7 @@ func writeArchive(file string, files []admin.BundleFile) error {
 	defer out.Cleanup()
 	zipped := gzip.NewWriter(out)
 	archive := tar.NewWriter(zipped)
-	now := time.Now().Truncate(time.Second) // the writer would round it, also into the future
+	now := time.Now().Truncate(time.Second) // the tar writer would round the time, possibly into the future
 	for _, f := range files {
 		header := &tar.Header{Name: path.Join("warren-bundle", f.Name), Mode: 0o600, Size: int64(len(f.Content)), ModTime: now}
 		if err = archive.WriteHeader(header); err != nil {

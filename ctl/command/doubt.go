@@ -8,7 +8,7 @@ import (
 	"warren/ctl/admin"
 )
 
-// readsOnly says whether a command that needs a running node changes nothing, so that a paused node answers it.
+// readsOnly reports whether a command that needs a running node changes nothing. A paused node still answers such a command.
 func (c *call) readsOnly() bool {
 	cmd := c.command
 	if cmd.name == "salvage" {
@@ -22,14 +22,15 @@ func (c *call) readsOnly() bool {
 	}, cmd.name)
 }
 
-// stoppedState is the state of a node after stop_app.
+// errAppStopped returns RabbitMQ's error for a command that a node cannot run after stop_app.
 
 func errAppStopped() error {
 	return &usageError{status: exitUsage, state: true, text: "this command requires the 'rabbit' app to be running on the " +
 		"target node. Start it with 'rabbitmqctl start_app'."}
 }
 
-// requireApp is for commands that a paused or starting node answers. After stop_app a node measures nothing and hears nobody.
+// requireApp fails if the node was stopped with stop_app, after which it measures nothing and has no contact with its peers. It is for
+// commands that a paused or starting node still answers.
 func requireApp(ctx context.Context, node Client) error {
 	s, err := admin.Status.Ask(ctx, node, admin.None{})
 	if err == nil && s.State == stoppedState {
@@ -38,17 +39,18 @@ func requireApp(ctx context.Context, node Client) error {
 	return err
 }
 
-// warn tells the operator something beside the command's answer.
+// warn prints a warning to standard error.
 func (c *call) warn(text string) { print(c.env.Stderr, "Warning: "+text+"\n") }
 
-// warnOfDoubt says what the node does not know, if anything.
+// warnOfDoubt warns if the node's view of the cluster may be incomplete or outdated.
 func (c *call) warnOfDoubt(k admin.Knowledge) {
 	if doubt := k.Doubt(); doubt != "" {
 		c.warn(doubt + " 'warren doctor' says what to do.")
 	}
 }
 
-// warnOutOfService is for checks that pass on a node which an operator has taken out of service, as RabbitMQ's do.
+// warnOutOfService warns that an operator has drained the node or suspended its listeners. It is for checks that pass on such a node, as
+// RabbitMQ's do.
 func (c *call) warnOutOfService(s admin.NodeStatus) {
 	switch {
 	case s.Maintenance:

@@ -20,7 +20,8 @@ func withEnvFile(getenv func(string) string, file string) func(string) string {
 	return func(name string) string { return cmp.Or(getenv(name), set[name]) }
 }
 
-// readScript returns the text of a file with a line feed at the end of each line. Only its comments may be in another encoding than UTF-8.
+// readScript returns the text of a shell script with its line ends normalised to line feeds. Everything but its comments must be valid
+// UTF-8.
 func readScript(file string) (string, error) {
 	content, err := textfile.Read(file)
 	if err != nil {
@@ -35,7 +36,7 @@ func readScript(file string) (string, error) {
 
 // readEnvFile returns the variables of a file, and the names of those whose values would need a shell.
 func readEnvFile(file string) (set map[string]string, unread []string) {
-	content, _ := readScript(file) // most have none; checkEnvFile reports one that cannot be read
+	content, _ := readScript(file) // most nodes have no such file; checkEnvFile reports an unreadable one
 	set = map[string]string{}
 	for _, text := range shellLines(content) {
 		for _, word := range assignments(text) {
@@ -51,10 +52,10 @@ func readEnvFile(file string) (set map[string]string, unread []string) {
 	return set, unread
 }
 
-// skippedCommands returns the first words of a file's commands that a shell would use to set variables. The rest of
-// such a command may be a secret.
+// skippedCommands returns the commands of a file that could set variables in a shell but are ignored here, such as "source". It returns
+// only the first word of each, because the rest may be a secret.
 func skippedCommands(file string) (skipped []string) {
-	content, _ := readScript(file) // checkEnvFile reports one that cannot be read
+	content, _ := readScript(file) // checkEnvFile reports an unreadable file
 	for _, command := range shellLines(content) {
 		words := shellWords(command)
 		if len(words) == 0 || len(assignments(command)) > 0 {
@@ -89,7 +90,7 @@ func assignments(command string) (all []shellWord) {
 
 func shellWords(command string) (words []shellWord) {
 	var word shellWord
-	var quote rune // that is open
+	var quote rune // the open quote, or 0
 	for _, c := range command + " " {
 		switch {
 		case c == quote:
@@ -106,16 +107,17 @@ func shellWords(command string) (words []shellWord) {
 			word.expands = word.expands || quote != '\'' && (c == '$' || c == '`')
 		}
 	}
-	if word.text != "" { // its quote is never closed
+	if word.text != "" { // an unclosed quote
 		words = append(words, word)
 	}
 	return words
 }
 
-// shellLines joins the lines that a shell joins: after a backslash, and within quotes. A semicolon ends one.
+// shellLines splits a script into commands, without comments. As in a shell, a command continues after a backslash and within quotes, and a
+// semicolon ends it.
 func shellLines(script string) (lines []string) {
 	var line []byte
-	var quote byte // that is open
+	var quote byte // the open quote, or 0
 	for i := 0; i < len(script); i++ {
 		switch c := script[i]; {
 		case c == '\\' && quote != '\'' && i+1 < len(script):
@@ -149,7 +151,8 @@ func rabbitEnvFile(getenv func(string) string, etc string) string {
 	return filepath.Join(etc, "rabbitmq", "rabbitmq-env.conf")
 }
 
-// checkEnvFile refuses a rabbitmq-env.conf of which a part that may restrict access cannot be read.
+// checkEnvFile fails if rabbitmq-env.conf is unreadable, or if a variable in it that may restrict access needs a shell to be evaluated. The
+// node would otherwise start without that restriction.
 func checkEnvFile(env Env) error {
 	file := rabbitEnvFile(env.Getenv, env.Etc)
 	switch _, err := readScript(file); {

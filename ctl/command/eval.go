@@ -11,9 +11,10 @@ import (
 	"warren/ctl/monitor/health"
 )
 
-// expression is a fixed Erlang expression that a deployment tool sends, and its answer as Erlang prints it.
+// expression is one of the fixed Erlang expressions that deployment tools send with "rabbitmqctl eval". Warren cannot evaluate Erlang, so
+// it matches the text and computes the answer that Erlang would print.
 type expression struct {
-	// form has no white space, and an empty string in the place of each string.
+	// form is the expression without white space, with each string literal emptied. answer gets the literals' contents as texts.
 	form   string
 	answer func(ctx context.Context, node Client, texts []string) (string, error)
 }
@@ -79,7 +80,7 @@ var (
 	bareAtom     = regexp.MustCompile(`^[a-z][a-zA-Z0-9_@]*$`)
 )
 
-// splitExpression takes the strings out of an expression.
+// splitExpression returns the form of an expression, as in expression.form, and the contents of its string literals.
 func splitExpression(text string) (form string, texts []string) {
 	controls := strings.NewReplacer("b", "\b", "d", "\x7f", "e", "\x1b", "f", "\f", "n", "\n", "r", "\r", "s", " ", "t", "\t", "v", "\v")
 	form = erlangString.ReplaceAllStringFunc(text, func(quoted string) string {
@@ -99,7 +100,8 @@ func erlangAtom(name string) string {
 	return "'" + name + "'"
 }
 
-// checkLogin has the word refused in its answer only if the password is wrong, whatever the user's name is.
+// checkLogin answers a check of a user's password. The answer contains the word "refused" only if the login is denied, so a successful
+// answer omits the user's name.
 func checkLogin(ctx context.Context, node Client, texts []string) (string, error) {
 	err := admin.Authenticate.Do(ctx, node, admin.Credentials{Name: texts[0], Password: texts[1]})
 	if admin.CodeOf(err) == admin.CodeDenied {
@@ -120,7 +122,7 @@ func isRunning(ctx context.Context, node Client, _ []string) (string, error) {
 	return strconv.FormatBool(running), err
 }
 
-// isHealthy fails where a match of the expression would: unless the node runs, and while it has an alarm of its own.
+// isHealthy fails in the cases in which a pattern match of the health script would: if the node is not running, or has an alarm of its own.
 func isHealthy(ctx context.Context, node Client, _ []string) (string, error) {
 	status, err := admin.Status.Ask(ctx, node, admin.None{})
 	switch {

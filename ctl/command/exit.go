@@ -20,11 +20,11 @@ const (
 	exitNoUser      = 67 // EX_NOUSER
 	exitUnavailable = 69 // EX_UNAVAILABLE
 	exitSoftware    = 70 // EX_SOFTWARE
-	exitTempFail    = 75 // EX_TEMPFAIL: the time limit passed
+	exitTempFail    = 75 // EX_TEMPFAIL: a timeout
 	exitConfig      = 78 // EX_CONFIG
 )
 
-// exitError ends a command: text goes to standard error as it is, with a newline after it.
+// exitError ends a command with an exit status. Its text is printed unchanged to standard error, followed by a newline.
 type exitError struct {
 	status int
 	text   string
@@ -33,16 +33,16 @@ type exitError struct {
 // Error implements error.
 func (e *exitError) Error() string { return e.text }
 
-// errorf is a failure of the operation: "Error:" on a line of its own, then the text.
+// errorf returns the error of a failed operation. It prints as "Error:" on a line of its own, followed by the text.
 func errorf(status int, format string, args ...any) *exitError {
 	return &exitError{status, "Error:\n" + fmt.Sprintf(format, args...)}
 }
 
-// usageError is a command line that the command does not take. It is printed with the command's usage.
+// usageError reports an invalid command line. It is printed with the command's usage.
 type usageError struct {
 	status int
 	text   string
-	// state: the arguments are right, the node is in the wrong state; the text has no "(argument validation)".
+	// state means that the arguments are valid but the node is in the wrong state. The heading then lacks "(argument validation)".
 	state bool
 }
 
@@ -83,7 +83,8 @@ func (c *call) describe(err error) *exitError {
 	return errorf(exitSoftware, "%v", err)
 }
 
-// noUserJSON is what RabbitMQ's tools say of a missing user to a program, with its words and its other exit status.
+// noUserJSON returns the JSON error that RabbitMQ's tools print for a missing user, with the same wording. Its exit status differs from
+// that of the text form, as in RabbitMQ.
 func (c *call) noUserJSON(user string) *exitError {
 	text, err := format.JSON(map[string]any{"message": "User " + user + " does not exists", "node": c.node, "result": "error"})
 	if err != nil {
@@ -97,7 +98,8 @@ func (c *call) timedOut() *exitError {
 		c.command.name, c.node, c.timeout.Milliseconds())}
 }
 
-// describeRefusal is the general form of a node's refusal; commands with a form of their own deal with theirs before.
+// describeRefusal gives a node's refusal its default wording and exit status. Commands that need another wording convert the error
+// themselves.
 func describeRefusal(e *admin.Error) *exitError {
 	switch e.Code {
 	case admin.CodeNoSuchVHost:

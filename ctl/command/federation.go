@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Commands about links of federation, as RabbitMQ's plugin has them.
+// This file has the commands of RabbitMQ's federation plugin, which show and restart federation links.
 
 func federationCommands() []command {
 	type l = info.FederationLink

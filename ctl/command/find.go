@@ -13,26 +13,27 @@ import (
 	"warren/dataplane/link"
 )
 
-// Where a node is, and with what to talk to it.
+// This file finds the address and the credentials with which a tool reaches a node. The registry is the record of the nodes that this user
+// runs on this machine.
 
-// place is what Dialer knows of a node.
+// place is the result of looking for a node: its address, and the registry entry that supplies the cookie and the TLS files.
 type place struct {
 	address string
-	entry   locate.Entry // of the node, or of another one of its cluster, whose cookie and TLS files it shares
-	known   bool         // entry is not empty
-	// guessed: the address may be another node's by now, which must be found out before anything is asked of it.
+	entry   locate.Entry // the node's own entry, or that of a member of its cluster
+	known   bool         // whether entry is set
+	// guessed means that another node may be at the address, so the node's name must be verified before any other request.
 	guessed bool
 	notes   []string // how the address was found, if it was not simply registered
 }
 
-// Limits of asking other nodes where one is.
+// How many local nodes find asks for an address, and how long it waits for each.
 const (
 	maxAsked = 3
 	askLimit = time.Second
 )
 
-// find looks for a node: at the address that the user named, in the registry, where it was before its process ended, where other
-// nodes of this user know it, and at last at the default port of its host.
+// find looks for a node in this order: at the address that the user named, in the registry, at the address that it had before its process
+// ended, by asking this user's other nodes, and finally at the default port of its host.
 func (d Dialer) find(ctx context.Context, t Target) (p place, err error) {
 	entry, err := d.Registry.Find(t.Node)
 	switch {
@@ -69,14 +70,14 @@ func (d Dialer) find(ctx context.Context, t Target) (p place, err error) {
 		}
 	}
 	p.address = locate.DefaultAddress(t.Node)
-	if other := d.alike(t.Node); other != "" {
+	if other := d.similarNode(t.Node); other != "" {
 		p.notes = append(p.notes, "did you mean -n "+other+"?")
 	}
 	p.notes = append(p.notes, "no address of node "+t.Node+" is known; the default is "+p.address)
 	return p, nil
 }
 
-// ask asks another node for a member of its cluster.
+// ask asks another local node whether t is a member of its cluster, and at which address.
 func (d Dialer) ask(ctx context.Context, t Target, other locate.Entry) (info info.Node, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
@@ -97,7 +98,8 @@ func (d Dialer) ask(ctx context.Context, t Target, other locate.Entry) (info inf
 	return info, false
 }
 
-// connect opens a connection to a place with the cookie and the TLS files of t or the place; it returns the cookie's file too.
+// connect opens a connection to p, with the cookie and the TLS files that t names, or else those of p. It also returns the cookie's source,
+// for error messages.
 func (d Dialer) connect(ctx context.Context, t Target, p place) (c *admin.Client, cookieFile string, err error) {
 	cookie, cookieFile, err := d.cookie(t, p)
 	if err != nil {
@@ -126,16 +128,16 @@ func (e *dialError) Error() string { return e.err.Error() }
 // Unwrap returns the cause.
 func (e *dialError) Unwrap() error { return e.err }
 
-// strangerError is another node at an address that was guessed.
-type strangerError struct{ address, node string }
+// wrongNodeError reports that a different node answered at a guessed address.
+type wrongNodeError struct{ address, node string }
 
 // Error implements error.
-func (e *strangerError) Error() string {
+func (e *wrongNodeError) Error() string {
 	return fmt.Sprintf("the node at %s is %s; did you mean -n %[2]s?", e.address, e.node)
 }
 
-// Dial connects to t: see find for where, connect for with what. At an address that was guessed the node must say that it is the
-// one. Errors: *unreachableError, or ctx's.
+// Dial finds the node t and connects to it. At a guessed address, it verifies the node's name. It returns an *unreachableError, or the
+// error of ctx.
 func (d Dialer) Dial(ctx context.Context, t Target) (Client, error) {
 	p, err := d.find(ctx, t)
 	if err != nil {
@@ -145,10 +147,10 @@ func (d Dialer) Dial(ctx context.Context, t Target) (Client, error) {
 	if err == nil && p.guessed {
 		var status admin.NodeStatus
 		if status, err = admin.Status.Ask(ctx, c, admin.None{}); err == nil && status.Name != t.Node {
-			err = &strangerError{p.address, status.Name}
+			err = &wrongNodeError{p.address, status.Name}
 		}
 		if err != nil {
-			_ = c.Close() // it is of no use
+			_ = c.Close() // the connection is discarded
 		}
 	}
 	switch dial := (*dialError)(nil); {
@@ -162,7 +164,7 @@ func (d Dialer) Dial(ctx context.Context, t Target) (Client, error) {
 	return nil, &unreachableError{Node: t.label(), Reasons: append(p.notes, err.Error()), Err: err}
 }
 
-// notRegistered says which nodes there are instead.
+// notRegistered returns a note that the node is not registered, with the names of the nodes that are.
 func (d Dialer) notRegistered(node string) []string {
 	var others []string
 	for _, e := range d.Registry.List() {
@@ -172,8 +174,9 @@ func (d Dialer) notRegistered(node string) []string {
 		node, strings.Join(others, ","))}
 }
 
-// alike is the node of this user that somebody may have meant: the one of that name on another host, or else the first; "" if there is none.
-func (d Dialer) alike(node string) string {
+// similarNode returns the local node that the user may have meant: one with the same name before the @, or else the first. It returns "" if there
+// is none.
+func (d Dialer) similarNode(node string) string {
 	all := d.Registry.List()
 	name, _, _ := strings.Cut(node, "@")
 	for _, e := range all {

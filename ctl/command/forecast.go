@@ -11,7 +11,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// What commands that take nodes or copies away do with the forecast.
+// This file has the checks and warnings of commands that take nodes or queue copies out of service. They rely on a forecast: a node's
+// prediction of what the cluster would lose if a plan, such as stopping a node, were carried out. Each loss is a clause in its Costs.
 
 func clauses(costs []string) string { return strings.Join(costs, ", and ") }
 
@@ -21,21 +22,22 @@ func (c *call) warnOfUnchecked(unchecked []string) {
 	}
 }
 
-// drain never refuses, since it takes no copy away and a stop of the whole cluster begins with it. It says what follows.
+// drain puts the node into maintenance, and warns of the consequences. It never refuses, because a drain removes no copy and is also the
+// first step of stopping a whole cluster.
 func drain(ctx context.Context, c *call, node Client) error {
 	status, err := admin.Status.Ask(ctx, node, admin.None{})
 	if err != nil {
 		return err
 	}
 	self := []string{status.Name}
-	before, _ := admin.Forecast.Ask(ctx, node, admin.Plan{Drain: self}) // Drain reports what is wrong with the node
+	before, _ := admin.Forecast.Ask(ctx, node, admin.Plan{Drain: self}) // if the node is in trouble, Drain reports it
 	if err := admin.Drain.Do(ctx, node, admin.None{}); err != nil {
 		return err
 	}
 	if before.NoService {
 		c.warn("no other node serves the clients of this one; 'warren doctor' says why, and what puts one back into service")
 	}
-	after, err := c.foresee(ctx, node, admin.Plan{Stop: self})
+	after, err := c.askForecast(ctx, node, admin.Plan{Stop: self})
 	if left := after.Move; len(left.Queues) > 0 {
 		c.warn(fmt.Sprintf("%s keeps %d of its masters, such as that of '%s' in vhost '%s': %s",
 			status.Name, left.Count, left.Queues[0].Name, left.Queues[0].VHost, whyMasterStayed(ctx, node, left.Queues[0].VHost, left.Queues[0].Name)))
@@ -60,15 +62,15 @@ func whyMasterStayed(ctx context.Context, node Client, vhost, name string) strin
 // peerTimeout is how long another member may take to give a forecast.
 const peerTimeout = 8 * time.Second
 
-// checkReset refuses to empty a stopped node that has the last complete copy of a replicated queue. The node does not follow
-// the metadata, so another member is asked. joins is the node whose cluster it is to join, if any.
+// checkReset refuses to reset a stopped node that has the last complete copy of a replicated queue. A stopped node's metadata may be
+// outdated, so another member is asked. joins names the node whose cluster it will join, if any.
 func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 	cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == joins }) {
-		return nil // it stays in its cluster
+		return nil // the node stays in its cluster
 	}
 	var late error
 	for _, member := range cluster.Nodes {
@@ -98,7 +100,7 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 		}
 		return nil
 	}
-	return late // without a member that answers, the reset itself is refused
+	return late // if no member answers, the reset itself is refused
 }
 
 // reportFailovers names the queues that may lack messages of a node that was forgotten.
@@ -114,8 +116,8 @@ func (c *call) reportFailovers(lose admin.Fates, node string) {
 	}
 }
 
-// foresee asks for a forecast, and warns of what the forecast has to assume.
-func (c *call) foresee(ctx context.Context, node admin.Node, plan admin.Plan) (admin.StopOutcome, error) {
+// askForecast asks for a forecast, and warns of what the forecast has to assume.
+func (c *call) askForecast(ctx context.Context, node admin.Node, plan admin.Plan) (admin.StopOutcome, error) {
 	outcome, err := admin.Forecast.Ask(ctx, node, plan)
 	c.warnOfUnchecked(outcome.Unchecked)
 	return outcome, err

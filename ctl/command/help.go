@@ -30,7 +30,7 @@ short            | long          | description
 
 `
 
-// headings are the groups of commands, in the order of the help.
+// headings returns the headings of the command groups, in the order of the help.
 func headings() []string {
 	return []string{
 		"Help", "Nodes", "Cluster", "Replication", "Upgrade", "Users", groupAccess, groupMonitoring, "Parameters", "Policies",
@@ -38,7 +38,7 @@ func headings() []string {
 	}
 }
 
-// groupMonitoring is RabbitMQ's heading of all that only looks.
+// groupMonitoring is RabbitMQ's heading for the read-only commands.
 const groupMonitoring = "Monitoring, observability and health checks"
 
 // heading is the group under which a command is shown.
@@ -81,7 +81,7 @@ func (t *tool) help() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s\n\n%s [--node <node>] [--timeout <timeout>] [--longnames] [--quiet] <command> [<command options>]\n\nAvailable commands:\n\n",
 		t.bold("Usage"), t.script)
-	width := 29 // RabbitMQ's
+	width := 29 // the width that RabbitMQ uses
 	for _, cmd := range t.commands {
 		width = max(width, len(cmd.name))
 	}
@@ -126,7 +126,7 @@ func (t *tool) usageLine(cmd *command) string {
 	return line
 }
 
-// usageText is a usageError with the arguments given and the command's usage.
+// usageText formats a usageError, followed by the given arguments and the command's usage.
 func (c *call) usageText(e *usageError) string {
 	head := "Error (argument validation): "
 	if e.state {
@@ -136,7 +136,7 @@ func (c *call) usageText(e *usageError) string {
 		c.tool.bold("Usage"), c.tool.usageLine(c.command))
 }
 
-// unknown is what is said of a command that there is not.
+// unknown returns the message for an unknown command: a suggestion, or else the whole help.
 func (t *tool) unknown(name string) string {
 	text := fmt.Sprintf("\nCommand '%s' not found. \n", name)
 	if near := t.nearest(name); near != "" {

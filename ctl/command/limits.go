@@ -46,7 +46,7 @@ func clearVHostLimitsCommand() command {
 	}
 }
 
-// missingParameter words what is not there, or is in a vhost that is not there.
+// missingParameter rewords "not found" and "no such vhost" as RabbitMQ's error for a missing parameter.
 func missingParameter(err error) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeNotFound, admin.CodeNoSuchVHost:
@@ -55,7 +55,8 @@ func missingParameter(err error) error {
 	return err
 }
 
-// limitRows prints limits: with their owners if all was asked for, else alone and without a header.
+// limitRows prints limits. With --global, each row also names its user or vhost in the column owner. Otherwise only the limits are printed,
+// without a header.
 func limitRows(c *call, owner string, all []admin.Limits) error {
 	of := fixed(owner, func(l admin.Limits) any { return l.Owner })
 	limits := fixed("limits", func(l admin.Limits) any { return l.Definition })
@@ -88,7 +89,7 @@ func listVHostLimitsCommand() command {
 	}
 }
 
-// unwrapped words a refused definition without RabbitMQ's heading, as the commands about user limits do.
+// unwrapped rewords an invalid limit definition without the heading "Validation failed", as RabbitMQ's commands for user limits do.
 func unwrapped(err error) error {
 	var refused *admin.Error
 	if errors.As(err, &refused) && refused.Code == admin.CodeValidation {

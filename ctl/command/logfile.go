@@ -20,20 +20,20 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// nodeLog puts a node's log together.
+// nodeLog builds a node's log from its configuration, and owns the log's files and syslog connection.
 type nodeLog struct {
 	node     *launch.Config
 	settings config.Log
-	dir      string                     // of files whose names are relative
-	json     bool                       // on the console
+	dir      string                     // base directory for relative file names
+	json     bool                       // whether the console gets JSON
 	files    map[string]*logoutput.File // by path; categories may share one
 	failures []error
 	checks   bool              // files are not opened, only checked
-	file     *logoutput.File   // nil: there is none
-	syslog   *logoutput.Syslog // nil: there is none
+	file     *logoutput.File   // the main log file, or nil
+	syslog   *logoutput.Syslog // nil if syslog is off
 }
 
-// openLog makes the node's log. It goes to the console, of which the end is kept in memory, and to the files and the
+// openLog sets up the node's log in s. The log goes to the console, whose latest lines are also kept in memory, and to the files and the
 // syslog server that the configuration or RabbitMQ's variables ask for.
 func openLog(s *launch.Config, format string, env Env) (err error) {
 	l := &nodeLog{node: s, settings: s.Config.Log, files: map[string]*logoutput.File{}}
@@ -54,7 +54,7 @@ func openLog(s *launch.Config, format string, env Env) (err error) {
 	s.LogTail = logtail.New(console)
 	fileLevel, syslogLevel := l.level(l.settings.FileLevel), l.level(l.settings.Syslog.Level)
 	if l.settings.Syslog.On {
-		host, _ := env.Hostname() // "-" stands for an unknown one
+		host, _ := env.Hostname() // "-" stands for an unknown host
 		report := slog.New(l.outputs(s.LogLevel, fileLevel, nil))
 		l.syslog = logoutput.OpenSyslog(l.settings.Syslog, cmp.Or(host, "-"), report)
 	}
@@ -92,7 +92,7 @@ func checkLogFiles(s *launch.Config, env Env) {
 	}
 }
 
-// gapNotice makes the line that follows lines which the console or a file did not take.
+// gapNotice returns the function that makes the warning about lines that the console or a file has dropped.
 func (l *nodeLog) gapNotice(json bool, cause string) func(dropped int) []byte {
 	return func(dropped int) []byte {
 		var line bytes.Buffer
@@ -114,7 +114,7 @@ func (l *nodeLog) level(name string) *slog.LevelVar {
 	return own
 }
 
-// outputs writes to the console, the main file and the syslog server, to each from its level on.
+// outputs returns a handler that writes to the console, the main file and the syslog server, each with its own minimum level.
 func (l *nodeLog) outputs(console, file, syslog slog.Leveler) slog.Handler {
 	handlers := []slog.Handler{newHandler(l.node.LogTail, l.json, console)}
 	if l.file != nil {
@@ -141,7 +141,8 @@ func (l *nodeLog) openMainFile(env Env) {
 	}
 }
 
-// open returns nil if the name is empty, or the file cannot be written.
+// open opens a log file, or returns the one already open at that path. It returns nil if the name is empty, the file cannot be written, or
+// files are only being checked.
 func (l *nodeLog) open(name string) *logoutput.File {
 	if name == "" {
 		return nil

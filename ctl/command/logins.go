@@ -8,7 +8,7 @@ import (
 	"warren/ctl/admin/format"
 )
 
-// How often clients tried to log in.
+// This file has the commands that show, configure and reset a node's counters of login attempts.
 
 func loginCommands() []command {
 	return []command{

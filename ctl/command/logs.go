@@ -13,7 +13,7 @@ import (
 	"warren/ctl/admin/format"
 )
 
-// The log and what happens, as operators watch them.
+// This file has the commands that locate, rotate and follow a node's log, and the one that streams its events.
 
 func logCommands() []command {
 	return []command{rotateLogsCommand(), logLocationCommand(), logTailCommand(), logTailStreamCommand(), eventStreamCommand()}
@@ -91,7 +91,7 @@ func (c *call) logLine(l admin.LogLine) error {
 // durationFlag is how long a stream is watched.
 var durationFlag = flag{"duration", 'd', flagInteger}
 
-// duration is how long to watch: 0 for ever.
+// duration returns the value of --duration, or 0 for no limit.
 func (c *call) duration() (time.Duration, error) {
 	text, ok := c.text["duration"]
 	if !ok {
@@ -104,7 +104,8 @@ func (c *call) duration() (time.Duration, error) {
 	return max(time.Duration(seconds)*time.Second, time.Nanosecond), nil
 }
 
-// watch asks again and again while no duration is given: one request has a time limit.
+// watch runs a streaming request for --duration. Without a duration it repeats the request whenever it ends, because each request has a
+// time limit.
 func (c *call) watch(ctx context.Context, ask func(ctx context.Context, d time.Duration, again bool) error) error {
 	d, err := c.duration()
 	if err != nil {

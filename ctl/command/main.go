@@ -22,9 +22,10 @@ import (
 	"warren/dataplane/door/amqp"
 )
 
-// SystemEnv is the world as it is.
+// SystemEnv returns the Env of the real process: its standard streams, variables, signals and network.
 func SystemEnv() Env {
-	// The packaged service reads the first of these files itself; tools need the name of its node, too.
+	// The packaged service gets /etc/default/warren from its service manager. The tools read it here, because they need the node's name
+	// too.
 	image := withBitnami(Env{Getenv: withEnvFile(os.Getenv, "/etc/default/warren")})
 	getenv := withEnvFile(image.Getenv, rabbitEnvFile(image.Getenv, "/etc"))
 	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
@@ -44,9 +45,9 @@ func takeSignals() (<-chan os.Signal, func()) {
 	return signals, func() { signal.Stop(signals) }
 }
 
-// Main runs a command line and returns the exit status. argv[0] is the name that the program was called by: that of a tool
-// makes it that tool, any other warren. server is nil in a program that has no broker: it has no "server" either. ctx ends
-// when the program is asked to stop (SIGTERM, SIGINT).
+// Main runs a command line and returns the exit status. If argv[0] is the name of a tool, such as rabbitmqctl, the program acts as that
+// tool, and otherwise as warren. server runs a node; if it is nil, the commands that need one are left out. ctx ends when the program is
+// asked to stop (SIGTERM, SIGINT).
 func Main(ctx context.Context, argv []string, env Env, server launch.Run) int {
 	name := filepath.Base(argv[0])
 	if slices.Contains(allTools(), name) {
@@ -81,7 +82,7 @@ func runAdmin(args []string, env Env) int {
 	return rabbitmqadmin.Run(args, stdin, env.Stdout, env.Stderr, amqp.DefaultProduct().Version)
 }
 
-// report prints err, one line a fault, and returns the exit status.
+// report prints err to w and returns the exit status.
 func report(err error, w io.Writer) int {
 	var exit *exitError
 	if errors.As(err, &exit) {
@@ -95,11 +96,11 @@ func report(err error, w io.Writer) int {
 		print(w, "Error: "+usage.Error()+"\n")
 		return exitUsage
 	}
-	print(w, "Error: "+redact.Text(err.Error())+"\n") // of a node, this ends up in the log
+	print(w, "Error: "+redact.Text(err.Error())+"\n") // redacted, because a node's standard error is its log
 	return exitSoftware
 }
 
-// cliUsageError is a command line of warren itself that is wrong.
+// cliUsageError reports an invalid command line of warren itself, as opposed to one of RabbitMQ's tools.
 type cliUsageError struct{ text string }
 
 // Error implements error.
@@ -144,7 +145,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 	app := &cli.App{
 		Name: name, Usage: "a message broker with mirrored queues", Version: Version, Commands: commands,
 		Writer: env.Stdout, ErrWriter: env.Stderr,
-		ExitErrHandler: func(*cli.Context, error) {}, // or the library ends the process
+		ExitErrHandler: func(*cli.Context, error) {}, // the default handler would exit the process
 		Action:         refuseUnknown,
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
 			return &cliUsageError{fmt.Sprintf("%v; see %s --help", err, name)}
@@ -154,7 +155,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 	return app
 }
 
-// shortcut makes a command of rabbitmqctl one of warren itself, which was called as script.
+// shortcut offers a command of rabbitmqctl as a subcommand of warren. script is the name by which warren was called.
 func shortcut(script string, env Env, name, usage string) *cli.Command {
 	return &cli.Command{Name: name, Usage: usage, SkipFlagParsing: true, HideHelp: true, Action: func(cc *cli.Context) error {
 		if status := runTool(cc.Context, newTool(toolCtl, script+" ctl"), append([]string{name}, cc.Args().Slice()...), env); status != 0 {
@@ -207,7 +208,7 @@ func refuseUnknown(cc *cli.Context) error {
 	return &cliUsageError{fmt.Sprintf("unknown command %q; use one of %s", typed, strings.Join(names, ", "))}
 }
 
-// toolWith returns warren's name for the first tool that has a command, such as ctl; "" if none has it.
+// toolWith returns the subcommand of warren, such as "ctl", for the first tool that has the given command, or "" if no tool has it.
 func toolWith(command string) string {
 	for _, tool := range allTools() {
 		if newTool(tool, tool).find(command) == nil {

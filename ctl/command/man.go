@@ -15,7 +15,7 @@ import (
 // manual writes one page.
 type manual struct{ strings.Builder }
 
-// roff makes text harmless: neither a backslash nor a dot or quote at the beginning of a line is a command.
+// roff escapes text, so that neither a backslash nor a dot or quote at the beginning of a line is read as a roff command.
 func roff(text string) string {
 	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'").Replace(text)
 	if strings.HasPrefix(text, ".") || strings.HasPrefix(text, "'") {
@@ -28,7 +28,7 @@ func (m *manual) section(title string) { fmt.Fprintf(m, ".SH %s\n", strings.ToUp
 
 func (m *manual) paragraph(text string) { fmt.Fprintf(m, ".PP\n%s\n", roff(text)) }
 
-// item is a term in bold, and what is said of it.
+// item writes a term in bold, followed by its description.
 func (m *manual) item(term, text string) {
 	fmt.Fprintf(m, ".TP\n\\fB%s\\fP\n%s\n", roff(term), roff(text))
 }

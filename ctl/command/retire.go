@@ -68,7 +68,7 @@ func (r retirement) run(ctx context.Context) error {
 	if err := r.checkConsumers(ctx); err != nil {
 		return err
 	}
-	outcome, err := r.foresee(ctx, r.staying, admin.Plan{Remove: r.leaving})
+	outcome, err := r.askForecast(ctx, r.staying, admin.Plan{Remove: r.leaving})
 	if err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *
 	if s, err := admin.Status.Ask(ctx, node, admin.None{}); err != nil {
 		return err
 	} else if s.Name != n.Name {
-		return &strangerError{n.Address, s.Name}
+		return &wrongNodeError{n.Address, s.Name}
 	}
 	return step(ctx, &there, node)
 }
@@ -329,7 +329,7 @@ func (r retirement) moveMirrors(ctx context.Context, there *call, _ Client) erro
 
 // checkRemoval asks the forecast once more, since nodes may have failed while copies were filled.
 func (r retirement) checkRemoval(ctx context.Context, node string) (admin.StopOutcome, error) {
-	outcome, err := r.foresee(ctx, r.staying, admin.Plan{Remove: []string{node}})
+	outcome, err := r.askForecast(ctx, r.staying, admin.Plan{Remove: []string{node}})
 	if err != nil {
 		return outcome, err
 	}

@@ -15,8 +15,8 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// readConfig fills in the node's configuration: from the one file that is named by a flag, or else from all files in the usual places,
-// and from environment variables.
+// readConfig reads the node's configuration into s, from files and environment variables. flag is the value of --config: if it is set, only
+// that file is read, and otherwise all files in the usual places.
 func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error) {
 	var err error
 	if s.ConfigFile, s.ConfigFiles, err = configFiles(flag, env); err != nil {
@@ -52,8 +52,9 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	return slices.Concat(warnings, ofPlugins, filesLeftOut(s.ConfigFiles, env)), nil
 }
 
-// configFiles lists the files to read, in order: the one that the flag names, and no other; or those in the usual places, of which
-// environment variables may name RabbitMQ's.
+// configFiles lists the files to read, in order. If flag (--config) is set, that is the only file. Otherwise they are the files in the
+// usual places, of which environment variables can relocate RabbitMQ's. named is the main file if the flag or RABBITMQ_CONFIG_FILE names
+// one.
 func configFiles(flag string, env Env) (named string, all []string, err error) {
 	main := cmp.Or(flag, env.Getenv("RABBITMQ_CONFIG_FILE"))
 	if main != "" {
@@ -98,7 +99,7 @@ func configFiles(flag string, env Env) (named string, all []string, err error) {
 
 // filesLeftOut warns of the files that --config keeps from being read.
 func filesLeftOut(read []string, env Env) (warnings []config.Warning) {
-	_, usual, _ := configFiles("", env) // it has been no error for the files that were read
+	_, usual, _ := configFiles("", env) // the first call has already reported any relevant error
 	for _, name := range usual {
 		if !slices.Contains(read, name) {
 			warnings = append(warnings, config.Warning{File: name, Line: 1, Text: "this file is not read: --config names the only one"})
@@ -120,7 +121,7 @@ func findConfig(file string) string {
 	return file
 }
 
-// configError is one line for each fault.
+// configError turns err into exit status 78, with "Error: " before each line and secrets redacted.
 func configError(err error) *exitError {
 	lines := strings.Split(redact.Text(err.Error()), "\n")
 	for i := range lines {

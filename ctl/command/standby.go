@@ -19,7 +19,9 @@ import (
 	"warren/metadata/state"
 )
 
-// "warren standby": its command lines. What it prints is in standby_output.go.
+// This file defines the subcommands of "warren standby"; their output is in standby_output.go. A follower keeps copying the primary cluster
+// into a directory as cuts, which are snapshots of all queues. "promote" restores a cut into an empty cluster, which takes over. A sealed
+// cluster admits no clients, so that only one site serves.
 
 // standbyCall is one run of a subcommand.
 type standbyCall struct{ *backupCall }
@@ -86,7 +88,7 @@ func (c standbyCall) failure(err error) error {
 	return c.backupCall.failure(err)
 }
 
-// nodeMap is nil if the one in the directory is to stay.
+// nodeMap parses --map-node. It returns nil if the flag is not given, so that the map stored in the directory stays.
 func (c standbyCall) nodeMap() (map[string]string, error) {
 	if !c.cc.IsSet("map-node") {
 		return nil, nil
@@ -98,9 +100,10 @@ func (c standbyCall) nodeMap() (map[string]string, error) {
 	return maps.Collect(maps.All(parsed)), nil
 }
 
-// source is the way to the primary in a form that holds in another shell. Without options, it is the one in the directory.
+// source returns the options for reaching the primary, with an explicit node name and absolute paths so that they also work from another
+// shell. If the command line has none, it returns those stored in the directory.
 func (c standbyCall) source(path string) (way map[string]string, err error) {
-	way = c.wayToNode()
+	way = c.connectionOptions()
 	if r, err := standby.Read(path); err == nil && len(way) == 0 {
 		return r.Source, nil
 	}
@@ -139,7 +142,7 @@ func (c standbyCall) follow(ctx context.Context) error {
 	o.Version, o.Say = Version, func(text string) {
 		progress.end()
 		said++
-		progress.quiet = progress.quiet || said > 1 // only the first round is long
+		progress.quiet = progress.quiet || said > 1 // show progress only in the first round, which is the long one
 		c.say("%s %s", time.Now().UTC().Format(time.RFC3339), text)
 	}
 	if o.MapNodes, err = c.nodeMap(); err != nil {

@@ -11,9 +11,15 @@ import (
 	"warren/ctl/backup/standby"
 )
 
+// This file prints the state of a standby: a directory that a follower process keeps filling with cuts, which are snapshots of the primary
+// cluster's queues. In a take-over, an empty cluster is restored from a cut and replaces the primary. A sealed (fenced) cluster admits no
+// clients.
+//
+// unfinishedTakeover is the advice for an interrupted take-over.
 const unfinishedTakeover = "The take-over is not finished, and both clusters may be sealed. The same warren standby promote goes on " +
 	"with it; warren standby unseal at the primary gives a planned switch up"
 
+// status implements "warren standby status". It fails if the standby has a problem, so that it can serve as a health check.
 func (c standbyCall) status(context.Context) error {
 	if name := c.cc.String("formatter"); name != "" && name != "json" {
 		return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use json", name)}
@@ -110,7 +116,7 @@ func (c standbyCall) sayTakenOver(t *standby.Takeover, following bool) {
 	}
 }
 
-// lostIn is what a take-over, which may be nil, has not brought.
+// lostIn describes the messages that a take-over has lost or dropped. t may be nil.
 func lostIn(t *standby.Takeover) []string {
 	if t == nil {
 		return []string{}

@@ -12,7 +12,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// The node's account of itself.
+// This file implements the command "status", which shows the state of one node as text or as JSON.
 
 func statusCommand() command {
 	return command{
@@ -62,7 +62,7 @@ func statusFormat(c *call) error {
 	return documentFormat(c)
 }
 
-// documentFormat refuses the formats that only lists have.
+// documentFormat refuses the output formats that apply only to lists.
 func documentFormat(c *call) error {
 	if c.format == format.FormatCSV || c.format == format.FormatPretty || c.format == format.FormatErlang {
 		return &exitError{exitSoftware, fmt.Sprintf("Error: the formatter %s is for lists; %s has table and json", c.format, c.command.name)}
@@ -83,7 +83,7 @@ func unitSize(unit string) float64 {
 	return 0
 }
 
-// inUnit writes an amount as RabbitMQ does: four decimals at most, at least one.
+// inUnit formats a byte count as RabbitMQ does, with one to four decimals for mb and gb.
 func inUnit(n uint64, unit string) string {
 	if unit == "bytes" {
 		return fmt.Sprintf("%d bytes", n)
@@ -91,6 +91,7 @@ func inUnit(n uint64, unit string) string {
 	return fixedText(float64(n)/unitSize(unit), 1e4) + " " + unit
 }
 
+// fixedText formats f rounded to a multiple of 1/scale.
 func fixedText(f, scale float64) string {
 	return format.Text(math.Round(f*scale) / scale)
 }
@@ -197,7 +198,7 @@ func statusResources(s *sections, n admin.NodeStatus, unit string) {
 	}
 }
 
-// statusDocument has RabbitMQ's keys where there is something to say, and ours.
+// statusDocument returns the status for the JSON formatter. It has those of RabbitMQ's keys that apply to Warren, and Warren's own.
 func statusDocument(n admin.NodeStatus, pluginsFile string) map[string]any {
 	memory := map[string]any{"total": map[string]any{"rss": n.MemoryTotal}, "strategy": "rss"}
 	for _, share := range n.MemoryBreakdown {
@@ -241,22 +242,23 @@ func statusDocument(n admin.NodeStatus, pluginsFile string) map[string]any {
 	}
 }
 
-// processLimit stands where RabbitMQ names the limit of Erlang's processes, as in the HTTP API. Monitoring scripts divide by it.
+// processLimit is a dummy value for RabbitMQ's limit of Erlang processes, as in the HTTP API. Monitoring scripts divide by it.
 const processLimit = 1 << 20
 
 func alarmDocument(a info.Alarm) fields {
 	return fields{"type": "resource_limit", "resource": alarmResource(a), "node": a.Node, "text": a.Text}
 }
 
-// runtimeText stands where RabbitMQ names the version of Erlang.
+// runtimeText returns the text shown in place of RabbitMQ's Erlang version.
 func runtimeText(n admin.NodeStatus) string {
 	return "There is no Erlang; the node's runtime is " + n.GoVersion
 }
 
-// tickTime is the silence in seconds, rounded up, after which a node is declared down.
+// tickTime returns the equivalent of RabbitMQ's net_ticktime: the seconds of silence, rounded up, after which a node is declared down.
 func tickTime(n admin.NodeStatus) int64 { return int64(math.Ceil(n.UnreachableAfter.Seconds())) }
 
-// activePlugins are the plugins whose function a node has without being asked, and those of the protocols that are on.
+// activePlugins returns the RabbitMQ plugins that a node reports as active: those whose features are always built in, and those of its
+// enabled protocols.
 func activePlugins(n admin.NodeStatus) []string {
 	if !n.Running {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// status and cluster_status with the formatter erlang. Scripts match these terms by regular expressions, so the order is RabbitMQ's.
+// This file builds the output of status and cluster_status for --formatter erlang. Scripts match these terms with regular expressions, so
+// the order is RabbitMQ's.
 
 // pairs makes a list of pairs from names and values that alternate.
 func pairs(namesAndValues ...any) (m format.Map) {
@@ -49,7 +50,7 @@ func alarmTerm(a info.Alarm) format.Tuple {
 func listenerTerm(l info.Listener) format.Tuple {
 	_, host, _ := strings.Cut(l.Node, "@")
 	var address format.Tuple
-	ip, _ := netip.ParseAddr(strings.Trim(l.Interface, "[]")) // a listener on a host name has no numbers
+	ip, _ := netip.ParseAddr(strings.Trim(l.Interface, "[]")) // a host name gives an empty address
 	for i, b := range ip.AsSlice() {
 		switch {
 		case ip.Is4():
@@ -70,7 +71,7 @@ func watermarkSetting(n admin.NodeStatus) (kind string, value any) {
 	return "absolute", n.MemoryLimit
 }
 
-// ownAlarms are the alarms of a node's status.
+// ownAlarms returns the alarms in a node's status as info.Alarm values.
 func ownAlarms(n admin.NodeStatus) (all []info.Alarm) {
 	for i, resource := range n.AlarmResources[:min(len(n.AlarmResources), len(n.Alarms))] {
 		all = append(all, info.Alarm{Node: n.Name, Resource: resource, Text: n.Alarms[i]})

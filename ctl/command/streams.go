@@ -26,19 +26,23 @@ func streamCommands() []command {
 	return []command{add, forcible(remove), restart, status, retention}
 }
 
+// aboutStream builds a command about one stream, in the same way as those about a quorum queue. banner is a format whose arguments are the
+// stream, the node argument and the node that is asked.
 func aboutStream(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
 	cmd := aboutQuorumQueue(name, group, summary, banner, usage, run)
 	cmd.tools, cmd.guides, cmd.details = []string{toolStreams, toolQueues}, []string{"streams"}, []string{"<stream>", "stream name"}
 	return cmd
 }
 
+// changeReplica returns the run function that adds or removes a replica. otherType is the error's format if the queue is not a stream.
 func changeReplica(action admin.Action[admin.Membership], otherType string) func(context.Context, *call, Client) error {
 	return func(ctx context.Context, c *call, node Client) error {
 		return memberError(action.Do(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "stream", Node: c.args[1], Force: c.set["force"]}), otherType)
 	}
 }
 
-// restartStream has nothing to restart: copies that fail are repaired by themselves.
+// restartStream implements restart_stream. It restarts nothing, because failed copies recover automatically. It only moves the leader to
+// the preferred node, if one is given, and prints the leader.
 func restartStream(ctx context.Context, c *call, node Client) error {
 	members, err := groupMembers(ctx, c, node, "stream", "Cannot restart a %s queue")
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// syncLimit is the longest time that sync_queue waits. As recorded, -t does not shorten it.
+// syncLimit is the longest time that sync_queue waits. As in RabbitMQ, --timeout does not shorten it.
 const syncLimit = 30 * 24 * time.Hour
 
 func syncQueueCommand() command {
@@ -42,8 +42,8 @@ func syncQueueCommand() command {
 // syncEvery is how often the progress of a synchronisation is asked for.
 const syncEvery = 250 * time.Millisecond
 
-// showSync draws how far the queue's synchronisation is, on a connection of its own, until done is called; only on a terminal. What
-// it cannot find out it does not show.
+// showSync draws a progress bar for the queue's synchronisation until done is called, if the output is a terminal. It polls on a connection
+// of its own, and ignores errors.
 func (c *call) showSync(ctx context.Context) (done func()) {
 	bar := c.progress()
 	if bar.w == nil {
@@ -81,7 +81,7 @@ func (c *call) showSync(ctx context.Context) (done func()) {
 	}
 }
 
-// syncBar is the line for a queue that is being synchronised, by its master's own figures.
+// syncBar returns the progress line of a synchronising queue, from the figures that its master reports.
 func syncBar(q info.Queue) string {
 	if q.SyncMessages == 0 && q.SyncWaitsFor != "" {
 		return "waiting for " + q.SyncWaitsFor
@@ -109,7 +109,7 @@ func cancelSyncQueueCommand() command {
 	}
 }
 
-// setSyncThroughputCommand limits what synchronisations take of networks and disks, while they run.
+// setSyncThroughputCommand returns the command that limits the network and disk bandwidth of synchronisations, including running ones.
 func setSyncThroughputCommand() command {
 	return command{
 		name: "set_sync_throughput", tools: []string{toolCtl}, group: "Replication",
@@ -131,7 +131,7 @@ func setSyncThroughputCommand() command {
 	}
 }
 
-// throughput reads the argument; none is 0.
+// throughput parses the argument as bytes per second. "none" gives 0.
 func throughput(c *call) (uint64, error) {
 	if len(c.args) != 1 || c.args[0] == "none" {
 		return 0, nil // a wrong number of arguments is found elsewhere
@@ -139,7 +139,7 @@ func throughput(c *call) (uint64, error) {
 	return bytesOf(c.args[0])
 }
 
-// synced is the answer of both commands, as recorded.
+// synced turns the result of sync_queue or cancel_sync_queue into the output that RabbitMQ gives.
 func synced(c *call, err error) error {
 	switch code := admin.CodeOf(err); code {
 	case "":

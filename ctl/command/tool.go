@@ -18,14 +18,13 @@ import (
 	"warren/ctl/command/internal/bitnami"
 )
 
-// Env is what a tool knows of the world; a test gives its own.
+// Env is a tool's access to the outside world: streams, variables and nodes. Tests supply their own.
 type Env struct {
-	Stdin          io.Reader // passwords and definitions; nil is empty
+	Stdin          io.Reader // supplies passwords and definitions; nil means no input
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
-	Hostname       func() (string, error) // short
-	// Dial connects to a node and authenticates. Its error is printed as that of an unreachable node, unless it is an
-	// *unreachableError or the context's.
+	Hostname       func() (string, error) // returns the short host name
+	// Dial connects to a node and authenticates. Any error other than the context's is reported as an unreachable node.
 	Dial func(ctx context.Context, t Target) (Client, error)
 	// CookieFile is where Dial takes the cookie from; nil if that is not known.
 	CookieFile func(t Target) (string, error)
@@ -35,10 +34,10 @@ type Env struct {
 	Etc string
 	// StartupGrace is how long await_startup waits for a node that cannot be reached yet.
 	StartupGrace time.Duration
-	// Signals takes SIGTERM and SIGINT until release is called, so that a second one does not end the process; nil if there are none.
+	// Signals catches SIGTERM and SIGINT until release is called, so that a second signal does not end the process. It may be nil.
 	Signals func() (signals <-chan os.Signal, release func())
 
-	// bitnami has the variables of Bitnami's image, and bitnamiFault tells of those that cannot be read; see withBitnami.
+	// bitnami holds the variables of Bitnami's image, and bitnamiFault is the error for those that cannot be read; see withBitnami.
 	bitnami      bitnami.Environment
 	bitnamiFault error
 }
@@ -49,17 +48,17 @@ type Client interface {
 	Close() error
 }
 
-// Target says which node to talk to. All but Node is empty unless the user named it.
+// Target says which node to talk to. The fields other than Node are empty unless the user has set them.
 type Target struct {
 	Node       string
 	Address    string
 	CookieFile string
 	TLS        locate.TLS
-	// Unnamed: the user gave only Address. Node is the default name then, which serves to find a cookie.
+	// Unnamed means that the user gave only Address. Node is then the default name, which serves to find a cookie.
 	Unnamed bool
 }
 
-// label is what errors call the node.
+// label returns the name of the node for error messages.
 func (t Target) label() string {
 	if t.Unnamed {
 		return t.Address
@@ -67,23 +66,24 @@ func (t Target) label() string {
 	return t.Node
 }
 
-// command is one command of the tools. Functions that are nil do nothing.
+// command describes one command of RabbitMQ's tools, such as list_queues. check validates the arguments, banner returns the lines that
+// announce the command, and run does the work. Any of them may be nil.
 type command struct {
 	name    string
-	tools   []string // that have it
+	tools   []string // the tools that offer it
 	group   string   // heading in the help
 	summary string   // one line without a full stop
-	usage   string   // after the name
-	details []string // of arguments and options: what, explanation, what, explanation, …
-	guides  []string // RabbitMQ's pages about it
+	usage   string   // the syntax after the command's name
+	details []string // help on arguments and options, as pairs of term and explanation
+	guides  []string // related pages of RabbitMQ's documentation
 	flags   []flag
-	least   int // positional arguments
+	least   int // least and most bound the number of positional arguments
 	most    int
-	running bool                               // needs a node that runs; this is found out before the banner
+	running bool                               // needs a running node, which is checked before the banner
 	streams bool                               // prints lines as they come, and perhaps none
-	dryRun  bool                               // has a --dry-run of its own; that of other commands prints the banner alone
-	require func(context.Context, *call) error // what else it needs of the node, found out before the banner
-	limit   time.Duration                      // time limit if -t gives none; 0: defaultLimit
+	dryRun  bool                               // implements --dry-run itself; other commands then print only the banner
+	require func(context.Context, *call) error // a further precondition, checked before the banner
+	limit   time.Duration                      // timeout if -t gives none; 0: defaultLimit
 	check   func(*call) error
 	banner  func(*call) []string
 	run     func(context.Context, *call) error
@@ -91,7 +91,7 @@ type command struct {
 
 const defaultLimit = 5 * time.Minute
 
-// anyNumber of arguments.
+// anyNumber is the value of command.most for an unlimited number of arguments.
 const anyNumber = math.MaxInt32
 
 // call is one run of a command.
@@ -106,7 +106,8 @@ type call struct {
 	timeout time.Duration
 	format  format.Format
 	dialled Client
-	// assumed is the default name while node is the value of --address, which lasts until the node has told its name.
+	// assumed holds the default node name if the user gave only --address. node then holds the address, until the node has reported its
+	// real name.
 	assumed string
 }
 
@@ -118,7 +119,7 @@ type tool struct {
 	piped    bool // standard output is a file or a pipe
 }
 
-// bold is a heading. Scripts look for headings at the start of a line, so they get none of a terminal's sequences.
+// bold formats a heading. Piped output gets no escape sequences, because scripts look for headings at the start of a line.
 func (t *tool) bold(heading string) string {
 	if t.piped {
 		return heading
@@ -155,7 +156,7 @@ func runTool(ctx context.Context, t *tool, argv []string, env Env) int {
 	}
 	err := c.execute(ctx)
 	if c.dialled != nil {
-		_ = c.dialled.Close() // the answer is complete, or its error is known
+		_ = c.dialled.Close() // the command's outcome is already known
 	}
 	if err == nil {
 		return exitOK
@@ -167,7 +168,7 @@ func runTool(ctx context.Context, t *tool, argv []string, env Env) int {
 	return exit.status
 }
 
-// print writes to the terminal; nobody is left to be told when that fails.
+// print writes text to w and ignores errors, since there is nowhere to report them.
 func print(w io.Writer, text string) { _, _ = io.WriteString(w, text) }
 
 // without removes the first argument equal to name: the command itself.
@@ -214,7 +215,7 @@ func (c *call) execute(ctx context.Context) error {
 		return nil
 	}
 	if c.assumed != "" {
-		_, _ = c.client(ctx) // the banner needs the name; the command reports what fails
+		_, _ = c.client(ctx) // the banner needs the node's name; the command reports any error later
 	}
 	if c.command.running {
 		if err := c.requireRunning(ctx); err != nil {
@@ -281,7 +282,8 @@ func (c *call) resolve() error {
 			return badArguments("Invalid options for this command:\n--timeout : %s", text)
 		}
 		c.timeout = time.Duration(seconds) * time.Second
-		if !strings.HasPrefix(c.command.name, "await_") { // those ask again and again; the Cluster Operator gives them a week
+		// await_ commands poll, so their timeout may be longer; the Cluster Operator gives them a week
+		if !strings.HasPrefix(c.command.name, "await_") {
 			c.timeout = min(c.timeout, admin.MaxTimeout)
 		}
 	}
@@ -342,6 +344,7 @@ func (c *call) client(ctx context.Context) (Client, error) {
 	return client, nil
 }
 
+// requireRunning fails unless the node is running. A paused node is accepted for read-only commands.
 func (c *call) requireRunning(ctx context.Context) error {
 	client, err := c.client(ctx)
 	if err != nil {
@@ -377,7 +380,7 @@ func (c *call) requireRunning(ctx context.Context) error {
 	return nil
 }
 
-// printBanner prints what is about to be done, unless -q, -s or a format for programs.
+// printBanner announces what the command is about to do, except under -q, -s or a machine-readable format.
 func (c *call) printBanner() {
 	if c.command.banner == nil || c.set["quiet"] || c.set["silent"] || c.format.Machine() {
 		return

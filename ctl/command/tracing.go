@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
+// tracingCommands returns trace_on and trace_off, which switch RabbitMQ's firehose tracing for a virtual host.
 func tracingCommands() []command {
 	return []command{
 		tracingCommand("trace_on", "Copies each publish and delivery of a virtual host to amq.rabbitmq.trace, on all nodes", "Starting", "enabled"),
@@ -15,6 +16,7 @@ func tracingCommands() []command {
 	}
 }
 
+// tracingCommand builds one of the two commands. doing is the verb of the banner, and done the word in the result.
 func tracingCommand(name, summary, doing, done string) command {
 	return command{
 		name: name, tools: []string{toolCtl}, group: "Virtual hosts", summary: summary, usage: "[--vhost <vhost>]", running: true,

@@ -10,7 +10,7 @@ import (
 	"warren/ctl/admin/locate"
 )
 
-// Commands for upgrades and maintenance, and those that follow a process.
+// This file has the commands for maintenance, rolling upgrades and feature flags, and the command shutdown.
 
 // upgradeCommands are those of this file, in the order of the help.
 func upgradeCommands() []command {
@@ -108,7 +108,7 @@ func mirrorCriticalCommand() command {
 	}
 }
 
-// passed ends a health check that found nothing.
+// passed prints the result of a health check that found no problem.
 func (c *call) passed(text string) error {
 	switch {
 	case c.format == format.FormatJSON:
@@ -161,7 +161,7 @@ func enableFeatureCommand() command {
 		name: "enable_feature_flag", tools: []string{toolCtl}, group: "Feature flags",
 		summary: "Enables a feature that all members of the cluster support",
 		usage:   "<all | feature_flag>",
-		flags:   []flag{{"experimental", 0, flagBool}}, // it consents to such flags, and there are none
+		flags:   []flag{{"experimental", 0, flagBool}}, // accepted but ignored: Warren has no experimental flags
 		details: []string{"<feature_flag>", "a flag that list_feature_flags shows, or \"all\""},
 		least:   1,
 		most:    1,

@@ -22,7 +22,8 @@ func userCommands() []command {
 	}
 }
 
-// hashPasswordCommand makes the hash that a definitions file has; it asks no node (RabbitMQ has it from 3.12 on).
+// hashPasswordCommand returns the command that hashes a password for a definitions file, without asking a node. RabbitMQ has it from 3.12
+// on.
 func hashPasswordCommand() command {
 	return command{
 		name: "hash_password", tools: []string{toolCtl}, group: "Users", summary: "Prints the hash of a password, for definitions files", usage: "<cleartext_password>",

@@ -34,7 +34,7 @@ func warnOfVariables(log *slog.Logger, env Env) {
 			"Warren does not run on Erlang"},
 	} {
 		for name := range strings.FieldsSeq(group.names) {
-			if name == "MNESIA_DIR" && getenv(volume.HomeVariable) != "" { // it says where the volume is
+			if name == "MNESIA_DIR" && getenv(volume.HomeVariable) != "" { // in the container image, it locates the volume
 				continue
 			}
 			name = "RABBITMQ_" + name
@@ -50,12 +50,13 @@ func warnOfVariables(log *slog.Logger, env Env) {
 	}
 }
 
-// fileVariables may have their values in a file, which the variable with the suffix _FILE names.
+// fileVariables returns the variables whose value may come from a file, which the same variable with the suffix _FILE names.
 func fileVariables() []string {
 	return []string{"RABBITMQ_DEFAULT_USER", "RABBITMQ_DEFAULT_PASS", "RABBITMQ_DEFAULT_VHOST"}
 }
 
-// withSecretFiles adds the fileVariables to the environment. A file without a value is an error: guest would stand in.
+// withSecretFiles returns a getenv that also reads the fileVariables from their files. An empty file is an error, because a default such as
+// guest would otherwise apply.
 func withSecretFiles(getenv func(string) string) (func(string) string, error) {
 	read := map[string]string{}
 	for _, name := range fileVariables() {
@@ -72,7 +73,7 @@ func withSecretFiles(getenv func(string) string) (func(string) string, error) {
 	return func(name string) string { return cmp.Or(getenv(name), read[name]) }, nil
 }
 
-// pidFile is the file for which `rabbitmqctl wait` looks; "" if there is to be none.
+// pidFile returns the pid file that `rabbitmqctl wait` looks for, or "" if the node writes none.
 func pidFile(env Env) string {
 	named := env.Getenv("RABBITMQ_PID_FILE")
 	if layout, inImage := volume.Of(env.Getenv); inImage && named == "" {
@@ -83,13 +84,13 @@ func pidFile(env Env) string {
 	return named
 }
 
-// writePIDFile writes the process id to file, if that is not empty. remove is to be called at the end.
+// writePIDFile writes the process id to file, unless file is "". The caller calls remove on exit.
 func writePIDFile(file string, getenv func(string) string) (remove func() error, err error) {
 	remove = func() error { return nil }
 	if file == "" {
 		return remove, nil
 	}
-	_ = os.Mkdir(filepath.Dir(file), 0o755) // a new volume lacks it; the write reports a failure
+	_ = os.Mkdir(filepath.Dir(file), 0o755) // a new volume lacks the directory; WriteFile reports any failure
 	if err := os.WriteFile(file, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
 		return remove, fmt.Errorf("write RABBITMQ_PID_FILE: %w", err)
 	}

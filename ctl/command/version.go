@@ -7,14 +7,14 @@ import (
 	"warren/dataplane/door/amqp"
 )
 
-// Version is the version of this build of Warren, and Commit what it was built from. The number is kept here and nowhere
-// else: the Makefile reads it from this file. A build may set both, to say how far it is from the release's tag.
+// Version is the version of this build of Warren, and Commit is the commit that it was built from. This is the only place for the number:
+// the Makefile reads it from this file. A build may override both, to show how far it is from the release's tag.
 var (
 	Version = "0.8.0"
 	Commit  = ""
 )
 
-// versionText is Version with what helps to find the sources of a build.
+// versionText returns Version with the commit, the Go version and the platform of the build.
 func versionText() string {
 	from := runtime.Version() + ", " + runtime.GOOS + "/" + runtime.GOARCH
 	if Commit != "" {
@@ -23,5 +23,6 @@ func versionText() string {
 	return fmt.Sprintf("%s (%s)", Version, from)
 }
 
-// announcedRelease is what the tools with RabbitMQ's names print as their version: scripts choose their commands by it.
+// announcedRelease returns the RabbitMQ version that the tools with RabbitMQ's names print as their own, because scripts choose their
+// commands by it.
 func announcedRelease() string { return amqp.DefaultProduct().Version }

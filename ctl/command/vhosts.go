@@ -17,7 +17,7 @@ func vhostCommands() []command {
 	return []command{
 		addVHostCommand(), deleteVHostCommand(), restartVHostCommand(), setVHostTagsCommand(),
 		protectVHostCommand("enable_vhost_deletion_protection", true), protectVHostCommand("disable_vhost_deletion_protection", false),
-		// RabbitMQ's documentation has these names.
+		// RabbitMQ's documentation uses these alternative names.
 		protectVHostCommand("enable_vhost_protection_from_deletion", true), protectVHostCommand("disable_vhost_protection_from_deletion", false),
 		protectQueueCommand("protect_queue", "Protects a queue from deletion by anybody", true),
 		protectQueueCommand("unprotect_queue", "Lets a queue be deleted again", false),

@@ -13,8 +13,8 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// peersGrace is how long "wait" gives the peers of an empty node to appear. Where all nodes are started together, it
-// should return only when they serve clients.
+// peersGrace is how long "rabbitmqctl wait" lets a new, empty node wait for its configured peers before the command succeeds without them.
+// If all nodes are started together, the command should return only when they serve clients.
 const peersGrace = 10 * time.Second
 
 func waitCommand() command {
@@ -73,7 +73,7 @@ func waitForStart(ctx context.Context, c *call) error {
 	return c.awaitRunningWhile(ctx, pid)
 }
 
-// awaitRunningWhile waits until the node runs, as long as its process does.
+// awaitRunningWhile waits until the node is running, and fails if the process pid exits first.
 func (c *call) awaitRunningWhile(ctx context.Context, pid int) error {
 	process, err := locate.ProcessOf(pid)
 	if err != nil {
@@ -112,8 +112,8 @@ func (c *call) awaitRunningWhile(ctx context.Context, pid int) error {
 	return c.withCause(err, last)
 }
 
-// endsWithoutPeers lets "wait" succeed on an empty node that only awaits its listed peers. Installers such as
-// kolla-ansible start the next host only after that.
+// endsWithoutPeers lets "wait" succeed on an empty node that is only waiting for its configured peers. Installers such as kolla-ansible
+// start the next host only after "wait" has returned.
 func (c *call) endsWithoutPeers(ctx context.Context, node Client) (bool, error) {
 	absent, err := admin.AbsentPeers.Ask(ctx, node, admin.None{})
 	if err != nil || len(absent) == 0 {
@@ -123,14 +123,14 @@ func (c *call) endsWithoutPeers(ctx context.Context, node Client) (bool, error) 
 		"these peers run: %s", c.node, strings.Join(absent, ", ")))
 }
 
-// awaitCluster returns the status of a node when it is no longer forming its cluster, or the last one when the time is
-// up. A command may follow a "wait" that has ended without peers. Checks and the steps before a stop do not wait.
+// awaitCluster waits until a node has formed its cluster or ctx ends, and returns its latest status. This is needed because a command may
+// follow a "wait" that succeeded without the peers. Health checks and the commands of rabbitmq-upgrade do not wait.
 func (c *call) awaitCluster(ctx context.Context, node Client, status admin.NodeStatus) admin.NodeStatus {
 	if !status.Forming || c.tool.name == toolDiagnostics || c.tool.name == toolUpgrade || strings.Contains(c.command.name, "check") {
 		return status
 	}
 	c.warn(strings.TrimSuffix("the command waits until node "+status.Name+" is in its cluster: "+status.Waiting, ": "))
-	_ = waitFor(ctx, func() (bool, error) { // the caller says what is wrong with the last status
+	_ = waitFor(ctx, func() (bool, error) { // on error, the caller judges the last status
 		now, err := admin.Status.Ask(ctx, node, admin.None{})
 		if err == nil {
 			status = now
@@ -140,7 +140,7 @@ func (c *call) awaitCluster(ctx context.Context, node Client, status admin.NodeS
 	return status
 }
 
-// withCause adds to the failure of a wait what the node was waiting for.
+// withCause appends to the error of a wait the reason why the node was still waiting.
 func (c *call) withCause(err error, last admin.NodeStatus) error {
 	if err == nil || last.Waiting == "" {
 		return err
@@ -149,7 +149,7 @@ func (c *call) withCause(err error, last admin.NodeStatus) error {
 	return &exitError{exit.status, exit.text + "\nThe node was waiting because: " + last.Waiting}
 }
 
-// step tells a person how far the wait has come. A program gets one document at the end instead.
+// step prints a progress message. With the JSON formatter it prints nothing, because the output is one document at the end.
 func (c *call) step(text string) error {
 	if c.format == format.FormatJSON {
 		return nil

@@ -16,7 +16,7 @@ import (
 // accessAdmin manages users and their permissions, and checks their logins.
 type accessAdmin struct {
 	*adapter
-	failures *failures // of logins, to the API and to the metrics
+	failures *failures // delays repeated failed logins to the HTTP API and the metrics
 }
 
 func (a accessAdmin) handlers() []admin.Handler {
@@ -73,7 +73,8 @@ func (a accessAdmin) logIn(ctx context.Context, l admin.Login) (info.User, error
 	return info.User{Name: p.User().Name, Tags: p.Tags(), Limits: map[string]int64{}}, nil
 }
 
-// principal checks a login over HTTP. It logs who is refused, as the AMQP server does.
+// principal checks a login over HTTP, and returns the user with its rights. It logs a refused login, as the AMQP server does, and delays
+// the answer after repeated failures.
 func (a accessAdmin) principal(ctx context.Context, l admin.Login) (*rights.Principal, error) {
 	p, err := a.checkLogin(ctx, l)
 	if err != nil {
@@ -127,7 +128,7 @@ func (a accessAdmin) clearTopicPermissions(ctx context.Context, p admin.TopicPer
 	return a.propose(ctx, &state.ClearTopicPermission{User: p.User, Vhost: p.VHost, Exchange: p.Exchange, All: p.All})
 }
 
-// exists checks the user or vhost that a query names.
+// exists returns an error if the user or virtual host that a query filters by does not exist.
 func exists(s *state.State, q admin.AccessQuery) error {
 	if _, ok := s.User(q.User); q.ByUser && !ok {
 		return &admin.Error{Code: admin.CodeNoSuchUser, Text: q.User}

@@ -14,16 +14,18 @@ import (
 	"warren/metadata/state"
 )
 
-// adapter gives the groups of handlers their node: it looks objects up, proposes changes and reaches the other members.
+// adapter connects the handlers of operators' requests to the running broker node. Each group of handlers embeds it to look objects up, to
+// propose changes to the metadata, and to reach the other members.
 type adapter struct {
 	cfg      launch.Config
 	n        *broker.Node
 	prober   *probe.Prober
-	self     admin.Node // all handlers
+	self     admin.Node // this node with all its handlers, for local requests
 	standbys standbyNews
 }
 
-// caughtUp refuses requests until the node has loaded the metadata and its definitions. Before that it would deny that users, virtual hosts and queues exist.
+// caughtUp returns an error until the node has loaded the metadata and its definitions. Before that, it would wrongly answer that users,
+// virtual hosts and queues do not exist.
 func (a *adapter) caughtUp() error {
 	if a.n.CaughtUp() && !a.n.HoldsClients() {
 		return nil
@@ -31,7 +33,7 @@ func (a *adapter) caughtUp() error {
 	return admin.Errorf(admin.CodeUnavailable, "node %s is starting; try again when it is up, or ask another node", a.cfg.Node)
 }
 
-// peer is another node, asked over the link between nodes.
+// peer returns a client that sends admin requests to another node over the link between nodes.
 func (a *adapter) peer(name string) admin.Node {
 	return admin.Over(func(ctx context.Context, request []byte) ([]byte, error) {
 		answer, err := a.n.AskPeer(ctx, name, request)
@@ -42,12 +44,12 @@ func (a *adapter) peer(name string) admin.Node {
 	})
 }
 
-// audit logs what operators and users of the HTTP API change, and what is refused to them.
+// audit logs a change that an operator or a user of the HTTP API has requested, whether it was made or refused.
 func (a *adapter) audit(by, request string, what []any, err error) {
 	admin.AuditTo(a.cfg.Log, a.cfg.Node)(by, request, what, err)
 }
 
-// refusal translates an error of the broker.
+// refusal translates an error of the broker into an admin.Error with the matching code. Unknown errors are returned unchanged.
 func refusal(err error) error {
 	var invalid *policy.ValidationError
 	var refused *state.Error
@@ -112,13 +114,13 @@ func (a *adapter) queue(vhost, name string) (q *state.Queue, err error) {
 	return q, nil
 }
 
-// propose has one command executed.
+// propose commits one command to the metadata, and translates its error for the operator.
 func (a *adapter) propose(ctx context.Context, cmd state.Command) error {
 	_, err := a.n.Propose(ctx, cmd)
 	return accessRefusal(err)
 }
 
-// accessRefusal is refusal, with the names of users and vhosts alone as texts.
+// accessRefusal is like refusal, but for a missing user or virtual host the error's text is only its name.
 func accessRefusal(err error) error {
 	var refused *state.Error
 	if errors.As(err, &refused) && refused.Code == state.CodeNotFound {
@@ -132,7 +134,7 @@ func accessRefusal(err error) error {
 	return refusal(err)
 }
 
-// execute has all commands executed or none. A single one needs no Import.
+// execute commits the commands atomically. Several commands are wrapped in one state.Import.
 func (a *adapter) execute(ctx context.Context, cmds []state.Command) error {
 	switch len(cmds) {
 	case 0:

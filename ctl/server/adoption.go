@@ -11,7 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// adoptionAdmin connects package adopt to this node.
+// adoptionAdmin answers the requests of "warren adopt" by connecting package adopt to this node. An adoption moves a virtual host from an
+// old cluster to this one.
 type adoptionAdmin struct {
 	*adapter
 	definitions definitionAdmin
@@ -55,7 +56,7 @@ func (a adoptionAdmin) handlers() []admin.Handler {
 	}
 }
 
-// copiedAhead says whether a move takes a queue's messages to the other cluster before the cut.
+// copiedAhead says whether an adoption transfers a queue's messages to the other cluster before the clients are switched over.
 func copiedAhead(s *state.State, q *state.Queue) bool {
 	p := s.Adoption(q.Vhost)
 	if p == nil {
@@ -85,6 +86,7 @@ func (a adoptionAdmin) adoptions() *adopt.Service {
 	}
 }
 
+// adoptionOfNode reports whether this node obeys a version of an adoption's record, and the progress of the move if this node runs it.
 func (a adoptionAdmin) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
 	out := admin.NodeAdoption{Obeys: a.n.Obeys(v.VHost, v.Version), Accounts: true}
 	if v.Connections {
@@ -101,6 +103,7 @@ func (a adoptionAdmin) adoptionOfNode(_ context.Context, v admin.AdoptionVersion
 	return out, nil
 }
 
+// adoptionsSeen describes all adoptions as this node sees them.
 func (a adoptionAdmin) adoptionsSeen(ctx context.Context, _ admin.None) (out []admin.SeenAdoption, err error) {
 	var all []*state.Parameter
 	a.n.View(func(s *state.State) { all = s.AllParameters() })

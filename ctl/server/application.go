@@ -17,7 +17,8 @@ import (
 	"warren/metadata/state"
 )
 
-// application assembles what serves operators from one start of the broker to its stop.
+// application holds everything that serves operators from one start of the broker to its stop: the admin handlers, the HTTP listeners and
+// the recorder of the history.
 type application struct {
 	*adapter
 	web         *httplisten.Server
@@ -56,8 +57,8 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 	return app
 }
 
-// wire connects the callbacks of a broker to a new application. The broker may call them before Start has returned it,
-// so the application is assembled at the first call of the result.
+// wire sets the callbacks in a broker's configuration so that they reach a new application, and returns the function that yields this
+// application. The broker may call them before broker.Start has returned the node, so the application is assembled on first use.
 func wire(cfg launch.Config, to *broker.Config, serve func(net.Conn, admin.Node)) func(*broker.Node) *application {
 	rec := recorder.New(cfg)
 	var once sync.Once

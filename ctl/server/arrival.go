@@ -8,13 +8,13 @@ import (
 	"warren/metadata/state"
 )
 
-// arrival says what a node that has started still waits for: first its peers, and then its copies of queues.
+// arrival answers what a node that has just started still waits for: first its peers, and then the synchronisation of its copies of queues.
 type arrival struct {
 	*adapter
 
 	mu sync.Mutex
-	// pending are the queues that existed at the first question, by ID. Later ones do not count, or clients that keep
-	// declaring queues could keep the node waiting. It is nil before that question, and empty once all copies were there.
+	// pending holds the IDs of the queues that existed at the first request. Later queues do not count, or clients that keep declaring
+	// queues could keep the node waiting. It is nil before that request, and empty once all copies have been synchronised.
 	pending map[uint64]bool
 }
 
@@ -28,7 +28,7 @@ func (a *arrival) handlers() []admin.Handler {
 }
 
 func (a *arrival) awaitedCopies(context.Context, admin.None) (awaited []admin.QueueName, _ error) {
-	if !a.n.Up() { // the metadata still describe the copies of its last life
+	if !a.n.Up() { // the metadata still describe the copies of the previous incarnation
 		return nil, admin.Errorf(admin.CodeUnavailable, "node %s is not up", a.cfg.Node)
 	}
 	a.mu.Lock()
@@ -55,7 +55,7 @@ func (a *arrival) awaitedCopies(context.Context, admin.None) (awaited []admin.Qu
 	return awaited, nil
 }
 
-// owesCopy says whether a queue's master is going to fill the copy on a node without an operator's help.
+// owesCopy says whether a queue's master is going to synchronise the copy on a node without an operator's help.
 func owesCopy(q *state.Queue, node string) bool {
 	m, isMember := q.Member(node)
 	return isMember && !m.Synchronised && q.Status == state.QueueRunning && q.FillsUnasked(m)

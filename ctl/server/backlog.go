@@ -13,10 +13,11 @@ import (
 	"warren/metadata/state"
 )
 
-// namesTimeout is how long the names of stuck consumers may take. Their tags do instead.
+// namesTimeout limits the lookup of the connection names of stuck consumers. After it, consumers are named by their tags.
 const namesTimeout = 3 * time.Second
 
-// backlogs judges queues by their IDs. Clients are listed only in the virtual hosts where one may have to be named.
+// backlogs explains the backlog of each queue, and returns the results by queue ID. It lists clients only in the virtual hosts where an
+// explanation has to name a consumer.
 func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures map[uint64]info.Figures) map[uint64]*admin.Backlog {
 	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
 	defer cancel()
@@ -32,10 +33,10 @@ func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures m
 	return all
 }
 
-// consumingClients are the connections that consume in a virtual host, by their channels.
+// consumingClients returns the connections that consume in a virtual host, by consuming channel.
 func (a *adapter) consumingClients(ctx context.Context, vhost string) map[info.PID]why.Client {
 	names := map[info.PID]why.Client{}
-	_, _ = a.n.Clients.List(ctx, clients.Consumers, vhost, func(c clients.Client) error { // only a row could fail
+	_, _ = a.n.Clients.List(ctx, clients.Consumers, vhost, func(c clients.Client) error { // only the callback could fail, and it never does
 		for _, k := range c.Consumers {
 			names[k.Channel] = why.Client{Name: k.Client, Blocked: c.Connection.State == "blocked"}
 		}
@@ -44,7 +45,7 @@ func (a *adapter) consumingClients(ctx context.Context, vhost string) map[info.P
 	return names
 }
 
-// pauseQueue returns when no node can serve without knowing of the pause.
+// pauseQueue stops a queue's deliveries. It returns once every node that may still serve clients knows of the pause.
 func (a *adapter) pauseQueue(ctx context.Context, q admin.Named) error {
 	away := false
 	a.n.View(func(s *state.State) { away, _ = protected.Whereabouts(s, q.VHost) })

@@ -46,7 +46,8 @@ func (a backupAdmin) handlers() []admin.Handler {
 	}
 }
 
-// addressed answers a request that is for this node, and passes on one that is for another.
+// addressed makes the handler of a backup request that names a node. It calls answer if the request is for this node, and forward
+// otherwise.
 func addressed[A interface{ Addressee() string }, R any](
 	a backupAdmin, forward func(context.Context, admin.Node, A) (R, error), answer func(queuehost.Backups, context.Context, A) (R, error),
 ) func(context.Context, A) (R, error) {
@@ -65,6 +66,7 @@ func addressed[A interface{ Addressee() string }, R any](
 	}
 }
 
+// restoreStep carries out one step of restoring a queue's messages, and logs when the restore begins or has to begin anew.
 func (a backupAdmin) restoreStep(b queuehost.Backups, ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
 	var q *state.Queue
 	a.n.View(func(s *state.State) { q, _ = s.QueueByID(r.Queue) })
@@ -82,6 +84,7 @@ func (a backupAdmin) restoreStep(b queuehost.Backups, ctx context.Context, r sna
 	return p, err
 }
 
+// backupCluster describes the cluster and its capabilities for the backup tool.
 func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.BackupClusterInfo, err error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return c, admin.Errorf(admin.CodeUnavailable, "%v", err)
@@ -129,7 +132,7 @@ func (a backupAdmin) backupQueues(ctx context.Context, _ admin.None) ([]admin.Ba
 	return analysis.Queues(queues, parameters), nil
 }
 
-// lastBackup is when the last complete backup was finished, in Unix seconds; 0: never.
+// lastBackup returns when the last complete backup was finished, in Unix seconds, or 0 if there was none.
 func lastBackup(s *state.State) int64 {
 	var last admin.LastBackup
 	for _, g := range s.Globals() {

@@ -14,7 +14,7 @@ import (
 	"warren/metadata/state"
 )
 
-// currentImage is the metadata with every change that was answered before.
+// currentImage returns a snapshot of the metadata that includes every change acknowledged before the call.
 func (a backupAdmin) currentImage(ctx context.Context) (now *state.Image, _ error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
@@ -23,6 +23,7 @@ func (a backupAdmin) currentImage(ctx context.Context) (now *state.Image, _ erro
 	return now, nil
 }
 
+// backupObjects exports the cluster's definitions for a backup.
 func (a backupAdmin) backupObjects(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
 	now, err := a.currentImage(ctx)
 	if err != nil {
@@ -31,6 +32,7 @@ func (a backupAdmin) backupObjects(ctx context.Context, _ admin.None) ([]admin.B
 	return catalog.Export(now.State())
 }
 
+// backupDefine checks the definitions of a backup against the cluster and, unless it is a dry run, restores them atomically.
 func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions) (out admin.BackupDefined, _ error) {
 	sessions, err := a.n.Sessions()
 	if err != nil {
@@ -58,13 +60,13 @@ func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions
 			return out, nil
 		case !errors.As(err, &refused):
 			return out, admin.Errorf(admin.CodeUnavailable, "%v", err)
-		case attempt == importAttempts: // before that, somebody may have changed what it was checked against
+		case attempt == importAttempts: // earlier refusals are retried, since the metadata may have changed after the check
 			return out, accessRefusal(fmt.Errorf("no definition was restored: %w", err))
 		}
 	}
 }
 
-// measureDisks adds the room of the nodes that answer.
+// measureDisks fills in the free disk space of each node in disks that answers.
 func (a backupAdmin) measureDisks(ctx context.Context, disks map[string]admin.BackupDisk) {
 	for name, node := range standbyAdmin(a).nodesUp() {
 		disk, gets := disks[name]
@@ -79,6 +81,7 @@ func (a backupAdmin) measureDisks(ctx context.Context, disks map[string]admin.Ba
 	}
 }
 
+// backupDefaults lists the default objects that the cluster created at its first start, and that nobody has changed since.
 func (a backupAdmin) backupDefaults(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
 	if !a.cfg.Config.ImportsFirstData() {
 		return nil, nil

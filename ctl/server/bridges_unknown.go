@@ -12,7 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// A shovel or link that nobody reports on must not look as if it did not exist.
+// These reasons are shown for a shovel or federation link whose status no node reports. It is listed all the same, so that it does not look
+// as if it did not exist.
 
 const (
 	reasonPaused   = "the node is paused; if the others have a majority, one of them takes over"
@@ -27,7 +28,7 @@ func reasonUnknown(runner string) string {
 	return reasonSilent
 }
 
-// definedShovels answers admin.DefinedShovels.
+// definedShovels lists all shovels in the configuration and the metadata, each with the state "unknown".
 func (a bridgeAdmin) definedShovels(context.Context, admin.None) (all []info.Shovel, _ error) {
 	add := func(vhost, name, kind, runner string) {
 		all = append(all, info.Shovel{
@@ -47,7 +48,7 @@ func (a bridgeAdmin) definedShovels(context.Context, admin.None) (all []info.Sho
 	return all, nil
 }
 
-// definedLinks answers admin.DefinedLinks.
+// definedLinks lists all federation links that the metadata define, each with the status "unknown".
 func (a bridgeAdmin) definedLinks(context.Context, admin.None) (all []info.FederationLink, _ error) {
 	var links []federation.Link
 	a.n.View(func(s *state.State) { links = federation.Defined(s) })
@@ -59,7 +60,7 @@ func (a bridgeAdmin) definedLinks(context.Context, admin.None) (all []info.Feder
 	return all, nil
 }
 
-// shovelsOfNode answers admin.ShovelsOfNode. A paused node lists those that it had to end.
+// shovelsOfNode lists the shovels that run on this node. A paused node lists the shovels that it had to stop.
 func (a bridgeAdmin) shovelsOfNode(ctx context.Context, none admin.None) (own []info.Shovel, _ error) {
 	if a.n.Paused() == "" {
 		return a.shovels(), nil

@@ -20,9 +20,10 @@ import (
 	"warren/metadata/state"
 )
 
-// processorSample is for how long the profile of the processor is taken.
+// processorSample is the duration of the CPU profile in a bug report.
 const processorSample = time.Second
 
+// bundleFiles collects the named node's files for a bug report, with their secrets hidden. It forwards a request for another node.
 func (a examiner) bundleFiles(ctx context.Context, of admin.Named) ([]admin.BundleFile, error) {
 	if of.Name != a.cfg.Node {
 		if !a.n.Hears(of.Name) {
@@ -71,7 +72,7 @@ func (p *stopped) bundleFiles(ctx context.Context, of admin.Named) ([]admin.Bund
 // bundle is one node's part of a bug report.
 type bundle struct{ files []admin.BundleFile }
 
-// add adds a file, or one that says why it is missing.
+// add adds a file to the bundle. If err is set, it adds NAME.error with the error's text instead.
 func (b *bundle) add(name string, content []byte, err error) {
 	if err != nil {
 		name, content = name+".error", []byte(redact.Text(err.Error())+"\n")
@@ -87,7 +88,7 @@ func (b *bundle) addJSON(name string, v any, err error) {
 	b.add(name, []byte(redact.JSON(string(text))), err)
 }
 
-// addProcess adds the log and the profiles. Those have stacks and sizes, and nothing of what the memory holds.
+// addProcess adds the log and the Go profiles. The profiles contain only stacks and sizes, and none of the memory's contents.
 func (b *bundle) addProcess(ctx context.Context, cfg launch.Config) {
 	var log strings.Builder
 	for _, line := range cfg.LogTail.Last(math.MaxInt32) {

@@ -23,7 +23,7 @@ func (a clientAdmin) handlers() []admin.Handler {
 	}
 }
 
-// silence is what a list says at its end of nodes that did not answer.
+// silence returns err, or else a timeout error if some nodes did not answer, so that the caller learns that a listing is incomplete.
 func silence(nodes int, err error) error {
 	if err == nil && nodes > 0 {
 		return admin.Errorf(admin.CodeTimeout, "some nodes did not list their clients")
@@ -85,6 +85,8 @@ func (a clientAdmin) listConsumers(ctx context.Context, t admin.Named, row func(
 	return silence(silent, err)
 }
 
+// closeConnections closes the selected connections, and returns their number. It fails if a node that may have some of them does not
+// answer.
 func (a clientAdmin) closeConnections(ctx context.Context, q admin.CloseQuery) (uint64, error) {
 	query := clients.Selection{
 		User: q.User, Vhost: q.VHost, ByVhost: q.ByHost, Limit: q.Limit, Delay: q.Delay, Reason: q.Reason,

@@ -12,7 +12,7 @@ import (
 	"warren/metadata/state"
 )
 
-// clusterStatus: It answers from what this node knows, with or without a leader.
+// clusterStatus describes the cluster from this node's own view, so it also works without a leader.
 func (a clusterAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster, error) {
 	members, err := a.n.Members()
 	if err != nil {
@@ -66,11 +66,11 @@ func nodeInfo(n *state.Node, m raftstore.Member, leader string) info.Node {
 	}
 }
 
-// listenersLimit is how long other nodes may take to name their listeners.
+// listenersLimit is the timeout for the other nodes' reports on their listeners.
 const listenersLimit = time.Second
 
-// listListeners lists the listeners of all nodes that run. The metadata name neither those for HTTP nor which are
-// closed, so they count only for a node that does not answer.
+// listListeners lists the listeners of all running nodes. It asks each node, because the metadata record neither the HTTP listeners nor
+// which listeners are closed. The metadata are used only for a node that does not answer.
 func (a clusterAdmin) listListeners(ctx context.Context, _ admin.None) (out []info.Listener, _ error) {
 	cluster, err := a.clusterStatus(ctx, admin.None{})
 	if err != nil {

@@ -16,6 +16,7 @@ func (a replicaAdmin) copyHandlers() []admin.Handler {
 	}
 }
 
+// listCopies lists the copies of each queue and their states, in one virtual host or, if none is named, in all.
 func (a replicaAdmin) listCopies(_ context.Context, t admin.Named) (out []admin.QueueCopies, _ error) {
 	var queues []*state.Queue
 	var nodes []*state.Node
@@ -43,6 +44,7 @@ func (a replicaAdmin) listCopies(_ context.Context, t admin.Named) (out []admin.
 	return out, nil
 }
 
+// listSynchronisations lists the queues that have unsynchronised mirrors in their rings, with the figures from their masters.
 func (a replicaAdmin) listSynchronisations(ctx context.Context, _ admin.None) (out []admin.Synchronisation, _ error) {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {

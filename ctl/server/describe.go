@@ -13,9 +13,10 @@ import (
 	"warren/metadata/state"
 )
 
-// What the metadata record, as operators see it.
+// This file converts the metadata's records of queues into the descriptions that operators see.
 
-// describer describes the queues of one list. Most have the arguments and the policy of the one before, which they then share.
+// describer describes the queues of one listing. Most queues have the same arguments and policy as the previous one, so it caches the last
+// decoded values and shares them.
 type describer struct {
 	knowledge  admin.Knowledge
 	masters    map[string]admin.Knowledge
@@ -30,7 +31,7 @@ func (a *adapter) describer(ctx context.Context, queues []*state.Queue) *describ
 	return &describer{knowledge: a.prober.Knowledge(), masters: masters}
 }
 
-// queueInfo describes a queue by its record and what its master said.
+// queueInfo describes a queue from its record in the metadata and the figures that its master has reported.
 func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	if !bytes.Equal(q.Arguments, d.encoded) {
 		d.encoded, d.arguments = q.Arguments, field.DescribeTable(q.Arguments)
@@ -85,7 +86,8 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	return out
 }
 
-// confirmsOf is info.Queue.Confirms. A mirror that is not synchronised yet gets every new message, so it counts as a disk.
+// confirmsOf returns the value of info.Queue.Confirms, which says whether and on how many disks the queue confirms. A mirror that is not
+// synchronised yet gets every new message, so it counts as a disk.
 func confirmsOf(q *state.Queue) string {
 	switch {
 	case q.Status != state.QueueRunning:

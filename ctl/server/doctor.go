@@ -22,11 +22,12 @@ import (
 )
 
 const (
-	// figuresTimeout is how long all masters may take for their figures.
+	// figuresTimeout limits the wait for the statistics of all queues' masters.
 	figuresTimeout = 20 * time.Second
-	// trafficTimeout is how long a node may take to tell what its clients have done.
+	// trafficTimeout limits the wait for a node's message counters.
 	trafficTimeout = 3 * time.Second
-	// lettersGrace is how long a queue may pass no dead letter on.
+	// lettersGrace is the time between two measurements of a queue's waiting dead letters. They count as stuck if none is forwarded within
+	// it.
 	lettersGrace = time.Second
 )
 
@@ -40,13 +41,14 @@ func (a examiner) handlers() []admin.Handler {
 	}
 }
 
-// reports asks all members, whatever the metadata say of them. One that does not tell its status is left out.
+// reports gathers the reports of the given members, even of those that the metadata list as down. A node that does not report its status is
+// omitted.
 func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.NodeReport {
 	all := a.prober.Gather(ctx, nodes, admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
 		admin.ReportDisk, admin.ReportNewLinks, admin.ReportTLS, admin.ReportCertificates, admin.ReportRevocation,
 		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine)
 	for node, r := range all {
-		if !r.Status.Running { // its state is the finding
+		if !r.Status.Running { // the doctor reports the node's state instead of its effects
 			r.Refusals, r.Prospects, r.LoginFaults = nil, nil, nil
 		}
 		if r.Status.State == "paused" { // the cause of the pause says more, and other nodes may run its jobs by now
@@ -62,7 +64,7 @@ func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.
 	return all
 }
 
-// examine gathers the facts for package doctor.
+// examine gathers the facts for package doctor, and returns its diagnosis.
 func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnosis, error) {
 	a.n.Masters.Refresh(ctx)
 	cluster, err := admin.ClusterStatus.Ask(ctx, a.self, admin.None{})
@@ -103,7 +105,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	if err == nil {
 		err = a.measureLettersAgain(measuring, &f)
 	}
-	a.n.View(func(s *state.State) { // one that was deleted meanwhile has no figures, and no trouble
+	a.n.View(func(s *state.State) { // a queue that was deleted meanwhile has no figures, and must not be reported
 		f.Outlook.Queues = slices.DeleteFunc(f.Outlook.Queues, func(q *state.Queue) bool {
 			_, exists := s.QueueByID(q.ID)
 			return !exists
@@ -113,7 +115,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	return doctor.Examine(f), err
 }
 
-// traffic gathers what the clients of some nodes have done. A node that does not answer has a finding of its own.
+// traffic gathers the message counters of the given nodes. It ignores a node that does not answer, which has a finding of its own.
 func (a examiner) traffic(ctx context.Context, nodes []string) []info.Traffic {
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
@@ -138,7 +140,8 @@ func (a examiner) checklistFacts() *doctor.ChecklistFacts {
 	}
 }
 
-// examineQueues gathers only the facts that mark some queues, so that a page of a long list costs little.
+// examineQueues returns the doctor's findings for the named queues. It gathers only the facts that those findings need, so that one page of
+// a long listing is cheap.
 func (a examiner) examineQueues(ctx context.Context, names []admin.QueueName) ([]admin.QueueDiagnosis, error) {
 	f := doctor.Facts{Outlook: a.n.Masters.OutlookOf(a.queuesNamed(names)...), Figures: map[uint64]info.Figures{}}
 	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
@@ -151,7 +154,7 @@ func (a examiner) examineQueues(ctx context.Context, names []admin.QueueName) ([
 	return a.markQueues(ctx, f)
 }
 
-// markQueues completes the facts about some queues with those about the cluster, and judges them.
+// markQueues adds the cluster's status to the facts about some queues, and returns the doctor's findings for each queue.
 func (a *adapter) markQueues(ctx context.Context, f doctor.Facts) (_ []admin.QueueDiagnosis, err error) {
 	f.Now = a.n.Now()
 	if f.Cluster, err = admin.ClusterStatus.Ask(ctx, a.self, admin.None{}); err != nil {
@@ -160,18 +163,18 @@ func (a *adapter) markQueues(ctx context.Context, f doctor.Facts) (_ []admin.Que
 	return doctor.ExamineQueues(f), nil
 }
 
-// reportsAbout asks all nodes for what explains some queues, since any node may have their publishers, or their
-// messages in quarantine.
+// reportsAbout gathers the report sections that explain the state of some queues. It asks all nodes, since any node may have their
+// publishers, or their messages in quarantine.
 func (a *adapter) reportsAbout(ctx context.Context, queues ...*state.Queue) map[string]admin.NodeReport {
 	sections := []admin.ReportSection{admin.ReportStatus, admin.ReportVitals}
 	if slices.ContainsFunc(queues, func(q *state.Queue) bool { return q.LateMessages() > 0 }) {
-		sections = append(sections, admin.ReportQuarantine) // it reads the disk
+		sections = append(sections, admin.ReportQuarantine) // only when needed, since it reads the disk
 	}
 	return a.prober.Gather(ctx, a.prober.Members(), sections...)
 }
 
-// measureQueues asks the masters for their figures. A master that is moving has none for a moment, which is no
-// trouble, so such a queue is asked again for up to a second.
+// measureQueues asks the masters for their figures. A master that is moving briefly has none, which is no fault, so such a queue is asked
+// again for up to a second.
 func measureQueues(ctx context.Context, n *broker.Node, f *doctor.Facts) error {
 	const attempts, pause = 10, 100 * time.Millisecond
 	asked := f.Outlook.Queues
@@ -200,7 +203,8 @@ func measureQueues(ctx context.Context, n *broker.Node, f *doctor.Facts) error {
 	}
 }
 
-// measureLettersAgain tells dead letters that are stuck from those that are on their way.
+// measureLettersAgain measures the queues with waiting dead letters a second time, so that the doctor can distinguish stuck dead letters
+// from those in flight.
 func (a examiner) measureLettersAgain(ctx context.Context, f *doctor.Facts) error {
 	keeping := slices.DeleteFunc(slices.Clone(f.Outlook.Queues), func(q *state.Queue) bool {
 		return doctor.KeptLetters(f.Figures[q.ID]) == 0
@@ -230,6 +234,7 @@ func (a examiner) letterCycles(queues []*state.Queue) map[string][][]string {
 	return cycles
 }
 
+// readDefinitionFacts copies the limits, users, policies and parameters that the doctor checks from the metadata into f.
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	f.ConnectionLimits, f.UserLimits = probe.ConnectionLimits(s), s.AllUserLimits()
 	f.QueueLimits = map[string]doctor.Fill{}

@@ -9,7 +9,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// failures slows down who tries passwords: after some failures from an address, each further one is answered late.
+// failures slows down the guessing of passwords. After failuresAtOnce failed logins from one address, the answer to each further failure is
+// delayed.
 type failures struct {
 	mu     sync.Mutex
 	recent map[string]*attempts // by address
@@ -21,8 +22,8 @@ type attempts struct {
 }
 
 const (
-	failuresAtOnce   = 10          // from an address before answers are delayed
-	failureMemory    = time.Minute // after which an address begins anew
+	failuresAtOnce   = 10          // failures from one address before answers are delayed
+	failureMemory    = time.Minute // time without a failure after which the count restarts
 	failureDelay     = time.Second
 	failureAddresses = 10_000
 )
@@ -37,7 +38,7 @@ func (f *failures) wait(ctx context.Context, address string) {
 	retry.Sleep(ctx, failureDelay)
 }
 
-// count notes a failure and reports whether its answer is delayed.
+// count records a failed login, and reports whether its answer is to be delayed.
 func (f *failures) count(address string, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"warren/metadata/state"
 )
 
+// federationLinks lists the federation links that run on this node.
 func (a bridgeAdmin) federationLinks() (out []info.FederationLink) {
 	jobs := a.n.Jobs()
 	if jobs == nil {
@@ -25,6 +26,7 @@ func (a bridgeAdmin) federationLinks() (out []info.FederationLink) {
 	return out
 }
 
+// linksWithChannels is federationLinks with the local channel on which each link publishes.
 func (a bridgeAdmin) linksWithChannels(context.Context, admin.None) ([]info.FederationLink, error) {
 	links, server := a.federationLinks(), a.n.Clients.Server()
 	if len(links) == 0 || server == nil {
@@ -32,7 +34,7 @@ func (a bridgeAdmin) linksWithChannels(context.Context, admin.None) ([]info.Fede
 	}
 	channels := server.SystemChannels()
 	for i, l := range links {
-		for _, ch := range channels[[2]string{l.VHost, l.ConnectionName}] { // it may have one for declarations too
+		for _, ch := range channels[[2]string{l.VHost, l.ConnectionName}] { // a link may have a second channel for declarations
 			if links[i].Channel == nil || ch.Confirm || ch.MessageStats.Count(info.Published) > 0 {
 				links[i].Channel = &ch
 			}
@@ -60,7 +62,7 @@ func (a bridgeAdmin) describeLink(s bridge.Status, l federation.Link) info.Feder
 	return out
 }
 
-// linkID is short, and the same wherever the link runs.
+// linkID returns a short identifier of a federation link, which is the same on whichever node the link runs.
 func linkID(k bridge.Key) string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Appendf(nil, "%s\x00%s\x00%s", k.Kind, k.VHost, k.Name)))
 }

@@ -8,7 +8,7 @@ import (
 	"warren/metadata/state"
 )
 
-// historicFlags are RabbitMQ's flags, which scripts look for; what they stand for is always there.
+// historicFlags lists RabbitMQ's feature flags, which scripts look for. They are always shown as enabled.
 func historicFlags() []admin.FeatureFlag {
 	flag := func(name, text string) admin.FeatureFlag {
 		return admin.FeatureFlag{Name: name, State: "enabled", Stability: "stable", Description: text}
@@ -42,11 +42,11 @@ func historicFlags() []admin.FeatureFlag {
 
 // ownFlag is what operators are told about one of Warren's flags.
 type ownFlag struct {
-	since string // the version that brought it
+	since string // the version that introduced the flag
 	text  string
 }
 
-// ownFlags are by name. `make docs` writes them into the manual.
+// ownFlags returns the descriptions of Warren's own feature flags, by name. `make docs` writes them into the manual.
 func ownFlags() map[string]ownFlag {
 	return map[string]ownFlag{
 		state.FeatureAdoption: {
@@ -114,7 +114,7 @@ func ownFlags() map[string]ownFlag {
 	}
 }
 
-// featureFlags are RabbitMQ's and our own, by name.
+// featureFlags lists RabbitMQ's and Warren's feature flags with their states, sorted by name.
 func (a clusterAdmin) featureFlags() []admin.FeatureFlag {
 	flags := historicFlags()
 	own := ownFlags()

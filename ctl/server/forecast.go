@@ -12,7 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// The forecast, in the forms in which the tools ask for it.
+// This file answers the tools' requests for a forecast: a prediction, made by package forecast, of what would happen to the queues and the
+// majority if some nodes stopped, failed or were removed.
 
 // forecaster says what the stop or removal of nodes would cost.
 type forecaster struct{ *adapter }
@@ -29,17 +30,18 @@ func (a forecaster) handlers() []admin.Handler {
 			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.QuorumCritical))
 		}),
 		admin.HandleAction(admin.Vacate, func(ctx context.Context, v admin.Vacancy) error {
-			return vacated(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
+			return vacateError(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
 		}),
 	}
 }
 
-// vacated tells the end of the operator's time limit from a refusal, since the copies go on being filled.
-func vacated(err error) error {
+// vacateError translates the error of moving copies off a node. It reports a timeout as such, and not as a refusal, because the new copies are
+// still being filled.
+func vacateError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return admin.Errorf(admin.CodeTimeout, "%v", err)
 	}
-	return byHand(err)
+	return manualActionError(err)
 }
 
 func (a forecaster) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome, error) {
@@ -68,11 +70,11 @@ func (a forecaster) forecast(ctx context.Context, p admin.Plan) (admin.StopOutco
 	return unlessCutShort(ctx, out)
 }
 
-// deadlineSlack is how much sooner than its asker a question to a peer may give up.
+// deadlineSlack is how much earlier than the caller's deadline a request to a peer may time out.
 const deadlineSlack = 50 * time.Millisecond
 
-// unlessCutShort withholds a forecast whose survey has met the asker's deadline: it counts the nodes that had no time
-// to answer as failed.
+// unlessCutShort returns a timeout instead of answer if the caller's deadline has been reached. The forecast would be wrong then, because
+// it counts the nodes that had no time to answer as failed.
 func unlessCutShort[T any](ctx context.Context, answer T) (none T, _ error) {
 	if end, ok := ctx.Deadline(); ctx.Err() != nil || ok && time.Until(end) < deadlineSlack {
 		return none, admin.Errorf(admin.CodeTimeout, "the time was up before all nodes could be asked")
@@ -80,7 +82,7 @@ func unlessCutShort[T any](ctx context.Context, answer T) (none T, _ error) {
 	return answer, nil
 }
 
-// stopOutcome sorts the queues by their fates. gone are the nodes that are to come back.
+// stopOutcome groups the queues of a forecast by what happens to them. gone are the nodes that stop or fail, and are expected to come back.
 func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	out := admin.StopOutcome{
 		NoMajority: o.NoMajority, NoService: o.NoService,
@@ -103,7 +105,7 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 		case f.Moves():
 			successor = f.After.Master
 			fate(&out.Move, f.Before, successor)
-		case f.Loses && f.After.Status == state.QueueRunning: // it was down, and a copy is promoted
+		case f.Loses && f.After.Status == state.QueueRunning: // the queue was down, and a copy is promoted
 			successor = f.After.Master
 		}
 		if f.Loses {
@@ -119,9 +121,9 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 	return out
 }
 
-// lossesOfReplicated says which messages would be lost although their queues are meant to have several copies,
-// and although no policy accepts that. A queue counts even if earlier removals have left it nodes for one copy only.
-// No policy accepts the loss of a holder.
+// lossesOfReplicated describes the messages that would be lost although their queues are meant to have several copies, and although no
+// policy accepts the loss. A queue counts even if earlier removals have left nodes for only one copy. No policy accepts the loss of a
+// holder, which is a copy with confirmed messages that its queue lacks.
 func lossesOfReplicated(o forecast.Outcome) []string {
 	unaccepted := func(f forecast.Fate) bool {
 		return f.LosesHolder || (f.Replicated || f.Before.Mirrored()) && f.Loses && !f.FailsOver()
@@ -129,6 +131,7 @@ func lossesOfReplicated(o forecast.Outcome) []string {
 	return forecast.Outcome{Queues: o.Where(unaccepted)}.Costs()
 }
 
+// tryZone forecasts the failure of all nodes in a zone.
 func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
 	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.Outlook())
 	nodes := outlook.Zone(zone.Name)
@@ -137,7 +140,7 @@ func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOu
 	}
 	outcome := forecast.Of(outlook, forecast.Fail(nodes...))
 	out := admin.ZoneOutcome{StopOutcome: stopOutcome(outcome, nil), Nodes: []string{}}
-	if outcome.NoMajority { // the placement of copies over the zones is a question of its own
+	if outcome.NoMajority { // show where the masters would move if there were a majority
 		placed := stopOutcome(forecast.Outcome{Queues: outcome.Queues}, nil)
 		out.Move, out.Stop = placed.Move, placed.Stop
 	}
@@ -149,6 +152,7 @@ func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOu
 	return out, nil
 }
 
+// critical reports what makes a stop of this node unsafe. judge selects the queues that count as endangered.
 func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) queueadmin.Danger) admin.Critical {
 	asked := a.prober.Survey(ctx, a.cfg.Node)
 	outlook := asked.Complete(a.n.Masters.Outlook(), a.cfg.Node)
@@ -173,7 +177,8 @@ func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) q
 	return out
 }
 
-// markDeparting does nothing for a node that is up or gone.
+// markDeparting records in the metadata that a node's removal has begun, or clears that mark. It does nothing for a node that is up or no
+// longer a member.
 func (a forecaster) markDeparting(ctx context.Context, node string, on bool) error {
 	_, err := a.n.Propose(ctx, &state.MarkDeparting{Node: node, On: on})
 	if errors.Is(err, state.ErrNotFound) || errors.Is(err, state.ErrInUse) {

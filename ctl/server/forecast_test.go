@@ -21,7 +21,7 @@ func TestForecastAtTheDeadlineIsWithheld(t *testing.T) {
 }
 
 func TestEndOfTimeForARetirementIsNoRefusal(t *testing.T) {
-	code := admin.CodeOf(vacated(errors.Join(errors.New("copy"), context.DeadlineExceeded)))
+	code := admin.CodeOf(vacateError(errors.Join(errors.New("copy"), context.DeadlineExceeded)))
 	if code != admin.CodeTimeout {
 		t.Errorf("the code is %s", code)
 	}

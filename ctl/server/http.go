@@ -78,8 +78,8 @@ func (n *webNode) Dial(user door.User) (c net.Conn, err error) {
 	return c, nil
 }
 
-// serveHTTP serves the HTTP API with its console, and the metrics of a running node. The error is one of the
-// configuration; a port that is in use is none.
+// serveHTTP starts serving the HTTP API with its console, and the metrics. It fails only for a faulty configuration; a port that is in use
+// is not an error.
 func (a *application) serveHTTP() (stop func(), err error) {
 	cfg := a.cfg.Config
 	version := a.prober.RabbitVersion()

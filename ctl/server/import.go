@@ -16,7 +16,7 @@ import (
 	"warren/metadata/state"
 )
 
-// importAttempts is how often a file is checked anew because the metadata have changed since.
+// importAttempts is how often an import is checked and tried when concurrent changes of the metadata make it fail.
 const importAttempts = 10
 
 // definitionAdmin imports and exports definitions.
@@ -30,7 +30,7 @@ func (a definitionAdmin) handlers() []admin.Handler {
 	}
 }
 
-// applyDefinitions checks a whole file, and makes it all so or nothing of it.
+// applyDefinitions checks a whole file of definitions, and imports it atomically.
 func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.DefinitionsFile) (admin.ImportReport, error) {
 	text, err := f.Text()
 	if err != nil {
@@ -50,8 +50,9 @@ func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.Definitio
 	return r.Report, accessRefusal(err)
 }
 
-// applyEverywhere is apply for an operator. What the file has in common with the metadata makes no command, but may stem from an earlier
-// attempt that has not reached every node, or be outdated here.
+// applyEverywhere calls apply for an operator. It catches up with the metadata before, and waits for the other nodes afterwards. That is
+// needed even for definitions that match the metadata and so produce no command: this node's view may be outdated, or an earlier attempt
+// may not have reached every node yet.
 func (a definitionAdmin) applyEverywhere(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options) (check.Result, error) {
 	if dryRun {
 		return a.apply(ctx, all, true, o)
@@ -69,7 +70,8 @@ func (a definitionAdmin) applyEverywhere(ctx context.Context, all []admin.Defini
 	return r, err
 }
 
-// apply checks definitions and has them executed as one change with more commands, unless something is refused. Error: the cluster could not do it.
+// apply checks definitions and, unless some are refused, commits them atomically together with the commands in more. Refusals are in the
+// result. An error means that the cluster could not make the change.
 func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options, more ...state.Command) (check.Result, error) {
 	sessions, err := a.n.Sessions()
 	if err != nil {
@@ -99,7 +101,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 			r.Report.Imported = true
 			return r, a.grantCreator(ctx, vhosts, r.Commands)
 		case errors.As(err, &refused) && refused.Code != state.CodePattern && attempt < importAttempts:
-			continue // somebody has changed what it was checked against
+			continue // the metadata have changed since the check
 		case errors.As(err, new(*proposer.LaggingError)):
 			return r, err
 		case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled):
@@ -109,7 +111,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 	}
 }
 
-// importDefinitions makes what single objects say, as when each was declared on its own: the first that is refused is an error.
+// importDefinitions imports objects as if each were declared on its own. The first refusal is returned as the error.
 func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Definition) error {
 	r, err := a.applyEverywhere(ctx, all, false, check.Options{Single: true})
 	if err == nil {
@@ -118,8 +120,8 @@ func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Defi
 	return accessRefusal(err)
 }
 
-// grantCreator gives a user of the HTTP API all permissions in the virtual hosts that the commands have created, unless the user has got
-// some there. before are the virtual hosts that existed.
+// grantCreator gives a user of the HTTP API all permissions in the virtual hosts that the executed commands have created, unless the user
+// already has permissions there. before lists the virtual hosts that existed earlier.
 func (a definitionAdmin) grantCreator(ctx context.Context, before []*state.Vhost, executed []state.Command) error {
 	by := rights.FromContext(ctx)
 	if by == nil || !by.Internal() {

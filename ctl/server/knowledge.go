@@ -8,18 +8,20 @@ import (
 	"warren/metadata/state"
 )
 
-// statusOf is a node's status by the metadata, unless this node knows better.
+// statusOf returns a node's status in the metadata, corrected by this node's own observations in k: a member that does not answer is shown
+// as unreachable.
 func (a *adapter) statusOf(n *state.Node, k admin.Knowledge) string {
 	switch {
 	case k.Misses(n.Name):
 		return admin.StatusUnreachable
 	case n.Name == a.cfg.Node && n.Status.Up() && !a.n.Up():
-		return "starting" // the record is that of its last life
+		return "starting" // the record belongs to the previous incarnation
 	}
 	return n.Status.String()
 }
 
-// markUnknown takes back what the record of a queue says and this node cannot confirm.
+// markUnknown removes from a queue's description whatever the metadata say but this node cannot confirm, because it has no majority or does
+// not reach the queue's nodes.
 func markUnknown(q *info.Queue, k admin.Knowledge) {
 	if q.State == "down" || !k.Stale && len(k.Unreachable) == 0 {
 		return
@@ -31,14 +33,14 @@ func markUnknown(q *info.Queue, k admin.Knowledge) {
 		q.SynchronisedCopies++
 	}
 	if q.SynchronisedCopies < 2 && q.Confirms == info.ConfirmsReplicated {
-		q.Confirms = "" // its master may hear the mirrors that this node does not
+		q.Confirms = "" // the master may still reach mirrors that this node cannot
 	}
 	if k.Stale || k.Misses(q.Node) {
 		q.State, q.Confirms = admin.StateUnknown, ""
 	}
 }
 
-// statusAsKnown is the status of a queue by its record, unless this node cannot confirm that.
+// statusAsKnown returns a queue's status in the metadata, or "unknown" if this node cannot confirm that the queue is running.
 func statusAsKnown(q *state.Queue, k admin.Knowledge) string {
 	if q.Status == state.QueueRunning && (k.Stale || k.Misses(q.Master)) {
 		return admin.StateUnknown

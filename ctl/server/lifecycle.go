@@ -49,7 +49,7 @@ func (a clusterAdmin) handlers() []admin.Handler {
 	}
 }
 
-// revive also opens listeners that an operator has suspended, as in RabbitMQ.
+// revive ends maintenance mode. As in RabbitMQ, it also opens listeners that an operator has suspended.
 func (a clusterAdmin) revive(ctx context.Context) error {
 	if err := a.n.Maintenance.Revive(ctx); err != nil || a.cfg.Config.Witness {
 		return err
@@ -57,7 +57,7 @@ func (a clusterAdmin) revive(ctx context.Context) error {
 	return a.n.ResumeListeners()
 }
 
-// unlessPaused spares the operator the wait for a leader that a node without a majority cannot have.
+// unlessPaused makes a change, but fails at once on a node without a majority, where the operator would wait for a leader in vain.
 func (a clusterAdmin) unlessPaused(ctx context.Context, change func(context.Context) error) error {
 	if why := a.n.Paused(); why != "" && !a.n.Votes().Majority() {
 		return admin.Errorf(admin.CodeUnavailable, "node is paused (%s); it serves no clients, and can be stopped as it is", why)
@@ -108,7 +108,7 @@ type stopped struct {
 	s *offline.Stopped
 }
 
-// node is the node for operators.
+// node returns the admin handlers of a stopped application. All other requests are refused with a hint to run start_app.
 func (p *stopped) node() admin.Node {
 	refusal := admin.Errorf(admin.CodeUnavailable, "the application is stopped on this node; start it with start_app")
 	return admin.NewHandlers(refusal, p.handlers(), []admin.Handler{
@@ -132,7 +132,7 @@ func (p *stopped) status(context.Context, admin.None) (admin.NodeStatus, error) 
 	}, nil
 }
 
-// clusterStatus: the members that the node knew, none of which it can see.
+// clusterStatus lists the members that the node knew when it stopped. Their status is unknown.
 func (p *stopped) clusterStatus(context.Context, admin.None) (admin.Cluster, error) {
 	members, err := p.s.Members()
 	s := admin.Cluster{Node: p.cfg.Node, Paused: "its application is stopped"}

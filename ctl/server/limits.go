@@ -30,13 +30,14 @@ func (a parameterAdmin) limitHandlers() []admin.Handler {
 	}
 }
 
-// limits reads a definition of limits.
+// limits parses a definition of limits, which may have only the known keys.
 func limits(text, what string, known ...string) ([]state.Limit, error) {
 	all, err := check.Limits(text, what, known...)
 	return all, refusal(err)
 }
 
-// setVHostLimits checks the user's tag itself, because a policymaker reaches it through the runtime parameters.
+// setVHostLimits sets the limits of a virtual host, or clears them if the definition is empty. It checks the user's tag itself, because a
+// policymaker can reach it through the runtime parameters.
 func (a parameterAdmin) setVHostLimits(ctx context.Context, l admin.Limits) error {
 	if by := rights.FromContext(ctx); by != nil && !by.Has(rights.Administrator) {
 		return admin.Errorf(admin.CodeValidation,
@@ -115,11 +116,11 @@ func (a parameterAdmin) setGlobalParameter(ctx context.Context, p info.Parameter
 	return a.propose(ctx, cmd)
 }
 
-// listGlobalParameters: the cluster's identity is shown as RabbitMQ does, besides those that were set.
+// listGlobalParameters lists the global parameters that were set and, as RabbitMQ does, the cluster's ID.
 func (a parameterAdmin) listGlobalParameters(context.Context, admin.None) (out []info.Parameter, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, g := range s.Globals() {
-			if !admin.IsImportMark(g.Name) { // a tool that removes unknown parameters would cause a new import
+			if !admin.IsImportMark(g.Name) { // hidden, since a tool that removes unknown parameters would cause a new import
 				out = append(out, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"warren/metadata/state"
 )
 
-// logImport notes what became of definitions that are not taken as they are.
+// logImport logs the definitions that an import has changed or ignored.
 func (a definitionAdmin) logImport(r *admin.ImportReport) {
 	const most = 100
 	for i, l := range r.Lines {
@@ -27,8 +27,9 @@ func (a definitionAdmin) logImport(r *admin.ImportReport) {
 	}
 }
 
-// loadDefinitions imports definitions once this node has joined its cluster; its clients are held meanwhile. What the cluster refuses is an error; while the cluster
-// cannot take them, it is tried again until ctx ends, which is no error.
+// loadDefinitions imports the definitions that the configuration names, once this node has joined its cluster. Clients wait meanwhile. It
+// returns an error if the cluster refuses the definitions. While the cluster is unavailable it retries, and it returns nil if ctx ends
+// first.
 func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Definition) error {
 	if len(all) == 0 || a.cfg.Config.Witness {
 		return nil
@@ -67,7 +68,7 @@ func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Defini
 		case ctx.Err() != nil:
 			return nil
 		case errors.As(err, &refused) && refused.Code != admin.CodeUnavailable,
-			errors.As(err, &missing) && (missing.Code == state.CodeLimit || missing.Code == state.CodeInvalid): // waiting lifts no limit
+			errors.As(err, &missing) && (missing.Code == state.CodeLimit || missing.Code == state.CodeInvalid): // a retry would be refused again
 			return fmt.Errorf("import the definitions that load_definitions names: %w", err)
 		}
 		pause = time.Second
@@ -77,7 +78,7 @@ func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Defini
 
 var errImportedMeanwhile = errors.New("another node has imported the same definitions meanwhile")
 
-// applyPending is apply for the part of the definitions that this start has to import.
+// applyPending imports the part of the configured definitions that this start of the node still has to import.
 func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definition, o check.Options) (configured.Pending, check.Result, error) {
 	if a.cfg.Config.ImportsFirstData() {
 		o.Interrupted = a.requireEmpty
@@ -115,7 +116,8 @@ func (a definitionAdmin) logAffectedUsers(created, overwritten []string) {
 
 var errNotNew = errors.New("the cluster has users or virtual hosts")
 
-// requireEmpty is check.Options.Interrupted for firstDefinitions.
+// requireEmpty returns errNotNew if the cluster has a user or a virtual host. It aborts the import of the initial definitions, which only a
+// new cluster gets.
 func (a definitionAdmin) requireEmpty() (err error) {
 	a.n.View(func(s *state.State) {
 		if len(s.Vhosts()) > 0 || len(s.Users()) > 0 {

@@ -16,6 +16,7 @@ import (
 	"warren/metadata/state"
 )
 
+// memberHandlers returns the handlers that show, add and delete the members of quorum queues and streams.
 func (a replicaAdmin) memberHandlers() []admin.Handler {
 	change := func(do memberChange) func(context.Context, admin.Membership) error {
 		return func(ctx context.Context, t admin.Membership) error {
@@ -42,6 +43,8 @@ func (a replicaAdmin) addMember(ctx context.Context, q *state.Queue, t admin.Mem
 	return a.n.Masters.AddMember(ctx, q, t.Node)
 }
 
+// deleteMember removes a queue's member. Unless it is forced, it passes on which nodes are silent or cannot write, so that the safety check
+// does not rely on their copies.
 func (a replicaAdmin) deleteMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
 	if _, has := q.Member(t.Node); !has && !a.hasNode(t.Node) {
 		return errors.New("node " + t.Node + " is not a member of the cluster")
@@ -54,7 +57,8 @@ func (a replicaAdmin) deleteMember(ctx context.Context, q *state.Queue, t admin.
 	return a.n.Masters.DeleteMember(ctx, q, t.Node, t.Force, doubtful...)
 }
 
-// memberRefusal gives the reason alone where the metadata have one: the operator has named the queue.
+// memberRefusal translates the error of adding or deleting a member. It gives only the reason where the metadata state one, because the
+// operator has already named the queue.
 func memberRefusal(err error) error {
 	if e, ok := errors.AsType[*queueadmin.UnsafeError](err); ok {
 		return admin.Errorf(admin.CodeUnsafe, "%s", e.Text)
@@ -62,7 +66,7 @@ func memberRefusal(err error) error {
 	if e, ok := errors.AsType[*state.Error](err); ok && e.Detail != "" {
 		return admin.Errorf(admin.CodeRefused, "%s", e.Detail)
 	}
-	return byHand(err)
+	return manualActionError(err)
 }
 
 func (a replicaAdmin) queueOfType(t admin.Membership) (*state.Queue, error) {
@@ -73,6 +77,8 @@ func (a replicaAdmin) queueOfType(t admin.Membership) (*state.Queue, error) {
 	return q, err
 }
 
+// memberStatus describes each member of a queue in the Raft terms that RabbitMQ's tools use, although Warren replicates queues through a
+// ring.
 func (a replicaAdmin) memberStatus(ctx context.Context, t admin.Membership) (out []admin.MemberState, _ error) {
 	q, err := a.queueOfType(t)
 	if err != nil {
@@ -128,7 +134,7 @@ func (a replicaAdmin) streamReaders(ctx context.Context, q *state.Queue) map[str
 	return readers
 }
 
-// queuePatterns makes a filter of two regular expressions; "" is every name.
+// queuePatterns makes a filter for queues from regular expressions for the virtual host and the name. An empty pattern matches every name.
 func queuePatterns(vhostPattern, queuePattern string) (func(*state.Queue) bool, error) {
 	vhosts, err := policy.NewMatcher(vhostPattern)
 	if err != nil {
@@ -162,7 +168,8 @@ func (a replicaAdmin) shrink(ctx context.Context, t admin.Removal) ([]admin.Resi
 	return a.resize(ctx, admin.Membership{Node: t.Name, Force: t.Force}, -1, a.deleteMember, func(_ *state.Queue, member bool) bool { return member })
 }
 
-// resize changes by one member each of the quorum queues that chosen selects. One that cannot change holds up no other.
+// resize applies change to each quorum queue that chosen selects. by is the resulting change in the number of members, 1 or -1. A failure
+// for one queue does not stop the others.
 func (a replicaAdmin) resize(ctx context.Context, t admin.Membership, by int, change memberChange,
 	chosen func(q *state.Queue, member bool) bool) (out []admin.Resized, _ error) {
 	node := t.Node

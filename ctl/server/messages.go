@@ -18,7 +18,7 @@ import (
 	"warren/metadata/state"
 )
 
-// taskListTimeout is how long another node may take to name its tasks.
+// taskListTimeout limits the wait for another node's list of tasks.
 const taskListTimeout = 3 * time.Second
 
 // messageAdmin searches, moves, deletes and imports messages.
@@ -31,7 +31,8 @@ func (a messageAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleRows(admin.SearchMessages, a.search),
 		admin.HandleChangingQuery(admin.StartMessageTask, a.start),
-		admin.HandleQuery(admin.MoveMessages, func(ctx context.Context, o selection.Order) (selection.Task, error) { // its route audits it
+		// the HTTP route writes the audit log
+		admin.HandleQuery(admin.MoveMessages, func(ctx context.Context, o selection.Order) (selection.Task, error) {
 			t, err := a.n.Triage.Do(ctx, o, a.operator(ctx, o), admin.LongestMove)
 			return t, triageRefusal(err)
 		}),
@@ -78,6 +79,7 @@ func (a messageAdmin) search(ctx context.Context, s selection.Search, row func(a
 	return err
 }
 
+// operator names who has ordered a task, and lets the task write to the cluster's history.
 func (a messageAdmin) operator(ctx context.Context, o selection.Order) messageadmin.Operator {
 	name := admin.Actor(ctx)
 	if o.Login != "" {
@@ -93,7 +95,8 @@ func (a messageAdmin) start(ctx context.Context, o selection.Order) (selection.T
 	return t, triageRefusal(err)
 }
 
-// tasks asks all nodes that are up. A cancellation fails if a node is silent that may have the task.
+// tasks lists or cancels the tasks that move or delete messages, on all nodes that are up. A cancellation fails if a node that may have the
+// task does not answer.
 func (a messageAdmin) tasks(
 	ctx context.Context, request admin.List[admin.TaskQuery, selection.Task], q admin.TaskQuery,
 ) (all []selection.Task, silence error) {

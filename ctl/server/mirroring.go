@@ -27,8 +27,8 @@ func (a replicaAdmin) handlers() []admin.Handler {
 	}
 }
 
-// byHand is the answer to an operator whose request about one queue cannot be carried out.
-func byHand(err error) error {
+// manualActionError translates the error of an operator's manual action on a queue. Anything but a timeout or a node that is not up becomes a refusal.
+func manualActionError(err error) error {
 	if err == nil || errors.Is(err, broker.ErrNotUp) || errors.Is(err, context.DeadlineExceeded) {
 		return refusal(err)
 	}
@@ -40,7 +40,7 @@ func (a replicaAdmin) transferQueue(ctx context.Context, t admin.QueueOnNode) er
 	if err != nil {
 		return err
 	}
-	return byHand(a.n.Masters.Transfer(ctx, q, t.Node))
+	return manualActionError(a.n.Masters.Transfer(ctx, q, t.Node))
 }
 
 func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (admin.PromotionPlan, error) {
@@ -54,11 +54,11 @@ func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (a
 	return admin.PromotionPlan{
 		VHost: t.VHost, Name: t.Name, Node: p.Node, LastMaster: p.LastMaster, Vouched: p.Vouched, Messages: p.Messages,
 		ID: p.Queue, Epoch: p.Epoch, Incarnation: p.Incarnation, Returns: flagged && q.KeepsHolders(),
-	}, byHand(err)
+	}, manualActionError(err)
 }
 
 func (a replicaAdmin) promoteQueue(ctx context.Context, p admin.PromotionPlan) error {
-	return byHand(a.n.Masters.Promote(ctx, queueadmin.Plan{
+	return manualActionError(a.n.Masters.Promote(ctx, queueadmin.Plan{
 		Queue: p.ID, Epoch: p.Epoch, Node: p.Node, Incarnation: p.Incarnation, LastMaster: p.LastMaster, Vouched: p.Vouched,
 		Messages: p.Messages,
 	}))
@@ -86,7 +86,7 @@ func (a replicaAdmin) rebalance(ctx context.Context, r admin.Rebalancing) (out [
 			Node: c.Node, Masters: c.Masters, Quorum: min(quorum[c.Node], c.Masters), Stayed: stayed[c.Node],
 		})
 	}
-	return out, byHand(err)
+	return out, manualActionError(err)
 }
 
 func (a replicaAdmin) syncQueue(ctx context.Context, t admin.Named) error {

@@ -27,7 +27,7 @@ func (a mqttAdmin) handlers() []admin.Handler {
 	}
 }
 
-// topics translates between topics and keys as this node does for its clients.
+// topics returns the settings with which this node translates between MQTT topics and routing keys.
 func (a mqttAdmin) topics() *mqtt.Config { return &mqtt.Config{Sparkplug: a.cfg.Config.MQTT.Sparkplug} }
 
 // retainedOf checks a request about retained messages, and returns its filter as a binding key.
@@ -90,7 +90,7 @@ func (a mqttAdmin) storedSession(_ context.Context, client admin.Named) (out adm
 			if b.Source != a.cfg.Config.MQTT.Exchange {
 				continue
 			}
-			arguments, _ := declare.Arguments(b.Arguments) // what cannot be read has no effect
+			arguments, _ := declare.Arguments(b.Arguments) // unreadable arguments have no effect
 			if mqtt.IsNote(b.RoutingKey, arguments) {
 				continue
 			}

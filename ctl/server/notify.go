@@ -9,9 +9,9 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// notify tells systemd, if it started this process with Type=notify, that the node is up, and what it waits for. A node that has to wait
-// for others counts as up, too: whoever starts the nodes of a cluster one after the other would otherwise wait for ever at the first.
-// ctx ends when the node stops.
+// notify reports to systemd that the node is up, and keeps its status text current, if systemd started this process with Type=notify. A
+// node that waits for other nodes counts as up, too, because a script that starts the nodes one after the other would otherwise wait for
+// ever at the first. ctx ends when the node stops.
 func (a *application) notify(ctx context.Context) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -44,7 +44,7 @@ func (a *application) announce(ctx context.Context) {
 	}
 }
 
-// condition is what the node does, in a few words; empty while it starts.
+// condition describes the node's state in a few words. It returns "" while the node starts.
 func (a *application) condition() string {
 	if why := a.n.Paused(); why != "" {
 		return "paused: " + why

@@ -54,15 +54,16 @@ func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChang
 	return a.propose(ctx, set)
 }
 
-// mayUse refuses a parameter with an address in this cluster whose virtual host the user may not enter: this cluster's own shovels log in
-// without a password. Unless the user is an administrator, it also refuses an address that borrows a login from the node.
+// mayUse checks the addresses in a shovel or upstream that a user sets. It refuses a local address whose virtual host the user may not
+// enter, because local shovels log in without a password. Unless the user is an administrator, it also refuses an address that would log in
+// with the node's own credentials.
 func (a parameterAdmin) mayUse(ctx context.Context, by *rights.Principal, p *state.SetParameter) error {
 	addresses, err := parameter.Addresses(p.Component, p.Value)
 	if err != nil {
 		return fmt.Errorf("addresses of %s '%s': %w", p.Component, p.Name, err)
 	}
 	for _, u := range addresses {
-		vhost := p.Vhost // of an upstream that names none
+		vhost := p.Vhost // the default for an upstream whose address names none
 		switch {
 		case u.HasVHost:
 			vhost = cmp.Or(u.VHost, "/")
@@ -85,7 +86,8 @@ func (a parameterAdmin) mayUse(ctx context.Context, by *rights.Principal, p *sta
 	return nil
 }
 
-// isSet reports whether the parameter has this value already. Tools that apply their whole configuration again gain nothing by it.
+// isSet reports whether the parameter already has this value. Setting it again gives the user no new access, so tools may reapply their
+// whole configuration.
 func (a parameterAdmin) isSet(p *state.SetParameter) (same bool) {
 	a.n.View(func(s *state.State) {
 		old, exists := s.Parameter(p.Vhost, p.Component, p.Name)
@@ -94,7 +96,8 @@ func (a parameterAdmin) isSet(p *state.SetParameter) (same bool) {
 	return same
 }
 
-// checkBorrowed is accounts.CheckBorrowed, and also covers the user whom an access token in the address names.
+// checkBorrowed returns an error if an address would log in with credentials that belong to the node (accounts.CheckBorrowed). It also
+// checks the user that an access token in the address names.
 func (a parameterAdmin) checkBorrowed(ctx context.Context, u parameter.URI) error {
 	err := accounts.CheckBorrowed(a.cfg.Config, u)
 	user, password := u.Login("")

@@ -13,6 +13,7 @@ import (
 	"warren/metadata/state"
 )
 
+// peek returns messages of a queue without delivering or removing them.
 func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMessage, error) {
 	if p.Offset < 0 || p.Count < 0 || p.Truncate < 0 {
 		return nil, admin.Errorf(admin.CodeBadRequest, "offset, count and truncate must not be negative")

@@ -8,14 +8,15 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// plugins carries what rabbitmq-plugins has changed over a stop and start of the application.
+// plugins keeps the changes made with rabbitmq-plugins across a stop and start of the application. It compares the configured lists of
+// enabled plugins with those at the last start.
 type plugins struct {
-	read   func() launch.Plugins // nil: there are no lists
-	listed launch.Plugins        // at the last start
+	read   func() launch.Plugins // reads the lists of enabled plugins; nil if there are none
+	listed launch.Plugins        // the lists at the last start
 }
 
-// next is the configuration for the next start. enabled are the plugins of protocols that were on at the stop. They stay
-// as they were, also if the change could not be written, unless the lists have changed for them.
+// next returns the configuration for the next start. enabled names the protocol plugins that were on at the stop. A plugin keeps that
+// state, even if it could not be written to the lists, unless its entry in the lists has changed since the last start.
 func (p *plugins) next(c config.Config, enabled []string) *config.Config {
 	was := p.listed
 	if p.read != nil {

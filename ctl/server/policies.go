@@ -120,7 +120,8 @@ func (a policyAdmin) policyTies(ctx context.Context, t admin.PolicyTrial) (ties 
 	return ties, nil
 }
 
-// matched returns the queues whose names match a pattern. Error: it is not a regular expression.
+// matched returns the queues whose names match a pattern. It fails if the pattern is not a regular expression, and returns a partial result
+// if ctx ends.
 func matched(ctx context.Context, pattern string, queues []*state.Queue) (out []*state.Queue, err error) {
 	m, err := policy.StoredMatcher(pattern)
 	if err != nil {
@@ -186,7 +187,7 @@ func (a policyAdmin) clearingWarnings(ctx context.Context, t admin.PolicyTrial) 
 	return check.Weakened(nil, changes, after.Nodes()), nil
 }
 
-// warningsOf judges the trial of a policy.
+// warningsOf returns the warnings about a policy, given the changes and the state that a dry run of set has produced.
 func warningsOf(ctx context.Context, set *state.SetPolicy, changes []state.Change, after *state.State) []string {
 	warnings := check.Weakened(set, changes, after.Nodes())
 	if len(warnings) == 0 && !set.Operator {
@@ -195,7 +196,8 @@ func warningsOf(ctx context.Context, set *state.SetPolicy, changes []state.Chang
 	return append(warnings, check.DeadEnds(after, &set.Policy)...)
 }
 
-// displacedMirrors names a queue that has no mirrors because this policy, which is set, comes before another one.
+// displacedMirrors warns of a queue that has no mirrors because policy p, which is already set in s, takes precedence over a policy that
+// would mirror it.
 func displacedMirrors(ctx context.Context, s *state.State, p *state.Policy) []string {
 	ctx, cancel := context.WithTimeout(ctx, tiesTimeout)
 	defer cancel()
@@ -216,7 +218,8 @@ func displacedMirrors(ctx context.Context, s *state.State, p *state.Policy) []st
 	return nil
 }
 
-// passedOver says for which queues of its virtual host a policy is passed over, and whether its queues refuse every publish.
+// passedOver returns a warning if a policy matches queues but does not apply to them, and another if it would make its queues refuse every
+// publish.
 func (a policyAdmin) passedOver(p *state.Policy) (sentences []string) {
 	var queues []*state.Queue
 	var nodes []*state.Node

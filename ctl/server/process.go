@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/broker/host/machine"
 )
 
+// describe reports on the process and its host for the diagnostic tools: arguments, environment, network, threads and stuck goroutines.
 func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error) {
 	cookie := p.cfg.Cookie
 	if p.cfg.Cookies != nil {
@@ -34,7 +35,7 @@ func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error
 	return out, err
 }
 
-// environment are the variables that a node or its runtime looks at; values that may be secrets are left out.
+// environment returns the variables that Warren or the Go runtime reads, with their secrets hidden.
 func environment(all []string) (out []string) {
 	for _, v := range all {
 		name, _, _ := strings.Cut(v, "=")
@@ -68,7 +69,7 @@ func interfaces() (out []admin.NetworkInterface, _ error) {
 	return out, nil
 }
 
-// resolver says what decides how the process resolves names.
+// resolver describes the settings with which the process resolves host names.
 func resolver() []info.NodeText {
 	order := "files dns (no /etc/nsswitch.conf)"
 	if b, err := os.ReadFile("/etc/nsswitch.conf"); err == nil {
@@ -84,9 +85,9 @@ func resolver() []info.NodeText {
 	}
 }
 
-// threads is the processor time of each thread of the process.
+// threads returns the processor time of each thread of the process.
 func threads() (out []admin.CPUTime) {
-	const ticks = 100 // per second, of the figures in /proc (USER_HZ)
+	const ticks = 100 // clock ticks per second in /proc (USER_HZ)
 	for _, thread := range machine.Threads() {
 		if stat, err := thread.Stat(); err == nil { // the thread may have ended
 			out = append(out, admin.CPUTime{
@@ -100,17 +101,18 @@ func threads() (out []admin.CPUTime) {
 // maxStacks bounds the text of the goroutines' stacks.
 const maxStacks = 16 << 20
 
-// suspicious are the states in which nothing waits for long in good order: for a lock, for memory. Waiting for a message is none.
+// suspicious matches the header of a goroutine that has waited for minutes in a state where no wait should be long, such as for a lock or
+// for memory. Waiting on a channel is normal.
 var suspicious = regexp.MustCompile(`^goroutine \d+.* \[(semacquire|sync\.\w+\.\w+|GC assist wait|runnable)[^,\]]*, (\d+ minutes)`)
 
-// stuck are goroutines that have waited for a minute or more where none should.
+// stuck returns the goroutines that match suspicious, grouped by their stacks.
 func stuck() (out []admin.Goroutines) {
 	text := make([]byte, maxStacks)
 	text = text[:runtime.Stack(text, true)]
 	places := map[string]int{}
 	for one := range strings.SplitSeq(string(text), "\n\n") {
 		found := suspicious.FindStringSubmatch(one)
-		// Who waits for a group of goroutines to end waits as long as they live.
+		// A wait for a WaitGroup is normal, since it lasts as long as the group's goroutines run.
 		if found == nil || strings.HasPrefix(found[1], "sync.WaitGroup") || strings.Contains(one, "sync.(*WaitGroup).Wait") {
 			continue
 		}

@@ -130,7 +130,7 @@ func (a *adapter) queuesNamed(names []admin.QueueName) (queues []*state.Queue) {
 	return queues
 }
 
-// measure describes queues with their figures.
+// measure passes the description of each queue to row, with the statistics from its master.
 func (a queueAdmin) measure(ctx context.Context, queues []*state.Queue, row func(info.Queue) error) error {
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) { nodes = s.Nodes() })

@@ -10,8 +10,9 @@ import (
 	"warren/metadata/state"
 )
 
-// claimRemoval is the forecast for a node that is removed next. Removals that began earlier count as done: each of two
-// would otherwise rely on the other's copy. The node's mark stays unless the removal has to be refused.
+// claimRemoval marks a node as departing, and forecasts the effect of its removal. Removals that began earlier count as done, because two
+// concurrent removals would otherwise each rely on the other node's copy. The mark is cleared again if the removal would lose messages of
+// replicated queues.
 func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.StopOutcome, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return admin.StopOutcome{}, refusal(err)
@@ -42,6 +43,7 @@ func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.Stop
 	return out, a.markDeparting(ctx, t.Name, false)
 }
 
+// departingBefore returns the nodes whose removal began before that of the named node.
 func departingBefore(nodes []*state.Node, name string) (earlier []string) {
 	var own uint64
 	if i := slices.IndexFunc(nodes, func(n *state.Node) bool { return n.Name == name }); i >= 0 {
@@ -55,14 +57,14 @@ func departingBefore(nodes []*state.Node, name string) (earlier []string) {
 	return earlier
 }
 
-// checkRemoval refuses to forget a node that has the last complete copy of a replicated queue. A queue that is meant to
-// have one copy goes with its node, as in RabbitMQ.
+// checkRemoval refuses to forget a node that has the last complete copy of a replicated queue. A queue that is meant to have only one copy
+// is deleted with its node, as in RabbitMQ.
 func (a forecaster) checkRemoval(ctx context.Context, node string) error {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return refusal(err)
 	}
 	if !slices.ContainsFunc(a.n.Masters.OutlookOf().Nodes, func(n *state.Node) bool { return n.Name == node && !n.Status.Up() }) {
-		return nil // it is refused for being up, or has no copies
+		return nil // Forget refuses a node that is up, and an unknown node has no copies
 	}
 	outcome, err := a.claimRemoval(ctx, admin.Named{Name: node})
 	if err != nil || len(outcome.Replicated) == 0 {

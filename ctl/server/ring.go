@@ -16,6 +16,7 @@ import (
 	"warren/metadata/state"
 )
 
+// policySetsMode says whether a queue's policy or operator policy sets ha-mode.
 func policySetsMode(s *state.State, q *state.Queue) bool {
 	sets := func(name string, operator bool) bool {
 		p, exists := s.Policy(q.Vhost, name, operator)
@@ -24,6 +25,8 @@ func policySetsMode(s *state.State, q *state.Queue) bool {
 	return q.HasPolicy && sets(q.Policy, false) || q.HasOperator && sets(q.OperatorPolicy, true)
 }
 
+// ring gathers everything that package why needs to explain one queue: its mirroring settings, the state of each copy, lost messages, and
+// what failures of nodes would do. A queue's ring is the chain of copies through which its messages are replicated.
 func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
@@ -35,7 +38,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(), Exclusive: q.Exclusive,
 	}
 	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })
-	args, _ := declare.Arguments(q.Arguments) // those that cannot be read are reported elsewhere
+	args, _ := declare.Arguments(q.Arguments) // unreadable arguments are reported elsewhere
 	var notes []declare.Note
 	a.n.View(func(s *state.State) { notes = declare.IneffectiveIn(s, args) })
 	for _, note := range notes {
@@ -100,7 +103,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	return ring, nil
 }
 
-// addTroubles adds what is wrong with the queue's work, and the doctor's findings about the queue.
+// addTroubles adds the analysis of the queue's backlog, its other problems, and the doctor's findings about it.
 func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *state.Queue, figures map[uint64]info.Figures) (why.Vitals, error) {
 	f := doctor.Facts{
 		Outlook: a.n.Masters.OutlookOf(q), Figures: figures, Backlogs: a.backlogs(ctx, []*state.Queue{q}, figures), Reports: a.reportsAbout(ctx, q),
@@ -132,7 +135,7 @@ func (a replicaAdmin) policiesPassedOver(q *state.Queue) (sentences []string) {
 	return sentences
 }
 
-// addForecasts tells, of a queue that runs, what the end of its master's node and the failure of each zone would do to it.
+// addForecasts adds what would happen to a running queue if its master's node failed or stopped, and if each zone failed.
 func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q *state.Queue) {
 	if q.Status != state.QueueRunning {
 		return
@@ -158,7 +161,7 @@ func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q 
 	}
 }
 
-// successor is what an outcome says of its only queue.
+// successor extracts from a forecast about the single queue q which node becomes its master, and at what cost.
 func successor(q *state.Queue, o forecast.Outcome) admin.Successor {
 	after, returns := q, false
 	if len(o.Queues) > 0 {

@@ -22,7 +22,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Run runs a node until ctx ends and stops it in good order. It is a launch.Run.
+// Run runs a node until ctx ends, and then shuts it down cleanly. It follows stop_app, start_app and the node's own restarts within one
+// process. It implements launch.Run.
 func Run(ctx context.Context, cfg launch.Config) error {
 	if err := startup.FollowCookies(&cfg); err != nil {
 		return err
@@ -57,7 +58,7 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	lists := plugins{
 		cfg.ListedPlugins, launch.Plugins{Protocols: cfg.Config.Plugins, EventExchange: cfg.Config.EventExchange},
 	}
-	// The data directory has to stay the same one over stop_app, start_app and the node's own restarts.
+	// The anchor detects a data directory that is moved or replaced across stop_app, start_app and the node's own restarts.
 	anchor := vfs.Anchor(cfg.Machine.Files(), cfg.DataDir)
 	defer anchor.Release()
 	var last *broker.Node
@@ -88,10 +89,11 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	}
 }
 
-// startTimeout is how long a node that is told to stop may go on opening its files.
+// startTimeout is how long a starting node may go on opening its files after it has been told to stop.
 const startTimeout = 30 * time.Second
 
-// startNode is broker.Start for a disk that may hang. A start that is given up ends with the process, as in a crash.
+// startNode calls broker.Start, and gives up startTimeout after ctx ends, because the disk may hang. An abandoned start ends with the
+// process, as in a crash.
 func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error) {
 	var n *broker.Node
 	started, givenUp := make(chan error), make(chan struct{})
@@ -121,6 +123,7 @@ func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error
 	}
 }
 
+// runNode runs the application from one start to its stop, and returns what the process is to do next.
 func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored, adapt func(*broker.Node) *application,
 	definitions []admin.Definition,
 ) (broker.Next, error) {
@@ -159,7 +162,7 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 	go func() {
 		err := a.definitions.loadDefinitions(loading, definitions)
 		if err != nil {
-			n.Stop() // as RabbitMQ does not start then
+			n.Stop() // RabbitMQ, too, does not start with faulty definitions
 		} else if loading.Err() == nil {
 			n.AdmitClients()
 			a.topology.provideEventExchange(loading)
@@ -175,6 +178,7 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 	return n.Next(), nil
 }
 
+// runStopped serves operators while the application is stopped with stop_app, and returns what the process is to do next.
 func runStopped(
 	ctx context.Context, settings broker.Config, files vfs.FS, serve func(*offline.Stopped, net.Conn),
 ) (broker.Next, error) {
@@ -193,7 +197,7 @@ func runStopped(
 	return broker.NextNode, nil
 }
 
-// returnMemoryAtRest has free memory given back to the system until stop is called.
+// returnMemoryAtRest starts a goroutine that returns free memory to the system when the node is idle, until stop is called.
 func returnMemoryAtRest(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -204,6 +208,7 @@ func returnMemoryAtRest(ctx context.Context) (stop func()) {
 	}
 }
 
+// recoverNode carries out or previews "warren recover", which makes the node a cluster of its own, and writes the results into request.
 func recoverNode(ctx context.Context, settings broker.Config, request *launch.Recovery) error {
 	cfg, err := settings.Offline()
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 	"warren/metadata/state"
 )
 
-// process is what operators ask of the process itself, whether its application runs or not.
+// process answers the operators' requests that concern the process itself. They work whether the application runs or is stopped.
 type process struct {
 	cfg          launch.Config
 	certificates certificates.Inventory
@@ -107,7 +107,7 @@ func (p process) log(ctx context.Context, q admin.LogQuery, row func(admin.LogLi
 	return p.cfg.LogTail.Follow(ctx, q.Lines, func(l logtail.Line) error { return row(admin.LogLine(l)) })
 }
 
-// lasting ends a context after a duration, if one is given.
+// lasting returns a context that ends after d, or ctx itself if d is not positive.
 func lasting(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if d <= 0 {
 		return ctx, func() {}
@@ -207,7 +207,7 @@ func (a runtimeAdmin) resumeListeners(context.Context, admin.None) error {
 	return refusal(err)
 }
 
-// switchPlugins returns the plugins whose protocols the node serves afterwards.
+// switchPlugins enables and disables protocol plugins, and returns those that are enabled afterwards.
 func (a runtimeAdmin) switchPlugins(_ context.Context, q admin.PluginSwitch) ([]string, error) {
 	err := a.n.SwitchPlugins(q.Enable, q.Disable)
 	if err != nil && !errors.Is(err, broker.ErrNotUp) {
@@ -248,6 +248,6 @@ func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity,
 			}
 		}
 	})
-	out.ClusterID = cmp.Or(out.ClusterID, a.n.ClusterOfData()) // alerts find a node without a majority by it
+	out.ClusterID = cmp.Or(out.ClusterID, a.n.ClusterOfData()) // alerts need the ID even from a node without a majority
 	return out, nil
 }

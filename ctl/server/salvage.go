@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
+// listSalvage lists the sets of messages that this node has quarantined, which means that it keeps them on disk outside their queues.
 func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.AsideSet, _ error) {
 	sets, err := a.n.Salvage.Sets()
 	for _, s := range sets {
@@ -21,9 +22,10 @@ func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.Asid
 		}
 		out = append(out, set)
 	}
-	return out, byHand(err)
+	return out, manualActionError(err)
 }
 
+// salvage publishes the messages of one quarantined set again.
 func (a replicaAdmin) salvage(ctx context.Context, s admin.Salvage) (admin.Salvaged, error) {
 	done, err := a.n.Salvage.Publish(ctx, quarantine.Request{
 		Set: s.Set, VHost: s.VHost, Queue: s.Queue, Exchange: s.Exchange, RoutingKey: s.RoutingKey, Restart: s.Restart, Keep: s.Keep,
@@ -36,5 +38,5 @@ func (a replicaAdmin) salvage(ctx context.Context, s admin.Salvage) (admin.Salva
 	case errors.Is(err, backingqueue.ErrOpen):
 		return out, admin.Errorf(admin.CodeInUse, "'%s' is being published by another command", s.Set)
 	}
-	return out, byHand(err)
+	return out, manualActionError(err)
 }

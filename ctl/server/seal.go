@@ -13,6 +13,8 @@ const peerTimeout = time.Second
 
 var errSealParameter = admin.Errorf(admin.CodeRefused, "only warren standby promote sets the seal, and warren standby unseal removes it")
 
+// swapSeal changes the seal from c.Was to c.Now, and waits for the other nodes to apply the change. A sealed cluster admits no clients, so
+// that only one site serves during a switch to the standby.
 func (a standbyAdmin) swapSeal(ctx context.Context, c admin.SealChange) error {
 	if err := a.propose(ctx, &state.SwapSeal{Was: c.Was, Now: c.Now}); err != nil {
 		return err
@@ -21,7 +23,8 @@ func (a standbyAdmin) swapSeal(ctx context.Context, c admin.SealChange) error {
 	return nil
 }
 
-// sealObeyed need not ask a node that is down: it pauses, and learns of the seal before it serves again.
+// sealObeyed succeeds once every running node has closed its clients because of the seal. It need not ask a node that is down, since such a
+// node pauses, and learns of the seal before it serves again.
 func (a standbyAdmin) sealObeyed(ctx context.Context, none admin.None) (admin.None, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return none, admin.Errorf(admin.CodeUnavailable, "%v", err)

@@ -17,9 +17,9 @@ import (
 
 const (
 	nodesAtOnce = 8
-	// readers is how many blocks are under way at a time. More would keep the processors of a small node from its clients.
+	// readers is how many blocks are read at a time. More would take too much CPU from the clients of a small node.
 	readers = 2
-	// partBytes is about how much one reader takes of a queue before it looks for other work.
+	// partBytes is roughly how much of one queue a reader copies before it takes the next part.
 	partBytes = 16 << 20
 )
 
@@ -28,22 +28,23 @@ var (
 	errDamaged = errors.New("the copy that was read has damaged messages")
 )
 
-// source is a queue while it is backed up.
+// source is the state of one queue while it is backed up. In each pass, a survey asks one copy of the queue (reader) which message
+// positions it holds, and the missing ones are read in blocks. A fault is a failure of the queue that a later pass may overcome.
 type source struct {
 	admin.BackupQueue
 	reader  admin.BackupCopy
 	earlier earlier
-	// masterFirst is for a standby: only the master is sure to have heard of each acknowledgement.
+	// masterFirst makes a standby read from the master, because only the master is sure to have seen every acknowledgement.
 	masterFirst bool
-	// survey.Held is what the backup wants of the queue. It has read all below from.
+	// survey.Held is the set of positions that the backup needs. All those below from have been read.
 	survey snapshot.Survey
 	from   uint64
-	left   uint64 // of Held, at the mark
+	left   uint64 // how many of survey.Held had left the queue when the cut marked its end
 	idle   bool   // the queue has passed nothing on during the cut
-	// lostBefore is from the first survey that told of losses. Those do not make the backup partial.
+	// lostBefore is the queue's losses at the first survey that reported any. These earlier losses do not make the backup partial.
 	lostBefore *snapshot.Losses
 
-	faults  int       // in all; each has another copy read
+	faults  int       // total so far; after each, another copy is read
 	failing time.Time // since when every pass and cut has failed
 	givenUp error
 
@@ -51,8 +52,8 @@ type source struct {
 	blocks []archive.Block // ascending between passes; their spans do not overlap
 	gone   bool            // a wanted message was removed before it was read
 	fault  error
-	// damaged are the positions that could not be read from some copy. Those that the queue no longer holds count as
-	// lost, although a consumer may have taken them.
+	// damaged are the positions that could not be read from some copy. If the queue no longer holds such a position, it counts as lost,
+	// although a consumer may have taken the message.
 	damaged snapshot.Set
 }
 
@@ -65,7 +66,7 @@ func (q *source) assign(record admin.BackupQueue, near string) {
 	if i := slices.IndexFunc(copies, func(c admin.BackupCopy) bool { return c.Node == near }); i > 0 {
 		copies[0], copies[i] = copies[i], copies[0]
 	}
-	if q.faults >= 2*len(copies) { // a failover is no reason to turn to the master
+	if q.faults >= 2*len(copies) { // a fault from a single failover does not shift the load to the master
 		copies = append(copies, record.Master)
 	}
 	q.reader = copies[q.faults%len(copies)]
@@ -74,7 +75,7 @@ func (q *source) assign(record admin.BackupQueue, near string) {
 	}
 }
 
-// missing says why the queue is not in the backup; empty: it is.
+// missing returns why the queue is not in the backup, or "" if it is.
 func (q *source) missing() string {
 	switch {
 	case q.Down:
@@ -104,8 +105,8 @@ func (q *source) noteDamage(damaged snapshot.Set) {
 	q.damaged = snapshot.Union(q.damaged, damaged)
 }
 
-// lost counts the messages that the backup lacks because the queue has lost them since its first survey. The backup's own reads
-// do not meet all of them: the queue looks at its first message by itself, and consumers and the scrubber read too.
+// lost counts the messages that the backup lacks because the queue has lost them since its first survey. It includes the losses that the
+// queue reports, because damage is found not only by the backup's reads, but also by the queue itself, its consumers and the scrubber.
 func (q *source) lost() uint64 {
 	positions, count := q.damaged, uint64(0)
 	if before, now := q.lostBefore, q.survey.Losses; now != nil {
@@ -204,8 +205,8 @@ func sortBlocks(blocks []archive.Block) {
 	slices.SortStableFunc(blocks, func(a, b archive.Block) int { return cmp.Compare(a.Positions.First(), b.Positions.First()) })
 }
 
-// lacking returns what is to be read of the queue: a set for each gap between its blocks, so that blocks never interleave. A block
-// that lacks a message within its span is read anew.
+// lacking returns the positions that still have to be read, as one set for each gap between the queue's blocks, so that blocks never
+// interleave. A block that lacks a message within its span is dropped and read again.
 func (q *source) lacking() (gaps []snapshot.Set) {
 	q.blocks = slices.DeleteFunc(q.blocks, func(b archive.Block) bool {
 		return snapshot.Between(b.Positions.First(), b.Positions.Last()+1).And(q.survey.Held).Count() > b.Positions.Count()
@@ -224,7 +225,7 @@ func (q *source) lacking() (gaps []snapshot.Set) {
 	return gaps
 }
 
-// part is work for one reader.
+// part is a set of one queue's messages that one reader copies.
 type part struct {
 	of        *source
 	positions snapshot.Set
@@ -241,7 +242,7 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 	var parts []part
 	var messages uint64
 	perPart := uint64(partBytes)
-	if throttled && c.BytesPerSecond > 0 { // small steps, so that a low limit holds for each second
+	if throttled && c.BytesPerSecond > 0 { // use small parts, so that a low rate limit holds in every second
 		perPart = min(perPart, c.BytesPerSecond/(2*readers))
 	}
 	for _, q := range queues {
@@ -258,7 +259,7 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 	if err != nil {
 		return 0, err
 	}
-	var silent sync.Map // nodes that did not answer in time: their other queues would each wait as long
+	var silent sync.Map // nodes that timed out; their other queues fail without waiting
 	err = each(ctx, c.atOnce(distantReaders), parts, func(ctx context.Context, p part) error {
 		if err, ok := silent.Load(p.of.reader.Node); ok {
 			p.of.fail(err.(error))
@@ -279,7 +280,8 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 	return bytes, err
 }
 
-// copyPart returns a fault of the queue, which another pass may overcome, or an error that ends the backup.
+// copyPart copies the messages of a part. It returns a fault of the queue, which another pass may overcome, or an error that ends the
+// backup.
 func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault, err error) {
 	q := p.of
 	for left := p.positions; len(left) > 0 && !q.failed(); {
@@ -333,7 +335,7 @@ func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) 
 		c.cluster.batchSize.adapt(time.Since(began), len(piece.Data), err)
 		switch {
 		case timedOut(err) && r.Offset > 0 && c.cluster.batchSize.piece(r.Offset) < r.Most:
-			continue // the line has become slower, and what has crossed it is still good
+			continue // the network has slowed down: retry with a smaller piece, and keep the data so far
 		case err != nil:
 			return block, err
 		case r.Offset == 0 && (piece.Next <= positions.First() || piece.Size > snapshot.MaxBlock), r.Offset > 0 && len(piece.Data) == 0:

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// smallTail is how few bytes a pass must have copied for the cut to follow it.
+	// smallTail is the number of bytes up to which a pass counts as small, so that the cut can follow it.
 	smallTail = 8 << 20
-	// maxCuts is the number of the last cut. It stands, and the queues that spoil it are named as missing.
+	// maxCuts limits the attempts at a cut. The last one is accepted, and the backup lists the queues that failed in it as missing.
 	maxCuts = 20
 )
 
@@ -45,7 +45,8 @@ type Created struct {
 	Notes []string
 }
 
-// creation is one run of Create.
+// creation is the state of one call of Create. It copies the queues' messages in passes until little is left, and then takes the cut, which
+// fixes one consistent moment across all queues.
 type creation struct {
 	CreateOptions
 	cluster *cluster
@@ -55,23 +56,24 @@ type creation struct {
 	session uint64
 	earlier map[uint64]earlier
 	queues  map[uint64]*source
-	watched map[string]bool // nodes
+	watched map[string]bool // the nodes that have a session of this backup
 	notes   []string
 	cuts    int
 	// previous is the cluster's newest backup in the directory, or nil.
 	previous *archive.Backup
-	// following: this is a round of a standby. closely: the one before has just ended, so little is to be copied.
+	// following is true if this backup is a round of a standby. closely is true if the previous round has just ended, so that little is to
+	// be copied.
 	following, closely bool
 	// moment is when the last cut began.
 	moment time.Time
 	// deleted are the queues that held messages during the last cut, and were gone at its end.
 	deleted []archive.Name
-	// unfit are the errors of data files that the backup would have built on, by file.
+	// unfit maps each damaged or missing data file that the backup would have reused to its error.
 	unfit sync.Map
 }
 
-// Create adds a backup of a running cluster to a directory that is open for writing. Queues that cannot be read are no error: the
-// backup names them. After an error the blocks that were copied stay for the next call.
+// Create adds a backup of a running cluster to a directory that is open for writing. A queue that cannot be read is not an error, but is
+// listed as missing in the backup. After an error, the blocks that were copied are kept for the next call.
 func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, error) {
 	if err := dir.RefuseStandby(); err != nil {
 		return nil, err
@@ -143,7 +145,7 @@ func hasVHosts(b *archive.Backup) error {
 	}
 	defined, err := vhostsIn(b)
 	for _, vhost := range b.VHosts {
-		if err == nil && utf8.ValidString(vhost) && !slices.Contains(defined, vhost) { // JSON has no other names
+		if err == nil && utf8.ValidString(vhost) && !slices.Contains(defined, vhost) { // JSON cannot represent a name that is not UTF-8
 			err = &admin.Error{Code: admin.CodeNoSuchVHost, Text: vhost}
 		}
 	}
@@ -164,9 +166,8 @@ func caveats(b *archive.Backup, of admin.BackupClusterInfo) (all []string) {
 	return all
 }
 
-// run copies until little is left, and then takes the cut. If a queue has a fault, it does both again with the blocks that
-// it has, up to maxCuts times. That limit is for the whole backup: where queues come and go, none would reach a limit of
-// its own.
+// run copies until little is left, and then takes the cut. If a queue has a fault, run repeats both steps, keeping the blocks that it has,
+// up to maxCuts times. The limit is for the whole backup, because short-lived queues would never reach a limit per queue.
 func (c *creation) run(ctx context.Context, b *archive.Backup) error {
 	for attempt := 1; ; attempt++ {
 		if err := c.catchUp(ctx, b); err != nil {
@@ -217,7 +218,7 @@ func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
 	return err
 }
 
-// pass copies what the queues hold and the directory lacks, and returns about how many bytes that were.
+// pass copies the messages that the queues hold and the directory lacks, and returns their approximate size.
 func (c *creation) pass(ctx context.Context) (bytes int64, _ error) {
 	queues := c.readable()
 	if err := c.survey(ctx, queues, false); err != nil {
@@ -271,11 +272,11 @@ func (c *creation) readable() (queues []*source) {
 	return queues
 }
 
-// takeFaults clears the faults after a pass or a cut. It gives up the failed queues for which hopeless holds, and returns
-// the other failed ones, which are to be read again.
+// takeFaults clears the faults after a pass or a cut. It gives up the failed queues for which hopeless returns true, and returns the other
+// failed queues, which are to be read again.
 func (c *creation) takeFaults(hopeless func(*source) bool) (again []*source) {
 	for _, q := range c.queues {
-		if q.fault == nil || errors.Is(q.fault, errDamaged) { // a copy reports each damaged message once, so that ends
+		if q.fault == nil || errors.Is(q.fault, errDamaged) { // damage needs no timeout, because a copy reports each damaged message only once
 			q.failing = time.Time{}
 		} else {
 			q.failing = cmp.Or(q.failing, time.Now())

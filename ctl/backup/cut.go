@@ -12,15 +12,16 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// The cut (docs/design/backup.md, The cut). All queues are watched, and only then is any of them marked. So there is a moment that lies
-// between watch and mark for every queue. A moving message is in some queue at that moment, because it reaches its target before it
-// leaves its source. The backup takes all that each queue held between its watch and its mark.
+// This file takes the cut, which makes a backup consistent across queues (docs/design/backup.md, The cut). First the nodes watch every
+// queue: they keep the messages that are removed from it. Only then is each queue marked: its current end is recorded. So one moment lies
+// between watch and mark for every queue. A message that moves between queues is in some queue at that moment, because it reaches its
+// target before it leaves its source. The backup takes every message that a queue held between its watch and its mark.
 
 const (
 	// maxListings is how often the cut looks for new queues.
 	maxListings = 5
-	// cutsForDeletions is how many cuts are repeated for deleted queues that are not known to have passed messages on.
-	// A shovel may have come and gone meanwhile, but most such queues were only consumed.
+	// cutsForDeletions is how often the cut is repeated because of deleted queues that are not known to pass messages on. A short-lived
+	// shovel may have moved their messages, but most such queues were only consumed.
 	cutsForDeletions = 4
 )
 
@@ -97,7 +98,7 @@ func (c *creation) watch(ctx context.Context, b *archive.Backup) error {
 	}
 }
 
-// mark extends what is wanted of each queue by all that it has taken since it was watched.
+// mark records where each queue ends, and adds the messages that have arrived since the watch to those that the backup needs.
 func (c *creation) mark(ctx context.Context, queues []*source) error {
 	return c.byNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
 		marks, err := admin.BackupMark.All(ctx, n, snapshot.MarkRequest{Address: at, Targets: targets(batch)})
@@ -123,7 +124,7 @@ func (c *creation) mark(ctx context.Context, queues []*source) error {
 	})
 }
 
-// confirm checks with the metadata that the cut holds: a copy that has left its ring may not know it yet.
+// confirm checks against the metadata that the cut is valid. A copy that was read may have left its queue's ring without knowing it yet.
 func (c *creation) confirm(ctx context.Context, b *archive.Backup, queues []*source) error {
 	now, err := c.listQueues(ctx, b)
 	if err != nil {
@@ -135,20 +136,20 @@ func (c *creation) confirm(ctx context.Context, b *archive.Backup, queues []*sou
 		record, exists := now[q.ID]
 		switch {
 		case !exists:
-			c.judgeDeleted(q)
+			c.handleDeleted(q)
 		case record.Master != q.reader && !slices.Contains(record.Mirrors, q.reader):
 			q.fail(errCopyLeft)
-		case q.gone: // a worker can pass messages on from any queue
+		case q.gone: // an application can move messages from any queue to another
 			q.fail(errMoved)
 		}
 	}
 	return nil
 }
 
-// judgeDeleted handles a queue that was deleted during the cut. An idle queue is just left out. The messages of any other
+// handleDeleted handles a queue that was deleted during the cut. An idle queue is just left out. The messages of any other
 // may have moved to a queue that the cut does not cover, so the cut is repeated. After cutsForDeletions cuts, a queue that
 // is not known to pass messages on only gets a caveat.
-func (c *creation) judgeDeleted(q *source) {
+func (c *creation) handleDeleted(q *source) {
 	switch {
 	case q.idle:
 		delete(c.queues, q.ID)
@@ -160,7 +161,7 @@ func (c *creation) judgeDeleted(q *source) {
 	}
 }
 
-// unwatch ends the session on the nodes. It is a courtesy: sessions expire.
+// unwatch ends the backup's session on the nodes. Errors are ignored, because sessions expire anyway.
 func (c *creation) unwatch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()

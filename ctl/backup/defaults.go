@@ -10,9 +10,9 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// clearDefaults removes what the configuration has given a new cluster's first virtual host, where the backup says how
-// that should be. Otherwise a first password would win over a later one, and a policy could drop restored messages.
-// It comes before the forecasts, which the nodes make from their metadata.
+// clearDefaults removes the default user, permissions, policies and limits that a new cluster has from its configuration, where the backup
+// defines them. Otherwise an initial password would override a later one, and a policy could drop restored messages. It must run before the
+// restore's forecasts, which the nodes make from their metadata.
 func (s *objectSet) clearDefaults(ctx context.Context) error {
 	if s.Queue != "" || s.out.Resumed || s.out.Backup.Cluster == s.cluster.info.ID {
 		return nil
@@ -26,7 +26,7 @@ func (s *objectSet) clearDefaults(ctx context.Context) error {
 		return err
 	}
 	wanted := catalog.OfVHosts(all, s.VHosts)
-	for _, o := range slices.Backward(defaults) { // a permission goes before its user
+	for _, o := range slices.Backward(defaults) { // remove a permission before its user
 		if !overrules(all, wanted, o) {
 			continue
 		}
@@ -53,8 +53,8 @@ func defaultsOf(ctx context.Context, c *cluster) (all []catalog.Object, err erro
 	return all, err
 }
 
-// overrules reports whether the backup decides on a default object o, so that o must go. all are the backup's objects, and
-// wanted those that are restored. A user whom the backup does not have stays, with the permissions.
+// overrules reports whether the backup takes precedence over the default object o, so that o must be removed. all are the backup's objects,
+// and wanted those that are restored. A user whom the backup does not have is kept, with that user's permissions.
 func overrules(all, wanted []catalog.Object, o catalog.Object) bool {
 	isUser := func(of catalog.Object) bool { return of.Kind == catalog.User && of.Name == o.Name }
 	isVHost := func(of catalog.Object) bool { return of.Kind == catalog.VHost && of.VHost == o.VHost }
@@ -67,7 +67,7 @@ func overrules(all, wanted []catalog.Object, o catalog.Object) bool {
 // clearDefault removes one default object. A user is overwritten with the backup's instead.
 func clearDefault(ctx context.Context, n admin.Node, o catalog.Object, wanted []catalog.Object) error {
 	switch o.Kind {
-	case catalog.User: // a deletion would take its permissions in virtual hosts that are not restored now
+	case catalog.User: // deleting the user would also delete permissions in virtual hosts that are not restored now
 		i := slices.IndexFunc(wanted, func(of catalog.Object) bool { return of.Kind == catalog.User && of.Name == o.Name })
 		return admin.BackupPutUser.Do(ctx, n, wanted[i])
 	case catalog.Permission:

@@ -16,7 +16,7 @@ import (
 // A backup has its definitions twice: as a catalog, from which it is restored, and as JSON, for import_definitions and
 // for releases before 0.3.
 
-// object is a JSON definition with the fields that say what it is about.
+// object is a JSON definition with the fields that identify its virtual host, name and user.
 type object struct {
 	admin.Definition `json:"-"`
 
@@ -101,7 +101,8 @@ func vhostsIn(b *archive.Backup) (names []string, _ error) {
 	return names, nil
 }
 
-// saveDefinitions gives a backup the cluster's definitions in both forms. earlier are its objects before the cut.
+// saveDefinitions stores the cluster's definitions in a backup, as JSON and as a catalog. earlier are the cluster's objects from before the
+// cut.
 func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earlier []catalog.Object) error {
 	all, err := exportDefinitions(ctx, c.cluster)
 	if err != nil {

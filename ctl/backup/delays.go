@@ -10,31 +10,32 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A round outlasts faults for minutes before it fails. Meanwhile the cut grows old, and an operator wants to know why.
+// A standby follows its primary by making one backup after another, called rounds. A round retries faults for minutes before it fails, and
+// meanwhile the standby falls behind. This file tells the operator what a slow round is waiting for.
 
 const (
-	// explainAfter is how long a round lasts before it says what holds it up. It looks again each explainEvery.
+	// explainAfter is how long a round lasts before the reason for its delay is reported. The reason is checked again every explainEvery.
 	explainAfter = 5 * time.Second
 	explainEvery = time.Second
-	// silentAfter is for how long a node has answered none of its requests when it is named.
+	// silentAfter is how long a node must have answered no request to be named as the reason.
 	silentAfter = 3 * time.Second
 )
 
-// Copying is the delay of a round that has met no fault.
+// Copying is the reason given for a slow round that has met no fault.
 const Copying = "it has much to copy for the line or for the directory's disk"
 
-// delays knows what a cluster's requests wait for. Its methods may be called from any goroutine.
+// delays tracks what the requests to a cluster are waiting for. Its methods may be called from any goroutine.
 type delays struct {
 	mu    sync.Mutex
 	nodes map[string]*awaited
-	// failure is that of the last request which any node could have answered.
+	// failure is the error of the last request that any node could have answered.
 	failure error
-	// fault is the last one of queue, which is the oldest that had to be read again in this round.
+	// queue is the lowest ID of the queues that had to be read again in this round, and fault describes that queue's last fault.
 	queue uint64
 	fault string
 }
 
-// awaited is a node with requests under way, none of which has ended since a time.
+// awaited counts the requests in flight to a node. since is when the last one ended, or the first began.
 type awaited struct {
 	requests int
 	since    time.Time

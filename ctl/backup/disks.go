@@ -8,10 +8,11 @@ import (
 	"warren/ctl/admin"
 )
 
-// storedOverhead is about what a node stores for each message beside its record in a backup.
+// storedOverhead is roughly how many more bytes a message takes on a node's disk than in a backup.
 const storedOverhead = 60
 
-// diskNeeded is how much each copy of a queue grows by the rest of the restore. A tenth is added for files that are being written.
+// diskNeeded returns by how many bytes each copy of a queue will grow during the rest of the restore. A tenth is added for files that are
+// being written.
 func (q *destination) diskNeeded() int64 {
 	var bytes int64
 	skip := q.kept()
@@ -25,8 +26,8 @@ func (q *destination) diskNeeded() int64 {
 	return bytes + bytes/10
 }
 
-// judgeDisks names the nodes whose disk alarm would stop the restore, unless consumers take messages meanwhile.
-func (a *attempt) judgeDisks(disks map[string]admin.BackupDisk) {
+// checkDisks reports the nodes whose disk alarm would stop the restore, unless consumers take messages meanwhile.
+func (a *attempt) checkDisks(disks map[string]admin.BackupDisk) {
 	for _, node := range slices.Sorted(maps.Keys(disks)) {
 		switch d := disks[node]; {
 		case !d.Known:

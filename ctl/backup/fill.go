@@ -13,14 +13,16 @@ import (
 )
 
 const (
-	// queuesAtOnce is how many queues are asked, or given a single block, at a time. They share their nodes' syncs.
+	// queuesAtOnce is how many queues are queried, or filled with a single block, at a time. Concurrent queues share their nodes' disk
+	// syncs.
 	queuesAtOnce = 16
-	// longQueuesAtOnce is how many longer queues are filled at a time. Each keeps messages on their way to the disks, and
-	// other queues' confirms wait behind that.
+	// longQueuesAtOnce is how many longer queues are filled at a time. It is low because each keeps many writes in flight, which delay the
+	// confirms of other queues.
 	longQueuesAtOnce = 2
 )
 
-// filler gives the queues their messages, counts them, and begins a queue anew that has lost some.
+// filler writes the backup's messages to the queues of a restore and counts them. It rewinds a queue that has lost messages, which means
+// filling it again from the start. A run is the restore across all its attempts; a queue's master remembers the run and its progress.
 type filler struct {
 	*attempt
 	queues  *queueSet
@@ -31,7 +33,7 @@ type filler struct {
 	emptied map[string]shortfall
 }
 
-// fill gives the queues their messages, round after round.
+// fill writes the messages to the queues, and retries in rounds until each queue is filled or given up.
 func (f *filler) fill(ctx context.Context) error {
 	for {
 		if err := f.fillRound(ctx); err != nil || len(f.queues.unfilled()) == 0 {
@@ -43,9 +45,9 @@ func (f *filler) fill(ctx context.Context) error {
 	}
 }
 
-// fillRound tries each unfilled queue once. It claims all queues before it fills any, since a running shovel or a
-// consumer's rejection moves messages from one to another. For the same reason it fills the queues that pass messages on
-// last, and only when no queue is left to be purged.
+// fillRound tries each unfilled queue once. It claims all queues before it fills any, because a running shovel or a consumer's rejection
+// can move messages from one queue to another. For the same reason it fills the queues that pass messages on last, and only when no queue
+// is left to be purged.
 func (f *filler) fillRound(ctx context.Context) error {
 	unclaimed := filter(f.queues.unfilled(), func(q *destination) bool { return !q.claimed })
 	unclaimed, err := f.queues.round(ctx, queuesAtOnce, unclaimed, failureTimeout, f.claim)
@@ -71,9 +73,9 @@ func (f *filler) fillRound(ctx context.Context) error {
 	return nil
 }
 
-// claim begins the run in a queue, or finds out how far an earlier attempt has come there. Depending on the plan, the
-// master appends, purges or rewinds. Messages that have arrived since the plan found the queue empty, such as events, stay
-// in front; if another restore has brought them, the claim fails.
+// claim registers the run with a queue's master, or finds out how far an earlier attempt has come. Depending on the plan, the master
+// appends, purges or rewinds. Messages that have arrived since the plan found the queue empty, such as events, stay in front. If they come
+// from another restore, the claim fails.
 func (f *filler) claim(ctx context.Context, q *destination) error {
 	step := snapshot.StepAppend
 	switch {
@@ -156,15 +158,15 @@ func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, 
 			q.checked = i + 1
 			f.meter.advance(count)
 		}
-		if q.number < last { // the queue has fallen back: settling finds out how far
+		if q.number < last { // the queue has lost progress; the settle step finds out how much
 			return q.source.Messages(), nil
 		}
 	}
 	return last, nil
 }
 
-// write sends one block to the queue's master. first is the number of its first message, and after that of the last message
-// before it, which is lower than first-1 if damaged blocks lie between.
+// write sends one block to the queue's master. first is the number of the block's first message. after is the number of the last message
+// written before it, which is lower than first-1 if damaged blocks lie between.
 func (f *filler) write(ctx context.Context, q *destination, b archive.Block, data []byte, after, first uint64) error {
 	b.Dues = f.times.dues(b.Dues)
 	if q.redelivered {
@@ -198,7 +200,8 @@ func (f *filler) fillAndCount(ctx context.Context) error {
 	return nil
 }
 
-// release tells the queues to forget the run, which has ended. Failures are ignored: such a queue only keeps a few bytes.
+// release tells the queues to forget the run, which has ended. Failures are ignored, because a queue that remembers the run only wastes a
+// few bytes.
 func (f *filler) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
@@ -208,7 +211,7 @@ func (f *filler) release(ctx context.Context) {
 	})
 }
 
-// maxRewinds is how often one call begins a queue anew that has lost messages.
+// maxRewinds is how often one call of Restore refills a queue that has lost messages.
 const maxRewinds = 3
 
 // count asks a queue what has become of its messages. If some are not accounted for, the queue is to be filled anew:
@@ -258,7 +261,7 @@ func (f *filler) countFailed(ctx context.Context) {
 	})
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
-	// One that does not answer keeps its last count, and its failure says why.
+	// A queue that does not answer keeps its last count, and its failure is reported already.
 	_ = each(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {
 		p, err := f.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
 		if err == nil && p.Begun && p.Waiting == "" {

@@ -11,21 +11,21 @@ import (
 	"warren/ctl/backup/archive"
 )
 
-// closeBehind is up to which age of the last cut the next one needs no pass before it.
+// closeBehind is the age of the last cut up to which a standby takes the next cut without a copying pass before it.
 const closeBehind = 15 * time.Second
 
-// Round is one backup of a follower.
+// Round is one of the backups that a standby makes, one after another, to follow its primary.
 type Round struct {
 	*archive.Backup
-	// Moment is just before the cut. If nothing has changed, the backup is that of an earlier round.
+	// Moment is the time just before the cut. If nothing has changed, Backup is that of an earlier round.
 	Moment time.Time
 	Notes  []string
-	// Outdated is how many of the bytes that the round before had written were of no use to this one.
+	// Outdated is how many of the bytes that the previous round wrote were no longer needed by this round.
 	Outdated int64
 }
 
-// Round adds a backup to a standby's directory. With a compactor, it leaves files that are mostly dead to the directory's next Sweep.
-// If it takes long, another goroutine tells delayed why.
+// Round adds a backup to a standby's directory. With a compactor, it moves the live blocks out of mostly dead files, which the directory's
+// next Sweep then removes. If the round takes long, another goroutine calls delayed with the reason.
 func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, compactor *archive.Compactor, delayed func(string)) (*Round, error) {
 	defer s.cluster.delays.explain(ctx, delayed)()
 	if err := s.Refresh(ctx); err != nil {
@@ -41,7 +41,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	var outdated int64
 	if err = c.run(ctx, b); err == nil {
 		c.describe(b)
-		outdated = b.Outdates(c.previous) // before a compaction moves blocks
+		outdated = b.Outdates(c.previous) // must be computed before a compaction moves blocks
 	}
 	if _, closing := c.writer.Close(); cmp.Or(err, closing) == nil {
 		b, err = c.commitRound(ctx, b, compactor)
@@ -65,7 +65,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 // previous backup, it returns that one instead.
 func (c *creation) commitRound(ctx context.Context, b *archive.Backup, compactor *archive.Compactor) (*archive.Backup, error) {
 	if compactor != nil {
-		// Without room for it, the cut is still good, and may free some.
+		// If the disk has no room for the compaction, the cut is still valid, and committing it may free space.
 		if err := compactor.Compact(ctx, c.writer, b); isFull(err) {
 			c.notes = append(c.notes, "the disk has no room to compact the directory")
 		} else if err != nil {
@@ -102,9 +102,8 @@ func (c *creation) dropUseless(cause error) error {
 	return c.dir.DropUnfinished(useful)
 }
 
-// continues reports whether a follower's round can take its first cut without a pass, because the previous round is recent
-// and no master has changed. It then tells each queue from which position the nodes have to keep messages. It returns true
-// at most once.
+// continues reports whether a standby's round can take its first cut without a copying pass, because the previous round is recent and no
+// master has changed. It then sets for each queue the position from which the nodes have to keep messages. It returns true at most once.
 func (c *creation) continues() bool {
 	if !c.closely || c.previous == nil {
 		return false

@@ -12,13 +12,15 @@ import (
 	"warren/metadata/state"
 )
 
-// Which messages of the backup their queues are going to drop. A restore reads ahead only where a rule can drop some.
+// This file predicts which restored messages their queues will drop because of their rules: the limits of length and age. To save time, a
+// restore reads a queue's messages in advance only if a rule can drop some.
 
-// contents is what a reading of a queue's messages in the backup has found. It may be made before the queue's rules are known.
+// contents summarises a queue's messages in the backup. It does not depend on the queue's rules, so it can be computed before they are
+// known.
 type contents struct {
-	bytes             int64  // of the bodies
+	bytes             int64  // total size of the bodies
 	expired, timeless uint64 // messages whose expiry has passed, and those that have none
-	waiting           uint64 // of the expired ones: their retries are not due, and a queue that delays retries keeps them until then
+	waiting           uint64 // expired messages whose retries are not due; a queue that delays retries keeps them until then
 }
 
 // add counts a message. due is the time of its delayed retry, or 0.
@@ -82,8 +84,8 @@ func (a *attempt) readAhead(ctx context.Context, q *destination) error {
 	return a.scan(ctx, q, func(m *message.Message, due clock.Even) { c.add(m, due, now) })
 }
 
-// rulesAfter returns the queues' rules under the restored definitions. A survey lists the limits of only so many queues.
-// Beyond that, the rules are read from the queues themselves, which a dry run has not created.
+// rulesAfter returns the queues' rules under the restored definitions. The cluster's survey lists the limits of at most
+// admin.MaxImportLines queues. Beyond that, the rules are read from the queues themselves, except in a dry run, which has not created them.
 func (c *limitCheck) rulesAfter(ctx context.Context, survey admin.BackupDefined) (map[archive.Name]admin.BackupQueue, error) {
 	rules := map[archive.Name]admin.BackupQueue{}
 	for _, q := range survey.Moving {
@@ -97,7 +99,7 @@ func (c *limitCheck) rulesAfter(ctx context.Context, survey admin.BackupDefined)
 			if err != nil {
 				return nil, err
 			}
-			// A queue's own Moves also counts shovels, which those of a survey do not.
+			// Keep the survey's Moves, because a listed queue's Moves also counts shovels.
 			for _, q := range existing {
 				q.Moves = rules[nameOf(q)].Moves
 				rules[nameOf(q)] = q
@@ -133,10 +135,10 @@ func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefin
 	return nil
 }
 
-// judgeExcess handles a limit that would drop the oldest n messages of the backup. If the limit is lower than the original
+// handleExcess handles a limit that would drop the oldest n messages of the backup. If the limit is lower than the original
 // queue's and so causes a loss, the queue is held back, unless the operator has accepted that. Otherwise the drop is only
 // announced.
-func (c *limitCheck) judgeExcess(ctx context.Context, q *destination, key string, limit int64, n uint64) error {
+func (c *limitCheck) handleExcess(ctx context.Context, q *destination, key string, limit int64, n uint64) error {
 	if isStream(q.source.Type) && n > 0 && n == q.readable() {
 		n-- // a stream keeps its newest message
 	}
@@ -163,7 +165,7 @@ func (c *limitCheck) judgeExcess(ctx context.Context, q *destination, key string
 // foreseeLength finds how many of the backup's messages exceed the queue's max-length.
 func (c *limitCheck) foreseeLength(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if most := rules.MaxLength; most != nil && !q.exempt {
-		return c.judgeExcess(ctx, q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
+		return c.handleExcess(ctx, q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
 	}
 	return nil
 }
@@ -195,7 +197,7 @@ func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules adm
 	if err != nil {
 		return err
 	}
-	return c.judgeExcess(ctx, q, "max-length-bytes", *rules.MaxBytes, n)
+	return c.handleExcess(ctx, q, "max-length-bytes", *rules.MaxBytes, n)
 }
 
 // foreseeAge finds how many of the backup's messages are older than a stream's max-age.
@@ -206,18 +208,18 @@ func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin
 	var n uint64
 	oldest := c.cluster.now().Even.Add(-*rules.MaxAge)
 	err := c.scan(ctx, q, func(m *message.Message, _ clock.Even) {
-		if m.Expiry < oldest { // of a stream's message, that is its time
+		if m.Expiry < oldest { // in a stream, Expiry holds the message's timestamp
 			n++
 		}
 	})
 	if err != nil {
 		return err
 	}
-	return c.judgeExcess(ctx, q, "max-age in seconds", *rules.MaxAge/1000, n)
+	return c.handleExcess(ctx, q, "max-age in seconds", *rules.MaxAge/1000, n)
 }
 
-// keepsExpiry reports whether a queue leaves the expiry of the backup's messages alone. It does unless its time to live is shorter
-// than the original's, which did not apply to messages that are older than its policy either.
+// keepsExpiry reports whether a restored message keeps the expiry that it has in the backup. It does if the original queue had a time to
+// live and the new one's is not shorter. In the original queue, too, that time to live did not apply to messages older than the policy.
 func (a *attempt) keepsExpiry(q *destination, rules admin.BackupQueue) bool {
 	return !a.ResetExpiry && q.source.TTL != nil && noLower(rules.TTL, q.source.TTL)
 }
@@ -264,7 +266,7 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 	return nil
 }
 
-// foreseeFull names a queue that takes the backup's messages beyond a limit at which it refuses those of others.
+// foreseeFull warns of a queue with reject-publish that the restore fills beyond its limit, so that it refuses other publishes.
 func (c *limitCheck) foreseeFull(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	const text = "%s: its %s is %d; it gets all %d messages, and refuses publishes and dead letters until it is below " +
 		"that (raise the limit)"
@@ -287,7 +289,7 @@ func (c *limitCheck) foreseeFull(ctx context.Context, q *destination, rules admi
 	return nil
 }
 
-// overheadOf is what the max-length-bytes of a type of queue counts for each message beside its body.
+// overheadOf returns how many bytes max-length-bytes counts for each message in addition to its body, for a type of queue.
 func overheadOf(queueType string) int64 {
 	if isStream(queueType) {
 		return snapshot.StreamOverhead

@@ -13,18 +13,21 @@ import (
 	"warren/metadata/state"
 )
 
-// No message of the backup moves on before the restore is whole: until then it is in the queue that counts it. The queues
-// hold their dead letters and due messages, and the shovels that read them do not run (backup.md, Messages that move on).
+// No restored message may move to another queue before the restore is complete, so that it can be counted in its own queue. Until then the
+// queues hold back their letters (dead letters and delayed messages that are due), and the shovels that read them do not run. This file
+// releases them, unless a gap in the routing could lose them (backup.md, Messages that move on).
 
 const (
-	// lettersTimeout is how long dead letters may stand still before they count as waiting for their targets.
+	// lettersTimeout is how long the restore waits for dead letters that make no progress, before it reports them as waiting for their
+	// targets.
 	lettersTimeout = 3 * time.Second
-	// gapsNamed is how many gaps of a virtual host a sentence names.
+	// gapsNamed is how many gaps of a virtual host a message to the operator lists.
 	gapsNamed  = 3
 	anywayCure = "--forward-anyway accepts that messages may reach no queue"
 )
 
-// gaps are the objects of the backup that route messages and are not in place, by virtual host.
+// gaps lists, by virtual host, the backup's exchanges, queues, bindings and policies that route messages and are missing or different in
+// the cluster.
 type gaps map[string][]catalog.Object
 
 func gapsOf(wanted, present []catalog.Object) gaps {
@@ -88,11 +91,11 @@ type forwarder struct {
 	filler  *filler
 	targets *targetWatch
 	gaps    gaps
-	waits   []string // say what does not run because of gaps
+	waits   []string // reports of what cannot run because of gaps
 }
 
-// foreseeGaps names what is going to wait for an obstacle. refused are the descriptions of the objects that the cluster
-// does not take.
+// foreseeGaps finds the gaps that the restore will leave, and announces which queues, shovels and upstreams will wait because of them.
+// refused describes the objects that the cluster does not accept.
 func (f *forwarder) foreseeGaps(ctx context.Context, refused []string) error {
 	isRefused, undeclared := map[string]bool{}, map[archive.Name]bool{}
 	for _, subject := range refused {
@@ -129,8 +132,8 @@ func (f *forwarder) foreseeGaps(ctx context.Context, refused []string) error {
 	return err
 }
 
-// holdBackShovelled postpones each queue that a running shovel would empty into a gap. That can happen only in the restore
-// of a single queue, which holds no shovels.
+// holdBackShovelled postpones each queue that a running shovel would empty into a gap. That can happen only in the restore of a single
+// queue, which does not stop shovels.
 func (f *forwarder) holdBackShovelled() {
 	if f.Queue == "" {
 		return
@@ -170,14 +173,14 @@ func (f *forwarder) postpone(q *destination, reason string) {
 	f.announce(fmt.Sprintf("%s: %v", q.Name, q.failure))
 }
 
-// waitsForGaps has a sentence for each queue, shovel and upstream whose messages could fall into a gap.
+// waitsForGaps returns a sentence for each queue, shovel and upstream that must wait because a gap could lose its messages.
 func (f *forwarder) waitsForGaps(ctx context.Context) (waits []string, _ error) {
 	for _, q := range f.queues.active() {
 		gap := f.gaps.in(q.VHost)
 		if gap == "" {
 			continue
 		}
-		sends, err := f.sendsLetters(ctx, q)
+		sends, err := f.sendsDeadLetters(ctx, q)
 		if err != nil {
 			return nil, err
 		}
@@ -198,8 +201,9 @@ func (f *forwarder) waitsForGaps(ctx context.Context) (waits []string, _ error) 
 	return waits, nil
 }
 
-// sendsLetters reports whether restored messages leave a queue for others without a client's doing, now or later.
-func (f *forwarder) sendsLetters(ctx context.Context, q *destination) (bool, error) {
+// sendsDeadLetters reports whether a queue will pass restored messages to other queues by itself, now or later, as dead letters or delayed
+// messages.
+func (f *forwarder) sendsDeadLetters(ctx context.Context, q *destination) (bool, error) {
 	switch {
 	case q.claimed && !q.account.Holding, !q.claimed && !q.rules.Moves && !q.source.Moves, isStream(q.source.Type):
 		return false, nil
@@ -214,7 +218,7 @@ func (f *forwarder) sendsLetters(ctx context.Context, q *destination) (bool, err
 	return q.letters(q.rules) > 0, nil
 }
 
-// findGaps looks at the cluster again: clients may have deleted or declared something since the plan.
+// findGaps determines the gaps again, because clients may have deleted or declared objects since the plan.
 func (f *forwarder) findGaps(ctx context.Context) error {
 	holds := slices.ContainsFunc(f.queues.all, func(q *destination) bool { return q.account.Holding })
 	if f.rehearsal || len(f.objects.wanted) == 0 || !holds && f.Queue != "" {
@@ -241,7 +245,7 @@ func (f *forwarder) forward(ctx context.Context) (err error) {
 		}
 	}
 	holding := filter(f.queues.active(), func(q *destination) bool { return q.account.Holding })
-	// A queue that is left as it is may hold the letters of a restore that was given up.
+	// A skipped queue may hold back the letters of a restore that was given up.
 	left := filter(f.queues.all, func(q *destination) bool {
 		return q.skipped && q.occupied > 0 && f.queues.current(q).Moves
 	})
@@ -258,8 +262,8 @@ func (f *forwarder) forward(ctx context.Context) (err error) {
 	return f.queues.repeatRounds(ctx, sent, failureTimeout, f.saveCounts)
 }
 
-// saveCounts returns when the queue's counts are on disk. Nothing else hurries them there if the messages were transient,
-// and a crash would have those passed on a second time.
+// saveCounts returns when the queue's counts are on disk. For transient messages nothing else forces a sync, and after a crash they would
+// be passed on a second time.
 func (f *forwarder) saveCounts(ctx context.Context, q *destination) error {
 	_, err := f.queues.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepSettle})
 	return err
@@ -274,7 +278,7 @@ func (f *forwarder) releaseLetters(ctx context.Context, queues []*destination) e
 	return f.queues.repeatRounds(ctx, queues, failureTimeout, func(ctx context.Context, q *destination) error {
 		p, err := f.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepForward, Unfinished: others})
 		if q.skipped {
-			return nil // it holds up no restore, and its own line says that it was left
+			return nil // a skipped queue does not fail the restore, and is reported already
 		}
 		if err == nil && p.Waiting != "" {
 			return waitingError(p.Waiting)
@@ -283,10 +287,10 @@ func (f *forwarder) releaseLetters(ctx context.Context, queues []*destination) e
 	})
 }
 
-// awaitLetters counts the queues that have dead letters until those have left, or stand still.
+// awaitLetters polls the queues that have dead letters until those have left, or make no progress for lettersTimeout.
 func (f *forwarder) awaitLetters(ctx context.Context) error {
 	gone := func(q *destination) uint64 { return q.account.PassedOn + q.account.Unrouted }
-	due := map[*destination]uint64{} // what falls due later does not make the restore longer
+	due := map[*destination]uint64{} // the target count; letters that fall due later are not awaited
 	for _, q := range f.queues.active() {
 		due[q] = gone(q) + q.account.Waiting
 	}
@@ -335,7 +339,7 @@ func (f *forwarder) withholds(o catalog.Object) bool {
 	return len(readBy(t, queues)) > 0
 }
 
-// accountForLetters says what has become of the dead letters and due messages that no other queue has got.
+// accountForLetters reports the dead letters and due messages that have not reached another queue.
 func (f *forwarder) accountForLetters(q *destination, line RestoredQueue) {
 	switch {
 	case line.Waiting == 0 || f.DryRun:
@@ -352,14 +356,15 @@ func (f *forwarder) accountForLetters(q *destination, line RestoredQueue) {
 	if line.Unrouted == 0 {
 		return
 	}
-	// MQTT promises nothing for a topic without subscribers. But those of a table that is restored alone may only be missing still.
+	// MQTT promises nothing for a topic without subscribers, so this is no loss. But if a table is restored alone, its subscribers may just
+	// not have been restored yet.
 	if state.IsTable(q.Name.Name) && f.Queue == "" {
 		f.note("%d wills or messages with QoS 2 of %s have found no subscriber", line.Unrouted, q.Name)
 		return
 	}
 	text := fmt.Sprintf("%d due or dead messages of %s have reached no queue: their exchange leads to none, or that is full; "+
 		"the backup still has them (make a way for them, and restore it again with --queue)", line.Unrouted, q.Name)
-	if f.rehearsal { // its node has the backup's own routes, so no restore would do better
+	if f.rehearsal { // a rehearsal has exactly the backup's routes, so no restore would do better
 		f.note("%s", text)
 	} else {
 		f.out.Losses, f.out.Unrouted = append(f.out.Losses, text), append(f.out.Unrouted, text)

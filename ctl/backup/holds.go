@@ -12,10 +12,11 @@ import (
 	"warren/metadata/parameter"
 )
 
-// The record of a restore says which shovels and links may not run. The nodes obey it, so it does not matter who defines
-// one while the restore is unfinished.
+// A hold is an entry in a restore's record (a global parameter) that keeps shovels and federation links from running while the restore is
+// unfinished. The nodes enforce it, so it also applies to a shovel that somebody else defines meanwhile.
 
-// A record lists so many queues, with names of so many bytes. It holds the others with all queues of their virtual hosts.
+// A record lists at most heldNames queues, whose names have at most heldNamesSize bytes together. For further queues, it holds all queues
+// of their virtual hosts.
 const (
 	heldNames     = 5000
 	heldNamesSize = 128 << 10
@@ -52,7 +53,7 @@ func (r *run) hold(queues []*destination, movers []catalog.Object) {
 	}
 }
 
-// toBeFilled are the queues that get messages from this attempt or a later one.
+// toBeFilled returns the queues that get messages from this attempt or a later one.
 func (s *queueSet) toBeFilled() []*destination {
 	return filter(s.all, func(q *destination) bool { return !q.skipped })
 }
@@ -74,21 +75,21 @@ func (r *restoration) releaseHolds(ctx context.Context, waiting []catalog.Object
 	return nil
 }
 
-// owes reports whether an earlier attempt has held a shovel or upstream and ended before setting it, so that this attempt
+// mustStillCreate reports whether an earlier attempt has held a shovel or upstream and ended before setting it, so that this attempt
 // has to.
-func (r *run) owes(o catalog.Object) bool {
+func (r *run) mustStillCreate(o catalog.Object) bool {
 	return slices.ContainsFunc(r.earlier, func(e parameter.Restore) bool {
 		return e.HoldsMover(o.VHost, o.Detail, o.Name)
 	})
 }
 
-// readers are the cluster's shovels that read a restored queue, and that the restore does not set itself.
+// readers returns the cluster's shovels that read a restored queue, except those that the restore creates itself.
 func (f *forwarder) readers(present []catalog.Object) []catalog.Transfer {
 	all := transfersOf(catalog.Without(slices.Clone(present), f.objects.late))
 	return slices.DeleteFunc(all, func(t catalog.Transfer) bool { return len(readBy(t, f.queues.toBeFilled())) == 0 })
 }
 
-// tellOfHolds tells the operator which of the cluster's shovels will stand still during the restore.
+// tellOfHolds tells the operator which of the cluster's shovels are stopped during the restore.
 func (f *forwarder) tellOfHolds() {
 	if f.Queue != "" {
 		return

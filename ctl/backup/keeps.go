@@ -7,15 +7,15 @@ import (
 	"warren/ctl/backup/catalog"
 )
 
-// What a restore has created must be there when it ends. The nodes let no queue expire that its record lists, and the
-// restore looks for everything once more before it ends.
+// The objects that a restore has created must still exist when it ends. The restore's record therefore lists "keeps", queues that the nodes
+// must not let expire, and the restore checks all its objects once more at the end.
 
-// planKeeps lists the selected queues that can expire, so that the record keeps them from doing so. A resumed restore also
-// takes all wanted objects that are present for created.
+// planKeeps lists the selected queues that can expire as keeps of the record. A resumed restore also treats all objects of the backup that
+// the cluster has already as created by itself.
 func (r *restoration) planKeeps() {
 	expiring := catalog.Expiring(r.objects.wanted, r.objects.present)
 	r.run.keeps = holdsOn(expiring, func(q catalog.Object) (string, string) { return q.VHost, q.Name })
-	if r.out.Resumed { // the earlier attempt may have created any of them
+	if r.out.Resumed { // the earlier attempt may have created any of these objects
 		absent := catalog.Without(slices.Clone(r.objects.wanted), r.objects.present)
 		r.objects.created = catalog.Without(slices.Clone(r.objects.wanted), absent)
 	}

@@ -13,17 +13,17 @@ import (
 	"warren/metadata/state"
 )
 
-// limitCheck predicts which messages the queues' limits will drop, and holds back what would cost messages that no
-// backup has.
+// limitCheck predicts which messages the queues' limits will drop during a restore. It holds back the queues and objects whose restore
+// would push out messages that are in no backup.
 type limitCheck struct {
 	*attempt
 	queues  *queueSet
 	objects *objectSet
 }
 
-// foreseeLimits announces what the policies of the backup do to the queues that the cluster has, before they are
-// created. It gives the records of those queues the limits that they will have.
-func (c *limitCheck) foreseeLimits(ctx context.Context) error {
+// predictLimits announces how the backup's policies will affect the cluster's existing queues, before the policies are created. It updates
+// those queues' records with their future limits.
+func (c *limitCheck) predictLimits(ctx context.Context) error {
 	if c.rehearsal || !slices.ContainsFunc(c.objects.early, catalog.IsPolicy) {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (c *limitCheck) foreseeLimits(ctx context.Context) error {
 	return err
 }
 
-// checkRoom refuses to append to a queue whose own messages would be pushed out: no backup has those.
+// checkRoom refuses to append to a queue whose existing messages would be pushed out, because no backup has those.
 func (c *limitCheck) checkRoom(ctx context.Context) error {
 	if c.AllowOverflow {
 		return nil
@@ -70,8 +70,8 @@ func (c *limitCheck) checkRoom(ctx context.Context) error {
 	return nil
 }
 
-// lacksRoom stops a queue whose own messages the backup's would push over a limit. A spared queue keeps the restore
-// unfinished, because a new restore would purge it; any other is taken out of the restore.
+// lacksRoom handles a queue whose existing messages the restored ones would push over a limit. A spared queue (one that replace must not
+// purge) keeps the restore unfinished, because a new restore would purge it. Any other queue is taken out of the restore.
 func (c *limitCheck) lacksRoom(q *destination, key string, limit int64) {
 	reason := fmt.Sprintf("the backup's %d messages would push its own %d out, since its %s is %d",
 		q.readable(), q.occupied, key, limit)
@@ -83,8 +83,8 @@ func (c *limitCheck) lacksRoom(q *destination, key string, limit int64) {
 		"--allow-overflow accepts the loss", reason)
 }
 
-// checkRoomForRest gives a queue up that has got messages of others since an earlier attempt, if the rest of the backup
-// would push those out. The restore stays unfinished, so that it can go on when there is room.
+// checkRoomForRest holds back a queue that has received other messages since an earlier attempt, if the rest of the backup would push those
+// out. The restore stays unfinished, so that it can be resumed when there is room.
 func (c *limitCheck) checkRoomForRest(ctx context.Context, q *destination) error {
 	p, now := q.earlier, c.queues.records[q.Name]
 	if !p.Begun || p.Others == 0 || q.remaining() == 0 || now.MaxLength == nil && now.MaxBytes == nil {
@@ -98,7 +98,7 @@ func (c *limitCheck) checkRoomForRest(ctx context.Context, q *destination) error
 		return err
 	}
 	reason := fmt.Sprintf("the remaining %d messages of the backup would push its own out", q.remaining())
-	if state.IsHistoryQueue(q.Name.Name) { // it never gets room, so the restore must be able to end without it
+	if state.IsHistoryQueue(q.Name.Name) { // a history queue never gets room, so the restore must be able to end without it
 		c.refuse(q, "%s; a restore with --queue, --if-not-empty append and --allow-overflow accepts the loss", reason)
 		return nil
 	}
@@ -110,7 +110,7 @@ func (c *limitCheck) checkRoomForRest(ctx context.Context, q *destination) error
 // restFits reports whether a queue in which an earlier attempt has begun stays within its limits until it is filled.
 func (c *limitCheck) restFits(ctx context.Context, q *destination, limits admin.BackupQueue) (bool, error) {
 	p, skip := q.earlier, q.readableOf(q.kept())
-	// A queue that is filled anew gives up the messages of the backup that it still has.
+	// A queue that is filled again from the start first discards the restored messages that it still has.
 	var given uint64
 	if q.kept() == 0 {
 		given = min(p.Account.Held, uint64(p.Messages))
@@ -123,7 +123,7 @@ func (c *limitCheck) restFits(ctx context.Context, q *destination, limits admin.
 	if limits.MaxBytes == nil {
 		return true, nil
 	}
-	// Those that it gives up are taken to be the newest that it has got.
+	// The discarded messages are assumed to be the newest that the queue has received.
 	got, bytes, number := q.readableOf(p.Number), p.Bytes+overheadOf(limits.Type)*messages, uint64(0)
 	err := c.scan(ctx, q, func(m *message.Message, _ clock.Even) {
 		number++

@@ -12,7 +12,7 @@ import (
 type Meter struct {
 	// BytesPerSecond is the limit; 0: none.
 	BytesPerSecond uint64
-	// Progress, if not nil, is told how many messages of how many are done. Calls do not overlap.
+	// Progress, if not nil, is called with the numbers of messages done and in total. Calls do not overlap.
 	Progress func(done, total uint64)
 }
 
@@ -22,10 +22,10 @@ type meter struct {
 
 	mu          sync.Mutex
 	done, total uint64
-	paidAt      time.Time // when the limit has made up for all bytes so far
+	paidAt      time.Time // when the bytes so far would be complete at exactly the rate limit
 }
 
-// catchUp is for how long the limit may be exceeded after the work was slower than it.
+// catchUp is the most unused time that the rate limit credits after a slow period, which allows a short burst.
 const catchUp = 100 * time.Millisecond
 
 func (m Meter) start() *meter { return &meter{Meter: m, paidAt: time.Now()} }
@@ -43,7 +43,7 @@ func (m *meter) throttle(ctx context.Context, bytes int) error {
 	return ctx.Err()
 }
 
-// expect says how many messages are left.
+// expect sets the total to the messages done so far plus these.
 func (m *meter) expect(messages uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

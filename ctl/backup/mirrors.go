@@ -8,15 +8,17 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A mirror that has missed messages of a restore does not catch up by itself if ha-sync-mode is manual.
+// A mirror that has missed messages of a restore does not catch up by itself if ha-sync-mode is manual, so the restore asks for its
+// synchronisation.
 
 // waitingForMirrors takes the place of snapshot.WaitingForSync while the queue has running mirrors that are behind.
 const waitingForMirrors waitingError = "too few of its copies are in sync, so its mirrors are being synchronised; " +
 	"if that does not end, see the alarms and the logs of their nodes"
 
-// syncMirrors has the mirrors of queues synchronised, and waits a while for that. The masters go on afterwards.
+// syncMirrors asks for the mirrors of the queues to be synchronised, and waits up to callTimeout for each. A synchronisation continues
+// after that timeout.
 func (s *queueSet) syncMirrors(ctx context.Context, queues []*destination) {
-	// An error shows as a queue that is still behind.
+	// Errors are ignored, because the caller sees that the queue is still behind.
 	_ = each(ctx, queuesAtOnce, queues, func(ctx context.Context, q *destination) error {
 		_ = s.cluster.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {
 			return admin.SyncQueue.Do(ctx, n, admin.Named{VHost: q.VHost, Name: q.Name.Name})
@@ -25,8 +27,8 @@ func (s *queueSet) syncMirrors(ctx context.Context, queues []*destination) {
 	})
 }
 
-// synchronise waits until all running mirrors of the restored queues have all messages. It gives up when no further queue
-// has got there for waitTimeout, and leaves behind set for the rest.
+// synchronise waits until all running mirrors of the restored queues have all messages. It gives up when no further queue has caught up for
+// waitTimeout, and leaves behind set in the remaining queues.
 func (s *queueSet) synchronise(ctx context.Context) error {
 	fewest := len(s.all)
 	for since := time.Now(); ; {

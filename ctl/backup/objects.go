@@ -9,10 +9,11 @@ import (
 	"warren/ctl/backup/catalog"
 )
 
-// objectSet has the definitions that a restore brings, compares them with the cluster's, and sends them there.
+// objectSet holds the objects (definitions) that a restore brings, compares them with the cluster's, and creates them there.
 type objectSet struct {
 	*attempt
-	// wanted are the objects of the selection. The cluster lacks early and late; late would publish to the queues.
+	// wanted are the backup's objects that were selected. early and late are the wanted ones that the cluster lacks. Late objects, such as
+	// shovels, publish to queues, and so are created only after the queues are filled.
 	wanted, early, late []catalog.Object
 	// present are the cluster's objects as they were last seen, and the late ones once they are created.
 	present []catalog.Object
@@ -20,9 +21,9 @@ type objectSet struct {
 	created []catalog.Object
 	// routes are the wanted objects, and those of the other virtual hosts to which their shovels lead.
 	routes []catalog.Object
-	// revokes: guest is to lose the permission that a new cluster gives it.
+	// revokes is true if the user guest is to lose the permission that a new cluster gives it.
 	revokes bool
-	// deletesGuest: the user guest that a new cluster begins with is to be deleted, because the backup has no such user.
+	// deletesGuest is true if the user guest that a new cluster begins with is to be deleted, because the backup has no such user.
 	deletesGuest bool
 }
 
@@ -59,7 +60,7 @@ func (s *objectSet) send(
 	return defined, nil
 }
 
-// noteDifferences names the wanted objects that the cluster has in another form, and what --map-node does not find.
+// noteDifferences reports the wanted objects that differ in the cluster, and the --map-node options that match no policy.
 func (s *objectSet) noteDifferences(present []catalog.Object, foreign bool) error {
 	mapped, unused, err := catalog.WithNodes(s.wanted, s.MapNodes)
 	if err != nil {

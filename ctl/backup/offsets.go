@@ -2,7 +2,8 @@ package backup
 
 import "fmt"
 
-// A stream keeps the offsets of the backup only while it has not given them to other messages.
+// movedOffsets is the warning for a stream whose restored messages get new offsets. They keep the offsets of the backup only if the stream
+// has not yet used those for other messages.
 
 const movedOffsets = "an offset that a reader or a shovel has stored means another message now"
 
@@ -34,7 +35,7 @@ func (q *destination) positionAfter(n uint64) uint64 {
 	return 0
 }
 
-// noteOffsets names a stream whose count has found the newest message at another offset than the backup has.
+// noteOffsets reports a stream whose newest restored message has a higher offset than in the backup.
 func (r *restoration) noteOffsets(q *destination) {
 	if !isStream(q.source.Type) || q.newest == 0 || q.number == 0 {
 		return

@@ -12,14 +12,14 @@ import (
 	"warren/metadata/state"
 )
 
-// A message that has expired would have done so in the old cluster, too. One that a length limit drops is lost by the restore, which
-// brings at once what came over time.
+// overflowRemedy is the advice when a length limit has dropped restored messages. Unlike expiry, which would have happened in the original
+// cluster too, such a loss is caused by the restore, because it delivers at once what originally arrived over time.
 
 const overflowRemedy = "the backup still has its own (raise the limit, and restore only that queue again, with --queue and " +
 	"--if-not-empty append, which repeats what it still has)"
 
-// accountForOverflows adds to the result the messages that length limits have cost in the restored queues and their
-// targets, or would in a dry run. It needs the rows that account has added.
+// accountForOverflows adds to the result the messages that length limits have dropped, or in a dry run would drop, in the restored queues
+// and in the queues to which they pass messages on. It must be called after account.
 func (r *restoration) accountForOverflows(ctx context.Context) error {
 	if r.AllowOverflow {
 		return nil
@@ -42,7 +42,7 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 			say("%s has dropped %d messages of the backup at its length limit", q.Name, n)
 		}
 	}
-	// Letters that are sent again after a refusal count as waiting.
+	// A refusal is a loss only if messages went unrouted. Dead letters that are retried after a refusal count as waiting.
 	unrouted := slices.ContainsFunc(r.out.Queues, func(q RestoredQueue) bool { return q.Unrouted > 0 })
 	for _, t := range r.out.Targets {
 		switch {
@@ -57,15 +57,15 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 	return nil
 }
 
-// overLimit is how many of a queue's dropped messages its length limit is to blame for. It subtracts those that have
-// expired, and those that had left the original queue by the end of the backup.
+// overLimit returns how many of a queue's dropped messages were dropped by its length limit. It subtracts those that have expired, and
+// those that had left the original queue by the end of the backup.
 func (a *attempt) overLimit(ctx context.Context, q *destination, rules admin.BackupQueue, dropped uint64) (uint64, error) {
 	if dropped == 0 || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || state.IsHoldingQueue(q.Name.Name) {
 		return 0, nil
 	}
 	stream, now := isStream(q.source.Type), a.cluster.now().Even
 	if was := q.source.MaxBytes; stream && was != nil && *was <= *rules.MaxBytes {
-		return 0, nil // the original was about to drop the same
+		return 0, nil // the original stream was about to drop the same messages
 	}
 	explained := q.source.Left
 	var found contents

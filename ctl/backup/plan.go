@@ -17,10 +17,11 @@ import (
 	"warren/metadata/state"
 )
 
-// lookTimeout is how long the plan waits for a queue to say whether it is empty. All others wait with it.
+// lookTimeout is how long the plan waits for a queue to report whether it is empty. It is short because the whole restore waits meanwhile.
 const lookTimeout = 10 * time.Second
 
-// plan finds out what is to be done. It changes nothing but the defaults of the configuration.
+// plan works out what the restore has to do, and warns the operator of obstacles. It changes nothing in the cluster, except that it removes
+// the defaults from the configuration.
 func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	if err := r.queues.list(ctx); err != nil {
 		return err
@@ -38,7 +39,7 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	}
 	r.noteMissing(sh)
 	r.selectQueues(sh)
-	if err := r.checkHome(); err != nil {
+	if err := r.checkServesClients(); err != nil {
 		return err
 	}
 	r.checkTypes()
@@ -58,7 +59,7 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	if err := r.filler.planResend(ctx); err != nil {
 		return err
 	}
-	if err := r.limits.foreseeLimits(ctx); err != nil {
+	if err := r.limits.predictLimits(ctx); err != nil {
 		return err
 	}
 	if err := r.limits.checkRoom(ctx); err != nil {
@@ -85,9 +86,9 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	return nil
 }
 
-// checkHome refuses a cluster that its clients have left for another site. It also refuses messages that an adoption would carry on to
-// the old cluster, whose queues and limits the restore cannot see.
-func (r *restoration) checkHome() error {
+// checkServesClients refuses a sealed cluster, whose clients have left for another site. It also refuses a virtual host whose messages an adoption
+// would pass on to the old cluster, because the restore cannot see that cluster's queues and limits.
+func (r *restoration) checkServesClients() error {
 	if seal := r.cluster.info.Seal; seal.Set() && seal.Role != state.SealFilling {
 		return admin.Errorf(admin.CodeRefused, "nothing was restored: this cluster is sealed, because %s. "+
 			"Restore into that cluster, or run warren standby unseal first", seal.Why())
@@ -144,7 +145,8 @@ func (r *restoration) selectQueues(sh *candidates) {
 	}
 }
 
-// checkTypes refuses to mix streams and queues: a stream's messages have their time where others have their expiry.
+// checkTypes refuses to restore a stream into a queue or the reverse, because a stream's messages store their timestamp in the field where
+// others store their expiry.
 func (r *restoration) checkTypes() {
 	for _, q := range r.queues.all {
 		if r.ResetExpiry && isStream(q.source.Type) {
@@ -157,7 +159,8 @@ func (r *restoration) checkTypes() {
 	}
 }
 
-// checkDefaultType names a setting of the old nodes without which applications cannot declare their queues again.
+// checkDefaultType warns if the backup's nodes had another default_queue_type, without which applications may fail to declare their queues
+// again.
 func (r *restoration) checkDefaultType() {
 	was := r.out.Backup.DefaultType
 	if was != "" && was != state.Classic.String() && was != r.cluster.info.DefaultType {
@@ -169,7 +172,7 @@ func (r *restoration) checkDefaultType() {
 
 func isStream(queueType string) bool { return queueType == state.Stream.String() }
 
-// checkEmpty applies IfNotEmpty to the queues that have messages of others than this restore.
+// checkEmpty applies IfNotEmpty to the queues that hold messages which are not from this restore.
 func (r *restoration) checkEmpty(ctx context.Context) error {
 	existing := filter(r.queues.active(), func(q *destination) bool { _, ok := r.queues.records[q.Name]; return ok })
 	err := r.queues.repeatRounds(ctx, existing, lookTimeout, func(ctx context.Context, q *destination) error {
@@ -219,13 +222,12 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 	return nil
 }
 
-// spare handles a queue that has messages and does not know the run, when a restore with replace is resumed. Those messages
-// may have been published since the first attempt. It reports whether they must not be purged: the queue is then appended
-// to, or fails.
+// spare is called when a restore with replace is resumed, for a queue that has messages and no record of this restore. Those messages may
+// have been published since the first attempt. spare reports whether they must not be purged; the queue is then appended to, or fails.
 func (r *restoration) spare(q *destination) bool {
 	renewed := q.id > r.run.Newest || r.queues.records[q.Name].LossEpoch > 0
 	switch {
-	case renewed && q.turn == 0: // else the messages may be those of another restore
+	case renewed && q.turn == 0: // with another turn, the messages may come from another restore
 		q.spared = true
 		r.note("%s is newer than the earlier attempt, or has lost its messages once, so --if-not-empty has no effect "+
 			"on it: it keeps its %d messages, and those of the backup go behind them", q.Name, q.occupied)
@@ -268,7 +270,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	if r.Queue != "" {
 		name := archive.Name{VHost: r.VHosts[0], Name: cmp.Or(r.ToQueue, r.Queue)}
 		if _, exists := r.queues.records[name]; exists && !r.out.Resumed {
-			return cmp.Or(r.objects.noteDifferences(nil, false), r.objects.noteGuards(ctx))
+			return cmp.Or(r.objects.noteDifferences(nil, false), r.objects.noteWiderRights(ctx))
 		}
 	}
 	all, lost, err := catalogOf(b)
@@ -321,7 +323,8 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	return err
 }
 
-// pauses says whether a queue gets the pause that it has in the backup. One that the restore neither creates nor fills stays as it is.
+// pauses reports whether a queue that is paused in the backup is to be paused, and tells the operator. A queue that the restore neither
+// creates nor fills stays as it is.
 func (r *restoration) pauses(name archive.Name) bool {
 	record, exists := r.queues.records[name]
 	pauses := !exists || record.ID > r.run.Newest || slices.ContainsFunc(r.queues.active(), func(q *destination) bool { return q.Name == name })
@@ -333,7 +336,7 @@ func (r *restoration) pauses(name archive.Name) bool {
 	return pauses
 }
 
-// checkTransient gives up the queues whose names belong to transient ones.
+// checkTransient gives up each queue whose name is used by a transient queue in the cluster.
 func (r *restoration) checkTransient(present []catalog.Object) {
 	transient := map[archive.Name]bool{}
 	for _, o := range present {
@@ -350,7 +353,7 @@ func (r *restoration) checkTransient(present []catalog.Object) {
 	}
 }
 
-// checkBound names the delayed exchanges that get messages and have no binding. objects are all that the cluster will have.
+// checkBound warns of delayed exchanges that get restored messages and have no binding. objects are all objects that the cluster will have.
 func (r *restoration) checkBound(objects []catalog.Object) {
 	bound := map[archive.Name]bool{}
 	for _, o := range objects {

@@ -12,7 +12,10 @@ import (
 	"warren/dataplane/queue"
 )
 
-// What a restore brings can move on to other queues, and push their messages over a limit. No backup has those.
+// overflowCure is the advice when the checks in this file hold something back.
+//
+// Restored messages can move on to other queues, as dead letters or through shovels, and push those queues' own messages over a length
+// limit. No backup has those messages, so the restore holds back the senders.
 
 const overflowCure = "raise that limit or consume those messages, and restore again with --if-not-empty skip; " +
 	"--allow-overflow accepts the loss"
@@ -29,8 +32,8 @@ func (c *limitCheck) checkReach(ctx context.Context) error {
 	return c.holdBackQueues(ctx)
 }
 
-// askForReach asks the cluster which queues with a length limit the messages of the origins can reach. It leaves out the
-// queues that will have nothing but messages of the backup.
+// askForReach asks the cluster which queues with a length limit can receive messages from the origins. It leaves out the queues that will
+// hold only messages of the backup.
 func (c *limitCheck) askForReach(
 	ctx context.Context, origins []catalog.Object,
 ) (defined admin.BackupDefined, err error) {
@@ -55,8 +58,8 @@ func (c *limitCheck) askForReach(
 
 func nameOf(q admin.BackupQueue) archive.Name { return archive.Name{VHost: q.VHost, Name: q.Name} }
 
-// holdBackFeeders leaves out the shovels, upstreams and other objects that publish by themselves, if they can reach a queue
-// with messages and a length limit. Nobody knows how much they will bring.
+// holdBackFeeders leaves out the shovels, upstreams and other objects that publish by themselves, if they can reach a queue with messages
+// and a length limit. It is unknown how many messages they would bring.
 func (c *limitCheck) holdBackFeeders(ctx context.Context) error {
 	feeders := slices.DeleteFunc(slices.Concat(c.objects.early, c.objects.late), func(o catalog.Object) bool {
 		return !catalog.Feeds(o)
@@ -97,8 +100,8 @@ func (q *destination) readableOf(n uint64) (readable uint64) {
 	return readable
 }
 
-// kept is the number of the last message that need not be sent again. It is 0 for a queue that has lost messages of an
-// earlier attempt, since the count has that filled anew.
+// kept returns the number of the last message that an earlier attempt has restored and that need not be sent again. It is 0 if the queue
+// has lost restored messages, because it will then be filled again from the start.
 func (q *destination) kept() uint64 {
 	if p := q.earlier; p.Begun && q.rewinds == 0 && p.Account.Total() >= q.readableOf(p.Number) {
 		return p.Number
@@ -106,10 +109,10 @@ func (q *destination) kept() uint64 {
 	return 0
 }
 
-// remaining is how many messages a queue has still to get.
+// remaining returns how many messages still have to be restored to the queue.
 func (q *destination) remaining() uint64 { return q.readable() - q.readableOf(q.kept()) }
 
-// outstanding is how many of the backup's messages have yet to move on, at most.
+// outstanding returns the most restored messages that the queue can still pass on to other queues.
 func (q *destination) outstanding() uint64 {
 	if a := q.earlier.Account; a.Holding {
 		return min(q.readable(), q.remaining()+a.Held+a.Waiting)
@@ -117,8 +120,8 @@ func (q *destination) outstanding() uint64 {
 	return q.remaining()
 }
 
-// holdBackQueues adds up, for each queue with messages and a length limit, what all restored queues can pass on to it. If
-// that does not fit, it holds the senders back.
+// holdBackQueues adds up, for each queue with messages and a length limit, how many messages all restored queues can pass on to it. If they
+// do not fit, it holds the senders back.
 func (c *limitCheck) holdBackQueues(ctx context.Context) error {
 	queues := filter(c.queues.active(), func(q *destination) bool { return q.outstanding() > 0 })
 	origins, byName := make([]catalog.Object, len(queues)), map[archive.Name]*destination{}
@@ -166,7 +169,8 @@ func (c *limitCheck) holdBackQueues(ctx context.Context) error {
 	return nil
 }
 
-// letters is how many of a queue's messages, at most, are dead already, expire or exceed its limit. They must have been read ahead.
+// letters returns an upper bound for the queue's messages that become dead letters: those that are dead already, can expire or exceed a
+// limit. readAhead must have been called.
 func (q *destination) letters(rules admin.BackupQueue) uint64 {
 	n := q.readable() - min(q.readable(), q.contents.timeless)
 	for _, b := range q.source.Blocks {
@@ -185,7 +189,8 @@ func (q *destination) letters(rules admin.BackupQueue) uint64 {
 	return n
 }
 
-// fits reports whether a queue has room for so many messages of each sender, which may arrive in several copies.
+// fits reports whether a queue has room for the given number of messages from each sender. copies says how often each message of a sender
+// arrives.
 func fits(to admin.BackupReached, senders map[*destination]uint64, copies map[*destination]int64) bool {
 	messages, bytes := int64(to.Messages), int64(to.Bytes)
 	for q, n := range senders {

@@ -10,7 +10,8 @@ import (
 
 // RehearseOptions say which backup Rehearse tries, and where.
 type RehearseOptions struct {
-	// Start is called with the backup that was chosen. It returns the way to a new cluster that serves nobody else.
+	// Start is called with the backup that was chosen. It starts a new cluster that nobody else uses, and returns the function that dials
+	// it.
 	Start func(context.Context, *archive.Backup) (Dial, error)
 	ID    string // empty: the newest
 	Meter

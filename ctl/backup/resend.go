@@ -7,14 +7,16 @@ import (
 	"warren/ctl/backup/catalog"
 )
 
-// A restore can be interrupted after messages have moved on. Nobody knows which queues have got them. So when a queue
-// turns out to have been emptied, all that was passed on in its virtual host is sent again: twice is better than never.
+// A restore can be interrupted after messages have moved on to other queues, and nothing records which queues received them. So when a
+// queue turns out to have lost messages, everything that was passed on in its virtual host is restored again, because a duplicate is better
+// than a loss.
 
-// shortfall is which messages a queue may have lost.
+// shortfall says which kind of messages a queue may have lost.
 type shortfall int
 
 const (
-	// transientMessages do not include the letters of a restore, which their targets keep on disk.
+	// transientMessages means that only transient messages may be lost. That excludes the dead letters of a restore, which their targets
+	// keep on disk.
 	transientMessages shortfall = iota + 1
 	anyMessages
 )
@@ -57,7 +59,7 @@ func (f *filler) planResend(ctx context.Context) error {
 	return nil
 }
 
-// resendPassedOn begins the queues anew whose messages may have gone to a queue that was emptied.
+// resendPassedOn rewinds the queues whose messages may have moved to a queue that has lost messages, so that they are filled again.
 func (f *filler) resendPassedOn() {
 	if len(f.emptied) == 0 {
 		return

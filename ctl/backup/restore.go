@@ -33,11 +33,11 @@ type RestoreOptions struct {
 	DryRun     bool
 	// AllowOverflow lets the restore push other messages over a length limit.
 	AllowOverflow bool
-	// ResetExpiry takes the expiry from the messages, so that only the time to live of their queue applies, from now on. It needs Queue.
+	// ResetExpiry removes the messages' expiry, so that only their queue's time to live applies, counted from now. It requires Queue.
 	ResetExpiry bool
-	// Sealed: the cluster has no clients during the restore. Unverified: a dry run does not read the messages to find damage.
+	// Sealed says that the cluster has no clients during the restore. Unverified makes a dry run skip reading the messages to find damage.
 	Sealed, Unverified bool
-	// ForwardAnyway lets messages move on although the restore is not whole.
+	// ForwardAnyway lets messages move on to other queues although the restore is incomplete.
 	ForwardAnyway bool
 	// Reread, if not nil, is asked for the records of a block that is damaged in the directory. It returns none if they are gone for good.
 	// It may be called from several goroutines.
@@ -49,8 +49,8 @@ type RestoreOptions struct {
 	Obstacle func(text string)
 	// Change, if not nil, is told what the restore changes for users and queues that the cluster has, before it does.
 	Change func(text string)
-	// Report, if not nil, gets the result while the cluster still has the record of the restore. So a caller that dies
-	// before it has shown the result is continued by the same call, and not begun anew.
+	// Report, if not nil, gets the result before the restore's record is cleared in the cluster. If the caller dies before it has shown the
+	// result, repeating the call therefore resumes the restore instead of beginning a new one.
 	Report func(*Restored)
 }
 
@@ -58,26 +58,27 @@ type RestoreOptions struct {
 type Restored struct {
 	Backup  *archive.Backup
 	Resumed bool
-	// Definitions is how many were created.
+	// Definitions is the number of definitions that were created.
 	Definitions int
 	Queues      []RestoredQueue
-	// Targets are the queues that have dropped messages, or may have, since restored ones were passed on.
+	// Targets are the queues that have, or may have, dropped messages since restored messages were passed on to them.
 	Targets []TargetDrops
 	// Notes are for the operator. Losses name what the backup, or the cluster, cannot give back.
 	Notes, Losses []string
-	// NotInBackup and Unrouted are those of the Losses that the backup never had, and that were passed on to no queue.
+	// NotInBackup and Unrouted are subsets of Losses: messages that the backup never had, and messages that were passed on but reached no
+	// queue.
 	NotInBackup, Unrouted []string
 	// Overflows say how many messages length limits have cost, or would. The restore is finished all the same.
 	Overflows []string
 	// NoRoom names the nodes whose disks are too small.
 	NoRoom []string
-	// TooFewCopies: some queues get their messages, but will refuse publishes.
+	// TooFewCopies is true if some queues get their messages, but have too few copies to accept publishes.
 	TooFewCopies bool
-	// Failures name the queues that are not finished: the same restore goes on with them.
+	// Failures name the queues that are not finished. Repeating the restore resumes them.
 	Failures []string
-	// Rival is the way on if another restore has taken some of those queues, so that a repeat does not go on with them.
+	// Rival is advice for the operator if another restore has taken over some of those queues, so that a repeat would not resume them.
 	Rival string
-	// Refused: the one queue that was asked for cannot be declared, and the cluster keeps no unfinished restore.
+	// Refused is true if the single queue that was requested cannot be declared. No unfinished restore is then left in the cluster.
 	Refused bool
 }
 
@@ -125,7 +126,7 @@ type restoration struct {
 	limits      *limitCheck
 	twinPlanner *twinPlanner
 	forwarder   *forwarder
-	endIsDue    bool // the restore is complete, and its record waits for Report
+	endIsDue    bool // the restore is complete, and its record is to be cleared after Report
 }
 
 func newRestoration(a *attempt) *restoration {
@@ -143,9 +144,8 @@ func newRestoration(a *attempt) *restoration {
 	return r
 }
 
-// Restore brings a backup back into a running cluster. It creates the definitions that the cluster lacks, and changes
-// the value of none that is there. After an error or a crash the same call goes on where this one was. Errors:
-// *SelectionError, *NotEmptyError, and others.
+// Restore brings a backup back into a running cluster. It creates the definitions that the cluster lacks, and changes none that exists.
+// After an error or a crash, repeating the call resumes the restore. Errors: *SelectionError, *NotEmptyError, and others.
 func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored, error) {
 	if err := o.Normalise(); err != nil {
 		return nil, err
@@ -208,8 +208,8 @@ func (r *restoration) perform(ctx context.Context, sh *candidates) (_ *Restored,
 	return &r.out, nil
 }
 
-// nothingToResume reports whether the restore is of one queue, and has found no queue to begin in. Its record then
-// holds nothing, and would stay for ever when the operator goes on with another name.
+// nothingToResume reports whether the restore is of a single queue that was never found or declared. Its record then protects nothing, and
+// would stay for ever if the operator retried with another name.
 func (r *restoration) nothingToResume() bool {
 	return r.Queue != "" && slices.ContainsFunc(r.queues.all, func(q *destination) bool {
 		return q.id == 0 && r.queues.current(q).ID == 0
@@ -236,7 +236,8 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.queues.list(ctx); err != nil {
 		return err
 	}
-	for _, q := range filter(r.queues.active(), func(*destination) bool { return r.rehearsal }) { // it has no survey
+	// a rehearsal skips the survey of limits, which would do this
+	for _, q := range filter(r.queues.active(), func(*destination) bool { return r.rehearsal }) {
 		if err := r.planSurplus(ctx, q, r.queues.current(q)); err != nil {
 			return err
 		}
@@ -245,7 +246,7 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		if err := r.settle(ctx); err != nil {
 			return err
 		}
-		if err := r.checkAlone(ctx); err != nil {
+		if err := r.checkNotTakenOver(ctx); err != nil {
 			return err
 		}
 		if err := r.defineLate(ctx); err != nil || r.forwarder.unfinished() {
@@ -264,7 +265,7 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		if !r.forwarder.unfinished() {
 			return r.finish(ctx, before)
 		}
-		if err := r.checkAlone(ctx); err != nil {
+		if err := r.checkNotTakenOver(ctx); err != nil {
 			return err
 		}
 		r.run.Counted = before
@@ -274,8 +275,8 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	}
 }
 
-// finish ends a restore whose queues are counted, unless an object that it has created has gone. The record then gets
-// counted back as its Counted, so that a repeat goes on as after any other failure.
+// finish ends a restore whose queues are counted. If an object that the restore created has vanished, it instead resets the record's
+// Counted to counted, so that a repeat resumes as after any other failure.
 func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
 	if r.forwarder.waits, err = r.objects.findGone(ctx); err != nil {
 		return err
@@ -304,7 +305,7 @@ func (r *restoration) settle(ctx context.Context) error {
 	}
 }
 
-// defineLate creates what publishes to the queues, except what has to wait for an unfinished restore.
+// defineLate creates the objects that publish to queues, such as shovels, except those that must wait because the restore is unfinished.
 func (r *restoration) defineLate(ctx context.Context) error {
 	failed := map[string]bool{} // by name alone: a shovel's address may lead to any virtual host
 	for _, q := range r.queues.all {
@@ -318,7 +319,7 @@ func (r *restoration) defineLate(ctx context.Context) error {
 		case slices.ContainsFunc(catalog.QueuesOf(o), func(name string) bool { return failed[name] }):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when its queues have their messages")
 			waiting = append(waiting, o)
-		case r.forwarder.waitsForGap(o): // the account names it
+		case r.forwarder.waitsForGap(o): // the result reports this already
 			waiting = append(waiting, o)
 		case r.forwarder.withholds(o):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when the restore is finished")
@@ -340,11 +341,12 @@ func (r *restoration) defineLate(ctx context.Context) error {
 // defineMode says what define does.
 type defineMode struct {
 	dryRun bool
-	// announce passes what will not work to Obstacle; count adds the outcome to the result.
+	// announce reports the objects that will not work to Obstacle. count adds the outcome to the result.
 	announce, count bool
 }
 
-// define creates objects. What the cluster refuses is left out and named: in an emergency the rest is wanted all the more.
+// define creates objects. An object that the cluster refuses is left out and reported, because in an emergency the operator needs the rest
+// all the more.
 func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode defineMode) error {
 	survey := mode.announce && mode.count && !r.rehearsal
 	if len(objects) == 0 && !survey {

@@ -12,7 +12,8 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// earlier are the blocks that the directory has of a queue, by the term in which they were last known to be right.
+// earlier holds a queue's blocks from earlier backups in the directory, which a new backup can reuse instead of copying their messages.
+// They are keyed by the queue's term in which they were last known to be valid.
 type earlier map[string][]archive.Block
 
 // loadEarlier finds the blocks that b may use again: for each queue those of its newest backup, and those of interrupted backups.
@@ -65,8 +66,8 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 	return err
 }
 
-// reuse gives a queue that was surveyed for the first time those of its earlier blocks that still hold its messages. A cluster that
-// was started from old disks gives the same epochs and positions again, so blocks of another term are first compared with the queue.
+// reuse runs after a queue's first survey, and adopts those of its earlier blocks that still hold its messages. A cluster that was started
+// from old disks assigns the same epochs and positions again, so blocks of another term are first compared with the queue.
 func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
 	if q.earlier == nil {
 		return nil
@@ -88,8 +89,8 @@ func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
 	return nil
 }
 
-// isUnfit reports whether a block lies in a file that is damaged or gone. All messages of such a file are copied again,
-// so that it is needed no longer than the older backups are.
+// isUnfit reports whether a block lies in a damaged or missing file. All messages of such a file are copied again, so that only older
+// backups depend on it.
 func (c *creation) isUnfit(b archive.Block) bool {
 	err := c.dir.Check(b, archive.TrustFor)
 	if err != nil {
@@ -98,7 +99,7 @@ func (c *creation) isUnfit(b archive.Block) bool {
 	return err != nil
 }
 
-// damageNotes names the files for which isUnfit held.
+// damageNotes returns a note for each file that isUnfit has rejected.
 func (c *creation) damageNotes() (notes []string) {
 	for _, err := range c.unfit.Range {
 		notes = append(notes, fmt.Sprintf("%v; its messages were copied again, and verify names any older backup that needs it", err))
@@ -107,8 +108,8 @@ func (c *creation) damageNotes() (notes []string) {
 	return notes
 }
 
-// unchanged returns the blocks whose messages the queue holds at the same positions. No sample can tell: two histories may both end with
-// the same message, such as a heartbeat.
+// unchanged returns the blocks whose messages the queue holds at the same positions. It compares digests of all messages, because a sample
+// proves nothing: two histories may end with the same message, such as a heartbeat.
 func (c *creation) unchanged(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (same []archive.Block, _ error) {
 	var buffer []byte
 	for len(blocks) > 0 {
@@ -146,7 +147,7 @@ func (c *creation) digests(ctx context.Context, q *source, blocks []archive.Bloc
 	switch {
 	case err == nil && len(sums) != len(blocks):
 		err = errAnswer
-	case err == nil && throttled && !c.following: // a backup's limit also spares the disks; a follower's is for the line
+	case err == nil && throttled && !c.following: // a backup's rate limit also protects the nodes' disks, but a standby's only the network
 		err = c.meter.throttle(ctx, size)
 	}
 	return sums, err

@@ -11,10 +11,11 @@ import (
 	"warren/metadata/state"
 )
 
-// Who can log in after a restore, and what the user that a new cluster begins with may do.
+// This file tells the operator how a restore changes access rights, and removes the rights of the default user guest where the backup does
+// not have them.
 
-// planRights names the rights that the restore changes, before it does: a repeat would find nothing to name. all are the
-// objects of the backup.
+// planRights reports the rights that the restore will change. It does so beforehand, because a repeated restore would find no difference to
+// report. all are the objects of the backup.
 func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	b, own := s.out.Backup, s.cluster.info
 	related := b.Cluster == own.ID || slices.Contains(own.Predecessors, b.Cluster)
@@ -34,7 +35,7 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	if s.revokes && !s.rehearsal {
 		s.tell("guest has no permissions in vhost '/' in the backup, so it loses those that this cluster began with")
 	}
-	// In the backup's own cluster, somebody has added guest since the backup.
+	// Keep guest in the backup's own cluster, where somebody must have added that user since the backup.
 	s.deletesGuest = whole && b.Cluster != own.ID && catalog.KeepsDefaultUser(s.wanted, present) && catalog.HasDefaultAdministrator(present)
 	switch {
 	case s.rehearsal:
@@ -53,8 +54,9 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	}
 }
 
-// noteGuards is planRights for a restore into one queue that exists, which creates nothing.
-func (s *objectSet) noteGuards(ctx context.Context) error {
+// noteWiderRights replaces planRights in a restore into one existing queue, which creates no objects. It warns if the queue is the buffer of a
+// shovel or link, and users have wider rights than in the backup.
+func (s *objectSet) noteWiderRights(ctx context.Context) error {
 	if !state.IsBuffer(s.Queue) || s.rehearsal {
 		return nil
 	}
@@ -71,7 +73,8 @@ func (s *objectSet) noteGuards(ctx context.Context) error {
 	return err
 }
 
-// leaveOutSuperseded keeps the restore from widening what a shovel or link passes on.
+// leaveOutSuperseded leaves out the backup's bindings of a shovel's or link's queue that has other bindings in the cluster. Restoring them
+// would widen what the shovel or link passes on.
 func (s *objectSet) leaveOutSuperseded(present []catalog.Object) {
 	superseded := catalog.Superseded(s.wanted, present, s.out.Resumed)
 	for _, o := range superseded {
@@ -80,7 +83,7 @@ func (s *objectSet) leaveOutSuperseded(present []catalog.Object) {
 	s.wanted = catalog.Without(slices.Clone(s.wanted), superseded)
 }
 
-// revoke takes away the default user or permission that the backup does not have. It comes before the first message.
+// revoke removes the default user or permission that the backup does not have. It runs before the first message is restored.
 func (s *objectSet) revoke(ctx context.Context) error {
 	if s.deletesGuest {
 		return s.deleteGuest(ctx)

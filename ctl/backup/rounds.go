@@ -13,14 +13,15 @@ import (
 	"warren/metadata/state"
 )
 
-// A restore works in rounds. A queue that fails or waits is put off to the next round, so it holds up no other.
+// A restore works on its queues in rounds. A queue that fails or has to wait is retried in the next round, so that it does not delay the
+// others.
 
 const (
 	// waitTimeout is how long a queue may wait for an alarm, a synchronisation or a slow disk without taking a message.
 	waitTimeout = 10 * time.Minute
 	// minAttempts is how often a queue is tried before it is given up, however long the rounds take.
 	minAttempts = 4
-	// rivalCure is the way on when two restores have shared the queues between them.
+	// rivalCure is the advice when two concurrent restores have each taken some of the queues.
 	rivalCure = "if neither of the two ends with status 0, run a single one with --if-not-empty replace"
 )
 
@@ -41,41 +42,41 @@ var (
 	errDown = errors.New("the queue is down")
 )
 
-// waitingError is a queue's reason for taking nothing at present.
+// waitingError is the reason why a queue cannot accept messages at present.
 type waitingError string
 
 func (e waitingError) Error() string { return string(e) }
 
-// stall is a time in which a queue has made no progress.
+// stall describes a period in which a queue has made no progress.
 type stall struct {
 	since    time.Time
 	attempts int
-	// needsMirrors: the queue takes nothing until a mirror that is behind has been synchronised.
+	// needsMirrors is true if the queue accepts nothing until a mirror that is behind has been synchronised.
 	needsMirrors bool
 }
 
-// destination is a queue while it is restored. One goroutine at a time works on it.
+// destination is the state of one queue while it is restored. One goroutine at a time works on it.
 type destination struct {
 	archive.Name
 	source *archive.Queue
-	id     uint64 // in the cluster; 0 until it is found
+	id     uint64 // the queue's ID in the cluster; 0 until it is found
 
-	occupied uint64            // messages of others that it had
-	bytes    int64             // of their bodies
-	earlier  snapshot.Progress // of an earlier attempt, if that has begun here
-	turn     uint64            // its snapshot.Progress.Turn at that time
-	excess   uint64            // of the backup's messages, which its rules are known to drop
-	exempt   bool              // it keeps them all, although they exceed its length limit
-	rules    admin.BackupQueue // its limits once the definitions are restored
-	contents *contents         // nil until its messages in the backup are read ahead
-	unknown  bool              // it did not say whether it has any
+	occupied uint64            // how many messages the queue held that are not from this restore
+	bytes    int64             // the size of their bodies
+	earlier  snapshot.Progress // the progress of an earlier attempt, if one has begun in this queue
+	turn     uint64            // the queue's snapshot.Progress.Turn when the plan looked at it
+	excess   uint64            // how many of the backup's messages the queue's limits are known to drop
+	exempt   bool              // the queue keeps all restored messages, even beyond its length limit
+	rules    admin.BackupQueue // the queue's limits once the definitions are restored
+	contents *contents         // nil until readAhead has read the backup's messages
+	unknown  bool              // the queue did not report whether it has messages
 	spared   bool              // its messages came after the first attempt, so replace does not purge them
-	skipped  bool              // it is left as it is
-	refusal  string            // why, unless the operator has asked for it
+	skipped  bool              // the restore leaves the queue unchanged
+	refusal  string            // why it is skipped; empty if the operator asked for that
 
 	claimed, filled bool
-	number          uint64        // of the last message that it has taken
-	checked         int           // blocks that were read
+	number          uint64        // the number of the last restored message that the queue has accepted
+	checked         int           // how many blocks have been read
 	damaged         map[int]error // by block
 	account         snapshot.Account
 	newest          uint64 // the position of its newest restored message at the last count
@@ -103,7 +104,7 @@ type queueSet struct {
 	run *run
 	all []*destination
 
-	listing sync.Mutex // is held by the one goroutine that lists within a round
+	listing sync.Mutex // held by the one goroutine that lists the queues within a round
 	mu      sync.Mutex // guards the rest within a round
 	listed  time.Time
 	records map[archive.Name]admin.BackupQueue
@@ -118,7 +119,7 @@ func (s *queueSet) unfilled() []*destination {
 	return filter(s.active(), func(q *destination) bool { return !q.filled })
 }
 
-// work is done on a queue, and may be repeated.
+// work is one step of a restore on one queue. It may be repeated.
 type work func(context.Context, *destination) error
 
 // round does work once on each queue, and returns those that are to be tried again. A queue is given up when its error is
@@ -134,16 +135,16 @@ func (s *queueSet) round(
 		case err == nil:
 			q.stall = stall{}
 		default:
-			s.putOff(ctx, q, limit, err)
+			s.retryLater(ctx, q, limit, err)
 		}
 		return nil
 	})
 	return filter(queues, func(q *destination) bool { return q.failure == nil && q.stall.attempts > 0 }), err
 }
 
-// putOff handles a queue's failure in a round. The queue is given up if the error is final, or if it has made no progress
-// for limit and in minAttempts. A queue that waits, as for an alarm, mostly gets waitTimeout instead.
-func (s *queueSet) putOff(ctx context.Context, q *destination, limit time.Duration, err error) {
+// retryLater handles a queue's failure in a round. The queue is given up if the error is permanent, or if it has made no progress for limit and
+// in minAttempts attempts. For most reasons to wait, such as an alarm, waitTimeout replaces limit.
+func (s *queueSet) retryLater(ctx context.Context, q *destination, limit time.Duration, err error) {
 	q.stall.attempts++
 	if q.stall.since.IsZero() {
 		q.stall.since = time.Now()
@@ -233,7 +234,7 @@ func (s *queueSet) relist(ctx context.Context) {
 	stale := time.Since(s.listed) >= time.Second
 	s.mu.Unlock()
 	if stale {
-		_ = s.list(ctx) // the queue's own error says more
+		_ = s.list(ctx) // the queue's own error is reported instead
 	}
 }
 
@@ -278,7 +279,7 @@ func (s *queueSet) ask(
 	}
 }
 
-// step is ask for a queue that has begun the restore. It notes how far the queue is.
+// step calls ask for a queue that has begun the restore, and records the queue's progress.
 func (s *queueSet) step(
 	ctx context.Context, q *destination, request snapshot.RestoreRequest,
 ) (snapshot.Progress, error) {

@@ -16,15 +16,16 @@ import (
 	"warren/metadata/parameter"
 )
 
-// runRecord is the global parameter of an unfinished restore. While it exists, the same command has the same backup and
-// the same run, by which the queues recognise the messages that they have.
+// runRecord is the global parameter that records an unfinished restore. A run is one restore across all its attempts. While the record
+// exists, a repeat of the command uses the same backup and the same Run, a random ID by which the queues recognise the messages that they
+// have already.
 type runRecord struct {
 	Backup string `json:"backup"`
 	Run    uint64 `json:"run,string"`
-	// Selection tells whose record it is after the backup has been pruned.
+	// Selection is a digest of the selected virtual hosts and queue. It identifies the record even after its backup has been pruned.
 	Selection string `json:"selection,omitempty"`
-	// Counted is not 0 once all queues were found whole, and may have forgotten the run. It is the highest of their IDs: a
-	// queue with a higher one was declared later.
+	// Counted is set once all queues were found complete, after which they may forget the run. It is the highest of their IDs, so a queue
+	// with a higher ID was declared later.
 	Counted uint64 `json:"counted,string,omitempty"`
 	// Newest is the highest ID of the queues that the cluster had before the first attempt.
 	Newest uint64 `json:"newest,string,omitempty"`
@@ -38,7 +39,7 @@ type run struct {
 	runRecord
 	// superseded are the names of the records of the same selection from other backups.
 	superseded []string
-	// earlier are those records and the run's own, as they were found. others are the records of other selections.
+	// earlier are the superseded records and the run's own, as they were found. others are the records of other selections.
 	earlier, others       []parameter.Restore
 	holds, keeps, targets map[string]*parameter.Hold
 }
@@ -65,7 +66,8 @@ func (s *Selection) recordName(b *archive.Backup) string {
 	return admin.RestoreParameters + digest(b.Cluster+" "+b.ID+" "+s.text())
 }
 
-// find chooses the backup: that of an unfinished restore of the same selection, unless --id names another.
+// find chooses the backup to restore. If a restore of the same selection is unfinished, it resumes that one, unless --id names another
+// backup.
 func (r *run) find(ctx context.Context, sh *candidates) error {
 	all, err := r.cluster.globals(ctx)
 	if err != nil {
@@ -100,8 +102,8 @@ func (r *run) find(ctx context.Context, sh *candidates) error {
 	return nil
 }
 
-// checkSurpassed has the operator choose if an earlier backup is ahead of the newest. Each may have messages that the
-// other lacks.
+// checkSurpassed makes the operator choose a backup if an earlier one is further in a queue's history than the newest. Each may have
+// messages that the other lacks.
 func (r *run) checkSurpassed(sh *candidates) error {
 	s := r.dir.Surpassing(r.out.Backup, r.includes)
 	switch {
@@ -127,8 +129,8 @@ func (r *run) otherRuns(ctx context.Context) (runs []uint64, _ error) {
 	return runs, err
 }
 
-// checkAlone fails if queues have forgotten the run because another tool has ended it. They cannot be counted then.
-func (r *restoration) checkAlone(ctx context.Context) error {
+// checkNotTakenOver fails if queues have forgotten the run because another tool has ended it. They cannot be counted then.
+func (r *restoration) checkNotTakenOver(ctx context.Context) error {
 	if !slices.ContainsFunc(r.queues.all, func(q *destination) bool {
 		return errors.Is(q.failure, errForgotten) || errors.Is(q.failure, errOvertaken)
 	}) {
@@ -148,8 +150,8 @@ func (r *restoration) checkAlone(ctx context.Context) error {
 		"cannot count them; see that one's report; "+rivalCure)
 }
 
-// consider sorts in the record of an unfinished restore. A record of another selection is only noted. One of this selection
-// is resumed, or is given up if --id names another backup. It fails if the backup to resume cannot be read.
+// consider classifies the record of an unfinished restore. A record of another selection is only noted. A record of this selection is
+// resumed, or is given up if --id names another backup. consider fails if the backup to resume cannot be read.
 func (r *run) consider(p info.Parameter) error {
 	var record runRecord
 	if err := json.Unmarshal([]byte(p.Value), &record); err != nil {
@@ -157,7 +159,7 @@ func (r *run) consider(p info.Parameter) error {
 	}
 	b, _, err := r.dir.Load(record.Backup)
 	here := err == nil && r.recordName(b) == p.Name
-	found, _ := parameter.ParseRestore(p.Name, string(p.Value)) // one that the nodes cannot read holds nothing
+	found, _ := parameter.ParseRestore(p.Name, string(p.Value)) // a record that the nodes cannot parse has no holds
 	if !here && record.Selection != r.Selection {
 		r.others = append(r.others, found)
 		return nil
@@ -215,7 +217,7 @@ func (r *restoration) conclude(ctx context.Context) error {
 			return fmt.Errorf("record where the cluster's contents are from: %w", err)
 		}
 	}
-	// A repeat takes Counted for a success, so after a loss it has to look at the queues anew.
+	// A repeat treats Counted as success, so it stays unset after a loss, and the repeat examines the queues again.
 	if counted {
 		for _, q := range r.queues.all {
 			r.run.Counted = max(r.run.Counted, q.id)

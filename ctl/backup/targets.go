@@ -93,7 +93,7 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.judgeDisks(defined.Disks)
+	w.checkDisks(defined.Disks)
 	// To keep only the newest messages is the purpose of a history.
 	w.reached = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool {
 		return state.IsHistoryQueue(q.Name)

@@ -66,7 +66,7 @@ func (k *twinPlanner) planSites() error {
 			k.tell("%s is in the cluster already, and takes over its queue %q", subject, buffer)
 		case !t.Orphans() || k.out.Backup.Cluster == own.ID:
 			continue
-		case (renames || !k.hasOwnSite(t)) && !k.run.owes(t.Object):
+		case (renames || !k.hasOwnSite(t)) && !k.run.mustStillCreate(t.Object):
 			k.lose("%s is in the cluster already, and does not use its queues at other brokers, "+
 				"which are named after %q; %s", subject, t.Saved.Site, twinCure)
 			continue
@@ -102,7 +102,7 @@ func (k *twinPlanner) planPositions() error {
 // takesPosition reports whether a twin is to be set again with its stream position from the backup. If the twin needs that
 // position and cannot take it, takesPosition refuses the stream or reports a loss.
 func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
-	if k.run.owes(t.Object) {
+	if k.run.mustStillCreate(t.Object) {
 		return true
 	}
 	vhost, name, local, ok := t.Stream()

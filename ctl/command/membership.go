@@ -24,7 +24,7 @@ func membershipCommands() []command {
 // stoppedState is the State of a node whose application is stopped.
 const stoppedState = "stopped"
 
-// requireStopped refuses a command of a node whose application runs, before the banner, as RabbitMQ's tools do.
+// requireStopped fails unless the node was stopped with stop_app. As in RabbitMQ's tools, it runs before the command's banner is printed.
 func requireStopped(ctx context.Context, c *call) error {
 	node, err := c.client(ctx)
 	if err != nil {
@@ -41,12 +41,13 @@ func requireStopped(ctx context.Context, c *call) error {
 	return nil
 }
 
-// awaitStatus asks the node anew until its status fits: the connection that asked for the change ends with it.
+// awaitStatus polls the node until its status satisfies fits. It reconnects each time, because stop_app and start_app close the node's
+// connections.
 func awaitStatus(ctx context.Context, c *call, fits func(admin.NodeStatus) bool) error {
 	return waitFor(ctx, func() (bool, error) {
 		node, err := c.env.Dial(ctx, c.target())
 		if err != nil {
-			return false, nil // its listener is closed for a moment
+			return false, nil // the node's listener is briefly closed
 		}
 		defer node.Close()
 		status, err := admin.Status.Ask(ctx, node, admin.None{})
@@ -122,12 +123,12 @@ func resetCommand(force bool) command {
 	return cmd
 }
 
-// badNodeType is what is said of a type that is neither of the two.
+// badNodeType returns the error for a node type other than disc or ram.
 func badNodeType() error {
 	return &usageError{status: exitDataErr, text: "Bad argument: The node type must be either disc or ram."}
 }
 
-// noRAM is said to whoever asks for a RAM node. RabbitMQ's keep their messages on disk, too, so scripts lose nothing.
+// noRAM is the message for a request for a RAM node. RabbitMQ's RAM nodes also keep their messages on disk, so scripts lose nothing.
 const noRAM = "The node type has no effect: every node keeps the metadata on its disk"
 
 func joinClusterCommand() command {
@@ -207,7 +208,7 @@ func forgetNodeCommand() command {
 			if err != nil {
 				return err
 			}
-			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.Named{Name: target}) // ForgetNode reports what is wrong
+			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.Named{Name: target}) // only for warnings; ForgetNode reports any error
 			cost, _ := admin.Forecast.Ask(ctx, node, admin.Plan{Remove: []string{target}})
 			err = admin.ForgetNode.Do(ctx, node, admin.Removal{Name: target, Force: c.set["force"]})
 			switch admin.CodeOf(err) {
@@ -227,7 +228,8 @@ func forgetNodeCommand() command {
 	}
 }
 
-// requireOffline refuses what RabbitMQ does to the files of a node that does not run: here "warren recover" does that.
+// requireOffline always refuses forget_cluster_node --offline, with which RabbitMQ edits the files of a node that is not running. Warren
+// has "warren recover" for that.
 func requireOffline(ctx context.Context, c *call) error {
 	node, err := c.client(ctx)
 	if err == nil {

@@ -8,7 +8,7 @@ import (
 	"warren/ctl/admin/format"
 )
 
-// poolPairs are the pools for the document of memory_breakdown.
+// poolPairs returns the node's memory pools for messages, with their use and limits, for the JSON output of memory_breakdown.
 func poolPairs(plan admin.MemoryPlan, percent func(bytes uint64) float64) (pairs format.Map) {
 	for _, p := range plan.Pools {
 		pairs = append(pairs, format.Pair{Name: p.Name, Value: map[string]any{
@@ -19,7 +19,7 @@ func poolPairs(plan admin.MemoryPlan, percent func(bytes uint64) float64) (pairs
 	return pairs
 }
 
-// poolText is the same for people. plan may be nil.
+// poolText describes the memory pools as text, for memory_breakdown. plan may be nil.
 func poolText(plan *admin.MemoryPlan, unit string) string {
 	if plan == nil {
 		return ""

@@ -17,7 +17,8 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
-// "warren messages": its command lines. The verbs are in messages_search.go, messages_tasks.go and messages_import.go.
+// This file defines the subcommands of "warren messages" and their flags. They are implemented in messages_search.go, messages_tasks.go and
+// messages_import.go.
 
 // messagesCall is one run of a subcommand.
 type messagesCall struct {
@@ -26,10 +27,10 @@ type messagesCall struct {
 	queue      string
 	conditions selection.Selection
 	cluster    *redialingNode
-	moreAsText int // see selection.Found
+	moreAsText int // further messages that --text would match, but --body does not; see selection.Found
 }
 
-// conditionFlags are the conditions of a selection, by their names in the HTTP API.
+// conditionFlags lists the flags that select messages, as pairs of the name in the HTTP API and the help text.
 var conditionFlags = [][2]string{
 	{"id", "the message with this `ID`; may be repeated"},
 	{"message_id", "those whose message_id is `TEXT`"},
@@ -159,7 +160,7 @@ func (c *messagesCall) failure(err error) error {
 	return c.describe(err)
 }
 
-// lostNodeError is the failure of a request that has had no answer, and may have been carried out.
+// lostNodeError reports a request that got no answer. The node may still have carried it out.
 type lostNodeError struct{ error }
 
 // Error implements error.
@@ -167,13 +168,15 @@ func (e *lostNodeError) Error() string {
 	return "the node has stopped answering (" + e.error.Error() + ")"
 }
 
-// redialAfter is well below the time after which a node closes an idle connection.
+// redialAfter is the idle time after which a connection is replaced. It is well below the time after which a node closes an idle
+// connection.
 const redialAfter = 30 * time.Second
 
-// answerLimit is when a node counts as lost. One that runs has given up waiting for a queue before that.
+// answerLimit is how long a request waits before the node counts as lost. A working node answers sooner, even if it has to give up waiting
+// for a queue.
 const answerLimit = 150 * time.Second
 
-// redialingNode connects anew after a pause, such as a pager makes, and after a failed request.
+// redialingNode is a connection that reconnects after a failed request, or after a long pause such as a pager causes.
 type redialingNode struct {
 	dial backup.Dial
 	conn backup.Connection

@@ -21,24 +21,26 @@ import (
 )
 
 const (
+	// importedAtOnce is the largest number of messages in a batch.
 	importedAtOnce = 4096
 	overflowAdvice = "Make room, raise the queue's limit, or accept the loss with --allow-overflow."
 )
 
-// escapedSize is how many bytes JSON takes for one at most.
+// escapedSize is the most bytes that JSON needs to encode one byte (\u00XX).
 const escapedSize = 6
 
 var errImportsStandardInput = &cliUsageError{"messages import reads standard input: warren messages import QUEUE < FILE"}
 
-// importer publishes checked lines, a batch at a time.
+// importer implements "warren messages import": it publishes the lines of an export into a queue, in batches. It tracks the room left below
+// the queue's length limit, so that the import does not push older messages out.
 type importer struct {
 	*messagesCall
 	maxSize  int64
-	room     *selection.Room // as last measured, less what was sent since
+	room     *selection.Room // room as last measured, minus what was sent since
 	patience selection.Patience
 
 	batch    []selection.Content
-	lines    []int // of batch
+	lines    []int // input line number of each message in batch
 	bytes    int
 	imported int
 	total    int
@@ -51,7 +53,7 @@ func (c *messagesCall) importLines(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	first, second, done, err := twice(c.env.Stdin)
+	first, second, done, err := readTwice(c.env.Stdin)
 	if err != nil {
 		return err
 	}
@@ -92,7 +94,8 @@ func (c *messagesCall) importOf(batch []selection.Content) selection.Import {
 	return selection.Import{VHost: c.vhost, Queue: c.queue, Messages: batch, AllowOverflow: c.cc.Bool("allow-overflow")}
 }
 
-// check counts the messages. It refuses faulty lines, and more than the queue has room for unless consumers can make that.
+// check validates the input and counts its messages. It fails if they exceed the queue's room, unless consumers are draining the queue or
+// the queue refuses the surplus itself.
 func (im *importer) check(ctx context.Context, in io.Reader, room *selection.Room) (total int, _ error) {
 	surplus := 0
 	err := im.each(ctx, in, func(_ int, m selection.Content) error {
@@ -112,6 +115,7 @@ func (im *importer) check(ctx context.Context, in io.Reader, room *selection.Roo
 	return total, nil
 }
 
+// costOfMore says what messages beyond the queue's room would do, as the end of a sentence.
 func costOfMore(room *selection.Room) string {
 	if room.Beyond != "" {
 		return "cause a loss: " + format.Escape(room.Beyond)
@@ -119,9 +123,9 @@ func costOfMore(room *selection.Room) string {
 	return "push its oldest ones out"
 }
 
-// takeRoom waits while consumers make room for the message of a line.
+// takeRoom reserves room in the queue for the message of a line. If the queue is full, it waits for as long as consumers make room.
 func (im *importer) takeRoom(ctx context.Context, line int, size int64) error {
-	// A queue that refuses names the lines itself.
+	// A queue that refuses publishes when full needs no reservation: its answer identifies the refused lines.
 	take := func() bool { return im.room.Take(size) || im.room.Refuses }
 	if im.patience.Pause(im.room, size, time.Now()) == 0 && take() {
 		return nil
@@ -149,8 +153,8 @@ func (im *importer) takeRoom(ctx context.Context, line int, size int64) error {
 		im.total-im.imported, costOfMore(im.room), known, overflowAdvice)
 }
 
-// twice returns two readers of the same input. What comes through a pipe is kept in a file that has no name.
-func twice(in io.Reader) (first, second io.Reader, done func(), _ error) {
+// readTwice returns two readers of the same input. Input from a pipe is spooled to an unlinked temporary file while the first reader is read.
+func readTwice(in io.Reader) (first, second io.Reader, done func(), _ error) {
 	const whole = 1 << 62
 	if f, isFile := in.(*os.File); isFile {
 		info, err := f.Stat()
@@ -171,7 +175,7 @@ func twice(in io.Reader) (first, second io.Reader, done func(), _ error) {
 	return io.TeeReader(in, spool), io.NewSectionReader(spool, 0, whole), func() { _ = spool.Close() }, os.Remove(spool.Name())
 }
 
-// each checks the lines that are not empty, and hands their messages on.
+// each parses and validates the non-empty lines, and calls take with each message.
 func (im *importer) each(ctx context.Context, in io.Reader, take func(line int, m selection.Content) error) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(make([]byte, 1<<20), escapedSize*int(im.maxSize+selection.StepBytes))
@@ -197,6 +201,7 @@ func (im *importer) each(ctx context.Context, in io.Reader, take func(line int, 
 	return nil
 }
 
+// flush publishes the batch, and retries while publishers are blocked. Its errors say which lines the queue has.
 func (im *importer) flush(ctx context.Context) error {
 	if len(im.batch) == 0 {
 		return nil
@@ -250,7 +255,7 @@ func lineRange(first, last int) string {
 	return fmt.Sprintf("%d-%d", first, last)
 }
 
-// send sends the batch. A large message is alone in it, and goes in pieces.
+// send sends the batch once. A large message is alone in its batch, and is uploaded in pieces.
 func (im *importer) send(ctx context.Context) (answer selection.Imported, err error) {
 	r, m := im.importOf(im.batch), im.batch[0]
 	if len(m.Body) <= admin.BodyPiece {

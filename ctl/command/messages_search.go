@@ -21,10 +21,11 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
-// listedBytes is how much of each body a list shows.
+// listedBytes is how many bytes of each body "warren messages list" shows.
 const listedBytes = 60
 
-// search shows its progress while each is not writing. It fails in the end if a named message was not found.
+// search scans the queue for the selected messages, and calls each with the result of every step. It shows a progress bar between those
+// calls. It fails at the end if a message named with --id was not found.
 func (c *messagesCall) search(ctx context.Context, s selection.Search, each func(*selection.Found) error) error {
 	s.VHost, s.Queue, s.Select = c.vhost, c.queue, c.conditions
 	progress, began, examined := c.progress(), time.Now(), 0
@@ -59,7 +60,7 @@ func timedBar(done, total int, began time.Time) string {
 	return bar("messages", uint64(done), uint64(total), rate, time.Duration(float64(total-done)/max(rate, 1)*float64(time.Second)))
 }
 
-// aligned is a table for people. Its cells stay text, and an empty one is a dash.
+// aligned is a table with aligned columns for human readers. Control characters in cells are escaped, and an empty cell shows a dash.
 type aligned struct{ *tabwriter.Writer }
 
 func newAligned(w io.Writer) aligned { return aligned{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)} }
@@ -72,7 +73,7 @@ func (t aligned) row(cells ...any) {
 	print(t, strings.Join(texts, "\t")+"\n")
 }
 
-// ageText has the form that --older-than takes.
+// ageText formats an age in the syntax of --older-than. atLeast marks it as a lower bound.
 func ageText(seconds int64, atLeast bool) string {
 	const minute, hour, day = 60, 3600, 86400
 	switch {
@@ -86,7 +87,7 @@ func ageText(seconds int64, atLeast bool) string {
 	return (time.Duration(seconds) * time.Second).String()
 }
 
-// writeJSON writes a line, and escapes the control characters that JSON allows.
+// writeJSON writes v as one line of JSON. It also escapes the control characters that JSON would allow unescaped.
 func writeJSON(w io.Writer, v any) error {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -97,7 +98,7 @@ func writeJSON(w io.Writer, v any) error {
 		if format.IsControl(r) {
 			print(out, fmt.Sprintf(`\u%04x`, r))
 		} else {
-			_, _ = out.WriteRune(r) // Flush reports it
+			_, _ = out.WriteRune(r) // Flush reports the error
 		}
 	}
 	print(out, "\n")
@@ -142,7 +143,7 @@ func (c *messagesCall) count(ctx context.Context) error {
 	return table.Flush()
 }
 
-// eachShown prints the selected messages: as a JSON array, or with plain.
+// eachShown prints the selected messages with bodies cut to truncate bytes: as a JSON array, or by calling plain for each.
 func (c *messagesCall) eachShown(ctx context.Context, truncate int, plain func(t aligned, m *messagefile.Shown, first bool)) error {
 	out, shown, asJSON := bufio.NewWriter(c.env.Stdout), 0, c.format == format.FormatJSON
 	table := newAligned(out)
@@ -222,14 +223,14 @@ func (c *messagesCall) show(ctx context.Context) error {
 // fields adds a row for each property, and for each header.
 func (t aligned) fields(prefix string, object []byte) {
 	var all map[string]json.RawMessage
-	_ = json.Unmarshal(object, &all) // what is no object has no fields
+	_ = json.Unmarshal(object, &all) // anything but an object gives no rows
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if prefix+name == "headers" {
 			t.fields("header ", all[name])
 			continue
 		}
 		text := string(all[name])
-		_ = json.Unmarshal(all[name], &text) // what is no string stays JSON
+		_ = json.Unmarshal(all[name], &text) // anything but a string is shown as JSON
 		t.row(prefix+name, text)
 	}
 }

@@ -16,7 +16,8 @@ import (
 
 const (
 	taskPoll = 250 * time.Millisecond
-	// taskCallTimeout is after how long the node of a task counts as lost.
+	// taskCallTimeout is how long a request about a task waits before the node counts as lost. A task is a move or deletion of messages
+	// that runs on a node, and that "warren messages" starts and then polls.
 	taskCallTimeout = 30 * time.Second
 	cancelTimeout   = 5 * time.Second
 	// signalGrace is how long a cancellation may go on after a second signal. timeout(1) sends two at once.
@@ -27,19 +28,21 @@ func (c *messagesCall) move(ctx context.Context) error {
 	if c.cc.Bool("back") == c.cc.IsSet("to") {
 		return &cliUsageError{"messages move needs either --to QUEUE or --back"}
 	}
-	return c.carryOut(ctx, &selection.Destination{To: c.cc.String("to")})
+	return c.runTask(ctx, &selection.Destination{To: c.cc.String("to")})
 }
 
-// delete needs a condition, since a script's list of ids may turn out to be empty.
+// delete implements "warren messages delete". It requires a condition, because a script's list of ids may turn out empty, and would then
+// select every message.
 func (c *messagesCall) delete(ctx context.Context) error {
 	if !c.hasCondition() {
 		return &cliUsageError{"messages delete needs a condition, such as --id ID; rabbitmqctl purge_queue deletes all messages"}
 	}
-	return c.carryOut(ctx, nil)
+	return c.runTask(ctx, nil)
 }
 
-// carryOut starts a task and follows it. An interrupt cancels it, and waits for its numbers.
-func (c *messagesCall) carryOut(ctx context.Context, dest *selection.Destination) error {
+// runTask starts a task that moves the selected messages to dest, or deletes them if dest is nil, and polls it until it ends. An interrupt
+// cancels the task, and the command still waits for its final counts.
+func (c *messagesCall) runTask(ctx context.Context, dest *selection.Destination) error {
 	o := selection.Order{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Destination: dest, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
 	if c.cc.IsSet("rate") && o.Rate < 1 {
 		return &cliUsageError{"--rate must be 1 or more messages a second"}
@@ -81,7 +84,8 @@ func (c *messagesCall) carryOut(ctx context.Context, dest *selection.Destination
 	return c.sayOutcome(ctx, &t)
 }
 
-// outlastSignal gives a context that does not end with ctx, but soon after a second signal.
+// outlastSignal returns a context that survives the first signal, which ends ctx, so that the task can still be cancelled. It ends soon
+// after a second signal.
 func (c *messagesCall) outlastSignal(ctx context.Context) (context.Context, func()) {
 	lasting, end := context.WithCancel(context.WithoutCancel(ctx))
 	if c.env.Signals == nil {
@@ -105,7 +109,7 @@ func (c *messagesCall) outlastSignal(ctx context.Context) (context.Context, func
 	return lasting, func() { end(); release() }
 }
 
-// abandonedTask says how to end a task whose cancellation was not awaited. Its ID may not be known yet.
+// abandonedTask returns the error that says how to cancel a task whose cancellation was not confirmed. id is empty if it is not known yet.
 func (c *messagesCall) abandonedTask(id string) error {
 	line := "warren messages cancel -p " + why.Quote(c.vhost)
 	if id != "" {
@@ -115,7 +119,7 @@ func (c *messagesCall) abandonedTask(id string) error {
 		format.Escape(line+" "+why.Quote(c.queue)))
 }
 
-// taskBar shows the way to the queue's end or to the limit, whichever the task is nearer to.
+// taskBar returns the task's progress bar, measured against the end of the queue or against --limit, whichever the task is closer to.
 func taskBar(t *selection.Task, limit int, began time.Time) string {
 	if used := t.Done + t.Skipped + t.Uncertain; limit > 0 && limit < t.Total && used*t.Total >= t.Examined*limit {
 		return timedBar(used, limit, began)
@@ -123,7 +127,8 @@ func taskBar(t *selection.Task, limit int, began time.Time) string {
 	return timedBar(t.Examined, t.Total, began)
 }
 
-// lostTask says what to do about a task whose node no longer tells how far it is.
+// lostTask returns the error that advises the user when the task's node has stopped answering. known is a sentence on the task's last known
+// state.
 func (c *messagesCall) lostTask(err error, known string) error {
 	advice := "Look at 'warren messages tasks' before you run the command again."
 	if c.conditions.Limit > 0 {
@@ -132,7 +137,7 @@ func (c *messagesCall) lostTask(err error, known string) error {
 	return errorf(exitTempFail, "%s\n%s It goes on if its node still runs, and loses no message either way.\n%s", admin.TextOf(err), known, advice)
 }
 
-// follow brings a task up to date. It cancels it if the command was interrupted.
+// follow updates t from its node. If the command was interrupted, it also cancels the task.
 func (c *messagesCall) follow(ctx context.Context, t *selection.Task, interrupted bool) error {
 	request, wait := admin.MessageTasks, taskPoll
 	if interrupted {
@@ -180,11 +185,13 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 	return err
 }
 
-// heldAdvice says how to get at messages that consumers hold. A pause frees only those that they give back.
+// heldAdvice says how to reach messages that consumers hold unacknowledged. Pausing the queue frees only the messages that consumers
+// requeue.
 func (c *messagesCall) heldAdvice(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, cancelTimeout)
 	defer cancel()
-	queues, _ := admin.DescribeQueues.All(ctx, c.cluster, []admin.QueueName{{VHost: c.vhost, Name: c.queue}}) // it only refines the advice
+	// an error only makes the advice less specific
+	queues, _ := admin.DescribeQueues.All(ctx, c.cluster, []admin.QueueName{{VHost: c.vhost, Name: c.queue}})
 	if len(queues) == 0 || !queues[0].Paused {
 		return "To get at a message that is requeued again and again, stop the deliveries meanwhile with 'rabbitmqctl pause_queue'.\n"
 	}

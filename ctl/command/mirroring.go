@@ -10,7 +10,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Commands by which an operator decides about the masters of mirrored queues. RabbitMQ has none of them.
+// This file has the commands with which an operator moves or promotes the masters of mirrored queues: transfer and promote, which RabbitMQ
+// lacks, and rebalance.
 
 func transferCommand() command {
 	return command{
@@ -40,7 +41,8 @@ func transferCommand() command {
 	}
 }
 
-// describedQueue is a queue with its figures, for a warning. It is the zero value if the queue cannot be found or asked.
+// describedQueue fetches a queue with its statistics, for use in a warning. It returns the zero value if the queue is not found or the
+// request fails.
 func describedQueue(ctx context.Context, node Client, vhost, name string) info.Queue {
 	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: vhost, Name: name, Figures: true})
 	for _, q := range queues {
@@ -51,7 +53,8 @@ func describedQueue(ctx context.Context, node Client, vhost, name string) info.Q
 	return info.Queue{}
 }
 
-// warnIfMoveDeletes warns before a move that deletes its queue.
+// warnIfMoveDeletes warns if moving the master would delete the queue, as happens to an auto-delete queue when the move cancels all its
+// consumers.
 func warnIfMoveDeletes(ctx context.Context, c *call, node Client, to string) {
 	if q := describedQueue(ctx, node, c.vhost, c.args[0]); q.EndsWithMove && q.Node != to {
 		c.warn(fmt.Sprintf("queue '%s' has %d messages, and %s", q.Name, q.Messages, info.EndsWithMoveText))
@@ -112,7 +115,7 @@ func explainPlan(p admin.PromotionPlan) string {
 		return fmt.Sprintf("The copy on %s %s and was synchronised when the queue went down: nothing that was confirmed is lost\n", p.Node, held)
 	}
 	example := ", such as that of its last master " + p.LastMaster + ","
-	if p.LastMaster == p.Node { // the record names an heir once the last master has been removed
+	if p.LastMaster == p.Node { // once the last master is removed, LastMaster names its successor
 		example = ""
 	}
 	later := "When such a copy is back, check 'rabbitmqctl why', and 'rabbitmqctl salvage' on its node for messages that have not returned."
@@ -123,7 +126,7 @@ func explainPlan(p admin.PromotionPlan) string {
 		"Messages that only other copies hold%s will be missing from the queue.\n%s\n", p.Node, held, example, later)
 }
 
-// noQueue is the answer about a queue that does not exist.
+// noQueue rewords a "not found" error so that it names the queue and its vhost.
 func noQueue(c *call, err error) error {
 	if admin.CodeOf(err) == admin.CodeNotFound {
 		return errorf(exitUnavailable, "no queue '%s' in vhost '%s'", c.args[0], c.vhost)
@@ -176,7 +179,7 @@ func (c *call) warnOfStayed(counts []admin.NodeMasters) {
 	}
 }
 
-// rebalance prints what RabbitMQ prints: a drawn table whatever -q and -s say.
+// rebalance spreads the masters and prints their number per node. As in RabbitMQ, the result is a table with borders even under -q and -s.
 func rebalance(ctx context.Context, c *call, node Client) error {
 	counts, err := admin.Rebalance.All(ctx, node, admin.Rebalancing{
 		VHostPattern: c.text["vhost-pattern"], QueuePattern: c.text["queue-pattern"], Type: c.args[0],
@@ -208,7 +211,7 @@ func rebalance(ctx context.Context, c *call, node Client) error {
 	return rows.Close()
 }
 
-// mastersDocument says how many masters each node has. group names the queues that are not classic.
+// mastersDocument returns the number of masters per node as JSON. group is the label for the queues that are not classic.
 func mastersDocument(node string, counts []admin.NodeMasters, group string) fields {
 	value := listOf(counts, func(n admin.NodeMasters) []any {
 		return []any{[]any{"Node name", n.Node}, []any{group, n.Quorum}, []any{"Number of replicated classic queues", n.Masters - n.Quorum}}

@@ -19,7 +19,7 @@ import (
 // pollInterval is how often a waiting command asks again.
 const pollInterval = 200 * time.Millisecond
 
-// waitFor calls done until it says so, fails, or ctx ends (whose error it then returns).
+// waitFor polls done until it returns true or an error. If ctx ends first, it returns ctx's error.
 func waitFor(ctx context.Context, done func() (bool, error)) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
@@ -88,7 +88,7 @@ func awaitStartupCommand() command {
 	}
 }
 
-// awaitNode connects to a node that was perhaps started a moment ago, and cannot be reached yet.
+// awaitNode connects to the node, and retries for Env.StartupGrace, because the node may have been started only a moment ago.
 func (c *call) awaitNode(ctx context.Context) (node Client, last error) {
 	grace, cancel := context.WithTimeout(ctx, c.env.StartupGrace)
 	defer cancel()
@@ -166,7 +166,8 @@ func stopCommand() command {
 	}
 }
 
-// stopNode asks the node to stop and waits until it has: until its process of a pid file is gone, or it answers no more.
+// stopNode asks the node to stop. It then waits until the process in the given pid file has exited or, without a pid file, until the node
+// stops answering.
 func stopNode(ctx context.Context, c *call) error {
 	var process locate.Process
 	if len(c.args) == 1 {
@@ -199,12 +200,13 @@ func stopNode(ctx context.Context, c *call) error {
 	return c.message(fmt.Sprintf("process %d (take from pid file %s) is no longer running", process.PID, c.args[0]))
 }
 
-// askToStop is for commands that go on to wait for the node's end. An idle node can end before its answer has left.
+// askToStop asks the node to stop, for commands that then wait for its exit. An idle node can exit before it has answered.
 func askToStop(ctx context.Context, node admin.Node) error {
 	return askToChangeState(ctx, node, admin.Stop)
 }
 
-// askToChangeState is for commands that go on to wait for the new state. The change closes the connection, perhaps before the answer.
+// askToChangeState requests a change that closes the connection, possibly before the answer arrives, so it ignores EOF. The caller must
+// then wait for the new state.
 func askToChangeState(ctx context.Context, node admin.Node, change admin.Action[admin.None]) error {
 	if err := change.Do(ctx, node, admin.None{}); !errors.Is(err, io.EOF) {
 		return err
@@ -212,7 +214,7 @@ func askToChangeState(ctx context.Context, node admin.Node, change admin.Action[
 	return nil
 }
 
-// readPIDFile reads the number in a file's first line.
+// readPIDFile returns the process whose ID is on the first line of a file.
 func readPIDFile(file string) (locate.Process, error) {
 	content, err := textfile.Read(file)
 	if err != nil {
@@ -225,7 +227,7 @@ func readPIDFile(file string) (locate.Process, error) {
 	}
 	p, err := locate.ProcessOf(pid)
 	if err != nil {
-		return locate.Process{PID: pid}, nil // gone already; the node itself will say so
+		return locate.Process{PID: pid}, nil // the process has already exited; contacting the node will show that
 	}
 	return p, nil
 }

@@ -12,7 +12,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Commands that reach over all virtual hosts, or concern the node's own workings.
+// This file has miscellaneous commands of RabbitMQ's tools: for settings of virtual hosts, disk monitoring, the metadata store, and
+// features that Warren does not have.
 
 func operationCommands() []command {
 	return []command{
@@ -41,7 +42,7 @@ func (cmd command) with(flags ...flag) command {
 	return cmd
 }
 
-// onlineOnly refuses --offline, with which RabbitMQ's tool answers for its own machine.
+// onlineOnly makes a command refuse --offline, with which RabbitMQ's tool would answer for the local machine without asking a node.
 func (cmd command) onlineOnly() command {
 	check := cmd.check
 	cmd.check = func(c *call) error {
@@ -214,7 +215,7 @@ func raftState(n info.Node) format.Atom {
 	return "noproc"
 }
 
-// foreignCommands belong to parts of RabbitMQ that Warren does not have.
+// foreignCommands returns the commands for parts of RabbitMQ that Warren does not have. Each fails with an explanation.
 func foreignCommands() (all []command) {
 	for _, family := range []struct {
 		tool, names, why string

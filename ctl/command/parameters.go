@@ -98,7 +98,8 @@ func listParametersCommand() command {
 	}
 }
 
-// parameterValue is the column with the values of parameters. Scripts read them whole; a report has them without secrets.
+// parameterValue returns the column with the parameters' values. They are shown in full for scripts, but with secrets redacted within the
+// command "report".
 func parameterValue(c *call) column[info.Parameter] {
 	return fixed("value", func(p info.Parameter) any {
 		if _, inReport := c.env.Stdout.(*redact.Writer); inReport {

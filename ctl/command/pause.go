@@ -7,6 +7,8 @@ import (
 	"warren/ctl/admin"
 )
 
+// pauseCommand builds pause_queue or resume_queue, which stop and restart a queue's deliveries. The command is named after action, and
+// doing is the verb of its banner.
 func pauseCommand(action admin.Action[admin.Named], doing, summary string) command {
 	return command{
 		name: string(action), tools: []string{toolCtl}, group: "Queues", summary: summary, usage: "[--vhost <vhost>] <queue>",

@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Commands about what users may do.
+// This file has the commands that set, clear and list users' permissions and topic permissions.
 
 const groupAccess = "Access Control"
 
@@ -181,7 +181,7 @@ func listUserTopicPermissionsCommand() command {
 			if err != nil {
 				return termNoSuch(err)
 			}
-			c.set["table-headers"] = false // as recorded: this list has none
+			c.set["table-headers"] = false // RabbitMQ prints no header for this list
 			return table(c, all, exceptColumn(topicPermissionColumns(), "user")...)
 		}),
 	}

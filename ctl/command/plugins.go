@@ -12,9 +12,9 @@ import (
 	"warren/metadata/policy"
 )
 
-// rabbitmq-plugins: what RabbitMQ has plugins for is built into Warren, or missing. Scripts that enable a plugin, or ask whether it is
-// enabled, find that it is if its function is there. Which ones were enabled by name is remembered, for tools that compare
-// that list with their own; the others count as implicitly enabled.
+// This file implements rabbitmq-plugins. Warren has no plugins: the feature of each RabbitMQ plugin is either built in or missing. For
+// scripts, a plugin counts as enabled if its feature is built in. Warren remembers which plugins were enabled by name, for tools that
+// compare that list with their own; the rest count as implicitly enabled.
 
 func pluginCommands() []command {
 	const group = "Plugin Management"
@@ -67,7 +67,7 @@ func pluginPattern(c *call) string {
 	return c.args[0]
 }
 
-// pluginsAre is "plugin a is" or "plugins a, b are".
+// pluginsAre returns "plugin a is" or "plugins a, b are".
 func pluginsAre(names []string) string {
 	if len(names) == 1 {
 		return "plugin " + names[0] + " is"
@@ -81,7 +81,8 @@ func missingPlugins(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(builtInPlugins(), name) })
 }
 
-// pluginStatus is the legend's text about the node, and the sign of a plugin: what is built in is enabled, and runs if the node does.
+// pluginStatus returns the status text for the legend of "list", and the marker of an enabled plugin: [E*] if the node is running, and
+// otherwise [E ].
 func pluginStatus(ctx context.Context, c *call) (legend, sign string, err error) {
 	var status admin.NodeStatus
 	client, err := c.client(ctx)
@@ -178,7 +179,7 @@ func listPlugins(ctx context.Context, c *call) error {
 	return c.document(all)
 }
 
-// pluginRecord describes a plugin to a program. sign is the one of its line, such as [E*].
+// pluginRecord describes a plugin for the JSON and Erlang formatters. sign is its marker in the text output, such as [E*].
 func (c *call) pluginRecord(name, sign string) format.Record {
 	record := pairs("name", format.Atom(name))
 	if c.set["minimal"] {
@@ -196,6 +197,7 @@ func (c *call) pluginRecord(name, sign string) format.Record {
 	return format.Record(record)
 }
 
+// changePlugins builds the command enable, disable or set. doing is the verb of its banner.
 func changePlugins(name, summary, doing string) command {
 	return command{
 		name: name, tools: []string{toolPlugins}, group: "Plugin Management", summary: summary,
@@ -218,7 +220,7 @@ func changePlugins(name, summary, doing string) command {
 					return err
 				}
 			}
-			if err := c.notePlugins(ctx, name != "disable"); err != nil || name != "disable" {
+			if err := c.updatePluginList(ctx, name != "disable"); err != nil || name != "disable" {
 				return err
 			}
 			for _, p := range httpPlugins {
@@ -231,9 +233,9 @@ func changePlugins(name, summary, doing string) command {
 	}
 }
 
-// notePlugins remembers that the plugins of the command line are explicitly enabled, or are not, and switches
-// the protocols among them.
-func (c *call) notePlugins(ctx context.Context, enabled bool) error {
+// updatePluginList adds the plugins on the command line to the saved list of explicitly enabled plugins, or removes them. It also turns the
+// protocols among them on or off.
+func (c *call) updatePluginList(ctx context.Context, enabled bool) error {
 	before, err := c.explicitPlugins()
 	if err != nil {
 		return err
@@ -253,7 +255,7 @@ func (c *call) notePlugins(ctx context.Context, enabled bool) error {
 		}
 		unsaved = c.savePlugins(now)
 		if unsaved != nil {
-			// Only the protocols depend on it, so a container's start script must not fail here for the others.
+			// This is no error yet: most plugins work without the list, and a container's start script must not fail because of them.
 			text = "Plugin configuration unchanged: " + unsaved.Error()
 		}
 	}

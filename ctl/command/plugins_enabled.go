@@ -17,13 +17,13 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// eventPlugin is the one built-in function that is off until it is enabled: its events tell of all virtual hosts.
+// eventPlugin is built in, but off until it is enabled, because its events reveal the activity of all virtual hosts.
 const eventPlugin = "rabbitmq_event_exchange"
 
-// metricsPlugin opens the port of the metrics to other hosts. A node reads the plugin when its process starts.
+// metricsPlugin, if listed, opens the metrics port to other hosts. A node checks for it only when its process starts.
 const metricsPlugin = "rabbitmq_prometheus"
 
-// trustStorePlugin has every TLS client show a certificate. The keys of trust_store turn that on here.
+// trustStorePlugin makes RabbitMQ require a certificate from every TLS client. In Warren, the trust_store settings turn that on.
 const trustStorePlugin = "rabbitmq_trust_store"
 
 var (
@@ -31,9 +31,9 @@ var (
 	pluginName    = regexp.MustCompile(`[a-z][\w@]*`)
 )
 
-// readEnabledPlugins looks at the plugins that RabbitMQ would start: it turns on the event exchange, MQTT and STOMP if they are among them,
-// and returns a warning for each one whose function Warren lacks, and for each port that is open without its plugin. The error is a trust store whose
-// directory is not named.
+// readEnabledPlugins applies RabbitMQ's list of enabled plugins to s: it turns on the event exchange, MQTT and STOMP if they are listed. It
+// returns a warning for each plugin whose feature Warren lacks, and for each port that is open although its plugin is not listed. It fails
+// if the trust store plugin is listed without a directory.
 func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, err error) {
 	source, names, listed, err := rabbitPlugins(s.ConfigFile, env)
 	if err != nil {
@@ -59,13 +59,14 @@ func readEnabledPlugins(s *launch.Config, env Env) (warnings []config.Warning, e
 	return warnings, nil
 }
 
-// listedPlugins is what RabbitMQ's list and that of rabbitmq-plugins turn on together.
+// listedPlugins returns the features that are turned on by RabbitMQ's list of plugins or by the list that rabbitmq-plugins keeps.
 func listedPlugins(configFile string, env Env) launch.Plugins {
 	names := listedNames(configFile, env)
 	return launch.Plugins{Protocols: protocolPlugins(names), EventExchange: slices.Contains(names, eventPlugin)}
 }
 
-// rabbitPlugins reads the plugins that RabbitMQ would start, and says from where. listed is false if nothing names any.
+// rabbitPlugins reads RabbitMQ's list of enabled plugins. source names the variable or file, and listed is false if there is no usable
+// list.
 func rabbitPlugins(configFile string, env Env) (source string, names []string, listed bool, err error) {
 	if text := env.Getenv("RABBITMQ_ENABLED_PLUGINS"); text != "" {
 		return "environment variable RABBITMQ_ENABLED_PLUGINS", pluginName.FindAllString(text, -1), true, nil
@@ -148,14 +149,15 @@ func whyNoPlugin(name string) string {
 	return "Warren has no plugins, and this function is not built in"
 }
 
-// usualPlugins are those that count as explicitly enabled until rabbitmq-plugins changes the list.
-func usualPlugins() []string {
+// defaultPlugins returns the plugins that count as explicitly enabled until rabbitmq-plugins first changes the list.
+func defaultPlugins() []string {
 	return slices.DeleteFunc(info.Plugins(), func(name string) bool {
 		return name == eventPlugin || name == metricsPlugin || name == info.PluginAMQP10
 	})
 }
 
-// switchEventExchange creates or deletes the event exchange through the node. If that does not run, the list of plugins is enough.
+// switchEventExchange asks the node to create or delete the event exchange. If the node is not running, it will read the saved list of
+// plugins when it starts.
 func (c *call) switchEventExchange(ctx context.Context, on bool) error {
 	if c.set["offline"] {
 		return nil

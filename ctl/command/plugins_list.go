@@ -13,9 +13,9 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// pluginsFile is where rabbitmq-plugins lists the plugins that are explicitly enabled. That is Warren's own file, with
-// one name in a line. Where that cannot be made, as in the read-only pods of RabbitMQ's Cluster Operator, it is the
-// file that the environment names, in RabbitMQ's format.
+// pluginsFile returns the file in which rabbitmq-plugins lists the explicitly enabled plugins. Normally that is Warren's own file, with one
+// name per line. If that cannot be created, as in the read-only pods of RabbitMQ's Cluster Operator, it is RABBITMQ_ENABLED_PLUGINS_FILE,
+// in RabbitMQ's format, and ofRabbitMQ is true.
 func (c *call) pluginsFile() (file string, ofRabbitMQ bool) {
 	if c.env.Etc == "" {
 		return "", false
@@ -29,12 +29,12 @@ func (c *call) pluginsFile() (file string, ofRabbitMQ bool) {
 	return named, true
 }
 
-// explicitPlugins are the usual ones, until the list is changed.
+// explicitPlugins reads the list of explicitly enabled plugins. If no list has been saved, it returns the default list.
 func (c *call) explicitPlugins() ([]string, error) {
 	file, _ := c.pluginsFile()
 	text, err := textfile.Read(file)
 	if errors.Is(err, os.ErrNotExist) {
-		return usualPlugins(), nil
+		return defaultPlugins(), nil
 	} else if err != nil {
 		return nil, fmt.Errorf("read the list of enabled plugins: %w", err)
 	}
@@ -45,7 +45,8 @@ func (c *call) explicitPlugins() ([]string, error) {
 	return names, nil
 }
 
-// savePlugins replaces the built-in plugins of the list.
+// savePlugins writes the list of explicitly enabled plugins. In RabbitMQ's file, it keeps the entries for plugins that are not built into
+// Warren.
 func (c *call) savePlugins(names []string) error {
 	file, ofRabbitMQ := c.pluginsFile()
 	if !ofRabbitMQ {

@@ -10,30 +10,32 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// The plugins of other protocols are built in like the rest, but they open ports, so they are off until they are enabled.
+// This file handles the RabbitMQ plugins for further protocols, such as MQTT and STOMP. They are built into Warren, but they open ports, so
+// they are off until rabbitmq-plugins enables them.
 
-// builtInPlugins are all names that rabbitmq-plugins takes.
+// builtInPlugins returns all plugin names that rabbitmq-plugins accepts.
 func builtInPlugins() []string {
 	return slices.Sorted(slices.Values(slices.Concat(info.Plugins(), info.ProtocolPlugins(), stampPlugins())))
 }
 
-// stampPlugins change every message, so they are on only where they are named. A node reads them when its process starts.
+// stampPlugins returns the plugins that stamp each message with a time or a node's name. They change every message, so they are on only if
+// listed explicitly. A node checks for them only when its process starts.
 func stampPlugins() []string { return []string{config.PluginTimestamp, config.PluginRoutingNode} }
 
-// listedNames are those of RabbitMQ's list and of that of rabbitmq-plugins.
+// listedNames returns the plugins in RabbitMQ's list and in the list that rabbitmq-plugins keeps.
 func listedNames(configFile string, env Env) []string {
-	_, names, _, _ := rabbitPlugins(configFile, env) // the start reports a list that cannot be read
-	own, _ := (&call{env: env}).explicitPlugins()    // and so does rabbitmq-plugins
+	_, names, _, _ := rabbitPlugins(configFile, env) // the node's start reports an unreadable list
+	own, _ := (&call{env: env}).explicitPlugins()    // rabbitmq-plugins reports an unreadable list
 	return slices.Concat(names, own)
 }
 
-// protocolPlugins are those of names that open ports.
+// protocolPlugins returns the protocol plugins among names.
 func protocolPlugins(names []string) []string {
 	return slices.DeleteFunc(info.ProtocolPlugins(), func(name string) bool { return !slices.Contains(names, name) })
 }
 
-// enabledProtocols returns the plugins of protocols that this machine's lists name, and those that are on. Only the node
-// knows of listeners in its configuration; if it cannot be asked, the lists have to do.
+// enabledProtocols returns the protocol plugins that this machine's lists name, and those that are actually on. A listener in the node's
+// configuration also turns a protocol on, so the node is asked; if it does not answer, on is derived from the lists.
 func (c *call) enabledProtocols(ctx context.Context) (listed, on []string) {
 	listed = protocolPlugins(listedNames("", c.env))
 	on = info.WithNeededPlugins(listed)
@@ -60,7 +62,7 @@ func (c *call) disabledPlugins(ctx context.Context, names []string) []string {
 	})
 }
 
-// protocolChange is what the command line of enable, disable or set asks of the protocols.
+// protocolChange returns the protocols that the command line of enable, disable or set turns on and off.
 func (c *call) protocolChange() (change admin.PluginSwitch) {
 	for _, name := range info.ProtocolPlugins() {
 		switch named := c.set["all"] || slices.Contains(c.args, name); {
@@ -73,8 +75,8 @@ func (c *call) protocolChange() (change admin.PluginSwitch) {
 	return change
 }
 
-// switchProtocols opens and closes ports through the node. If that does not run, the list of plugins is enough.
-// unsaved is why that list could not be written; nil if it was.
+// switchProtocols asks the node to open and close the protocols' ports. If the node is not running, it will read the saved list of plugins
+// when it starts. unsaved is the error from saving that list, or nil.
 func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 	change, byName := c.protocolChange(), protocolPlugins(c.args)
 	if len(change.Enable)+len(change.Disable) == 0 {
@@ -110,7 +112,7 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 	return nil
 }
 
-// warnOfListed names the disabled plugins that RabbitMQ's own list enables again at the next start.
+// warnOfListed warns of disabled plugins that RabbitMQ's own list will enable again at the node's next start.
 func (c *call) warnOfListed(disabled []string) {
 	source, names, _, _ := rabbitPlugins("", c.env) // the node reports a list that cannot be read
 	for _, name := range disabled {

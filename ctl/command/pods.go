@@ -14,7 +14,8 @@ import (
 	"warren/ctl/command/internal/kubernetes"
 )
 
-// The commands of a pod's life: before its start, as its readiness probe, and before its stop.
+// This file has the commands that a Kubernetes pod runs: fill-secret before its start, check_ready as its readiness probe, and
+// await_safe_stop before its stop.
 
 func fillSecretCommand(env Env) *cli.Command {
 	return &cli.Command{
@@ -31,7 +32,7 @@ func fillSecretCommand(env Env) *cli.Command {
 
 func fillSecret(ctx context.Context, name string, env Env) error {
 	if env.Getenv(cookieVariable) != "" && env.Getenv("RABBITMQ_DEFAULT_PASS") != "" {
-		return nil // so only the first start depends on the API server
+		return nil // the secret is filled, so only the first start needs the API server
 	}
 	node, err := defaultNode(env)
 	if err != nil {
@@ -41,7 +42,7 @@ func fillSecret(ctx context.Context, name string, env Env) error {
 	if err != nil {
 		return err
 	}
-	// A new cookie would cut this node off from those that still run.
+	// Reuse the cookie on the volume, if any: a new one would cut this node off from the nodes that are still running.
 	cookie, _ := volumeCookie(node, env)
 	added, err := secret.Fill(ctx, map[string][]byte{"cookie": cookie, "password": nil})
 	if err != nil {
@@ -98,6 +99,8 @@ func awaitSafeStopCommand() command {
 
 var errUninstalled = errors.New("the nodes' service is deleted")
 
+// awaitSafeStop waits until the cluster can do without the node. With --in-pod, it also stops waiting when the nodes' Kubernetes service is
+// deleted, because no other node returns after an uninstall.
 func awaitSafeStop(ctx context.Context, c *call) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()

@@ -11,11 +11,11 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Commands about policies and operator policies, which differ in name only.
+// This file has the commands that set, clear and list policies and operator policies. Both kinds share the code.
 
-// policyWords are what the commands about one kind of policies say.
+// policyWords holds the texts and the requests that differ between the commands for policies and those for operator policies.
 type policyWords struct {
-	prefix, list   string // of the names of the commands: set_PREFIXpolicy, list_PREFIXpolicies
+	prefix, list   string // prefix is inserted in the commands' names, as in set_PREFIXpolicy. list is the summary of the list command.
 	summary, about string
 	setting, clear string
 	listing        string
@@ -99,7 +99,7 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 		return err
 	}
 	warnOfTies(ctx, c, node, trial)
-	passed, _ := admin.PolicyPassedOver.Ask(ctx, node, trial) // the node's log has it, too
+	passed, _ := admin.PolicyPassedOver.Ask(ctx, node, trial) // an error is ignored, since the node also logs these warnings
 	for _, sentence := range append(passed, warnings...) {
 		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' is set, but %s\n", p.Name, format.Escape(sentence)))
 	}
@@ -107,7 +107,8 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 	return c.done()
 }
 
-// askForWarnings comes before the change, since the node compares with what the queues have.
+// askForWarnings asks the node how a change of policy would harm its queues. It must run before the change, because the node compares with
+// the queues' current settings.
 func askForWarnings(ctx context.Context, node Client, q admin.Query[admin.PolicyTrial, []string], t admin.PolicyTrial) []string {
 	warnings, err := q.Ask(ctx, node, t)
 	if err != nil {

@@ -12,8 +12,9 @@ import (
 	"warren/metadata/policy"
 )
 
-// warnOfSingleCopies says on standard error how many messages still have only one copy under a policy that is set, and how to copy them.
-// The policy is set whatever happens here, so the question gets only half of the time that the command has left.
+// warnOfSingleCopies runs after a policy has been set. It warns of messages that still have only one copy, because new mirrors do not
+// receive the backlog under manual synchronisation, and says how to copy them. The policy is already set, so the query gets only half of
+// the command's remaining time.
 func warnOfSingleCopies(ctx context.Context, c *call, node Client, t admin.PolicyTrial) {
 	if deadline, limited := ctx.Deadline(); limited {
 		var cancel context.CancelFunc
@@ -58,7 +59,7 @@ func describeSingleCopies(s admin.SingleCopies) string {
 	return text
 }
 
-// mirrorsManually reports whether the policy's own definition asks for mirrors that wait for sync_queue.
+// mirrorsManually reports whether the policy's own definition asks for mirrors that are synchronised only by sync_queue.
 func mirrorsManually(t admin.PolicyTrial) bool {
 	definition, err := policy.Parse(string(t.Policy.Definition), t.Operator)
 	return err == nil && definition.HA().Mode != "" && definition.HA().SyncMode != "automatic"

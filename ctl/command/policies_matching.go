@@ -47,7 +47,7 @@ func listMatchingPolicies(ctx context.Context, c *call, node Client) error {
 		if err != nil || !policy.ApplyTo(p.ApplyTo).Covers(kind) {
 			return true
 		}
-		matches, _ := m.Match(c.args[0]) // a pattern that fails applies to nothing
+		matches, _ := m.Match(c.args[0]) // a pattern that fails to evaluate matches nothing
 		definition, _ := policy.Parse(string(p.Definition), false)
 		return !matches || definition.ForeignKey(kind) != ""
 	})
@@ -55,7 +55,7 @@ func listMatchingPolicies(ctx context.Context, c *call, node Client) error {
 	return table(c, all, policyColumns()...)
 }
 
-// policyKindOf finds the object that the command line names, and says what policies take it for.
+// policyKindOf looks up the queue or exchange that the command line names, and returns the apply-to kind under which policies match it.
 func policyKindOf(ctx context.Context, c *call, node Client) (policy.ApplyTo, error) {
 	missing := errorf(exitUnavailable, "no %s '%s' in vhost '%s'", objectType(c), c.args[0], c.vhost)
 	if objectType(c) == "exchange" {

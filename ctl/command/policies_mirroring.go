@@ -44,7 +44,7 @@ func mirroringPolicies(ctx context.Context, node Client, w policyWords) (found [
 	}
 	for _, v := range vhosts {
 		policies, err := w.all.All(ctx, node, admin.Named{VHost: v.Name})
-		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchVHost { // it was deleted meanwhile
+		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchVHost { // the vhost was deleted meanwhile
 			return nil, err
 		}
 		for _, p := range policies {
@@ -57,7 +57,7 @@ func mirroringPolicies(ctx context.Context, node Client, w policyWords) (found [
 }
 
 func definitionKeys(definition info.JSON) (keys map[string]json.RawMessage) {
-	_ = definition.Read(&keys) // a node sends an object, or nothing for none
+	_ = definition.Read(&keys) // a node sends a JSON object, or nothing
 	return keys
 }
 
@@ -69,7 +69,7 @@ func definitionValue(definition info.JSON) format.Definition {
 		decoder := json.NewDecoder(strings.NewReader(string(keys[key])))
 		decoder.UseNumber()
 		var value any
-		_ = decoder.Decode(&value) // it is a part of valid JSON
+		_ = decoder.Decode(&value) // cannot fail: the text is part of valid JSON
 		if list, ok := value.([]any); ok {
 			value = format.List(list)
 		}
@@ -143,7 +143,7 @@ func removeMirroring(ctx context.Context, _ *call, node Client) error {
 			if len(keys) == 0 {
 				err = w.remove.Do(ctx, node, admin.Named{VHost: p.VHost, Name: p.Name})
 			} else {
-				rest, _ := json.Marshal(keys) // they were read from JSON
+				rest, _ := json.Marshal(keys) // cannot fail: the keys were read from JSON
 				p.Definition = info.JSON(rest)
 				err = w.set.Do(ctx, node, p)
 			}

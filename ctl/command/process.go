@@ -15,7 +15,7 @@ import (
 	"warren/ctl/admin/format"
 )
 
-// What rabbitmq-diagnostics tells of a node's process and its machine.
+// This file has the commands of rabbitmq-diagnostics that describe a node's process and its machine.
 
 func processCommands() []command {
 	return []command{
@@ -191,7 +191,8 @@ func cookieSourcesCommand() command {
 	return cmd
 }
 
-// cookieDocument has the keys of RabbitMQ's answer. Those about the file are empty if there is none.
+// cookieDocument returns the JSON answer of erlang_cookie_sources, with RabbitMQ's keys. The keys about the file are null if it does not
+// exist.
 func cookieDocument(c *call, file string, switched bool) fields {
 	variable := c.env.Getenv(cookieVariable)
 	all := fields{
@@ -254,7 +255,7 @@ func threadStatsCommand() command {
 	return cmd
 }
 
-// threadStats is what each thread did between two samples.
+// threadStats formats the CPU use of each thread between two samples.
 func threadStats(before, after []admin.CPUTime, took time.Duration) []string {
 	lines := []string{
 		fmt.Sprintf("Average thread real-time    : %7d us", took.Microseconds()), "",
@@ -321,7 +322,8 @@ func discoverPeersCommand() command {
 	return cmd
 }
 
-// tlsVersionsCommand and cipherSuitesCommand tell what the runtime can; the node is of the tool's version or close to it.
+// tlsVersionsCommand, like cipherSuitesCommand, answers from the tool's own Go runtime without asking the node, whose version is the same
+// or close.
 func tlsVersionsCommand() command {
 	cmd := diagnostic("tls_versions", "Shows the TLS versions that the node supports", timeoutUsage, "", nil)
 	cmd.banner, cmd.guides = line(func(*call) string { return "Listing all TLS versions supported by the runtime..." }), nil

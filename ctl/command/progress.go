@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 )
 
-// What a terminal gets that a pipe does not.
+// This file has the output that is meant only for terminals: colours and progress bars.
 
 // isTerminal says whether w is a terminal.
 func isTerminal(w io.Writer) bool {
@@ -19,7 +19,7 @@ func isTerminal(w io.Writer) bool {
 	return isFile && term.IsTerminal(int(f.Fd()))
 }
 
-// uncoloured drops the escape sequences of colours and bold type: NO_COLOR is set.
+// uncoloured is a writer that drops the escape sequences for colours and bold type. It is used when NO_COLOR is set.
 type uncoloured struct{ w io.Writer }
 
 var colours = regexp.MustCompile("\x1b\\[[0-9;]*m")
@@ -32,13 +32,14 @@ func (u uncoloured) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// progress is a line on the terminal that is drawn again and again; its methods do nothing where there is no terminal.
+// progress is a status line on the terminal that is redrawn in place. Its methods do nothing if w is nil.
 type progress struct {
 	w       io.Writer
 	visible bool
 }
 
-// progress shows how far a command is, on standard error if that is a terminal and -q was not given.
+// progress returns the command's status line. It is drawn only if standard error is a terminal, and the output is neither quiet nor
+// machine-readable.
 func (c *call) progress() *progress {
 	if !isTerminal(c.env.Stderr) || c.set["quiet"] || c.set["silent"] || c.format.Machine() {
 		return &progress{}
@@ -46,7 +47,7 @@ func (c *call) progress() *progress {
 	return &progress{w: c.env.Stderr}
 }
 
-// draw puts a line in the place of the one before.
+// draw replaces the status line.
 func (p *progress) draw(line string) {
 	if p.w == nil {
 		return
@@ -55,7 +56,7 @@ func (p *progress) draw(line string) {
 	print(p.w, "\r\x1b[K"+line)
 }
 
-// end takes the line away.
+// end erases the status line.
 func (p *progress) end() {
 	if p.visible {
 		print(p.w, "\r\x1b[K")
@@ -63,7 +64,7 @@ func (p *progress) end() {
 	}
 }
 
-// bar is one line: a bar, counts, rate, and how long it will take.
+// bar formats a progress bar with the counts, the rate and the remaining time.
 func bar(unit string, done, total uint64, rate float64, left time.Duration) string {
 	const width = 30
 	filled := width

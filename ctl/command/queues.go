@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Commands about queues.
+// This file has the commands list_queues, delete_queue and purge_queue.
 
 func listQueuesCommand() command {
 	return command{
@@ -42,7 +42,7 @@ func listQueuesCommand() command {
 	}
 }
 
-// unresponsive is the row that says that some queues are missing (exit status 0, as recorded).
+// unresponsive returns RabbitMQ's line for a listing from which some queues are missing. As in RabbitMQ, the exit status is still 0.
 func unresponsive(timeout time.Duration) string {
 	return fmt.Sprintf("{:badrpc, {:timeout, %s, \"Some queue(s) are unresponsive, use list_unresponsive_queues command.\"}}",
 		format.Text(timeout.Seconds()))
@@ -54,11 +54,11 @@ func listQueues(ctx context.Context, c *call, node Client) error {
 		return err
 	}
 	q := admin.QueueQuery{VHost: c.vhost, Online: c.set["online"], Offline: c.set["offline"], Local: c.set["local"]}
-	if q.Local || q.Online && q.Offline { // as recorded: --local alone counts, and both are all
+	if q.Local || q.Online && q.Offline { // as in RabbitMQ: --local overrides both flags, and both together list all queues
 		q.Online, q.Offline = false, false
 	}
 	for _, col := range chosen {
-		q.Figures = q.Figures || col.figure || col.name == "state" // of which only the master knows that it is syncing
+		q.Figures = q.Figures || col.figure || col.name == "state" // only the master knows whether the state is "syncing"
 	}
 	rows := c.rows(headers(chosen), false)
 	err = admin.ListQueues.Each(ctx, node, q, func(q info.Queue) error {
@@ -88,8 +88,9 @@ func listQueues(ctx context.Context, c *call, node Client) error {
 	return nil
 }
 
-// queueColumns are the columns of RabbitMQ's list_queues, and the names that its later versions gave to those of mirrors.
-// What Warren does not measure is absent, which these tools print as nothing.
+// queueColumns returns the columns of RabbitMQ's list_queues, including the newer names for the columns about mirrors. A "figure" column
+// needs an answer from the queue's master, and a "fixed" one does not. Values that Warren does not measure are nil, which prints as
+// nothing.
 func queueColumns() []column[info.Queue] {
 	type q = info.Queue
 	absent := func(q) any { return nil }
@@ -112,10 +113,10 @@ func queueColumns() []column[info.Queue] {
 		fixed("synchronised_mirror_pids", synchronised),
 		fixed("state", queueState),
 		fixed("type", func(q q) any { return format.Atom(q.TypeName()) }),
-		fixed("leader", ofGroup(func(q q) any { return format.Atom(q.Node) })),
-		fixed("members", ofGroup(func(q q) any { return atomList(q.Replicas) })),
-		fixed("online", ofGroup(func(q q) any { return atomList(q.Online()) })),
-		// Warren's own: what a confirm rests on.
+		fixed("leader", unlessClassic(func(q q) any { return format.Atom(q.Node) })),
+		fixed("members", unlessClassic(func(q q) any { return atomList(q.Replicas) })),
+		fixed("online", unlessClassic(func(q q) any { return atomList(q.Online()) })),
+		// Not in RabbitMQ: the copies that a publisher confirm depends on.
 		fixed("synchronised_copies", func(q q) any { return q.SynchronisedCopies }),
 		fixed("min_copies", func(q q) any { return q.MinCopies }),
 		fixed("confirms", func(q q) any { return q.Confirms }),
@@ -156,13 +157,14 @@ func queueColumns() []column[info.Queue] {
 		figure("oldest_message_age_at_least", func(q q) any { return q.OldestAgeAtLeast }),
 		figure("disk_reads", absent),
 		figure("disk_writes", absent),
-		// Warren's own: what disks, and promotions of mirrors that were not synchronised, have cost, and whether that is all.
+		// Not in RabbitMQ: the messages lost through disk faults or the promotion of unsynchronised mirrors, and whether that count is
+		// complete.
 		figure("messages_lost", func(q q) any { return q.KnownLost() }),
 		figure("messages_in_doubt", func(q q) any { return q.InDoubt }),
 		figure("messages_lost_unknown", func(q q) any { return q.LostMore }),
 		figure("messages_lost_positions", func(q q) any { return q.LostPositions }),
 		figure("messages_discarded", func(q q) any { return discardsValue(q.Discarded) }),
-		// And how far a synchronisation is. What is to go is estimated; the time in seconds.
+		// Not in RabbitMQ: the progress of a synchronisation. The remaining amounts are estimates, and the time is in seconds.
 		figure("sync_messages_to_go", syncing(func(q q) any { return q.SyncToGo })),
 		figure("sync_bytes", syncing(func(q q) any { return q.SyncBytes })),
 		figure("sync_bytes_to_go", syncing(func(q q) any { return q.SyncBytesToGo })),
@@ -172,7 +174,7 @@ func queueColumns() []column[info.Queue] {
 	}
 }
 
-// mirrorList is absent for a queue that no policy mirrors, and for one that is down.
+// mirrorList returns pids as a column's value, or nil if the queue is not mirrored or is down.
 func mirrorList(q info.Queue, pids []info.PID) any {
 	if !q.Mirrored || q.State == "down" {
 		return nil
@@ -180,8 +182,8 @@ func mirrorList(q info.Queue, pids []info.PID) any {
 	return pidList(pids)
 }
 
-// ofGroup makes a column that is absent for a classic queue.
-func ofGroup(value func(info.Queue) any) func(info.Queue) any {
+// unlessClassic wraps a column that applies only to quorum queues and streams. The value is nil for a classic queue.
+func unlessClassic(value func(info.Queue) any) func(info.Queue) any {
 	return func(q info.Queue) any {
 		if len(q.Replicas) == 0 {
 			return nil
@@ -198,7 +200,7 @@ func atomList(names []string) format.List {
 	return list
 }
 
-// syncing makes a column that is absent unless the queue is being synchronised.
+// syncing wraps a column whose value is nil unless the queue is being synchronised.
 func syncing(value func(info.Queue) any) func(info.Queue) any {
 	return func(q info.Queue) any {
 		if q.State != "syncing" {
@@ -289,7 +291,7 @@ func purgeQueueCommand() command {
 			case "":
 				return c.done()
 			case admin.CodeNotFound, admin.CodeNoSuchVHost:
-				if queueExists(ctx, node, c.vhost, c.args[0]) { // it is down, which AMQP also calls not found
+				if queueExists(ctx, node, c.vhost, c.args[0]) { // the queue is down, which AMQP also reports as not found
 					return errorf(exitUnavailable, "not_found: %s", admin.TextOf(err))
 				}
 				return errorf(exitUnavailable, "not_found")
@@ -301,6 +303,6 @@ func purgeQueueCommand() command {
 
 // queueExists reports whether the node lists a queue, whatever its state.
 func queueExists(ctx context.Context, node Client, vhost, name string) bool {
-	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: vhost, Name: name}) // without an answer, none is known
+	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: vhost, Name: name}) // an error counts as "no"
 	return slices.ContainsFunc(queues, func(q info.Queue) bool { return q.Name == name })
 }

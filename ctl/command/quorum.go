@@ -15,7 +15,8 @@ import (
 	"warren/ctl/monitor/health"
 )
 
-// Commands about the members of quorum queues.
+// This file has the commands of rabbitmq-queues for quorum queues and their members, and the checks of whether a node can stop without
+// costing a majority.
 
 func quorumCommands() []command {
 	add := aboutQuorumQueue("add_member", "Replication", "Gives a node a copy of a quorum queue", "Adding a replica for queue %[1]s on node %[2]s...",
@@ -47,7 +48,8 @@ func quorumCommands() []command {
 	return []command{add, remove, peek, status, reclaim, growCommand(), forcible(shrinkCommand())}
 }
 
-// aboutQuorumQueue is a command with two arguments, of which the first is a queue. The banner may use both, and the node.
+// aboutQuorumQueue builds a command with two arguments, of which the first is a queue. banner is a format that gets both arguments and the
+// node's name.
 func aboutQuorumQueue(name, group, summary, banner, usage string, run func(context.Context, *call, Client) error) command {
 	return command{
 		name: name, tools: []string{toolQueues}, group: group, summary: summary, usage: usage, guides: []string{"quorum-queues"}, running: true,
@@ -56,7 +58,7 @@ func aboutQuorumQueue(name, group, summary, banner, usage string, run func(conte
 	}
 }
 
-// forcible gives a command that takes copies away its option --force. The line of usage stays that of RabbitMQ.
+// forcible adds --force to a command that removes copies of queues. The usage line stays as in RabbitMQ.
 func forcible(cmd command) command {
 	cmd.flags = append(cmd.flags, flag{"force", 0, flagBool})
 	cmd.details = append(cmd.details, "--force", "go on even if that costs a majority or the last complete copies")
@@ -70,7 +72,8 @@ func checkMembership(c *call) error {
 	return nil
 }
 
-// memberError words the errors of a request about one queue; otherType has a verb for the type of a queue that does not fit.
+// memberError rewords the errors of a request about one queue. otherType is the message for a queue of the wrong type, with %s for that
+// type.
 func memberError(err error, otherType string) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeNotFound, admin.CodeNoSuchVHost:
@@ -92,12 +95,12 @@ func changeMember(action admin.Action[admin.Membership], kind string) func(conte
 		if code := admin.CodeOf(err); code == admin.CodeNotFound || code == admin.CodeNoSuchVHost {
 			return &exitError{exitDataErr, fmt.Sprintf("queue '%s' was not found in virtual host '%s'", c.args[0], c.vhost)}
 		}
-		return memberError(err, "Cannot add members to a %s queue") // RabbitMQ's words for both commands
+		return memberError(err, "Cannot add members to a %s queue") // RabbitMQ says "add" for both commands
 	}
 }
 
-// drawn prints rows as a drawn table, unless a formatter was chosen.
-func (c *call) drawn(rows [][]admin.Field) error {
+// printBordered prints rows as a table with borders, unless a formatter was chosen.
+func (c *call) printBordered(rows [][]admin.Field) error {
 	var names []string
 	for _, f := range rows[0] {
 		names = append(names, f.Name)
@@ -127,7 +130,7 @@ func quorumStatus(ctx context.Context, c *call, node Client) error {
 	for _, m := range all {
 		rows = append(rows, m.Fields())
 	}
-	return c.drawn(rows)
+	return c.printBordered(rows)
 }
 
 // peekBytes is how much of a body peek shows.
@@ -139,7 +142,7 @@ func peekQuorum(ctx context.Context, c *call, node Client) error {
 	if err != nil && !classic {
 		return memberError(err, "Cannot peek into a %s queue")
 	}
-	position, _ := strconv.Atoi(c.args[1]) // check has seen it
+	position, _ := strconv.Atoi(c.args[1]) // validated by the command's check
 	found, err := admin.Peek.All(ctx, node, admin.PeekQuery{VHost: c.vhost, Name: c.args[0], Offset: position - 1, Count: 1, Truncate: peekBytes})
 	if err != nil {
 		return err
@@ -151,7 +154,7 @@ func peekQuorum(ctx context.Context, c *call, node Client) error {
 	if err != nil {
 		return err
 	}
-	if classic && found[0].Returns == 0 { // it counts only for delayed retries
+	if classic && found[0].Returns == 0 { // a classic queue counts deliveries only for delayed retries
 		delete(fields, "header.x-delivery-count")
 	}
 	if c.format == format.FormatJSON {
@@ -161,7 +164,7 @@ func peekQuorum(ctx context.Context, c *call, node Client) error {
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
 		rows = append(rows, []admin.Field{{Name: "keys", Value: key}, {Name: "values", Value: fields[key]}})
 	}
-	return c.drawn(rows)
+	return c.printBordered(rows)
 }
 
 // peekedFields are a message's properties, with each header as a field of its own.
@@ -222,7 +225,7 @@ func shrinkCommand() command {
 		banner: line(func(c *call) string { return fmt.Sprintf("Shrinking quorum queues on %s...", c.args[0]) }),
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			queues, err := admin.Shrink.All(ctx, node, admin.Removal{Name: c.args[0], Force: c.set["force"]})
-			if admin.CodeOf(err) == admin.CodeNotFound { // scripts shrink nodes that they have removed already
+			if admin.CodeOf(err) == admin.CodeNotFound { // scripts shrink nodes that they have already removed
 				print(c.env.Stderr, fmt.Sprintf("Warning: node %s is not a member of the cluster\n", c.args[0]))
 				err = nil
 			}
@@ -231,7 +234,8 @@ func shrinkCommand() command {
 	}
 }
 
-// resized prints what grow or shrink did. It fails if a queue did not change: a script must not go on as if all had.
+// resized prints the result of grow or shrink. It fails if any queue could not be changed, so that a script does not carry on as if all had
+// been.
 func (c *call) resized(queues []admin.Resized, err error) error {
 	switch admin.CodeOf(err) {
 	case "":
@@ -283,8 +287,9 @@ func awaitQuorumCommand() command {
 
 const stillNeeded = "time is up, and the cluster still needs the node"
 
-// awaitUncritical waits until none of the requests forbids stopping the node. It prints the warnings of the last one. The last
-// node of a cluster that is being stopped has nothing to wait for. timeUp is the error's first line if queues forbid the stop.
+// awaitUncritical returns a run function that waits until none of the requests finds the node indispensable, and then prints the last
+// request's warnings. The last running node of a cluster that is being stopped does not wait. timeUp is the first line of the error if
+// queues still need the node at the timeout.
 func awaitUncritical(timeUp string, requests ...admin.Query[admin.None, admin.Critical]) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
 		var last, refusal health.Verdict
@@ -324,6 +329,7 @@ func (c *call) ifStopped(costs []string) string {
 	return fmt.Sprintf("If node %s is stopped now, %s", c.node, clauses(costs))
 }
 
+// warnDespiteApproval warns of the risks that remain although the node may stop.
 func (c *call) warnDespiteApproval(v health.Verdict) {
 	c.warnOfUnchecked(v.Unchecked)
 	if len(v.Unmirrored) > 0 {
@@ -347,7 +353,8 @@ func quorumCriticalCommand() command {
 	}
 }
 
-// criticalWords are the texts of a check whether a node may stop. Each has a verb for the node; each has one for the queue before that.
+// criticalWords holds the message formats of a check of whether a node may stop. none is for success and some for failure; both take the
+// node's name. The format "each" describes one endangered queue, and takes the queue's name and the node's.
 type criticalWords struct{ none, some, each string }
 
 func checkCritical(request admin.Query[admin.None, admin.Critical], words criticalWords) func(context.Context, *call) error {

@@ -14,7 +14,7 @@ import (
 	"warren/dataplane/broker/host/datadir"
 )
 
-// recoverCommand is "warren recover": what an operator does when a majority is lost for good.
+// recoverCommand is "warren recover", which turns a surviving node into a cluster of its own after the majority has been lost for good.
 func recoverCommand(env Env, run launch.Run) *cli.Command {
 	return &cli.Command{
 		Name:  "recover",
@@ -32,14 +32,14 @@ func recoverCommand(env Env, run launch.Run) *cli.Command {
 }
 
 func runRecover(cc *cli.Context, env Env, run launch.Run) error {
-	if cc.Args().Present() { // the flags behind an argument are not read, and one of them may be --dry-run
+	if cc.Args().Present() { // flags after an argument would be ignored, and one of them may be --dry-run
 		return &cliUsageError{fmt.Sprintf("recover takes no arguments, found %q; each lost node needs its own --lost", cc.Args().First())}
 	}
 	s, err := offlineSettings(cc, env)
 	if err != nil {
 		return err
 	}
-	// Without the cookie members that answer cannot be asked whether they have data; Run says so.
+	// A missing cookie is no error here. It is needed to ask reachable members whether they have data, and run reports that.
 	if s.Cookie, err = locate.ReadCookie(s.CookieFile); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return &exitError{exitUnavailable, "Error: " + err.Error()}
 	}
@@ -61,7 +61,8 @@ func runRecover(cc *cli.Context, env Env, run launch.Run) error {
 	return nil
 }
 
-// recoveryLosses has a line for each queue that a recovery harms, and one with the sums.
+// recoveryLosses returns a line for each queue that a recovery deletes or leaves incomplete, and a line with the totals. deleted is the
+// wording for a deleted queue.
 func recoveryLosses(r *launch.Recovery, deleted string) string {
 	var b strings.Builder
 	for _, q := range r.Queues {

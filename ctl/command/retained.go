@@ -27,7 +27,7 @@ func retainedColumns() []column[admin.RetainedMessage] {
 	}
 }
 
-// topicFilter has all topics if the call names no filter.
+// topicFilter returns the filter that the command line names, or "#" for all topics.
 func (c *call) topicFilter() admin.TopicFilter {
 	if len(c.args) == 0 {
 		return admin.TopicFilter{VHost: c.vhost, Filter: "#"}

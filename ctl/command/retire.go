@@ -42,12 +42,14 @@ func retireNodesCommand() command {
 	}
 }
 
-// retirement takes nodes out one after the other, so that a queue with copies on several of them always has one left.
+// retirement is one run of retire_nodes, which moves the queues off running nodes and then removes those nodes from the cluster. It retires
+// one node at a time, so that a queue with copies on several of them always keeps a copy. staying is the connection to a node that remains,
+// and leaving names the nodes to retire.
 type retirement struct {
 	*call
 	staying Client
 	leaving []string
-	// homes are the nodes that stay and can take queues.
+	// homes are the remaining nodes that can host queues.
 	homes []string
 }
 
@@ -91,7 +93,7 @@ func (r retirement) run(ctx context.Context) error {
 	return nil
 }
 
-// accept refuses a retirement that has costs, unless it is forced.
+// accept refuses a retirement that has costs, which are the losses that a forecast predicts. With --force, it only warns.
 func (r retirement) accept(nodes string, costs []string) error {
 	switch {
 	case len(costs) == 0:
@@ -104,7 +106,7 @@ func (r retirement) accept(nodes string, costs []string) error {
 		nodes, clauses(costs))
 }
 
-// members are those of the named nodes that are in the cluster. It notes the homes among the others.
+// members returns the nodes on the command line that are in the cluster. It also fills r.homes from the other nodes.
 func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error) {
 	cluster, err := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{})
 	if err != nil {
@@ -119,7 +121,7 @@ func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error)
 			return nil, errorf(exitUsage, "%s cannot retire itself; ask a node that stays, with --node", name)
 		}
 		named := func(n info.Node) bool { return n.Name == name }
-		if slices.ContainsFunc(nodes, named) { // it was named twice
+		if slices.ContainsFunc(nodes, named) { // named twice
 			continue
 		}
 		if i := slices.IndexFunc(cluster.Nodes, named); i >= 0 {
@@ -137,7 +139,7 @@ func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error)
 	return nodes, nil
 }
 
-// on runs a step on another node, with a connection of its own: connections end when the application stops.
+// on runs a step against another node. Each step gets a new connection, because stop_app closes a node's connections.
 func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *call, Client) error) error {
 	there := *c
 	there.node, there.assumed, there.dialled, there.text = n.Name, "", nil, map[string]string{"address": n.Address}
@@ -151,7 +153,7 @@ func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *
 		return err
 	}
 	defer node.Close()
-	// The node at that address may be about to be emptied.
+	// Verify the node's name, because the step may erase whichever node is at that address.
 	if s, err := admin.Status.Ask(ctx, node, admin.None{}); err != nil {
 		return err
 	} else if s.Name != n.Name {
@@ -160,7 +162,7 @@ func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *
 	return step(ctx, &there, node)
 }
 
-// queues are those of all virtual hosts.
+// queues returns the queues of all virtual hosts, with their statistics if figures is set.
 func (r retirement) queues(ctx context.Context, figures bool) (all []info.Queue, err error) {
 	vhosts, err := admin.ListVHosts.All(ctx, r.staying, admin.None{})
 	if err != nil {
@@ -176,7 +178,8 @@ func (r retirement) queues(ctx context.Context, figures bool) (all []info.Queue,
 	return all, nil
 }
 
-// masters are the queues on a node that would outlive its restart. It fails while one is down, which may need the node's copy to go on.
+// masters returns the queues that have their master on a node and would survive its restart. It fails if any such queue of the cluster is
+// down, because that queue may need the node's copy to recover.
 func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, err error) {
 	queues, err := r.queues(ctx, false)
 	if err != nil {
@@ -195,7 +198,7 @@ func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, 
 	return on, nil
 }
 
-// check finds what would be lost with a node, before anything is changed.
+// check refuses, before anything is changed, a node that has queues without a mirror or quarantined messages, or that is not running.
 func (r retirement) check(ctx context.Context, n info.Node) error {
 	queues, err := r.masters(ctx, n.Name)
 	if err != nil {
@@ -207,14 +210,15 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 			n.Name, len(alone), alone[0].Name, alone[0].VHost, r.howToMirror(alone[0]))
 	}
 	return r.on(ctx, n, func(ctx context.Context, there *call, node Client) error {
-		if !n.Running() { // its application is stopped, and cannot be asked
+		if !n.Running() { // a node cannot be asked after stop_app
 			return errorf(exitUnavailable, "cannot retire %s: it is %s; start it with 'rabbitmqctl start_app' first", n.Name, n.Status)
 		}
-		return r.checkLeftovers(ctx, there, node)
+		return r.checkQuarantine(ctx, there, node)
 	})
 }
 
-// howToMirror ends the advice to mirror a queue by a policy. A second operator policy would displace the first, with its limits.
+// howToMirror returns the end of the advice to mirror a queue by a policy. If the queue has an operator policy, it advises extending that
+// one, because a second would displace it and its limits.
 func (r retirement) howToMirror(q info.Queue) string {
 	const keys = `"ha-mode":"exactly","ha-params":2`
 	if q.OperatorPolicy != "" {
@@ -224,8 +228,9 @@ func (r retirement) howToMirror(q info.Queue) string {
 		"^"+regexp.QuoteMeta(q.Name)+"$", "{"+keys+"}")
 }
 
-// checkLeftovers refuses to go on while a node has quarantined messages, which do not move. They can arrive while others are moved.
-func (r retirement) checkLeftovers(ctx context.Context, there *call, node Client) error {
+// checkQuarantine fails while a node has quarantined messages, which do not move with their queues. It runs twice, because more can be
+// quarantined while the queues move.
+func (r retirement) checkQuarantine(ctx context.Context, there *call, node Client) error {
 	sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
 	if len(sets) > 0 && sets[0].Owed {
 		return errorf(exitUnavailable, "cannot retire %s: it has yet to give quarantined messages back to their queue; this says what they wait for: %s",
@@ -238,10 +243,11 @@ func (r retirement) checkLeftovers(ctx context.Context, there *call, node Client
 	return err
 }
 
-// retire takes one node out. If it fails, it says how to go on with the nodes that are left, or to go back.
+// retire takes one node out of the cluster. If a step fails, it prints how to continue with the nodes in left, or how to put the node back
+// into service.
 func (r retirement) retire(ctx context.Context, n info.Node, left []string) error {
 	steps := []func(context.Context, *call, Client) error{
-		r.checkLeftovers, r.moveMasters, r.moveTransient, r.moveMirrors, r.checkLeftovers, stopApp, r.empty,
+		r.checkQuarantine, r.moveMasters, r.moveTransient, r.moveMirrors, r.checkQuarantine, stopApp, r.empty,
 	}
 	for _, step := range steps {
 		if err := r.on(ctx, n, step); err != nil {
@@ -260,7 +266,8 @@ func (r retirement) retire(ctx context.Context, n info.Node, left []string) erro
 	return nil
 }
 
-// moveMasters returns when the node is in maintenance and has no masters. Mirrors that wait for an operator are synchronised.
+// moveMasters drains the node, and waits until it has no masters. It starts the synchronisation of mirrors that would otherwise wait for
+// sync_queue.
 func (r retirement) moveMasters(ctx context.Context, there *call, node Client) error {
 	var left, backlogs []info.Queue
 	err := waitFor(ctx, func() (bool, error) {
@@ -287,7 +294,7 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 				err = errors.Join(err, admin.SyncQueue.Do(ctx, r.staying, admin.Named{VHost: q.VHost, Name: q.Name}))
 			}
 		}
-		if ctx.Err() == nil { // the last look may have been cut short
+		if ctx.Err() == nil { // a round that was cut short has an incomplete result
 			backlogs = kept
 		}
 		return len(left) == 0, err
@@ -306,7 +313,7 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 	return err
 }
 
-// moveMirrors returns when the queues of a node without masters are complete on the nodes that stay.
+// moveMirrors waits until the node's mirrors are replaced by complete copies on the remaining nodes. The node has no masters by then.
 func (r retirement) moveMirrors(ctx context.Context, there *call, _ Client) error {
 	if !r.set["force"] {
 		err := admin.Vacate.Do(ctx, r.staying, admin.Vacancy{Node: there.node, Leaving: r.leaving})
@@ -327,7 +334,7 @@ func (r retirement) moveMirrors(ctx context.Context, there *call, _ Client) erro
 	return err
 }
 
-// checkRemoval asks the forecast once more, since nodes may have failed while copies were filled.
+// checkRemoval checks again what removing the node would cost, since other nodes may have failed while the copies were being filled.
 func (r retirement) checkRemoval(ctx context.Context, node string) (admin.StopOutcome, error) {
 	outcome, err := r.askForecast(ctx, r.staying, admin.Plan{Remove: []string{node}})
 	if err != nil {
@@ -336,7 +343,8 @@ func (r retirement) checkRemoval(ctx context.Context, node string) (admin.StopOu
 	return outcome, r.accept(node, outcome.Unsafe)
 }
 
-// empty resets the stopped node. It looks at the queues once more: another node's failure may have made it a master again.
+// empty resets the stopped node, which removes it from the cluster and erases its data. It first checks the queues again, because another
+// node's failure may have made this node a master again.
 func (r retirement) empty(ctx context.Context, there *call, node Client) error {
 	err := waitFor(ctx, func() (bool, error) {
 		cluster, err := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{})

@@ -11,7 +11,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// checkConsumers refuses to disconnect consumers if that costs messages.
+// checkConsumers refuses to retire nodes if disconnecting their consumers would lose messages, unless the operator has accepted that loss
+// with an option.
 func (r retirement) checkConsumers(ctx context.Context) error {
 	losses, err := consumerloss.Plan{Nodes: r.leaving}.Losses(ctx, r.staying)
 	if err != nil {
@@ -20,7 +21,7 @@ func (r retirement) checkConsumers(ctx context.Context) error {
 	return acceptLosses(r.env, "retire "+strings.Join(r.leaving, " and "), losses, func(option string) bool { return r.set[option] })
 }
 
-// warnOfEndingQueues names the mirrored queues that are deleted because their moves cancel all their consumers.
+// warnOfEndingQueues warns of mirrored auto-delete queues that will be deleted, because moving their master cancels all their consumers.
 func (r retirement) warnOfEndingQueues(ctx context.Context) error {
 	queues, err := r.queues(ctx, true)
 	ending := slices.DeleteFunc(queues, func(q info.Queue) bool { return !q.EndsWithMove || !q.Mirrored || !slices.Contains(r.leaving, q.Node) })
@@ -31,9 +32,9 @@ func (r retirement) warnOfEndingQueues(ctx context.Context) error {
 	return err
 }
 
-// moveIfItEnds moves a master that a drain leaves in place because the move deletes its queue. A queue that has got a backlog since
-// checkConsumers stays until its consumers have taken that backlog, unless the operator has accepted the loss. leaving is the
-// connection to the master's node.
+// moveIfItEnds moves the master of an auto-delete queue that a drain leaves in place, because the move deletes the queue. If the queue has
+// gained a backlog since checkConsumers, it stays until its consumers have emptied it, unless the operator has accepted the loss. leaving
+// is the connection to the master's node.
 func (r retirement) moveIfItEnds(ctx context.Context, leaving Client, listed info.Queue) (keepsBacklog bool, err error) {
 	waiting := func() (info.Queue, bool) {
 		q := describedQueue(ctx, leaving, listed.VHost, listed.Name)
@@ -62,7 +63,8 @@ func (r retirement) moveIfItEnds(ctx context.Context, leaving Client, listed inf
 	return false, err
 }
 
-// acceptLosses warns of the losses that the given options allow, and refuses all others at once.
+// acceptLosses warns of each loss that the user has accepted with an option, and returns one error that lists all other losses. given
+// reports whether an option was set.
 func acceptLosses(env Env, action string, losses consumerloss.Losses, given func(option string) bool) error {
 	var refused []string
 	check := func(loss consumerloss.Loss, option string) {

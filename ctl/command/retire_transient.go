@@ -16,11 +16,12 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// A transient queue without a mirror would end with its node. An operator policy that names another node moves it there, and is
-// cleared afterwards. The user's policy stays in effect meanwhile, and so do the keys of the queue's own operator policy.
+// This file has the part of retire_nodes that saves transient queues without a mirror, which would otherwise vanish with their node. It
+// moves them with a temporary operator policy, named movingPolicy, that places them on another node. The user's policy stays in effect
+// meanwhile, and so do the keys of the queue's own operator policy.
 const (
 	movingPolicy = "retire_nodes"
-	// movedAtOnce keeps the policy's pattern short. Each such group of queues goes to the next node that stays.
+	// movedAtOnce is the number of queues per policy, which keeps its pattern short. The groups go to the remaining nodes in turn.
 	movedAtOnce = 50
 	// clearingLimit is how long clearing the policy may take, also when the command's time is up.
 	clearingLimit = 10 * time.Second
@@ -29,7 +30,8 @@ const (
 	discardAfter = time.Minute
 )
 
-// transient are the queues without a mirror that would end with some nodes: those that the command moves, and those that it deletes.
+// transient returns the transient queues without a mirror on the given nodes, split into those that the command can move and those that
+// will be deleted.
 func (r retirement) transient(ctx context.Context, nodes ...string) (moved, deleted []info.Queue, err error) {
 	queues, err := r.queues(ctx, true)
 	for _, q := range queues {
@@ -71,7 +73,7 @@ func (r retirement) checkTransient(ctx context.Context) error {
 		case r.discardsTransient():
 		case !q.Known:
 			return errorf(exitTempFail, "cannot retire %s: it does not say how many messages queue '%s' in vhost '%s' has; try again", q.Node, q.Name, q.VHost)
-		case q.Messages > 0 || (q.Consumers > 0 && !q.AutoDelete): // it fills while its consumers reconnect
+		case q.Messages > 0 || (q.Consumers > 0 && !q.AutoDelete): // such a queue would fill while its consumers reconnect
 			inUse, messages = append(inUse, q), messages+q.Messages
 		}
 	}
@@ -170,8 +172,8 @@ func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to st
 	})
 }
 
-// clearMovingPolicies also clears those of a command that was killed. It has a connection of its own, because a request that
-// is interrupted closes the command's connection.
+// clearMovingPolicies removes the temporary policies, including any left by an earlier command that was killed. It opens a new connection,
+// because an interrupted request closes the command's connection.
 func (r retirement) clearMovingPolicies(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), clearingLimit)
 	defer cancel()

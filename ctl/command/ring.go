@@ -10,7 +10,8 @@ import (
 	"warren/ctl/monitor/why"
 )
 
-// Warren's own: a queue's ring, and why it is as it is.
+// This file has the commands "ring" and "why", which RabbitMQ lacks. They draw and explain a queue's ring: its master and mirrors, each of
+// which passes the replicated operations on to the next.
 
 func ringCommands() []command {
 	return []command{
@@ -39,7 +40,7 @@ func ringCommand(name, summary string, text func(queue admin.Named, r admin.Ring
 	}
 }
 
-// lag is how far a member is behind the one that has most.
+// lag describes how far a member is behind the member that has received the most operations.
 func lag(r admin.RingInfo, m admin.RingMember) string {
 	if !m.Answered {
 		return "no answer"
@@ -54,7 +55,7 @@ func lag(r admin.RingInfo, m admin.RingMember) string {
 	return fmt.Sprintf("%d operations behind, %d of its own not yet safe", most-m.Received, m.Received-min(m.Persisted, m.Received))
 }
 
-// window is how full a member's window is; nothing for one that is empty.
+// window describes, after a comma, how full a member's flow-control window is. It returns "" if the window is empty or unknown.
 func window(m admin.RingMember) string {
 	if !m.Answered || m.WindowLimit <= 0 || m.Window <= 0 {
 		return ""
@@ -62,7 +63,8 @@ func window(m admin.RingMember) string {
 	return fmt.Sprintf(", window %d%% full (%d of %d bytes)", min(100, 100*m.Window/m.WindowLimit), m.Window, m.WindowLimit)
 }
 
-// purpose says, after a comma, that a member is a temporary stand-in or a holder. It is empty for other members.
+// purpose describes, after a comma, a member with a special role: a temporary stand-in for a mirror that is away, or a holder of confirmed
+// messages that the queue may lack. It returns "" for other members.
 func purpose(m admin.RingMember) string {
 	switch {
 	case m.Holder:
@@ -114,7 +116,7 @@ func ringText(queue admin.Named, r admin.RingInfo) string {
 	return b.String()
 }
 
-// whyText is one fact a line.
+// whyText returns the output of "why", with one fact per line.
 func whyText(queue admin.Named, r admin.RingInfo) string {
 	var b strings.Builder
 	for _, reason := range why.Explain(queue, r) {

@@ -28,12 +28,12 @@ func runtimeCommands() []command {
 	}
 }
 
-// amount takes a number with an optional unit apart, as RabbitMQ's tools do.
+// amount matches the number at the start of a size such as 1GB.
 var amount = regexp.MustCompile(`^-?\d+`)
 
 func badValue(text string) *usageError { return &usageError{status: exitDataErr, text: text} }
 
-// bytesOf is an amount of memory: a whole number, with a unit (k, kB, KiB, …) or without.
+// bytesOf parses an amount of memory: a whole number with an optional unit (k, kB, KiB, …). Its errors are worded as in RabbitMQ's tools.
 func bytesOf(text string) (uint64, error) {
 	n, err := config.ParseBytes(text)
 	switch {
@@ -49,7 +49,7 @@ func bytesOf(text string) (uint64, error) {
 	return 0, badValue("Bad argument: Invalid units.")
 }
 
-// setting checks the arguments of a limit that is given as one word, or as keyword and value.
+// setting returns a check of the argument count for a limit that is given either as one word, or as keyword followed by a value.
 func setting(keyword string) func(*call) error {
 	return func(c *call) error {
 		words := 1

@@ -29,7 +29,8 @@ func safeDefaults(c *config.Config) (notes []string) {
 	case c.DefaultUser != "guest" && slices.Contains(c.LoopbackUsers, "guest"):
 		notes = append(notes, "if the cluster has a user guest, that user can log in via localhost only; "+admitGuest)
 	}
-	if c.PrivateGuest && len(c.Management.Origins) == 0 { // elsewhere, guest's browser is on the node's host and uses localhost
+	// otherwise guest can log in only from the node's host, where the browser uses localhost
+	if c.PrivateGuest && len(c.Management.Origins) == 0 {
 		notes = append(notes, "without TLS, browsers cannot log in to the console as guest under a public domain name; "+
 			"to trust a name, set management.cors.allow_origins.1 = http://NAME:PORT")
 	}

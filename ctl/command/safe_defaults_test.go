@@ -38,7 +38,7 @@ func TestOnlyItsOwnPluginOpensTheMetrics(t *testing.T) {
 	for _, tc := range []struct{ file, list, host string }{
 		{"rabbitmq/enabled_plugins", "[rabbitmq_management].", "127.0.0.1"},
 		{"rabbitmq/enabled_plugins", "[rabbitmq_prometheus].", ""},
-		{"warren/enabled_plugins", strings.Join(usualPlugins(), "\n"), "127.0.0.1"},
+		{"warren/enabled_plugins", strings.Join(defaultPlugins(), "\n"), "127.0.0.1"},
 		{"warren/enabled_plugins", "rabbitmq_prometheus", ""},
 	} {
 		env := Env{Etc: t.TempDir(), Getenv: func(string) string { return "" }}

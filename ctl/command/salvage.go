@@ -8,7 +8,7 @@ import (
 	"warren/ctl/admin"
 )
 
-// salvageLimit is the longest time that salvage may take; it goes on where it was when it is called again.
+// salvageLimit is the timeout of the command salvage. If it is run again, it continues where it stopped.
 const salvageLimit = 24 * time.Hour
 
 func asideColumns() []column[admin.AsideSet] {
@@ -27,7 +27,8 @@ func asideColumns() []column[admin.AsideSet] {
 	}
 }
 
-// salvageCommand has no counterpart in RabbitMQ, which deletes what a mirror has to give up.
+// salvageCommand returns the command that lists and republishes quarantined messages. A node sets such messages aside on disk, in named
+// sets, when a copy of a queue has to give them up. RabbitMQ has no such command, because it deletes them.
 func salvageCommand() command {
 	return command{
 		name: "salvage", tools: []string{toolCtl}, group: "Queues",

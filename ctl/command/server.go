@@ -37,7 +37,7 @@ func serverCommand(env Env, run launch.Run) *cli.Command {
 	}
 }
 
-// nodeFlags say which node, where and how.
+// nodeFlags returns the flags that give a node's name, data directory, configuration, cookie and logging.
 func nodeFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "node", Usage: "the node's `NAME`, name@host (or RABBITMQ_NODENAME; default rabbit@<this host>)"},
@@ -57,7 +57,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err := checkData(&s, cc.String("data"), env); err != nil {
 		return err
 	}
-	signal.Ignore(syscall.SIGPIPE) // else the node would end with the reader of its log
+	signal.Ignore(syscall.SIGPIPE) // the node must survive the exit of its log's reader
 	signal.Ignore(syscall.SIGHUP)  // as RabbitMQ does: a closed terminal, or a script that rotates logs, must not end the node
 	if err := openLog(&s, cc.String("log-format"), env); err != nil {
 		return err
@@ -96,14 +96,14 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	return errors.Join(err, removePIDFile(), unregister(), s.CloseLog())
 }
 
-// isPipe finds a file that can be read only once.
+// isPipe reports whether a file is a pipe or a socket, which can be read only once.
 func isPipe(file string) bool {
 	about, err := os.Stat(file)
 	return err == nil && about.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
 }
 
-// register lets tools find the node. A node that cannot be found by name is still a node: that is only logged, but a second
-// node of the same name is refused.
+// register records the node in this user's registry, so that tools can find it by name. A failure is only logged, unless a running node
+// already has that name.
 func register(s launch.Config, env Env) (unregister func() error, err error) {
 	listen := s.Config.Internode.Listen
 	if ip := net.ParseIP(listen.Host); listen.Host == "" || ip != nil && ip.IsUnspecified() {
@@ -127,7 +127,7 @@ func register(s launch.Config, env Env) (unregister func() error, err error) {
 	case errors.As(err, &taken):
 		return nil, err
 	case errors.Is(err, syscall.EROFS) && env.Getenv(volume.HomeVariable) != "" && listen.Port == config.DefaultInternodePort && entry.TLS == nil:
-		// In a read-only container, the tools go by the node's name and take the cookie from the volume.
+		// A read-only container needs no registry: tools derive the address from the node's name, and read the cookie from the volume.
 		return func() error { return nil }, nil
 	case err != nil:
 		s.Log.Warn("could not register the node; tools will not find it by name", "node", s.Node, "error", err)
@@ -136,11 +136,12 @@ func register(s launch.Config, env Env) (unregister func() error, err error) {
 	return unregister, nil
 }
 
-// serverName is the host under which other nodes know this one, unless its certificate also names the host that tools dial.
+// serverName returns the host name that tools must expect in the node's TLS certificate, which is the host under which other nodes know it.
+// It returns "" if the certificate is valid for the dialled host.
 func serverName(s launch.Config, dialled string) string {
 	in := s.Config.Internode
 	own, err := textfile.ReadKeyPair(in.TLS.CertFile, in.TLS.KeyFile)
-	if err != nil || own.Leaf.VerifyHostname(dialled) == nil { // the start reports the error
+	if err != nil || own.Leaf.VerifyHostname(dialled) == nil { // the node's start reports an unreadable certificate
 		return ""
 	}
 	if host, _, err := net.SplitHostPort(in.Address); err == nil {
@@ -184,7 +185,7 @@ func serverSettings(cc *cli.Context, env Env) (s launch.Config, warnings []confi
 	return s, warnings, nil
 }
 
-// logWarnings tells of what is accepted in the configuration and the environment, but may not do what was meant.
+// logWarnings logs the settings in the configuration and the environment that are accepted, but may not do what was intended.
 func logWarnings(s launch.Config, warnings []config.Warning, env Env) {
 	for _, w := range warnings {
 		s.Log.Warn(w.Text, "file", w.File, "line", w.Line)
@@ -201,8 +202,8 @@ func logWarnings(s launch.Config, warnings []config.Warning, env Env) {
 	}
 }
 
-// offlineSettings is serverSettings for a command that starts no node. It logs to standard error only: a log file that root made would be
-// closed to the node.
+// offlineSettings is serverSettings for a command that starts no node. It logs to standard error only, because the node could not write to
+// a log file that root has created.
 func offlineSettings(cc *cli.Context, env Env) (launch.Config, error) {
 	s, warnings, err := serverSettings(cc, env)
 	if err != nil {
@@ -217,7 +218,7 @@ func offlineSettings(cc *cli.Context, env Env) (launch.Config, error) {
 	return s, nil
 }
 
-// warnUnlisted tells of a list of peers that does not have the node itself, which most often is a name with another host.
+// warnUnlisted warns if the list of peers lacks the node itself. Most often the list names it with a different host.
 func warnUnlisted(s launch.Config) {
 	var listed []string
 	for _, p := range s.Config.Peers {

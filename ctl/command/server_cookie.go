@@ -15,8 +15,8 @@ import (
 	"warren/dataplane/broker/host/datadir"
 )
 
-// erlangCookie is the cookie that RabbitMQ's runtime would take, and where it is from. source is empty if there is none.
-// The file's mode does not count, since engines mount secrets for all of a container's users.
+// erlangCookie returns the cookie (the cluster's shared secret) that RabbitMQ's Erlang runtime would use, and its source, which is empty if
+// there is none. It ignores the file's mode, because container engines mount secrets readable by all users.
 func erlangCookie(env Env) (secret, source string, err error) {
 	secret, source = config.CookieArgument(env.Getenv)
 	if source == "" {
@@ -45,8 +45,9 @@ func checkCookie(source, secret string) error {
 	return nil
 }
 
-// givenCookie is the secret that replaces the node's own at this start; "" if none does. Erlang's cookie only seeds a
-// node: a member that took it would be cut off from the others. unused says why it has no effect.
+// givenCookie returns the cookie that replaces the node's stored one at this start, or "" if none does. RABBITMQ_ERLANG_COOKIE always
+// replaces it. A cookie from erlangCookie is used only by a new node, because an existing member that switched to it would be cut off from
+// its cluster. unused is a warning about an ignored cookie.
 func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
 	secret = env.Getenv(cookieVariable)
 	if secret != "" {
@@ -54,7 +55,7 @@ func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
 	}
 	secret, source, err := erlangCookie(env)
 	own, ofOwn := locate.ReadCookie(s.CookieFile)
-	id, _ := datadir.ReadIdentity(s.DataDir) // the start reports one that cannot be read
+	id, _ := datadir.ReadIdentity(s.DataDir) // the node's start reports an unreadable identity
 	stillForming := id.Fresh && id.Cluster == "" && filepath.Dir(s.CookieFile) == s.DataDir
 	switch {
 	case source == "", err == nil && secret == string(own):
@@ -73,7 +74,8 @@ func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
 	return "", "", fmt.Errorf("the node needs its cluster's cookie: %w", err)
 }
 
-// takeCookie gives the node its cookie. One that is given is written to the node's file first, since tools read that.
+// takeCookie sets s.Cookie, and generates a cookie if the node has none. A cookie from the environment is also written to the node's cookie
+// file, because the tools read it there.
 func takeCookie(s *launch.Config, env Env) error {
 	given, unused, err := givenCookie(*s, env)
 	if err != nil {
@@ -91,7 +93,7 @@ func takeCookie(s *launch.Config, env Env) error {
 	return err
 }
 
-// peekCookie is takeCookie without its writing. It leaves the cookie unknown if the start would make one.
+// peekCookie is takeCookie without writing any file. It clears s.CookieKnown if the start would generate a cookie.
 func peekCookie(s *launch.Config, env Env) error {
 	s.CookieKnown = true
 	given, _, err := givenCookie(*s, env)
@@ -109,7 +111,8 @@ func peekCookie(s *launch.Config, env Env) error {
 	return err
 }
 
-// volumeCookie is Dialer.LastCookie. No node is registered in a container that only runs tools, or is read-only.
+// volumeCookie implements Dialer.LastCookie: it reads the cookie from the container's volume or environment. It is needed because no node
+// is registered in a container that is read-only or runs only tools.
 func volumeCookie(node string, env Env) (secret []byte, source string) {
 	if layout, inImage := volume.Of(env.Getenv); inImage {
 		file := filepath.Join(layout.DataDir(node), locate.CookieName)

@@ -19,7 +19,8 @@ func defaultNode(env Env) (string, error) {
 	return locate.NodeName(cmp.Or(env.Getenv("RABBITMQ_NODENAME"), locate.DefaultName), env.Hostname)
 }
 
-// continuedNode returns node, unless that is only named after a container which continues the node of an earlier one.
+// continuedNode returns the name that a node really has. If node is merely the default name derived from a container's generated host name,
+// that is the name of the earlier container's node whose data are on the volume. Otherwise it is node itself.
 func continuedNode(node string, env Env) string {
 	layout, inImage := volume.Of(env.Getenv)
 	if _, host, _ := strings.Cut(env.Getenv("RABBITMQ_NODENAME"), "@"); !inImage || host != "" {
@@ -31,7 +32,8 @@ func continuedNode(node string, env Env) string {
 	return layout.Name(node)
 }
 
-// hostOfNode is the host in a node's name, or this one if it continues the node.
+// hostOfNode returns the host on which a node runs. That is the host in its name, unless this container has inherited the name from an
+// earlier one (see continuedNode).
 func hostOfNode(node string, env Env) string {
 	if own, err := defaultNode(env); err == nil && continuedNode(own, env) == node {
 		node = own
@@ -40,8 +42,8 @@ func hostOfNode(node string, env Env) string {
 	return host
 }
 
-// dataDir is the directory named by the flag, or the node's own: on a container's volume, below RABBITMQ_MNESIA_BASE as
-// in RabbitMQ, or below the user's or the system's place for data.
+// dataDir returns the node's data directory. flag is --data, and takes precedence. The default is on a container's volume, or else below
+// RABBITMQ_MNESIA_BASE as in RabbitMQ, or else below the user's or the system's directory for data.
 func dataDir(flag, node string, env Env) (string, error) {
 	layout, inImage := volume.Of(env.Getenv)
 	dir := filepath.Join(volume.SystemDir, node)
@@ -62,12 +64,13 @@ func dataDir(flag, node string, env Env) (string, error) {
 	return abs, nil
 }
 
-// checkData looks at what lies in and beside the data directory, before anything is written there. flag is --data.
+// checkData runs before anything is written to the data directory. It refuses a start if the volume is missing, is inaccessible or holds
+// RabbitMQ's data, and collects lesser warnings in s. flag is --data.
 func checkData(s *launch.Config, flag string, env Env) error {
 	layout, inImage := volume.Of(env.Getenv)
 	node, dir := s.Node, s.DataDir
 	if err := volume.NewGuard(dir, env.Getenv).Check(); err != nil {
-		return err // no error of the configuration, so a service manager tries again until the volume is mounted
+		return err // not a configuration error, so that a service manager retries until the volume is mounted
 	}
 	if !inImage || flag != "" {
 		if volume.IsRabbitMQ(dir) {
@@ -112,8 +115,8 @@ func logDataNotes(s launch.Config) {
 	}
 }
 
-// warnOfOverriddenBase tells of a RABBITMQ_MNESIA_BASE that loses against flag, which is --data. The systemd unit has
-// that flag, and must keep it: a node that began to follow the variable would start without its data.
+// warnOfOverriddenBase warns if flag, which is --data, overrides RABBITMQ_MNESIA_BASE. The systemd unit passes that flag and must keep it:
+// a node that began to follow the variable would start without its data.
 func warnOfOverriddenBase(s launch.Config, flag string, env Env) {
 	base := env.Getenv("RABBITMQ_MNESIA_BASE")
 	if flag == "" || base == "" || strings.HasPrefix(s.DataDir+"/", filepath.Clean(base)+"/") {

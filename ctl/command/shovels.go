@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Commands about shovels, as RabbitMQ's plugin has them.
+// This file has the commands of RabbitMQ's shovel plugin, which show, restart and delete shovels.
 
 func shovelCommands() []command {
 	return []command{shovelStatusCommand(), restartShovelCommand(), deleteShovelCommand()}
@@ -43,7 +43,7 @@ func shovelStatusCommand() command {
 			if err != nil || (len(all) == 0 && !wantsList) {
 				return err
 			}
-			// Columns that say nothing of any shovel are left out.
+			// Columns that are empty for every shovel are left out.
 			columns := slices.DeleteFunc(shovelColumns(), func(col column[info.Shovel]) bool {
 				needed := col.name == "destination" || col.name == "source" || col.name == "termination_reason"
 				return !needed && !slices.ContainsFunc(all, func(s info.Shovel) bool { return col.value(s) != "" })
@@ -53,7 +53,7 @@ func shovelStatusCommand() command {
 	}
 }
 
-// noShovel words what is not there.
+// noShovel rewords "not found" and "no such vhost" as RabbitMQ's error for a missing shovel.
 func noShovel(c *call, err error) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeNotFound, admin.CodeNoSuchVHost:

@@ -80,5 +80,5 @@ func streamStatus(ctx context.Context, c *call, node Client) error {
 	for _, m := range members {
 		rows = append(rows, m.StreamFields())
 	}
-	return c.drawn(rows)
+	return c.printBordered(rows)
 }

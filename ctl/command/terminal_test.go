@@ -15,7 +15,7 @@ func TestNullDeviceIsNeitherATerminalNorAnImport(t *testing.T) {
 	if isTerminal(null) {
 		t.Errorf("%s counts as a terminal", os.DevNull)
 	}
-	if _, _, _, err := twice(null); !errors.Is(err, errImportsStandardInput) {
+	if _, _, _, err := readTwice(null); !errors.Is(err, errImportsStandardInput) {
 		t.Errorf("an import from %s: got %v, want %v", os.DevNull, err, errImportsStandardInput)
 	}
 }

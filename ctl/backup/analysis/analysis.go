@@ -23,11 +23,12 @@ import (
 type Cluster struct {
 	Quotas  state.Quotas
 	Options check.Options
-	// Figures asks the masters of queues, and calls row for each. One that does not answer is not Known.
+	// Figures asks the masters of the queues for their figures, and calls row for each queue. If a master does not answer, the figures are
+	// not Known.
 	Figures func(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (bool, error)
 }
 
-// Analyse answers a request to define objects, and returns the commands that create those which the cluster takes.
+// Analyse checks a request to define objects. It returns the answer, and the commands that create the objects which the cluster accepts.
 func (c Cluster) Analyse(
 	ctx context.Context, now *state.Image, d admin.BackupDefinitions,
 ) (out admin.BackupDefined, _ []state.Command, _ error) {

@@ -13,8 +13,8 @@ import (
 // Unused reports whether a cluster still has only its first virtual host, and no queue.
 func Unused(s *state.State) bool { return s.QueueCount() == 0 && len(s.Vhosts()) == 1 }
 
-// UntouchedDefaults names the objects of a virtual host without queues that are as o.Defaults makes them. It leaves out the
-// users who may be at work elsewhere.
+// UntouchedDefaults returns the default objects from the configuration (o.Defaults) that are still unchanged and unused, so that a restore
+// may replace them. A virtual host that has queues counts as used, and so does a user with permissions in such a virtual host.
 func UntouchedDefaults(now *state.Image, vhost string, o check.Options) (all []catalog.Object, _ error) {
 	s, atWork := now.State(), map[string]bool{}
 	if _, exists := s.Vhost(vhost); !exists {

@@ -10,15 +10,18 @@ import (
 	"warren/metadata/state"
 )
 
-// What another policy would do to the messages that a queue has. A queue that does not answer may have any number, and
-// what consumers hold may come back.
+// settingsOf returns a queue's effective settings.
+//
+// This file judges whether a change of policy would drop or endanger a queue's existing messages. A queue that does not answer is assumed
+// to have any number of messages, and unacknowledged messages may be requeued.
 
 func settingsOf(q *state.Queue) declare.Settings {
 	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
 	return declare.SettingsOf(q, args)
 }
 
-// holdsNothing also looks at the dead letters that wait, which a classic queue does not count among its messages.
+// holdsNothing reports whether a queue is known to be empty. That includes waiting dead letters, which a classic queue does not count among
+// its messages.
 func holdsNothing(f info.Figures) bool { return f.Known && f.Messages+f.MessagesDLX == 0 }
 
 // harmOf says how the change from was to q would drop or endanger messages; "" if it would not.
@@ -39,7 +42,8 @@ func harmOf(s *state.State, was, q *state.Queue, f info.Figures) string {
 	return ""
 }
 
-// asSafe reports whether the mirroring now is known to keep messages as safe as before, in a cluster of so many nodes.
+// asSafe reports whether the mirroring policy now is known to keep messages as safe as before did, in a cluster of the given number of
+// nodes.
 func asSafe(before, now policy.HA, nodes int) bool {
 	copies := map[string]int{"all": nodes, "exactly": min(before.Count, nodes),
 		"nodes": min(len(before.Nodes), nodes)}[before.Mode]
@@ -53,7 +57,8 @@ func asSafe(before, now policy.HA, nodes int) bool {
 		keeps(before.PromoteOnShutdown, now.PromoteOnShutdown, "when-synced")
 }
 
-// dropsOf says by which rule q would drop messages that was keeps; "" if by none.
+// dropsOf says by which rule a queue would drop messages with the settings of q that it keeps with those of was. It returns "" if there is
+// none.
 func dropsOf(was, q *state.Queue, f info.Figures) string {
 	before, after := settingsOf(was), settingsOf(q)
 	drops := after.Overflow == queue.DropHead
@@ -75,7 +80,7 @@ func dropsOf(was, q *state.Queue, f info.Figures) string {
 	case (q.DeclaredType() == state.Quorum || after.Retry.Attempts != nil) &&
 		tighter(before.DeliveryLimit, after.DeliveryLimit):
 		return "its delivery-limit may drop messages"
-	case !f.Known && tighter(before.TTL, after.TTL): // it holds only for what comes later, such as restored messages
+	case !f.Known && tighter(before.TTL, after.TTL): // a new TTL applies only to later messages, such as restored ones
 		return "its message-ttl may drop messages"
 	case tighter(before.Retention.MaxAge, after.Retention.MaxAge):
 		return "its max-age may drop messages"

@@ -15,14 +15,15 @@ import (
 	"warren/metadata/state"
 )
 
-// A policy of a backup also applies to the queues that the cluster has already, and no backup has their messages.
+// A restored policy also applies to the queues that the cluster has already, whose messages are in no backup. This file tries the backup's
+// policies on a copy of the metadata, and holds back those that would do harm: drop or endanger such messages.
 
-// checkRestore is check.Restore, but holds back the policies that would drop or endanger messages, and names what the
-// others change in the cluster.
+// checkRestore calls check.Restore, but holds back the policies that would drop or endanger messages, and reports what the other policies
+// change in the cluster.
 func (c Cluster) checkRestore(ctx context.Context, objects []catalog.Object, now *state.Image) (check.Result, error) {
 	var withheld []admin.ImportLine
 	t := policyTrial{before: now.State()}
-	for { // without one policy, another may apply
+	for { // repeat, because holding back one policy may make another apply
 		r := check.Restore(catalog.Named(objects), now, c.Quotas, c.Options)
 		t.begin(objects)
 		if len(t.policies) == 0 && len(withheld) == 0 || t.isEmpty() {
@@ -58,14 +59,14 @@ func (c Cluster) checkRestore(ctx context.Context, objects []catalog.Object, now
 	}
 }
 
-// policyTrial is the metadata before and after a restore's objects.
+// policyTrial compares the metadata before and after a restore's objects are created.
 type policyTrial struct {
 	before, after *state.State
-	// intended is after with all policies of the backup.
+	// intended is the metadata with all policies of the backup, including those held back.
 	intended *state.State
-	// policies are the places of the new policies among the objects, by kind, virtual host and name.
+	// policies maps the kind, virtual host and name of each new policy to its index among the objects.
 	policies map[[3]string]int
-	// harms say, by those places, why a policy is held back.
+	// harms maps a policy's index to the reason why it is held back.
 	harms map[int]string
 }
 
@@ -175,7 +176,7 @@ func (t *policyTrial) changes() (lines []admin.ImportLine) {
 	return lines
 }
 
-// succession says which policy follows which; nothing if it stays.
+// succession describes the change from the policy named was to the one named now. It returns nil if they are the same.
 func succession(kind, was, now string) []string {
 	switch was {
 	case now:

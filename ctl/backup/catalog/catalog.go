@@ -25,7 +25,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Object is one thing in the metadata.
+// Object is one definition in the metadata, such as a user, a queue or a binding, with the commands that create it.
 type Object = admin.BackupObject
 
 // The kinds of objects. They are stored in backups, and never change.
@@ -104,7 +104,7 @@ func command[T state.Command](o Object) (cmd T, ok bool) {
 // UserOf returns the command of an object that is a user.
 func UserOf(o Object) (*state.PutUser, bool) { return command[*state.PutUser](o) }
 
-// bindingOf returns the binding that an object is.
+// bindingOf returns an object's binding; ok is false for other kinds of objects.
 func bindingOf(o Object) (b state.Binding, ok bool) {
 	if o.Kind != Binding {
 		return b, false

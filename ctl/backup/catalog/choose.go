@@ -15,7 +15,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Which objects a backup has, and which of them a restore creates.
+// This file selects the objects that a backup stores, and compares them with a cluster's to find those that a restore creates. Wanted
+// objects are the backup's, present ones the cluster's, and absent ones are wanted but not present.
 
 // OfVHosts returns the objects of some virtual hosts and their users, or all objects if vhosts is empty.
 func OfVHosts(objects []Object, vhosts []string) []Object {
@@ -36,9 +37,9 @@ func OfVHosts(objects []Object, vhosts []string) []Object {
 	})
 }
 
-// OfQueue returns what one queue needs in a cluster that lacks it: the queue or the exchange that owns it, its
-// protection, and its bindings with their exchanges. Under a new name it gets the declaration alone, without its dead
-// letter exchange. A virtual host that is missing comes with its policies.
+// OfQueue returns the objects that one queue needs in a cluster that lacks it: the queue or the exchange that owns it, its protection, and
+// its bindings with their exchanges. With newName, it returns only the declaration, without its dead letter exchange. Without hasVHost, it
+// adds the virtual host and its policies.
 func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (chosen []Object, _ error) {
 	objects = slices.DeleteFunc(slices.Clone(objects), func(o Object) bool { return o.VHost != vhost })
 	sources := map[string]bool{}
@@ -89,7 +90,8 @@ func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (cho
 	return chosen, nil
 }
 
-// dropDeadLettering keeps a copy of a queue from sending messages to the targets of the original a second time.
+// dropDeadLettering removes the dead letter arguments from a declaration, so that a renamed copy of a queue does not send messages to the
+// original's targets a second time.
 func dropDeadLettering(q *state.DeclareQueue) error {
 	letters := func(key string) bool { return strings.HasPrefix(key, "x-dead-letter-") }
 	if !slices.ContainsFunc(q.Compared, func(a state.Argument) bool { return letters(a.Key) }) {
@@ -108,8 +110,8 @@ func dropDeadLettering(q *state.DeclareQueue) error {
 // keyOf is what identifies an object in a catalog.
 func keyOf(o Object) [4]string { return [4]string{o.Kind, o.VHost, o.Name, o.Detail} }
 
-// Compare returns those of the wanted objects that are not present, and those that are present in another form. With
-// overDefaults, an object that is present as every new cluster has it counts as absent.
+// Compare returns the wanted objects that are not present, and those that are present in another form. With overDefaults, a present object
+// that is still a new cluster's default counts as absent.
 func Compare(wanted, present []Object, overDefaults bool) (absent, differing []Object) {
 	has := make(map[[4]string]Object, len(present))
 	for _, o := range present {
@@ -128,8 +130,9 @@ func Compare(wanted, present []Object, overDefaults bool) (absent, differing []O
 	return absent, differing
 }
 
-// AroundLimits wraps the absent objects in objects that lift their virtual hosts' limits and then set them again, where an
-// earlier attempt has restored those limits. A cluster can have more queues than a limit that was set later allows.
+// AroundLimits surrounds the absent objects with objects that lift their virtual hosts' limits and then set them again, where an earlier
+// attempt has restored those limits. This is needed because a backup can have more queues than its limit allows, if the limit was set after
+// them.
 func AroundLimits(absent, wanted, present []Object) ([]Object, error) {
 	declares := map[string]bool{}
 	for _, o := range absent {
@@ -199,7 +202,8 @@ func SetPositions(objects, earlier []Object) error {
 
 const defaultUser = "guest"
 
-// isDefault reports whether a cluster makes such an object by itself, without anybody's choice in it.
+// isDefault reports whether an object is as a new cluster creates it by itself: a plain virtual host, the user guest, or guest's
+// permission.
 func isDefault(o Object) bool {
 	if v, ok := command[*state.PutVhost](o); ok {
 		return (v.Description == "" || v.Description == "Default virtual host") && len(v.Tags) == 0 && v.DefaultQueueType == ""
@@ -229,9 +233,9 @@ func HasDefaultAdministrator(all []Object) bool {
 	return slices.ContainsFunc(all, func(o Object) bool { return o.Kind == User && isDefault(o) })
 }
 
-// SurplusPermission reports whether guest has the permission in "/" that every new cluster gives it, although the
-// wanted objects lack it, and have that virtual host or are a whole cluster's. known says whether the backup, all, has
-// the user at all.
+// SurplusPermission reports whether guest has a new cluster's default permission in "/" although the restore does not want it. That applies
+// only if the wanted objects include that virtual host, or whole says that they are a whole cluster's. known reports whether all, the
+// backup's objects, include the user guest.
 func SurplusPermission(all, wanted, present []Object, whole bool) (surplus, known bool) {
 	permits := func(o Object) bool { return o.Kind == Permission && o.VHost == "/" && o.Name == defaultUser }
 	covered := whole || slices.ContainsFunc(wanted, func(o Object) bool { return o.Kind == VHost && o.VHost == "/" })
@@ -252,7 +256,7 @@ func IsTransientQueue(o Object) bool {
 	return ok && !declaration.Durable
 }
 
-// WithNodes returns objects as a cluster creates them under a mapping of node names, and those old names of the mapping
+// WithNodes returns the objects with the node names in their policies replaced according to mapping. unused lists the old names in mapping
 // that no policy has.
 func WithNodes(objects []Object, mapping map[string]string) (mapped []Object, unused []string, _ error) {
 	mapped, unused = slices.Clone(objects), slices.Sorted(maps.Keys(mapping))
@@ -305,7 +309,7 @@ func QueuesOf(o Object) (names []string) {
 	}
 	s, err := parameter.ParseShovel(set.Value)
 	if err != nil {
-		return nil // it will not run either
+		return nil // a shovel that cannot be parsed does not run
 	}
 	for _, name := range []*string{s.Source.Queue, s.Destination.Queue} {
 		if name != nil {

@@ -14,7 +14,8 @@ import (
 	"warren/metadata/state"
 )
 
-// converter builds up metadata from definitions, in a cluster that exists only here.
+// converter turns JSON definitions into metadata by applying them to a simulated cluster in memory. lost names the definitions that it
+// could not apply.
 type converter struct {
 	trial *state.Trial
 	node  declare.Node
@@ -46,8 +47,8 @@ func Declared(objects []Object) ([]*state.Queue, error) {
 	return c.trial.State().Queues(), err
 }
 
-// FromDefinitions makes a catalog of the JSON definitions of a backup that has none. lost names the definitions that
-// cannot be read. clusterName is in the names of the queues that shovels and links have at other brokers.
+// FromDefinitions makes a catalog from the JSON definitions of an old backup that has no catalog. lost names the definitions that cannot be
+// read. clusterName is the name that shovels and links use in the names of their queues at other brokers.
 func FromDefinitions(all []admin.Definition, clusterName string) (objects []Object, lost []string, _ error) {
 	c, err := newConverter(clusterName)
 	if err != nil {
@@ -100,8 +101,8 @@ func (c *converter) do(cmds ...state.Command) error {
 	return nil
 }
 
-// declare takes an exchange or a queue as it is written. An import would give a queue the default type, and leave out
-// what federation links have declared.
+// declare creates an exchange or a queue exactly as it is defined. An import would give a queue the default type, and leave out the objects
+// that federation links have declared.
 func (c *converter) declare(d admin.Definition) error {
 	if d.Section == admin.SectionExchanges {
 		x, err := check.ReadExchange(d)

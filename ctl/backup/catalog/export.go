@@ -11,16 +11,17 @@ import (
 	"warren/metadata/state"
 )
 
-// exporter collects objects until one cannot be encoded.
+// exporter turns metadata into catalog objects. err holds the first error in encoding a command.
 type exporter struct {
 	s       *state.State
 	objects []Object
 	err     error
-	// fromJSON: the metadata were made of definitions, which have neither positions nor the number of a queue's members.
+	// fromJSON is true if the metadata were built from JSON definitions, which have neither shovel positions nor the number of a queue's
+	// members.
 	fromJSON bool
 }
 
-// orNil makes the two forms of an empty list one: they are encoded differently, and objects are compared by their bytes.
+// orNil returns nil for an empty list. The two are encoded differently, and objects are compared by their bytes.
 func orNil[S ~[]E, E any](list S) S {
 	if len(list) == 0 {
 		return nil
@@ -37,8 +38,8 @@ func (e *exporter) add(o Object, cmds ...state.Command) {
 	e.objects = append(e.objects, o)
 }
 
-// Export lists what the metadata hold for applications, in an order in which it can be created. It leaves out what is
-// about one cluster's nodes, connections, backups and adoptions.
+// Export lists the applications' definitions in the metadata, in an order in which they can be created. It leaves out the data about the
+// cluster's own nodes, connections, backups and adoptions.
 func Export(s *state.State) ([]Object, error) { return (&exporter{s: s}).all() }
 
 func (e *exporter) all() ([]Object, error) {
@@ -99,8 +100,8 @@ func (e *exporter) policies(v *state.Vhost) {
 	}
 }
 
-// exchanges leaves out those that come with the virtual host. An exchange's own queue is part of its object, and comes
-// first: if a limit refuses the queue, the exchange must not exist either.
+// exchanges adds a virtual host's exchanges, except the predeclared ones. An exchange's own queue is part of its object, and is declared
+// first, so that the exchange is not created if a limit refuses the queue.
 func (e *exporter) exchanges(v *state.Vhost) {
 	for _, x := range e.s.Exchanges(v.Name) {
 		if predeclared(x.Name) {
@@ -137,7 +138,7 @@ func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
 	if !e.fromJSON {
 		cmd.GroupSize = q.GroupSize
 	}
-	if state.IsBuffer(q.Name) { // also those of now: a restore may give the bindings to a queue of another name
+	if state.IsBuffer(q.Name) { // include the current source exchanges, because a restore may give the bindings to a queue of another name
 		cmd.Sources = e.s.SourcesOf(q.Vhost, q.Name)
 	}
 	return cmd
@@ -189,8 +190,8 @@ func (e *exporter) settings(v *state.Vhost) {
 	}
 }
 
-// recreationOf marks the position of a shovel as unknown if nothing has recorded it, and its source may be a stream.
-// Without a position, the shovel would begin at the end of the stream.
+// recreationOf returns the command that sets a parameter again. It marks a shovel's position as unknown if none is recorded and the source
+// may be a stream, because a shovel without a position would begin at the stream's end.
 func (e *exporter) recreationOf(p *state.Parameter) *state.SetParameter {
 	set := e.s.Recreation(p)
 	if e.fromJSON { // the releases whose backups have only definitions had no tagged sites

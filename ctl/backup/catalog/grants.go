@@ -7,9 +7,10 @@ import (
 	"warren/metadata/state"
 )
 
-// Grants has a sentence for each right that the absent objects give or change in a cluster that has the user or the
-// virtual host already. New users are named, except those without tags in a cluster that looks new: one from which a
-// user was deleted can look the same. related: the cluster once had the backup's users. resumed: it may have had them.
+// Grants returns a sentence for the operator about each right that a restore gives or changes, in a cluster that already has the user or
+// the virtual host. absent are the objects that the restore creates, and present the cluster's. New users are named too, except users
+// without tags in a cluster that looks new. Users with tags are named even there, because a cluster from which one was deleted can look
+// new. related says that the cluster once had the backup's users, and resumed that it may have had them.
 func Grants(absent, present []Object, related, resumed bool) (sentences []string) {
 	users, vhosts := map[string]Object{}, map[string]bool{}
 	used := related || resumed
@@ -64,7 +65,7 @@ func onlySaltDiffers(present, wanted Object) bool {
 func userGrant(o Object, exists, related, untouched bool) string {
 	put, ok := command[*state.PutUser](o)
 	switch {
-	case !ok: // the cluster refuses it
+	case !ok: // the cluster will refuse the object
 	case exists:
 		return fmt.Sprintf("user %q gets its password of the backup, and the tags %q", o.Name, put.User.Tags)
 	case related:
@@ -91,7 +92,8 @@ func permissionGrant(o Object) string {
 	return ""
 }
 
-// Strangers has a sentence for each user that is present and not wanted, except guest as a new cluster has it.
+// Strangers returns a sentence for each user that the cluster has (present) and the restore does not bring (wanted), except guest with the
+// default password.
 func Strangers(wanted, present []Object) (sentences []string) {
 	for _, o := range Without(slices.Clone(present), wanted) {
 		if o.Kind != User {
@@ -106,8 +108,8 @@ func Strangers(wanted, present []Object) (sentences []string) {
 	return sentences
 }
 
-// WiderRights has a sentence for each way in which a user of the backup, all, may do more with the wanted objects in this cluster. It leaves
-// out what SurplusPermission finds.
+// WiderRights returns a sentence for each way in which a user of the backup has more access to the restored objects in this cluster than in
+// the backup. all are the backup's objects. It leaves out the case that SurplusPermission finds.
 func WiderRights(all, wanted, present []Object) (sentences []string) {
 	users, vhosts, guards := map[string]bool{}, map[string]bool{}, map[[2]string][]string{}
 	for _, o := range all {
@@ -117,7 +119,7 @@ func WiderRights(all, wanted, present []Object) (sentences []string) {
 	}
 	for _, o := range wanted {
 		vhosts[o.VHost] = vhosts[o.VHost] || o.Kind == VHost
-		if sources := guardsOf(o); len(sources) > 0 {
+		if sources := requiredExchanges(o); len(sources) > 0 {
 			guards[[2]string{o.VHost, o.Name}] = sources
 		}
 	}
@@ -129,7 +131,7 @@ func WiderRights(all, wanted, present []Object) (sentences []string) {
 	}
 	for _, o := range present {
 		for _, source := range guards[[2]string{o.VHost, o.Name}] {
-			if o.Kind == Queue && !slices.Contains(guardsOf(o), source) {
+			if o.Kind == Queue && !slices.Contains(requiredExchanges(o), source) {
 				sentences = append(sentences, fmt.Sprintf("queue %q in vhost %q may get messages of exchange %q, to which it was never bound here; "+
 					"its readers need no permission on that exchange until it is", o.Name, o.VHost, source))
 			}
@@ -138,8 +140,8 @@ func WiderRights(all, wanted, present []Object) (sentences []string) {
 	return sentences
 }
 
-// guardsOf are the exchanges that the readers of a shovel's or link's queue must be allowed to read.
-func guardsOf(o Object) []string {
+// requiredExchanges are the exchanges that the readers of a shovel's or link's queue must be allowed to read.
+func requiredExchanges(o Object) []string {
 	if o.Kind != Queue || !state.IsBuffer(o.Name) {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Objects that can go without an operator's doing.
+// This file identifies the objects that can vanish during a restore without an operator deleting them.
 
 // Expiring returns the wanted queues that have x-expires, or whose virtual host has a policy with expires.
 func Expiring(wanted, present []Object) (queues []Object) {
@@ -60,9 +60,9 @@ func Retires(o Object) bool {
 	return false
 }
 
-// succeeded reports whether an object is a shovel's own queue or its binding, and the shovel has bound another queue
-// in its place.
-func succeeded(o Object, present []Object) bool {
+// replacedByShovel reports whether an object is a shovel's own queue, or that queue's binding, which the shovel has replaced by another queue
+// among the present objects.
+func replacedByShovel(o Object, present []Object) bool {
 	shovel, _, named := strings.Cut(o.Name, " -> ")
 	if !named || !strings.HasPrefix(shovel, state.ShovelBuffer) || o.Kind != Queue && o.Kind != Binding {
 		return false

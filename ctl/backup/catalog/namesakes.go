@@ -8,11 +8,11 @@ import (
 	"warren/ctl/admin"
 )
 
-// withoutAmbiguousRights leaves out the permissions whose user or virtual host is defined twice, and such users. JSON gives one name to
-// those that differ only in bytes that are not UTF-8, so one would get the rights of the other.
+// withoutAmbiguousRights leaves out the users that are defined twice, and the permissions of such users and of virtual hosts that are
+// defined twice. Names that differ only in bytes that are not UTF-8 become equal in JSON, so one user could get the rights of another.
 func (c *converter) withoutAmbiguousRights(all []admin.Definition) []admin.Definition {
 	read := func(d admin.Definition) (names struct{ Name, User, VHost string }) {
-		_ = json.Unmarshal([]byte(d.JSON), &names) // the import names what cannot be read
+		_ = json.Unmarshal([]byte(d.JSON), &names) // the import reports unreadable definitions
 		return names
 	}
 	users, vhosts := map[string]int{}, map[string]int{}

@@ -10,8 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Gaps returns the wanted objects without which a message could miss a queue, and that are not present in a form that
-// does their job.
+// Gaps returns the backup's objects (wanted) that routing depends on, and that the cluster (present) lacks or has in a form that routes
+// differently. Without them, a restored message could miss a queue.
 func Gaps(wanted, present []Object) (gaps []Object) {
 	has := make(map[[4]string]Object, len(present))
 	for _, o := range present {
@@ -20,7 +20,7 @@ func Gaps(wanted, present []Object) (gaps []Object) {
 	for _, o := range wanted {
 		now, exists := has[keyOf(o)]
 		unfit := exists && !same(o, now) && !standsIn(now, o)
-		missing := !exists && routes(o) && !succeeded(o, present)
+		missing := !exists && routes(o) && !replacedByShovel(o, present)
 		if unfit || missing {
 			gaps = append(gaps, o)
 		}
@@ -28,7 +28,7 @@ func Gaps(wanted, present []Object) (gaps []Object) {
 	return gaps
 }
 
-// routes reports whether an object decides where messages go that move on.
+// routes reports whether an object affects the routing of messages that move from one queue to another.
 func routes(o Object) bool {
 	if !IsPolicy(o) {
 		return o.Kind == Queue || o.Kind == Exchange || o.Kind == Binding && !Publishes(o)
@@ -42,7 +42,7 @@ func routes(o Object) bool {
 	return letters || alternate
 }
 
-// standsIn reports whether an object that differs from the wanted one routes or keeps messages in the same way.
+// standsIn reports whether the cluster's object now, which differs from the wanted one, still routes or keeps messages in the same way.
 func standsIn(now, wanted Object) bool {
 	if x, ok := command[*state.DeclareExchange](wanted); ok {
 		other, ok := command[*state.DeclareExchange](now)
@@ -68,7 +68,7 @@ func declaresStream(q *state.DeclareQueue) bool {
 	return (&state.Queue{Compared: q.Compared}).DeclaredType() == state.Stream
 }
 
-// DeclaredQueue returns the queue that comes with an object: itself, or an exchange's own.
+// DeclaredQueue returns the name of the queue that an object creates: the object itself, or the queue that an exchange owns.
 func DeclaredQueue(o Object) (name string, ok bool) {
 	if o.Kind != Exchange {
 		return o.Name, o.Kind == Queue
@@ -79,14 +79,14 @@ func DeclaredQueue(o Object) (name string, ok bool) {
 	return name, name != ""
 }
 
-// Transfer is where a shovel or an upstream may take and put messages. Any address may lead to its own cluster.
+// Transfer describes where a shovel or a federation upstream may consume and publish. Any of its addresses may lead to its own cluster.
 type Transfer struct {
 	Object Object
-	// VHosts are those of both ends, and its own.
+	// VHosts are the virtual hosts of both ends, and the one in which the transfer is defined.
 	VHosts []string
-	// Near are those of them that are surely of its own cluster, or at least of its machine.
+	// Near are those of VHosts that are surely in the transfer's own cluster, or at least on its machine.
 	Near []string
-	// Local: it reads a queue, by an address that means its own cluster.
+	// Local is true if a shovel reads a queue through addresses that name its own cluster.
 	Local bool
 
 	sourceVHosts []string
@@ -124,7 +124,7 @@ func vhostsOf(end parameter.End) (vhosts []string) {
 	return vhosts
 }
 
-// Reads reports whether a shovel may take messages from a queue: the one that it names, or its own.
+// Reads reports whether a shovel may consume from a queue: its source queue, or the queue that it declares to read an exchange.
 func (t Transfer) Reads(vhost, queue string) bool {
 	switch {
 	case !slices.Contains(t.sourceVHosts, vhost):

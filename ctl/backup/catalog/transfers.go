@@ -9,7 +9,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Feeds reports whether messages begin to arrive in queues once the object exists, without a client's doing.
+// Feeds reports whether creating the object makes messages arrive in queues without any client publishing.
 func Feeds(o Object) bool {
 	if o.Kind == Binding {
 		if _, replays := command[*state.ReplayHistory](o); replays {
@@ -40,9 +40,10 @@ func Without(objects, others []Object) []Object {
 	return slices.DeleteFunc(objects, func(o Object) bool { return gone[keyOf(o)] })
 }
 
-// Twin is a shovel or an upstream that both a backup and a cluster have.
+// Twin is a shovel or an upstream that both a backup and a cluster have. A twin's site is the cluster name that it puts into the names of
+// the queues that it declares.
 type Twin struct {
-	// Object is the backup's.
+	// Object and Saved are the backup's version. There is the cluster's.
 	Object       Object
 	Saved, There *state.SetParameter
 }
@@ -80,8 +81,8 @@ func (t Twin) Orphans() bool {
 	return err == nil && s.Source.Exchange != nil && slices.ContainsFunc(s.Source.URIs, remote)
 }
 
-// Continued is the cluster's twin under the site of the backup's. If positioned, it also gets the saved position, or an
-// unknown one if that is of another definition.
+// Continued returns the cluster's twin with the backup's site. If positioned, it also gets the backup's stream position, or an unknown
+// position if the two definitions differ.
 func (t Twin) Continued(positioned bool) (Object, error) {
 	set := *t.There
 	set.Site, set.Position = t.Saved.Site, nil
@@ -99,8 +100,8 @@ func (t Twin) Continued(positioned bool) (Object, error) {
 	return o, err
 }
 
-// Stream names the stream in which the backup's shovel has a position, if only an unknown one. local: its address means
-// its own cluster.
+// Stream names the stream in which the backup's shovel has a position, even an unknown one. local is true if the shovel's address names its
+// own cluster.
 func (t Twin) Stream() (vhost, name string, local, ok bool) {
 	vhost, name, local = check.ShovelSource(t.Saved)
 	return vhost, name, local, name != "" && t.Saved.Position != nil && t.Saved.Position.Source != ""
@@ -123,7 +124,7 @@ func UnknownOffset(shovel Object, objects []Object) (source string, unknown bool
 	return name, *set.Position == state.UnknownPosition(name) && (!local || slices.ContainsFunc(objects, isStream))
 }
 
-// exchangeVHost returns the virtual host of its own cluster in which a shovel reads an exchange; empty: it does not.
+// exchangeVHost returns the virtual host in which a shovel reads an exchange of its own cluster, or "" if it reads none.
 func exchangeVHost(p *state.SetParameter) string {
 	if p.Component != parameter.ComponentShovel {
 		return ""
@@ -135,11 +136,12 @@ func exchangeVHost(p *state.SetParameter) string {
 	return s.Source.URIs[0].ShovelVHost()
 }
 
-// ReadsAsSaved reports whether the cluster's twin would find a queue that the backup's had in its own cluster.
+// ReadsAsSaved reports whether both twins read a local exchange in the same virtual host, or neither does. Only then does the cluster's
+// twin find the queue that the backup's had.
 func (t Twin) ReadsAsSaved() bool { return exchangeVHost(t.Saved) == exchangeVHost(t.There) }
 
-// LocalBuffer returns the queue among objects through which the backup's shovel read an exchange of its own cluster.
-// named: the queue is named after that cluster, as releases before 0.3 have named it.
+// LocalBuffer returns the queue among objects through which the backup's shovel read an exchange of its own cluster. named is true if the
+// queue's name contains the cluster's name, as in releases before 0.3.
 func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
 	vhost := exchangeVHost(t.Saved)
 	if vhost == "" {
@@ -160,8 +162,9 @@ func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
 	return queue, false
 }
 
-// Superseded returns the wanted bindings that are absent, and lead to the queue of a shovel or link that has others now. Its owner would
-// pass on what they bring. resumed: an earlier attempt may have made only some of a link's bindings.
+// Superseded returns the backup's bindings that the cluster lacks, and that lead to the queue of a shovel or link which has other bindings
+// now. Restoring them would make the shovel or link forward messages that it no longer should. resumed says that an earlier attempt may
+// have made only some of a link's bindings.
 func Superseded(wanted, present []Object, resumed bool) []Object {
 	bound := map[[2]string]bool{}
 	for _, o := range present {
@@ -187,6 +190,6 @@ func ReachesOut(o Object) bool {
 	if !ok {
 		return false
 	}
-	uris, _ := parameter.Addresses(set.Component, set.Value) // one that cannot be read names none
+	uris, _ := parameter.Addresses(set.Component, set.Value) // an unreadable definition yields no URIs
 	return slices.ContainsFunc(uris, func(u parameter.URI) bool { return !u.Local })
 }

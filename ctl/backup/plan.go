@@ -80,7 +80,7 @@ func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	r.planKeeps()
 	r.run.targets = holdsOn(r.targets.sheltered, func(q admin.BackupQueue) (string, string) { return q.VHost, q.Name })
 	r.forwarder.tellOfHolds()
-	r.twinPlanner.tellOfRivals()
+	r.twinPlanner.warnOfSharedQueues()
 	r.run.noteOtherRestores()
 	r.foreseeOffsets()
 	return nil

@@ -10,15 +10,15 @@ import (
 	"warren/metadata/state"
 )
 
-// Selection says what of a directory is restored.
+// Selection says which backup of a directory is restored, and which of its virtual hosts or queues.
 type Selection struct {
-	ID     string   // empty: that of an unfinished restore, or else the newest that has what is asked for
+	ID     string   // empty: the backup of an unfinished restore, or else the newest that has the selected queue or virtual hosts
 	VHosts []string // empty: all; with Queue, the default virtual host
 	// Queue is the only queue to restore, and ToQueue the name that it is restored under; both may be empty.
 	Queue, ToQueue string
 }
 
-// SelectionError means that the directory does not have what was asked for, or that it cannot be asked for.
+// SelectionError means that the directory does not have what was asked for, or that the request is invalid.
 type SelectionError struct{ Text string }
 
 // Error implements error.
@@ -53,18 +53,18 @@ func (s *Selection) Normalise() error {
 type candidates struct {
 	dir *archive.Dir
 	ids []string
-	// newest has, of each cluster, the newest backup with what is asked for; the newest of all comes first.
+	// newest holds each cluster's newest matching backup, the newest first.
 	newest []*archive.Backup
-	// several: the directory has backups of more than one cluster.
+	// several is true if the directory has backups of more than one cluster.
 	several bool
-	// unreadable are the IDs of the backups that cannot be read, and are older than every readable one of the first of
-	// newest's cluster. They may be another cluster's.
+	// unreadable are the IDs of the unreadable backups that are older than every readable backup of newest[0]'s cluster. They may belong to
+	// another cluster.
 	unreadable []string
-	// notes are about the first of newest.
+	// notes tell the operator about the choice of newest[0].
 	notes []string
 }
 
-// look finds the backups that may be meant. It never passes over a newer backup that it cannot read.
+// look finds the backups that match the selection. It fails instead of skipping a newer backup that it cannot read.
 func (s *Selection) look(dir *archive.Dir) (*candidates, error) {
 	ids, err := dir.IDs()
 	switch {
@@ -135,8 +135,8 @@ func (sh *candidates) offer(b *archive.Backup, damaged []error, everything bool)
 	}
 }
 
-// choose returns the newest backup. Those of other clusters make it refuse, unless they were restored completely into
-// the newest one's cluster, or anyCluster is set.
+// choose returns the newest backup. If the directory also has backups of other clusters, it refuses, unless those were restored completely
+// into the newest backup's cluster, or anyCluster is set.
 func (sh *candidates) choose(anyCluster bool) (*archive.Backup, error) {
 	b := sh.newest[0]
 	unrelated := func(other *archive.Backup) bool { return !succeeds(b, other.Cluster+"/", other.ID) }
@@ -162,8 +162,8 @@ func (sh *candidates) choose(anyCluster bool) (*archive.Backup, error) {
 	return b, nil
 }
 
-// succeeds reports whether the backup id, or a later one, was restored completely into b's cluster. Only those of b's
-// Predecessors count that begin with prefix, which is a cluster's ID and a slash, or empty.
+// succeeds reports whether the backup id, or a later one, was restored completely into b's cluster. It considers only the entries of
+// b.Predecessors that begin with prefix, which is a cluster's ID and a slash, or empty.
 func succeeds(b *archive.Backup, prefix, id string) bool {
 	return slices.ContainsFunc(b.Predecessors, func(entry string) bool {
 		_, restored, isBackup := strings.Cut(entry, "/")
@@ -171,7 +171,7 @@ func succeeds(b *archive.Backup, prefix, id string) bool {
 	})
 }
 
-// lastWith returns the ID of the newest backup of b's cluster before b that has each queue in full.
+// lastWith maps each queue to the ID of the newest backup before b, of the same cluster, that has the queue in full.
 func (sh *candidates) lastWith(b *archive.Backup) map[archive.Name]string {
 	last := map[archive.Name]string{}
 	for _, id := range sh.ids {
@@ -180,7 +180,7 @@ func (sh *candidates) lastWith(b *archive.Backup) map[archive.Name]string {
 		}
 		old, _, err := sh.dir.Load(id)
 		if err != nil || old.Cluster != b.Cluster {
-			continue // it is of no help
+			continue // skip unreadable backups and those of other clusters
 		}
 		for _, q := range old.Queues {
 			if !slices.ContainsFunc(old.Missing, func(m archive.Missing) bool { return m.Name == q.Name }) {
@@ -191,7 +191,7 @@ func (sh *candidates) lastWith(b *archive.Backup) map[archive.Name]string {
 	return last
 }
 
-// earlierMessages says which is the newest backup before b that has messages of a queue.
+// earlierMessages returns a hint for the operator that names the newest backup before b with messages of a queue.
 func (sh *candidates) earlierMessages(b *archive.Backup, name archive.Name) string {
 	for _, id := range slices.Backward(sh.ids) {
 		if id >= b.ID {
@@ -199,7 +199,7 @@ func (sh *candidates) earlierMessages(b *archive.Backup, name archive.Name) stri
 		}
 		old, _, err := sh.dir.Load(id)
 		if err != nil {
-			continue // it is of no help
+			continue // skip unreadable backups
 		}
 		for _, q := range old.Queues {
 			if q.Name != name || len(q.Blocks) == 0 {
@@ -215,7 +215,7 @@ func (sh *candidates) earlierMessages(b *archive.Backup, name archive.Name) stri
 	return "no earlier backup that can be read has one"
 }
 
-// elsewhere names the other virtual hosts in which a backup has a queue of the selected name; empty: there are none.
+// elsewhere returns a hint that names the other virtual hosts in which a backup has a queue of the selected name, or "" if there are none.
 func (s *Selection) elsewhere(b *archive.Backup) string {
 	var vhosts []string
 	for _, q := range b.Queues {

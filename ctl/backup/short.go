@@ -10,9 +10,10 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// A follower finds a few new messages in each of many queues, and is far away. A round trip for each would make its rounds long.
+// A standby's follower, which backs up a distant cluster every few seconds, finds a few new messages in each of many queues. A round trip
+// for each queue would make it slow, so this file reads the short parts of many queues in one request.
 
-// distantReaders is readers for a follower.
+// distantReaders is how many blocks a follower reads at a time.
 const distantReaders = 4
 
 // atOnce is how many requests may be under way at a time: ofFollower for a follower, and otherwise readers.
@@ -30,13 +31,13 @@ func (c *creation) copyShort(ctx context.Context, parts []part, throttled bool) 
 	}
 	batches, rest := batchParts(parts, c.cluster.batchSize.limit())
 	var mu sync.Mutex
-	var failed sync.Map // nodes
+	var failed sync.Map // the nodes whose batch request has failed
 	err := each(ctx, distantReaders, batches, func(ctx context.Context, batch []part) (err error) {
 		node := batch[0].of.reader.Node
 		var blocks []snapshot.Block
 		if _, has := failed.Load(node); !has {
 			if blocks, err = c.readMany(ctx, node, batch); err != nil {
-				failed.Store(node, true) // single reads find out which queues are concerned
+				failed.Store(node, true) // the parts are then read singly, which shows the queues affected
 			}
 		}
 		for i, block := range blocks[:min(len(blocks), len(batch))] {
@@ -53,7 +54,7 @@ func (c *creation) copyShort(ctx context.Context, parts []part, throttled bool) 
 	return rest, err
 }
 
-// batchParts groups the short parts by node, with up to so many bytes in a batch.
+// batchParts groups the short parts by node, with up to most bytes in a batch, and returns the other parts as long.
 func batchParts(parts []part, most uint64) (batches [][]part, long []part) {
 	open, bytes := map[string]int{}, map[string]uint64{}
 	for _, p := range parts {

@@ -19,26 +19,27 @@ import (
 const (
 	// reachTimeout is how long a site has to answer. It covers an election.
 	reachTimeout = 8 * time.Second
-	// headStart is how long only the node is asked that the operator has named.
+	// headStart is how long only the node that the operator has named is tried, before the others are tried too.
 	headStart = time.Second
-	// redialSiteAfter keeps nodes behind a firewall from delaying many rounds.
+	// redialSiteAfter is how long an unreachable node of a site is not dialled again. It is long, so that nodes behind a firewall do not
+	// delay many rounds.
 	redialSiteAfter = 10 * time.Minute
 )
 
 // ErrOtherCluster means that an address leads to another cluster than the one that is expected.
 var ErrOtherCluster = errors.New("another cluster answers at that address")
 
-// Site is a lasting connection to a cluster, for a standby. Its methods are for one goroutine.
+// Site is a long-lived connection from a standby to a cluster. Unless a method says otherwise, only one goroutine may call it.
 type Site struct {
 	cluster   *cluster
 	condenser admin.Condenser
-	session   uint64 // of Reread
+	session   uint64 // the backup session that Reread uses
 	// lastCut is the moment of the last round, if that was complete.
 	lastCut time.Time
 }
 
-// Reach connects to the cluster with an ID, or with an empty one to any. If the node that the operator has named does not answer, any
-// of the others will do, which are addresses by node. The error is that of the named node.
+// Reach connects to the cluster with this ID, or to any cluster if id is empty. If the node that the operator has named does not answer, it
+// tries the nodes in others, which maps names to addresses. If all fail, it returns the named node's error.
 func Reach(ctx context.Context, dial Dial, id string, others map[string]string) (*Site, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
@@ -123,7 +124,7 @@ func (s *Site) Ask(ctx context.Context, r func(context.Context, admin.Node) erro
 
 // Answers reports whether the cluster has a majority that answers in time through any node. It may be called while another request waits.
 func (s *Site) Answers(ctx context.Context, within time.Duration) bool {
-	for range s.cluster.info.Addresses { // each failure turns to the next node
+	for range s.cluster.info.Addresses { // after each failure, the next node is tried
 		attempt, cancel := context.WithTimeout(ctx, within)
 		err := s.cluster.through(attempt, within, func(ctx context.Context, n admin.Node) error {
 			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
@@ -139,7 +140,7 @@ func (s *Site) Answers(ctx context.Context, within time.Duration) bool {
 
 // Refresh brings Info up to date.
 func (s *Site) Refresh(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout+reachTimeout) // one silent node, and an election
+	ctx, cancel := context.WithTimeout(ctx, callTimeout+reachTimeout) // enough for one silent node and an election
 	defer cancel()
 	var now admin.BackupClusterInfo
 	err := s.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
@@ -176,7 +177,8 @@ func (s *Site) Reread(ctx context.Context, of *archive.Queue, b archive.Block) (
 			return nil, err
 		}
 		rest := left.Without(snapshot.Between(0, block.Next))
-		if block.Epoch != b.Epoch || !slices.Equal(block.Positions, left.Without(rest)) { // they have expired, or a failover has lost them
+		// the messages have expired, or a failover has lost them
+		if block.Epoch != b.Epoch || !slices.Equal(block.Positions, left.Without(rest)) {
 			return nil, nil
 		}
 		data, left = append(data, block.Data...), rest
@@ -184,7 +186,7 @@ func (s *Site) Reread(ctx context.Context, of *archive.Queue, b archive.Block) (
 	return data, nil
 }
 
-// Dial leads to any node of this cluster, and to no other.
+// Dial is a Dial function that connects only to nodes of this cluster.
 func (s *Site) Dial(ctx context.Context, node, _ string) (conn Connection, err error) {
 	if node != "" {
 		return s.cluster.dialMember(ctx, node)

@@ -11,9 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// planSurplus sets q.exempt if a queue is to keep all messages of the backup although they exceed its length limit. That is
-// so if the original had them under a limit that was no higher, or if the excess are messages that consumers held. In a
-// sealed cluster it is always so, and also for a queue below its limit whose consumers held some.
+// planSurplus decides whether a restored queue may exceed its length limit, and sets q.exempt if so. A queue is exempt if the original held
+// the messages under a limit that was no higher, or if the excess consists of messages that consumers held. In a sealed cluster (one
+// without clients) a queue over its limit is always exempt, and so is a queue within its limit whose consumers held messages.
 func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	keepsOthers := q.occupied > 0 && !a.purges(q)
 	if cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
@@ -38,8 +38,8 @@ func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.B
 	return nil
 }
 
-// hasOriginalRoom reports whether none of a queue's length limits is lower than at the time of the backup. A backup from
-// before 0.6 does not say; the answer is then yes, unless the operator accepts drops.
+// hasOriginalRoom reports whether none of a queue's length limits is lower than at the time of the backup. A backup from before 0.6 does
+// not record the limits; the answer is then yes, unless the operator accepts drops.
 func (a *attempt) hasOriginalRoom(q *destination, rules admin.BackupQueue) bool {
 	unknown := a.out.Backup.Clocks == nil && !a.AllowOverflow && !isStream(q.source.Type)
 	return unknown || noLower(rules.MaxLength, q.source.MaxLength) && noLower(rules.MaxBytes, q.source.MaxBytes)
@@ -52,7 +52,8 @@ func limitsOf(rules admin.BackupQueue) loss.Limits {
 	return loss.Limits{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}
 }
 
-// weigh counts a queue's messages, and those that no consumer had got. It reads the bodies only where their sizes decide.
+// weigh returns the number and size of all the queue's messages in the backup, and of those that were not yet delivered. It reads the
+// bodies only if their sizes matter for a limit.
 func (a *attempt) weigh(ctx context.Context, q *destination, rules admin.BackupQueue) (all, waiting loss.Amount, err error) {
 	for _, b := range q.source.Blocks {
 		all = all.Plus(loss.Amount{Messages: int64(b.Positions.Count()), Bytes: int64(b.Size)})

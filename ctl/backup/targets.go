@@ -15,8 +15,9 @@ import (
 	"warren/metadata/state"
 )
 
-// A message that was passed on is subject to the rules of its target, which cannot tell it from others. So a restore
-// warns of each target that has such rules, and counts all that its targets drop once it has let messages go.
+// A target is a queue that restored messages can reach as dead letters, as delayed messages or through a shovel. The target applies its
+// limits to them like to any other message. So a restore warns of each target with limits, and counts everything that its targets drop
+// after it has released the messages.
 
 const (
 	// targetsNamed is how many targets get a warning of their own.
@@ -25,22 +26,22 @@ const (
 	retentionDelay = 3 * time.Second
 )
 
-// TargetDrops is what a queue has dropped, of whatever source, since the restore let messages move on to it.
+// TargetDrops counts the messages, from any source, that a queue has dropped since the restore let messages move on to it.
 type TargetDrops struct {
 	archive.Name
-	// Rules are its limits in words; empty if it has none.
+	// Rules describes the queue's limits; it is empty if there are none.
 	Rules string
-	// Known: Dropped could be counted.
+	// Known is true if Dropped could be counted.
 	Known   bool
 	Dropped uint64
-	// OverLimit is how many of those a length limit has pushed out. Limited: the queue has such a limit.
+	// OverLimit is how many of the Dropped a length limit has pushed out. Limited is true if the queue has such a limit.
 	OverLimit uint64
 	Limited   bool
-	// Refused is how often it was full. Some senders try again, and others lose the message.
+	// Refused is how often the queue refused a message because it was full. Some senders retry, and others lose the message.
 	Refused uint64
 }
 
-// reading is a target's counters. Two readings compare only if one master has given them in one term.
+// reading is a snapshot of a target's counters. Two readings are comparable only if they come from the same master in the same term.
 type reading struct {
 	master string
 	info.Figures
@@ -65,7 +66,7 @@ func rulesOf(q admin.BackupQueue) string {
 	return strings.Join(rules, ", ")
 }
 
-// targetWatch counts what the queues drop that restored messages move on to.
+// targetWatch counts the messages that the targets of a restore drop.
 type targetWatch struct {
 	*attempt
 	queues  *queueSet
@@ -73,9 +74,9 @@ type targetWatch struct {
 	// warnOfTarget, if not nil, gets the warnings in place of Obstacle.
 	warnOfTarget func(text string)
 	reached      []admin.BackupQueue
-	// sheltered are those of them that take dead letters beyond their length limits.
+	// sheltered are the targets in reached that accept dead letters beyond their length limits during the restore.
 	sheltered []admin.BackupQueue
-	// before is nil until the restore lets messages go.
+	// before holds the targets' counters from when the restore released its messages, and is nil until then.
 	before map[archive.Name]reading
 }
 
@@ -94,7 +95,7 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 		return err
 	}
 	w.checkDisks(defined.Disks)
-	// To keep only the newest messages is the purpose of a history.
+	// A history queue is meant to drop its older messages, so it needs no warning.
 	w.reached = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool {
 		return state.IsHistoryQueue(q.Name)
 	})
@@ -103,7 +104,8 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 		warn = w.warnOfTarget
 	}
 	var ruled []admin.BackupQueue
-	// What shovels bring has no shelter, and the restore of one queue does not look for them.
+	// A sheltered queue still applies its limits to shovelled messages. The restore of a single queue does not look for shovels, so it
+	// assumes that there are some.
 	shovels := !w.Sealed && (w.Queue != "" || len(transfersOf(slices.Concat(w.objects.present, w.objects.late))) > 0)
 	for _, q := range w.reached {
 		if w.shelters(q) {
@@ -158,8 +160,8 @@ func (w *targetWatch) read(ctx context.Context) map[archive.Name]reading {
 	return readings
 }
 
-// start takes the targets' counters before letters are released, once. If an earlier attempt has released some already, it
-// takes none, so that the drops count as unknown.
+// start reads the targets' counters once, before dead letters are released. If an earlier attempt has released some already, it reads none,
+// so that the drops are reported as unknown.
 func (w *targetWatch) start(ctx context.Context) {
 	switch {
 	case w.before != nil:
@@ -170,7 +172,7 @@ func (w *targetWatch) start(ctx context.Context) {
 	}
 }
 
-// awaitRetention gives the streams time to drop messages, so that the last count does not call those restored.
+// awaitRetention gives the streams' retention time to drop messages, so that the last count does not report those as restored.
 func (w *targetWatch) awaitRetention(ctx context.Context) error {
 	exceeds := func(q *destination) bool { return isStream(q.source.Type) && q.account.Dropped < q.excess }
 	retains := func(q admin.BackupQueue) bool { return isStream(q.Type) && rulesOf(q) != "" }
@@ -215,7 +217,7 @@ func (w *targetWatch) count(ctx context.Context) {
 	}
 }
 
-// droppedBetween counts the messages that have left a queue for no consumer and no other queue.
+// droppedBetween counts the messages that left a queue between two readings without reaching a consumer or another queue.
 func droppedBetween(q admin.BackupQueue, before, after reading) (n uint64, known bool) {
 	gone := func(r reading) int64 {
 		switch d := r.Discarded; {

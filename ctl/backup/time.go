@@ -10,9 +10,11 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// The messages of a backup have the even time of their cluster. A restore gives them that of its target (docs/design/time.md).
+// Messages expire by their cluster's even time: a steady clock that can differ from real time and from that of other clusters. This file
+// translates the times in a backup to the even time of the cluster that it is restored into (docs/design/time.md).
 
-// leastShift is from how many milliseconds two times differ. Less can be the delay of an answer.
+// leastShift is the smallest difference between two clocks, in milliseconds, that is corrected. A smaller one may just be the latency of an
+// answer.
 const leastShift = 1000
 
 // clocks are the cluster's time and this machine's at the moment of the cluster's description.
@@ -29,14 +31,14 @@ func (c *cluster) now() clock.Reading {
 type translation struct {
 	source clock.Calendar
 	target clock.Reading
-	// shift leaves a message as long to live or to wait as it had, less the time since the backup.
+	// shift is added to each deadline, so that a message has as long to live or to wait as it had at the backup, less the time since.
 	shift int64
-	// reset: see RestoreOptions.ResetExpiry.
+	// reset is RestoreOptions.ResetExpiry.
 	reset bool
 }
 
-// newTranslation counts the time since the backup by the two clusters' clocks and by the tool's, and believes the shorter one. So one
-// site whose clocks are wrong makes no message expire early.
+// newTranslation measures the time since the backup both by the two clusters' clocks and by the tool's, and uses the shorter result. So
+// wrong clocks at one site make no message expire early.
 func newTranslation(from archive.Clocks, target clock.Reading, tool time.Time) translation {
 	shift := from.Calendar.Offset() - target.Offset()
 	if from.Even != 0 {
@@ -58,7 +60,8 @@ func (t translation) deadline(at clock.Even) clock.Even {
 	return max(at.Add(t.shift), 1)
 }
 
-// timeOf translates a message's Expiry. In a stream that is its arrival, which keeps its instant unless that would shorten its life.
+// timeOf translates a message's Expiry. In a stream, that field is the time of arrival, which keeps its real time unless that would shorten
+// the message's life.
 func (t translation) timeOf(q *archive.Queue, at clock.Even) clock.Even {
 	if t.reset && !isStream(q.Type) {
 		return 0

@@ -18,18 +18,18 @@ import (
 	"warren/metadata/state"
 )
 
-// A backup of a version before 0.6 does not say how far its cluster's time was from real time. But a running queue drops its first
-// message when that expires. If the backup has one that seems to have expired long before, the cluster's time was behind.
-// If it has one that has arrived after the backup, that time was ahead.
+// A backup of a version before 0.6 does not record how far its cluster's clock was from real time, so this file estimates that from the
+// messages. A running queue drops its first message when it expires. So if a first message seems to have expired long before the backup,
+// the cluster's clock was behind. If a message seems to have arrived after the backup, the clock was ahead.
 
 // expiryLag is how long a queue may take to drop an expired message.
 const expiryLag = 10 * time.Second
 
-// traces are what some messages tell of their cluster's time at the backup.
-type traces struct {
+// clockBounds are bounds on the cluster's time at the backup, derived from its messages.
+type clockBounds struct {
 	after       clock.Even // the latest arrival
-	surelyAfter clock.Even // the same without those that a lowered TTL of their queue can misdate
-	before      clock.Even // the earliest end of a message that was first in line
+	surelyAfter clock.Even // the latest arrival that does not depend on the queue's TTL, which may have been lowered since
+	before      clock.Even // the earliest expiry of a message at the head of its queue
 }
 
 // estimateClocks guesses the clocks of a backup that has not recorded them, from the times in its messages. If those show
@@ -52,7 +52,7 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 	for _, q := range analysis.Queues(declared, nil) {
 		rules[archive.Name{VHost: q.VHost, Name: q.Name}] = q
 	}
-	found := traces{before: math.MaxInt64}
+	found := clockBounds{before: math.MaxInt64}
 	for i := 0; i < len(b.Queues) && ctx.Err() == nil; i++ {
 		found.addQueue(a.dir, &b.Queues[i], rules[b.Queues[i].Name])
 	}
@@ -63,7 +63,8 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 		offset = finished.Even.Sub(found.surelyAfter)
 		a.note("the backup is of a version before 0.6, and its cluster's time was ahead by at least %s; its messages are dated that much earlier",
 			admin.Span(-time.Duration(offset)*time.Millisecond))
-	case found.after == 0, found.after.Sub(found.before) > lag: // an arrival after the other's end shows that a queue was only held up
+	// no evidence, or an arrival after that expiry shows that a queue was merely stalled
+	case found.after == 0, found.after.Sub(found.before) > lag:
 	case found.before < clock.Exact(b.Began().Add(-expiryLag)).Even:
 		offset = finished.Even.Sub(found.after)
 		a.note("the backup is of a version before 0.6, and its cluster's time was behind by up to %s; its messages are dated that much later",
@@ -74,7 +75,7 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 
 // addQueue adds the evidence of the messages in a queue's first and last block. It skips damaged blocks, which the restore
 // reports later.
-func (t *traces) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.BackupQueue) {
+func (t *clockBounds) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.BackupQueue) {
 	if len(q.Blocks) == 0 || state.IsHoldingQueue(q.Name.Name) && !holdsDelayed(q.Name.Name) {
 		return
 	}
@@ -89,7 +90,7 @@ func (t *traces) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.Backup
 			arrival, end := lifeOf(&m, q, rules)
 			byItself, _ := lifeOf(&m, q, admin.BackupQueue{})
 			t.after, t.surelyAfter = max(t.after, arrival), max(t.surelyAfter, byItself)
-			if b.Redelivered.Has(position) || b.Counts.Of(position) > 0 { // it may have been with a consumer, where nothing expires
+			if b.Redelivered.Has(position) || b.Counts.Of(position) > 0 { // a consumer may have held the message, and held messages do not expire
 				return
 			}
 			if first && end != 0 {
@@ -100,7 +101,7 @@ func (t *traces) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.Backup
 	}
 }
 
-// lifeOf estimates when a message arrived and when its queue drops it. Each is 0 if nothing tells.
+// lifeOf estimates when a message arrived and when its queue drops it. Each result is 0 if it cannot be estimated.
 func lifeOf(m *message.Message, q *archive.Queue, rules admin.BackupQueue) (arrival, end clock.Even) {
 	if isStream(q.Type) {
 		if rules.MaxAge != nil && q.Messages() > 1 { // the newest message stays
@@ -108,15 +109,15 @@ func lifeOf(m *message.Message, q *archive.Queue, rules admin.BackupQueue) (arri
 		}
 		return m.Expiry, end
 	}
-	if holdsDelayed(q.Name.Name) { // one that is overdue may only wait for its target
-		headers, _ := property.HeadersOf(m.Properties) // they were read when it was delayed
+	if holdsDelayed(q.Name.Name) { // an overdue delayed message may just be waiting for its target
+		headers, _ := property.HeadersOf(m.Properties) // the headers were parsed when the message was delayed
 		return m.Expiry.Add(-exchange.Delay(headers)), 0
 	}
 	var lives []int64
 	if rules.TTL != nil {
 		lives = append(lives, *rules.TTL)
 	}
-	p, _ := property.Decode(m.Properties) // what cannot be read has no expiration
+	p, _ := property.Decode(m.Properties) // unreadable properties have no expiration
 	if own, err := property.ParseExpiration([]byte(p.Expiration)); err == nil {
 		lives = append(lives, own)
 	}

@@ -8,10 +8,11 @@ import (
 	"warren/metadata/state"
 )
 
-// A twin is a shovel or upstream of the backup that the cluster has already, for instance from load_definitions. Its
-// definition lacks the site, which is the cluster's name in the names of its queues, and its position in a source stream.
-// So the restore holds it, and sets it again with those of the backup.
+// A twin is a shovel or upstream of the backup that the cluster has already, for instance from load_definitions. The cluster's twin lacks
+// two things that the backup's had: its site (the cluster name that is part of the names of its queues) and its position in a source
+// stream. So the restore stops the twin, and sets it again with the backup's site and position.
 
+// twinCure is the advice for a twin that cannot continue the work of the backup's.
 const twinCure = "remove it with rabbitmqctl clear_parameter, and restore again with --if-not-empty skip"
 
 // twinPlanner plans how the cluster's own shovels and upstreams continue the work of their duplicates in the backup.
@@ -23,22 +24,23 @@ type twinPlanner struct {
 	twins   []catalog.Twin
 }
 
-// continueTwin has a twin set again when the restore is whole, with the backup's site and, if wanted, its position.
+// continueTwin schedules a twin to be set again when the restore is complete, with the backup's site and, if positioned, the backup's
+// position.
 func (k *twinPlanner) continueTwin(t catalog.Twin, positioned bool) error {
 	o, err := t.Continued(positioned)
 	k.objects.late = append(catalog.Without(k.objects.late, []catalog.Object{o}), o)
 	return err
 }
 
-// hasOwnSite reports whether the cluster's twin still has a site that stands for that cluster, and not one from an earlier restore.
+// hasOwnSite reports whether the site of the cluster's twin is this cluster's name, and not one from an earlier restore.
 func (k *twinPlanner) hasOwnSite(t catalog.Twin) bool {
 	own := k.cluster.info
 	return t.There.Site == own.Name || t.There.Site == state.TaggedSite(own.Name, own.ID)
 }
 
-// tellOfRivals warns that restored shovels and links would share their queues at other brokers with those of the original
+// warnOfSharedQueues warns that restored shovels and links would share their queues at other brokers with those of the original
 // cluster, if that still runs.
-func (k *twinPlanner) tellOfRivals() {
+func (k *twinPlanner) warnOfSharedQueues() {
 	if !k.rehearsal && k.out.Backup.Cluster != k.cluster.info.ID &&
 		slices.ContainsFunc(k.objects.late, catalog.ReachesOut) {
 		k.tell("the restored shovels and federation links use the same queues at other brokers as those of cluster "+
@@ -81,7 +83,7 @@ func (k *twinPlanner) planSites() error {
 	return nil
 }
 
-// planPositions gives the twins their positions back. Any that is not taken over is named.
+// planPositions gives the twins their stream positions from the backup, and reports each position that cannot be restored.
 func (k *twinPlanner) planPositions() error {
 	for _, t := range k.twins {
 		if k.takesPosition(t) {
@@ -113,7 +115,7 @@ func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 	streams := filter(k.queues.active(), func(q *destination) bool {
 		return q.Name == archive.Name{VHost: vhost, Name: name} && isStream(q.source.Type) && q.occupied == 0 && !q.earlier.Begun
 	})
-	// carriesOn: the twin continues the work of the backup's shovel already, so its own position is at least as good.
+	// carriesOn is true if the twin already continues the work of the backup's shovel, so that its own position is at least as good.
 	related := k.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, k.out.Backup.Cluster)
 	hasSavedSite := t.There.Site == t.Saved.Site && (!k.hasOwnSite(t) || k.out.Resumed)
 	carriesOn := related || hasSavedSite

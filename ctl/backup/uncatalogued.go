@@ -11,7 +11,7 @@ import (
 	"warren/ctl/definitions"
 )
 
-// The backups of releases before 0.3 have definitions in JSON, and no catalog.
+// This file supports the backups of releases before 0.3, which have their definitions only as JSON, and no catalog (see package catalog).
 
 // catalogOf returns the objects of a backup, and names the definitions of an older one that cannot be read.
 func catalogOf(b *archive.Backup) (objects []catalog.Object, lost []string, err error) {
@@ -29,8 +29,8 @@ func catalogOf(b *archive.Backup) (objects []catalog.Object, lost []string, err 
 	return objects, lost, nil
 }
 
-// presentObjects returns the cluster's objects in a form that compares with those of b. JSON has lost the types of
-// arguments, so that a binding would otherwise be made a second time.
+// presentObjects returns the cluster's objects in a form that can be compared with those of b. If b has only JSON, which loses the types of
+// arguments, the cluster's objects go through JSON too. Otherwise a binding would seem to be missing, and be created a second time.
 func presentObjects(ctx context.Context, c *cluster, b *archive.Backup) ([]catalog.Object, error) {
 	if b.Catalog != nil {
 		return exportCatalog(ctx, c)

@@ -13,7 +13,8 @@ import (
 	"warren/metadata/state"
 )
 
-// blockedFor is how long an alarm of the target may hold up a planned switch. No consumer can end it there, and neither site serves.
+// blockedFor is how long a resource alarm of the target cluster may stall a planned switch. Both sites are sealed against clients during
+// the switch, so nobody is served, and no consumer can end the alarm.
 const blockedFor = 30 * time.Second
 
 var errBlocked = errors.New("the switch cannot be finished")
@@ -33,7 +34,7 @@ func (p *promotion) watchAlarms(ctx context.Context, meter *backup.Meter, stop f
 	ctx, cancel := context.WithCancel(ctx)
 	watching.Go(func() {
 		for since := time.Now(); retry.Sleep(ctx, noticeAfter); {
-			alarms, _ := p.alarms(ctx) // the fill reports a target that does not answer
+			alarms, _ := p.alarms(ctx) // the restore itself reports a target that does not answer
 			if advanced.Swap(false) || len(alarms) == 0 {
 				since = time.Now()
 			} else if time.Since(since) >= blockedFor {
@@ -47,7 +48,7 @@ func (p *promotion) watchAlarms(ctx context.Context, meter *backup.Meter, stop f
 // giveUp abandons a planned switch during the restore, and unseals the primary. The target has some of the messages, and so
 // stays sealed.
 func (p *promotion) giveUp(ctx context.Context, cause error) error {
-	if err := swap(ctx, p.primary, p.seal(state.SealLeaving), state.Seal{}); err != nil {
+	if err := swapSeal(ctx, p.primary, p.seal(state.SealLeaving), state.Seal{}); err != nil {
 		return errors.Join(cause, fmt.Errorf("unseal the primary: %w", err))
 	}
 	p.Takeover = nil

@@ -12,13 +12,15 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// cutComparison compares the last complete cut with a newer one that lacks queues. The two cannot be mixed.
+// cutComparison compares the standby's last complete cut (a consistent backup of the primary) with a newer, partial one that lacks queues.
+// A take-over has to choose, because two cuts cannot be mixed.
 type cutComparison struct {
 	complete, partial *Cut
 	missing           []string
-	// onlyPartial and onlyComplete count the messages that the other cut lacks. inMissing are those of onlyComplete in the missing queues.
+	// onlyPartial and onlyComplete count the messages that only that cut has. inMissing is the part of onlyComplete in the queues that the
+	// partial cut lacks.
 	onlyPartial, onlyComplete, inMissing uint64
-	// redefined: the definitions differ.
+	// redefined is true if the two cuts have different definitions.
 	redefined bool
 }
 
@@ -45,7 +47,7 @@ func onlyIn(b, other *archive.Backup) (byQueue map[archive.Name]uint64, all uint
 	type term struct{ queue, epoch uint64 }
 	has := map[term]snapshot.Set{}
 	for _, q := range other.Queues {
-		for _, block := range q.Blocks { // they ascend
+		for _, block := range q.Blocks { // blocks are in ascending order, so the set stays sorted
 			has[term{q.ID, block.Epoch}] = append(has[term{q.ID, block.Epoch}], block.Positions...)
 		}
 	}
@@ -60,7 +62,7 @@ func onlyIn(b, other *archive.Backup) (byQueue map[archive.Name]uint64, all uint
 	return byQueue, all
 }
 
-// better is the cut that has all messages of the other. If there is none, the operator has to choose.
+// better returns the cut that has all messages of the other. If neither has, it returns an error that asks the operator to choose.
 func (v cutComparison) better() (*Cut, error) {
 	switch {
 	case v.onlyPartial == 0 && !v.redefined:
@@ -75,10 +77,10 @@ func (v cutComparison) better() (*Cut, error) {
 	return nil, refuse("each of the two cuts has something that the other lacks, so a take-over needs one of these options:\n"+
 		"  --partial takes the cut that is %s old, and gives up the %d messages that the other has of %s\n"+
 		"  --complete takes the cut that is %s old, gives up %s, and brings back %d that have left their queues since",
-		admin.Span(v.partial.Age()), v.inMissing, strings.Join(few(v.missing), ", "), admin.Span(v.complete.Age()), newer, v.onlyComplete-v.inMissing)
+		admin.Span(v.partial.Age()), v.inMissing, strings.Join(firstFew(v.missing), ", "), admin.Span(v.complete.Age()), newer, v.onlyComplete-v.inMissing)
 }
 
-// forcedCut is what a take-over without the primary uses if the operator names no cut.
+// forcedCut returns the cut for a take-over without the primary, if the operator names none.
 func forcedCut(dir *archive.Dir, r *Record) (*Cut, error) {
 	switch {
 	case r.Partial == nil && r.Complete == nil:
@@ -114,7 +116,7 @@ func (p *promotion) named() *Cut {
 // choose returns the cut for a take-over now. A planned switch takes only the newest.
 func (p *promotion) choose() (*Cut, error) {
 	switch {
-	case p.Partial != nil && p.silence == nil && !p.o.Partial:
+	case p.Partial != nil && p.primaryErr == nil && !p.o.Partial:
 		return nil, p.needsPartial()
 	case p.named() != nil:
 		return p.named(), nil
@@ -122,7 +124,7 @@ func (p *promotion) choose() (*Cut, error) {
 	return forcedCut(p.dir, p.Record)
 }
 
-// tooLateFor is the refusal of an option that names another cut than the one which the target has got already.
+// tooLateFor returns the error for an option that names a different cut than the one that the target has already received.
 func (p *promotion) tooLateFor(cut *Cut) error {
 	return refuse("the take-over has used the other cut, of %s, and that cannot be changed. To add a queue's messages from this one "+
 		"once it is finished, with repeats, run:\n  warren backup restore %s -n %s --id %s --vhost VHOST --queue QUEUE --if-not-empty append",

@@ -23,30 +23,31 @@ import (
 const (
 	// DefaultInterval is the time from the beginning of one round to that of the next.
 	DefaultInterval = 3 * time.Second
-	// longestPause comes after rounds that fail again and again. Each may have copied much.
+	// longestPause limits the back-off after failed rounds. It is long because each failed round may have copied much.
 	longestPause = 30 * time.Second
-	// outdatedPerSecond is for how many bytes that were outdated within one round the follower rests a second.
+	// outdatedPerSecond sets the pause after a round: one second for this many bytes that the previous round copied in vain.
 	outdatedPerSecond = 32 << 20
-	// attendEvery is how often an old cluster is tried that has yet to be sealed.
-	attendEvery   = 500 * time.Millisecond
-	reportTimeout = 5 * time.Second
+	// superviseInterval is how often the follower tries to seal the old cluster after a take-over.
+	superviseInterval = 500 * time.Millisecond
+	reportTimeout     = 5 * time.Second
 
 	upToDate = "The standby is up to date"
 )
 
-// FollowOptions say whom Follow follows.
+// FollowOptions say which cluster Follow follows, and how.
 type FollowOptions struct {
 	backup.CreateOptions
 	// Name, Source and MapNodes go into the Record.
 	Name             string
 	Source, MapNodes map[string]string
 	Interval         time.Duration
-	// Say is told what changes.
+	// Say is called with a line for the operator when the standby's state changes.
 	Say func(text string)
 }
 
-// Follow keeps a directory up to date until ctx ends, or another cluster has taken over and the old one is sealed. It fails only at
-// its start: later faults are reported, and outlasted.
+// Follow keeps a standby's directory up to date by making one backup (a cut) of the primary cluster after another, called rounds. It runs
+// until ctx ends, or until another cluster has taken over and the old one is sealed against clients. It fails only at its start; later
+// faults are reported and retried.
 func Follow(ctx context.Context, path string, o FollowOptions) error {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("create the standby's directory: %w", err)
@@ -79,11 +80,11 @@ func Follow(ctx context.Context, path string, o FollowOptions) error {
 	return nil
 }
 
-// checkUnused protects a directory of nightly backups, all of which the first round would remove.
+// checkUnused refuses a directory of ordinary backups, because the first round would remove them all.
 func checkUnused(path string) error {
 	dir, err := archive.Open(path)
 	if errors.Is(err, archive.ErrNoBackups) {
-		dir, err = archive.OpenForWriting(path, true) // if it is empty
+		dir, err = archive.OpenForWriting(path, true) // succeeds only if the directory is empty
 	}
 	if err != nil {
 		return err
@@ -119,7 +120,7 @@ func (f *follower) turn(ctx context.Context, path string) (err error) {
 	} else if err != nil {
 		return err
 	}
-	f.Delay = "" // of a round that was killed
+	f.Delay = "" // left over from a round that was killed
 	if !f.begun && f.Takeover == nil {
 		if err := f.begin(ctx); err != nil {
 			return err
@@ -127,9 +128,9 @@ func (f *follower) turn(ctx context.Context, path string) (err error) {
 	}
 	f.begun = true
 	for pause := time.Duration(0); !f.ended && retry.Sleep(ctx, pause) && ctx.Err() == nil; {
-		pause = attendEvery
+		pause = superviseInterval
 		if f.Takeover != nil {
-			f.attend(ctx)
+			f.superviseTakeover(ctx)
 		} else {
 			pause = f.follow(ctx)
 		}
@@ -157,7 +158,7 @@ func (f *follower) begin(ctx context.Context) (err error) {
 		return err
 	}
 	f.o.Say(fmt.Sprintf("Following the cluster of %s into %s", f.Primary.Node, f.dir.Path()))
-	_ = f.report(ctx) // the first round may be long; it reports again
+	_ = f.report(ctx) // report now, because the first round may be long; a failure is repeated then
 	return nil
 }
 
@@ -174,7 +175,7 @@ func (f *follower) follow(ctx context.Context) time.Duration {
 	}
 	if err != nil {
 		f.Failure, f.compactor = err.Error(), archive.Compactor{}
-		_ = f.save() // the primary and the log are told as well
+		_ = f.save() // if this fails, the primary and the log still get the failure
 	}
 	var unreported error
 	if reached {
@@ -195,9 +196,9 @@ func (f *follower) follow(ctx context.Context) time.Duration {
 	return min(time.Duration(f.failures)*interval, longestPause)
 }
 
-// pauseAfter is the pause after a successful round: the rest of the interval, and at least a tenth of it. It is longer, up
-// to an interval, if the round found many bytes of the one before outdated. Where a backlog turns over between two cuts,
-// each round copies all of it however soon it begins, and rounds without a break would only slow the primary.
+// pauseAfter returns the pause after a successful round: the rest of the interval, and at least a tenth of it. The pause is longer, up to a
+// whole interval, if many bytes of the previous round were outdated. If a backlog is replaced between two cuts, each round copies all of it
+// anyway, and rounds without a break would only slow the primary.
 func pauseAfter(took, interval time.Duration, outdated int64) time.Duration {
 	rest := time.Duration(float64(outdated) / outdatedPerSecond * float64(time.Second))
 	return max(interval-took, interval/10, min(rest, interval))
@@ -237,10 +238,10 @@ func (f *follower) sayDelay(text string) {
 	f.sayNew(append(slices.DeleteFunc(slices.Clone(f.said), func(line string) bool { return line == upToDate }), "Warning: "+text)...)
 }
 
-// ownPort is the part of a network error that differs at each attempt.
+// ownPort matches the local port in a network error, which differs at each attempt.
 var ownPort = regexp.MustCompile(`:\d+->`)
 
-// sayNew says those lines that the previous call did not have.
+// sayNew prints the lines that were not among those of the previous call.
 func (f *follower) sayNew(lines ...string) {
 	for _, line := range lines {
 		same := func(old string) bool { return ownPort.ReplaceAllString(old, "") == ownPort.ReplaceAllString(line, "") }
@@ -251,10 +252,9 @@ func (f *follower) sayNew(lines ...string) {
 	f.said = lines
 }
 
-// attend takes the place of a round once a take-over has begun. It seals the old cluster after a forced take-over, follows
-// again if the switch was given up, and otherwise reports the state. It never continues the take-over: only an operator
-// does.
-func (f *follower) attend(ctx context.Context) {
+// superviseTakeover replaces a round once a take-over has begun. It seals the old cluster after a forced take-over, resumes following if the switch
+// was given up, and otherwise reports the state. It never continues the take-over, which only an operator may do.
+func (f *follower) superviseTakeover(ctx context.Context) {
 	defer f.disconnect()
 	switch t := f.Takeover; {
 	case t.Done && t.Fenced:
@@ -266,7 +266,7 @@ func (f *follower) attend(ctx context.Context) {
 		}
 	case !t.Forced && f.connect(ctx) == nil && f.abandoned(f.primary.Info().Seal):
 		f.sayNew("The switch was given up, since the primary serves; following it again")
-		f.Takeover = nil // the round stores that before it removes a cut
+		f.Takeover = nil // the next round saves the record before it removes a cut
 	default:
 		f.sayNew("Warning: a take-over is unfinished; run warren standby promote again")
 	}

@@ -14,8 +14,8 @@ import (
 	"warren/metadata/state"
 )
 
-// few shortens a list of sentences of one kind.
-func few(all []string) []string {
+// firstFew shortens a list of sentences of one kind.
+func firstFew(all []string) []string {
 	const most = 5
 	if len(all) <= most {
 		return all
@@ -23,8 +23,9 @@ func few(all []string) []string {
 	return append(all[:most:most], fmt.Sprintf("and %d more of that kind", len(all)-most))
 }
 
-// foresee says what would make a take-over with a cut fail or fall short, and what it leaves to the operator.
-func foresee(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[string]string) (problems, notes []string) {
+// assessCut checks a cut, the standby's latest backup of the primary. problems would make a take-over with it fail or be incomplete. notes
+// name what the operator would have to do by hand.
+func assessCut(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[string]string) (problems, notes []string) {
 	var missing, unmapped, transient []string
 	for _, m := range b.Missing {
 		missing = append(missing, fmt.Sprintf("the newest cut lacks %s", m))
@@ -41,7 +42,7 @@ func foresee(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[st
 			transient = append(transient, catalog.Describe(o)+" is not durable, so its messages stay behind; if it has any, a switch needs --discard-transient")
 		}
 	}
-	problems, notes = slices.Concat(few(missing), few(b.Caveats), few(unmapped)), few(transient)
+	problems, notes = slices.Concat(firstFew(missing), firstFew(b.Caveats), firstFew(unmapped)), firstFew(transient)
 	if err != nil {
 		problems = append(problems, err.Error())
 	}
@@ -68,7 +69,7 @@ func foresee(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[st
 func older(version, than string) bool {
 	minor := func(text string) []int {
 		v := make([]int, 2)
-		_, _ = fmt.Sscanf(text, "%d.%d", &v[0], &v[1]) // what is no number counts as 0
+		_, _ = fmt.Sscanf(text, "%d.%d", &v[0], &v[1]) // a part that is not a number counts as 0
 		return v
 	}
 	return slices.Compare(minor(version), minor(than)) < 0
@@ -86,23 +87,23 @@ func (r *Record) troubles() (all []string) {
 	return all
 }
 
-// Status is a directory as it is now.
+// Status is the current state of a standby's directory.
 type Status struct {
 	*Record
-	// Following and Promoting say which commands run.
+	// Following and Promoting report whether a follower or a take-over is running.
 	Following, Promoting bool
-	// Troubles are the reasons not to rely on it.
+	// Troubles are the reasons not to rely on the standby.
 	Troubles []string
 	// Chosen is the cut that promote --force takes; nil if there is none, or the operator has to choose.
 	Chosen *Cut
 }
 
-// Look reads a directory, and asks no cluster. Its errors are those of Read.
+// Look returns the status of a standby's directory, without asking any cluster. Its errors are those of Read.
 func Look(path string) (*Status, error) {
 	if _, err := Read(path); err != nil {
 		return nil, err
 	}
-	dir, err := archive.Open(path) // from now on, no cut is removed
+	dir, err := archive.Open(path) // while the directory is open, no cut is removed
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +114,7 @@ func Look(path string) (*Status, error) {
 	}
 	s := &Status{Record: r, Following: locked(path, followerLock), Promoting: locked(path, promoteLock)}
 	if !s.Following && !s.Promoting {
-		r.Delay = "" // of a round that was killed
+		r.Delay = "" // left over from a round that was killed
 	}
 	if r.Takeover != nil {
 		return s, nil
@@ -123,7 +124,8 @@ func Look(path string) (*Status, error) {
 		s.Troubles = append(s.Troubles, "no follower is running")
 	}
 	var disk unix.Statfs_t
-	if unix.Statfs(path, &disk) == nil && disk.Blocks > 0 && disk.Bavail == 0 { // the follower could not even record its failure
+	// with a full disk, the follower cannot even record its failure
+	if unix.Statfs(path, &disk) == nil && disk.Blocks > 0 && disk.Bavail == 0 {
 		s.Troubles = append(s.Troubles, "the directory's disk is full")
 	}
 	if err := checkOwner(path, os.Geteuid()); err != nil {
@@ -144,8 +146,8 @@ func Look(path string) (*Status, error) {
 	return s, nil
 }
 
-// checkFiles fails if a data file of a backup is damaged or missing. It reads only the files that have changed, or were not
-// read for long.
+// checkFiles fails if a data file of a backup is damaged or missing. It reads only the files that have changed, or that have not been
+// checked for a long time.
 func checkFiles(dir *archive.Dir, id string) error {
 	b, _, err := dir.Load(id)
 	if err != nil {

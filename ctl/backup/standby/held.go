@@ -13,8 +13,8 @@ import (
 	"warren/ctl/monitor/consumerloss"
 )
 
-// heldAtRisk returns a note for each queue of a cut whose unacknowledged messages a switch could lose by a time to live.
-// Only the primary knows whether checkHeld will refuse for them.
+// heldAtRisk returns a note for each queue in a cut whose unacknowledged messages could expire in a planned switch, which closes their
+// consumers. pause is how long the switch would take. Whether checkHeld will refuse the switch can be decided only by asking the primary.
 func heldAtRisk(b *archive.Backup, pause time.Duration) (notes []string) {
 	for _, q := range b.Queues {
 		if q.Moves || !slices.ContainsFunc(q.Blocks, func(b archive.Block) bool { return len(b.Redelivered) > 0 }) {

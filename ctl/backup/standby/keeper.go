@@ -12,14 +12,15 @@ import (
 	"warren/metadata/state"
 )
 
-// keeper has a standby's directory open for writing. It is the part that a follower and a take-over share.
+// keeper holds a standby's directory open for writing, and takes cuts (consistent backups) of the primary cluster into it. Both the
+// follower and a take-over embed it.
 type keeper struct {
 	*Record
 	dir     *archive.Dir
 	options backup.CreateOptions
-	primary *backup.Site // nil: it is not connected
+	primary *backup.Site // nil while not connected
 	warn    func(text string)
-	// unswept: a reader has kept the last round from removing old files.
+	// unswept is true if another command that reads the directory kept the last round from removing old files.
 	unswept bool
 	// outdated is the backup.Round.Outdated of the last round.
 	outdated int64
@@ -51,14 +52,14 @@ func (k *keeper) disconnect() {
 
 func (k *keeper) close() {
 	k.disconnect()
-	_ = k.dir.Close() // it only holds locks
+	_ = k.dir.Close() // closing only releases locks
 }
 
 // delayed records and says why the current round is slow.
 func (k *keeper) delayed(reason string) {
 	k.Delay = reason
-	_ = k.save()                                       // the round's own writes report a disk that fails
-	if k.Complete != nil || reason != backup.Copying { // the first round shows its progress
+	_ = k.save()                                       // the round's own writes report a failing disk
+	if k.Complete != nil || reason != backup.Copying { // a long first round is normal, and shows its own progress
 		k.warn("the round is slow: " + reason)
 	}
 }
@@ -78,15 +79,16 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 		k.Complete, k.Partial = k.Partial, nil
 	}
 	k.Primary.Addresses, k.Failure = k.primary.Info().Addresses, ""
-	k.Problems, k.Notes = foresee(r.Backup, k.primary.Info(), k.MapNodes)
-	k.Notes = slices.Concat(k.Notes, few(r.Notes))
-	k.Held = few(heldAtRisk(r.Backup, pause))
+	k.Problems, k.Notes = assessCut(r.Backup, k.primary.Info(), k.MapNodes)
+	k.Notes = slices.Concat(k.Notes, firstFew(r.Notes))
+	k.Held = firstFew(heldAtRisk(r.Backup, pause))
 	if k.unswept {
 		k.Notes = append(k.Notes, "the directory grows for as long as another command reads it")
 	}
 	keep := []*archive.Backup{r.Backup}
 	if k.Partial != nil && k.Complete != nil {
-		// Its blocks must not be mixed with newer ones: a job that has moved between the two cuts could be in neither.
+		// Keep the last complete cut whole. Filling the partial cut's gaps from it could lose a message that moved between queues in the
+		// meantime.
 		b, _, err := k.dir.Load(k.Complete.Backup)
 		if err != nil {
 			*k.Record = before
@@ -106,8 +108,8 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 	return err
 }
 
-// fence seals the old cluster as superseded, and records that. After a planned switch the cluster must still have the seal
-// under which the cut was taken.
+// fence seals the old cluster as superseded, so that it serves no clients, and records that. After a planned switch, the cluster must still
+// have the seal under which the last cut was taken.
 func (k *keeper) fence(ctx context.Context) error {
 	if err := k.connect(ctx); err != nil {
 		return err
@@ -116,7 +118,7 @@ func (k *keeper) fence(ctx context.Context) error {
 	if k.Takeover.Forced {
 		was = k.primary.Info().Seal
 	}
-	if err := swap(ctx, k.primary, was, k.seal(state.SealSuperseded)); err != nil {
+	if err := swapSeal(ctx, k.primary, was, k.seal(state.SealSuperseded)); err != nil {
 		return err
 	}
 	k.Takeover.Fenced = true

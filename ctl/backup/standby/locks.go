@@ -15,7 +15,8 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// A follower and a take-over each lock a file for as long as they run. The follower closes the directory while the other one is locked.
+// The follower (warren standby follow) and a take-over (warren standby promote) each lock a file in the standby's directory for as long as
+// they run. The follower closes the directory while the take-over's file is locked.
 const (
 	followerLock = ".follow"
 	promoteLock  = ".promote"
@@ -44,8 +45,8 @@ func lock(ctx context.Context, dir, name string) (*os.File, error) {
 	return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), f.Close())
 }
 
-// checkOwner refuses a user whose files the follower could not read. A share may show all files as somebody else's, so it is a new
-// file that is compared with the follower's.
+// checkOwner refuses to run as a user whose files the follower could not read. A network share may map all files to one owner, so it
+// compares the owner of a new file with that of the follower's lock file.
 func checkOwner(dir string, user int) error {
 	var theirs, own unix.Stat_t
 	if unix.Stat(filepath.Join(dir, followerLock), &theirs) != nil || int(theirs.Uid) == user {

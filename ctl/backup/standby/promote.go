@@ -30,7 +30,7 @@ const (
 type PromoteOptions struct {
 	Primary, Target backup.Dial
 	Version         string
-	// Force goes on without the primary, and without what the target refuses.
+	// Force takes over even if the primary does not answer, and without the parts that the target refuses.
 	Force bool
 	// Partial takes the newest cut although it lacks queues, and Complete the last one that has them all.
 	Partial, Complete bool
@@ -39,12 +39,12 @@ type PromoteOptions struct {
 	// DiscardExpired gives up the messages that consumers hold beyond their time to live, or that expire during the pause.
 	DiscardExpired bool
 	DryRun         bool
-	// Restore has MapNodes, if they differ from the follower's, and the callbacks of the restore.
+	// Restore holds the callbacks of the restore, and MapNodes if that differs from the follower's.
 	Restore backup.RestoreOptions
 	Say     func(text string)
 }
 
-// UnfinishedError is an error after which a cluster may be sealed. The same call goes on.
+// UnfinishedError is an error after which a cluster may still be sealed. Repeating the call resumes the take-over.
 type UnfinishedError struct{ Err error }
 
 // Error implements error.
@@ -58,12 +58,14 @@ type promotion struct {
 	keeper
 	o      PromoteOptions
 	target *backup.Site
-	// silence is why the primary is not connected.
-	silence error
-	said    sync.Map
+	// primaryErr is the error from connecting to the primary, or nil if it answers.
+	primaryErr error
+	said       sync.Map
 }
 
-// Promote has an empty cluster take over (standby.md, The switch). After a dry run, the result is what would be done.
+// Promote makes an empty cluster, the target, take over from the primary by restoring a cut (a backup in the standby's directory) into it.
+// Meanwhile both clusters are sealed, which keeps clients out (standby.md, The switch). After a dry run, the result describes what would be
+// done.
 func Promote(ctx context.Context, path string, o PromoteOptions) (*Takeover, error) {
 	if _, err := Read(path); err != nil {
 		return nil, err
@@ -115,14 +117,14 @@ func (p *promotion) sayOnce(text string) {
 	}
 }
 
-func lines(all []string) string { return strings.Join(few(all), "\n") }
+func lines(all []string) string { return strings.Join(firstFew(all), "\n") }
 
 // accept refuses losses, unless the operator has forced the take-over: then it warns of them.
 func (p *promotion) accept(losses []string, remedy string) error {
 	if len(losses) > 0 && !p.o.Force {
 		return refuse("%s\n%s", lines(losses), remedy)
 	}
-	for _, text := range few(losses) {
+	for _, text := range firstFew(losses) {
 		p.warn(text)
 	}
 	return nil
@@ -133,12 +135,12 @@ func (p *promotion) accept(losses []string, remedy string) error {
 func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 	if p.o.Restore.MapNodes != nil {
 		if kept := p.MapNodes; p.o.DryRun {
-			defer func() { p.MapNodes = kept; _ = p.save() }() // its round has stored them
+			defer func() { p.MapNodes = kept; _ = p.save() }() // the dry run's round saves the record, so put the old names back
 		}
 		p.MapNodes = p.o.Restore.MapNodes
 	}
 	if t := p.Takeover; t == nil || !t.Done || !t.Fenced {
-		p.silence = p.connect(ctx)
+		p.primaryErr = p.connect(ctx)
 	}
 	if p.primary != nil && p.abandoned(p.primary.Info().Seal) {
 		p.say("Note: the earlier switch was given up, since the primary no longer has its seal")
@@ -154,14 +156,14 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 		return nil, refuse("a dry run is too late: a take-over by the cluster of %s has begun", t.Target.Node)
 	case resumed && p.named() != nil && p.named().Backup != t.Cut.Backup:
 		return nil, p.tooLateFor(p.named())
-	case p.silence != nil && !p.o.Force && (!resumed || !t.Forced && !t.Fenced):
+	case p.primaryErr != nil && !p.o.Force && (!resumed || !t.Forced && !t.Fenced):
 		return nil, p.needsForce()
 	case resumed:
-		t.Forced = t.Forced || p.silence != nil && !t.Fenced
+		t.Forced = t.Forced || p.primaryErr != nil && !t.Fenced
 	default:
 		cut, err := p.prepare(ctx)
 		if err != nil || p.o.DryRun {
-			return &Takeover{Target: clusterOf(p.target), Cut: cut, Forced: p.silence != nil}, err
+			return &Takeover{Target: clusterOf(p.target), Cut: cut, Forced: p.primaryErr != nil}, err
 		}
 		if err := p.begin(ctx); err != nil {
 			return nil, err
@@ -174,14 +176,15 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 func (p *promotion) needsForce() error {
 	cut, err := p.choose()
 	if err != nil {
-		return refuse("the primary does not answer: %v\n%v", p.silence, err)
+		return refuse("the primary does not answer: %v\n%v", p.primaryErr, err)
 	}
 	return refuse("the primary does not answer: %v\nWith --force, %s takes over with the %d messages of a cut that is %s old. "+
 		"If the primary still runs, both sites then serve until it can be sealed, so keep the clients away from it",
-		p.silence, p.target.Info().Node, cut.Messages, admin.Span(cut.Age()))
+		p.primaryErr, p.target.Info().Node, cut.Messages, admin.Span(cut.Age()))
 }
 
-// prepare does all that can be done while the primary serves, and returns what the take-over would bring.
+// prepare makes the checks and the round that are possible while the primary still serves. It returns the cut that the take-over is
+// expected to restore.
 func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	if err := p.checkTarget(ctx); err != nil {
 		return nil, err
@@ -189,8 +192,8 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	if err := p.checkAlarms(ctx); err != nil {
 		return nil, err
 	}
-	if p.silence != nil {
-		p.say("Warning: the primary does not answer: %v", p.silence)
+	if p.primaryErr != nil {
+		p.say("Warning: the primary does not answer: %v", p.primaryErr)
 	} else if err := p.catchUp(ctx); err != nil {
 		return nil, err
 	}
@@ -207,10 +210,10 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	if p.Partial != nil && p.named() == nil {
 		p.say("Note: of the two cuts, this takes the one that is %s old, since it has every message of the other", admin.Span(cut.Age()))
 	}
-	if err := p.try(ctx, cut); err != nil || p.silence != nil {
+	if err := p.try(ctx, cut); err != nil || p.primaryErr != nil {
 		return cut, err
 	}
-	lost, err := p.checkHeld(ctx, cut) // last, since more expire all the time
+	lost, err := p.checkHeld(ctx, cut) // check last, because more messages expire all the time
 	expected := *cut
 	expected.Messages -= min(lost, cut.Messages)
 	return &expected, err
@@ -235,7 +238,7 @@ func (p *promotion) catchUp(ctx context.Context) error {
 	if err := p.checkTransient(ctx); err != nil {
 		return err
 	}
-	if p.Takeover != nil { // with another target, or without a cut; the round may remove the one that it names
+	if p.Takeover != nil { // An earlier take-over had another target or no cut. Forget its cut, which the round may remove.
 		p.Takeover = &Takeover{Target: p.Takeover.Target}
 	}
 	return p.round(ctx, nil)
@@ -252,7 +255,7 @@ func (p *promotion) begin(ctx context.Context) error {
 	if err != nil {
 		return p.undo(ctx, err)
 	}
-	p.Takeover.Cut, p.Takeover.Forced = cut, p.silence != nil
+	p.Takeover.Cut, p.Takeover.Forced = cut, p.primaryErr != nil
 	return p.save()
 }
 
@@ -261,13 +264,13 @@ func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
 	if err := shut(ctx, p.target, p.seal(state.SealFilling)); err != nil {
 		return nil, fmt.Errorf("seal the cluster of %s: %w", p.target.Info().Node, err)
 	}
-	if err := p.checkTarget(ctx); err != nil { // a client may have come first
+	if err := p.checkTarget(ctx); err != nil { // a client may have declared something before the seal
 		return nil, err
 	}
-	if p.silence != nil {
+	if p.primaryErr != nil {
 		return p.choose()
 	}
-	if cmp.Or(p.Partial, p.Complete).Age() > DefaultInterval { // the clients would wait for what has piled up
+	if cmp.Or(p.Partial, p.Complete).Age() > DefaultInterval { // catch up first, or the clients would wait while the backlog is copied
 		if err := p.round(ctx, nil); err != nil {
 			return nil, err
 		}
@@ -291,7 +294,7 @@ func (p *promotion) undo(ctx context.Context, cause error) error {
 	open := func(s *backup.Site, role string) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
-		return swap(ctx, s, p.seal(role), state.Seal{})
+		return swapSeal(ctx, s, p.seal(role), state.Seal{})
 	}
 	if p.primary != nil {
 		if open(p.primary, state.SealLeaving) != nil {
@@ -306,8 +309,8 @@ func (p *promotion) undo(ctx context.Context, cause error) error {
 	return errors.Join(cause, p.save())
 }
 
-// finish restores the cut into the target, seals the primary as superseded, and only then unseals the target. Each step is
-// recorded, so that a repeat goes on behind it.
+// finish restores the cut into the target, seals the primary as superseded, and only then unseals the target. Each step is recorded, so
+// that a repeat resumes after it.
 func (p *promotion) finish(ctx context.Context) error {
 	t := p.Takeover
 	if !t.Done {
@@ -332,14 +335,14 @@ func (p *promotion) finish(ctx context.Context) error {
 	if err := p.save(); err != nil {
 		return err
 	}
-	if !t.Fenced && p.silence == nil {
+	if !t.Fenced && p.primaryErr == nil {
 		stop := p.watch(ctx, p.primary, "the primary does not answer, and both sites stay sealed until it does. "+
 			"To serve now, interrupt this command and run it again with --force")
 		err := p.fence(ctx)
 		stop()
 		if err != nil && !t.Forced {
 			if p.primary.Refresh(ctx) == nil && p.abandoned(p.primary.Info().Seal) {
-				p.Takeover = nil // the follower comes to the same result
+				p.Takeover = nil // not saved; the follower reaches the same conclusion
 				return refuse("the switch was given up, since somebody has unsealed the primary; empty the new cluster before you try again")
 			}
 			return fmt.Errorf("tell the primary that it is superseded: %w", err)
@@ -348,7 +351,7 @@ func (p *promotion) finish(ctx context.Context) error {
 	if t.Done {
 		return nil
 	}
-	if err := swap(ctx, p.target, p.seal(state.SealFilling), state.Seal{}); err != nil {
+	if err := swapSeal(ctx, p.target, p.seal(state.SealFilling), state.Seal{}); err != nil {
 		return fmt.Errorf("unseal the cluster of %s: %w", t.Target.Node, err)
 	}
 	t.Done = true

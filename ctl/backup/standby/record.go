@@ -31,10 +31,11 @@ const format = 1
 // ErrNoStandby means that no follower has written to a directory.
 var ErrNoStandby = errors.New("is not the directory of a standby")
 
-// Record is what a directory knows beside its backups. Only the one that has it open for writing changes that.
+// Record is the state of a standby, stored in its directory beside the backups. Only the process that has the directory open for writing
+// changes it.
 type Record struct {
 	Format int `json:"format"`
-	// ID is random. Name is how the primary calls the standby.
+	// ID is random. Name is the standby's name as the primary shows it.
 	ID    string    `json:"id"`
 	Name  string    `json:"name"`
 	Since time.Time `json:"since"`
@@ -50,10 +51,10 @@ type Record struct {
 	// Failure is why the last round has failed, and Delay why the present one takes long.
 	Failure string `json:"failure,omitempty"`
 	Delay   string `json:"delay,omitempty"`
-	// Problems would make a take-over fail or fall short. Notes say what it leaves to the operator.
+	// Problems would make a take-over fail or be incomplete. Notes name what the operator would have to do by hand.
 	Problems []string `json:"problems,omitempty"`
 	Notes    []string `json:"notes,omitempty"`
-	// Held are notes that come and go with the consumers' work, so the follower does not say them.
+	// Held are notes about messages that consumers hold. They change all the time, so the follower does not print them.
 	Held []string `json:"held,omitempty"`
 
 	Takeover *Takeover `json:"takeover,omitempty"`
@@ -70,7 +71,7 @@ func clusterOf(s *backup.Site) Cluster {
 	return Cluster{ID: s.Info().ID, Node: s.Info().Node, Addresses: s.Info().Addresses}
 }
 
-// Cut is a backup, and the last moment at which it was right.
+// Cut describes a backup of the primary. Moment is the last time at which the backup matched the primary's state.
 type Cut struct {
 	Backup   string    `json:"backup"`
 	Moment   time.Time `json:"moment"`
@@ -91,14 +92,16 @@ func (c *Cut) Duration() time.Duration {
 // Takeover is how far a take-over has come. Each field is stored before the step that relies on it.
 type Takeover struct {
 	Target Cluster `json:"target"`
-	// Cut is what the target gets. Forced: the primary may have served after it.
+	// Cut is the cut that is restored into the target. Forced means that the primary may have served clients after it.
 	Cut    *Cut `json:"cut,omitempty"`
 	Forced bool `json:"forced,omitempty"`
-	// Restored: the target has the cut, but for Losses, which only an operator may accept, and Drops, which follow from the queues' rules.
+	// Restored means that the target has the cut, except for Losses and Drops. Only an operator may accept Losses; Drops follow from the
+	// queues' own rules.
 	Restored bool     `json:"restored,omitempty"`
 	Losses   []string `json:"losses,omitempty"`
 	Drops    []string `json:"drops,omitempty"`
-	// Accepted: the target is to serve. Fenced: the old cluster is sealed as superseded. Done: the target's seal is gone.
+	// Accepted means that the target is to serve, Fenced that the old cluster is sealed as superseded, and Done that the target is
+	// unsealed.
 	Accepted bool `json:"accepted,omitempty"`
 	Fenced   bool `json:"fenced,omitempty"`
 	Done     bool `json:"done,omitempty"`

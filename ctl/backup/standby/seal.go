@@ -13,19 +13,20 @@ func refuse(format string, args ...any) error {
 	return admin.Errorf(admin.CodeRefused, format, args...)
 }
 
-// swap changes a cluster's seal, if that is still was. The zero Seal means none.
-func swap(ctx context.Context, s *backup.Site, was, now state.Seal) error {
+// swapSeal changes a cluster's seal from was to now, and fails if the cluster has another. A seal keeps a cluster from serving clients, so that
+// only one site serves; the zero Seal means none.
+func swapSeal(ctx context.Context, s *backup.Site, was, now state.Seal) error {
 	return s.Ask(ctx, func(ctx context.Context, n admin.Node) error {
 		return admin.SwapSeal.Do(ctx, n, admin.SealChange{Was: was, Now: now, Name: cmp.Or(now.Role, "unsealed")})
 	})
 }
 
-// shut seals a cluster that has no other standby's seal, and returns when it has no client left.
+// shut seals a cluster, unless another standby has sealed it, and waits until all its clients are closed.
 func shut(ctx context.Context, s *backup.Site, seal state.Seal) error {
 	if err := checkSeal(s, seal.Standby); err != nil {
 		return err
 	}
-	if err := swap(ctx, s, s.Info().Seal, seal); err != nil {
+	if err := swapSeal(ctx, s, s.Info().Seal, seal); err != nil {
 		return err
 	}
 	return s.Ask(ctx, func(ctx context.Context, n admin.Node) error {
@@ -52,7 +53,7 @@ func Unseal(ctx context.Context, dial backup.Dial) (state.Seal, error) {
 	defer s.Close()
 	was := s.Info().Seal
 	if was.Set() {
-		err = swap(ctx, s, was, state.Seal{})
+		err = swapSeal(ctx, s, was, state.Seal{})
 	}
 	return was, err
 }

@@ -12,7 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// checkTarget refuses a cluster that has anything which would win over the cut's definitions, or mix with its messages.
+// checkTarget checks that the target, the cluster that is to take over, is empty. It must have nothing that would override the definitions
+// of the cut (the standby's backup), or mix with its messages.
 func (p *promotion) checkTarget(ctx context.Context) error {
 	info := p.target.Info()
 	if info.ID == p.Primary.ID {
@@ -26,7 +27,7 @@ func (p *promotion) checkTarget(ctx context.Context) error {
 		return err
 	}
 	used := func(o catalog.Object) bool {
-		if o.Kind == catalog.Exchange && o.Name == state.EventExchange { // it comes from the configuration
+		if o.Kind == catalog.Exchange && o.Name == state.EventExchange { // the event exchange comes from the configuration
 			return false
 		}
 		isDefault := slices.ContainsFunc(info.Defaults, func(d catalog.Object) bool { return d.Kind == o.Kind && d.Name == o.Name })
@@ -42,7 +43,7 @@ func (p *promotion) checkTarget(ctx context.Context) error {
 	return checkSeal(p.target, p.ID)
 }
 
-// checkAlarms refuses a target that takes no messages: the clients of both sites would wait until its alarm has ended.
+// checkAlarms refuses a target that accepts no messages, because the clients of both sites would wait until its alarm has ended.
 func (p *promotion) checkAlarms(ctx context.Context) error {
 	alarms, err := p.alarms(ctx)
 	if err != nil {
@@ -64,8 +65,8 @@ func (p *promotion) alarms(ctx context.Context) (all []string, _ error) {
 	return all, err
 }
 
-// clearUsers removes the users that the cut has, too, so that they get its passwords and rights. It also removes a guest with the
-// default password, whom the primary has deleted.
+// clearUsers deletes the target's users that the cut has too, so that the restore gives them the cut's passwords and rights. It also
+// deletes a guest with the default password if the cut has no such user.
 func (p *promotion) clearUsers(ctx context.Context) error {
 	b, _, err := p.dir.Load(p.Takeover.Cut.Backup)
 	if err != nil {
@@ -102,16 +103,16 @@ func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 	return o
 }
 
-// try finds out what the target would refuse of a cut, while the primary still serves.
+// try makes a dry run of the restore, to find out what the target would refuse while the primary still serves.
 func (p *promotion) try(ctx context.Context, cut *Cut) error {
 	o := p.restoreOptions(cut)
 	o.DryRun, o.Report = true, nil
-	o.Unverified = p.o.Force && !p.o.DryRun // the clients may be waiting, and damage would not stop it
+	o.Unverified = p.o.Force && !p.o.DryRun // the clients may be waiting, and damage would not stop a forced take-over
 	r, err := backup.Restore(ctx, p.dir, o)
 	if err != nil {
 		return err
 	}
-	if len(r.NoRoom) > 0 { // the fill would never end, so --force is of no use
+	if len(r.NoRoom) > 0 { // the restore would never end, so --force cannot override this
 		return refuse("%s\nNothing was changed; enlarge the disks, or lower the limit with rabbitmqctl set_disk_free_limit", lines(r.NoRoom))
 	}
 	if o.Unverified {
@@ -128,15 +129,15 @@ func (p *promotion) try(ctx context.Context, cut *Cut) error {
 	return p.accept(faults, "Nothing was changed; --force switches without that")
 }
 
-// lacks is what the cut has, and the target does not get.
+// lacks lists what the cut contains but the target does not get.
 func lacks(r *backup.Restored) []string {
 	return slices.DeleteFunc(slices.Concat(r.Losses, r.Failures), func(text string) bool {
 		return slices.Contains(r.NotInBackup, text) || slices.Contains(r.Unrouted, text)
 	})
 }
 
-// reread returns a RestoreOptions.Reread that takes a damaged block's messages from the sealed primary. Its first failure
-// calls stop, which ends the restore: each other queue would wait as long for the same failure.
+// reread returns a RestoreOptions.Reread that fetches a damaged block's messages from the sealed primary. Its first failure calls stop,
+// which ends the restore, because every other queue would wait for the same failure.
 func (p *promotion) reread(stop func(error)) func(context.Context, *archive.Queue, archive.Block) ([]byte, error) {
 	return func(ctx context.Context, q *archive.Queue, b archive.Block) ([]byte, error) {
 		p.warn(fmt.Sprintf("the data file %s is damaged or missing; reading its messages from the primary again", b.File))
@@ -176,7 +177,7 @@ func (p *promotion) fill(ctx context.Context) error {
 		if len(r.Failures) > 0 || t.Restored {
 			return
 		}
-		t.Restored, t.Losses, t.Drops = true, few(lacks(r)), few(slices.Concat(r.Unrouted, r.Overflows))
+		t.Restored, t.Losses, t.Drops = true, firstFew(lacks(r)), firstFew(slices.Concat(r.Unrouted, r.Overflows))
 		if err := p.save(); err != nil {
 			stop(err)
 		}

@@ -11,8 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// checkTransient refuses a planned switch that would leave messages behind, in queues that no cut has. Those that end with their
-// clients' connections are for checkHeld.
+// checkTransient refuses a planned switch if queues that are not durable hold messages, because the standby's backups do not include such
+// queues. Queues that end with their clients' connections are left to checkHeld.
 func (p *promotion) checkTransient(ctx context.Context) error {
 	if p.o.DiscardTransient || p.o.Force {
 		return nil

@@ -1,3 +1,3 @@
 // Package hist records latencies: [Hist] counts them in buckets of one percent, and [Series] keeps the largest of each time slice for
-// pictures. Start at [Hist.Record] and [Hist.Quantile].
+// charts. Start at [Hist.Record] and [Hist.Quantile].
 package hist

@@ -10,7 +10,7 @@ import (
 // longest is the greatest duration that has a bucket; longer ones count as this one. With it, a Hist takes 37 kB.
 const longest = time.Hour
 
-// Hist counts durations with a relative error below one percent. The zero Hist is empty and ready. It is for one goroutine; merge
+// Hist counts durations with a relative error below one percent. The zero Hist is empty and ready. It is not safe for concurrent use; merge
 // several with Add.
 type Hist struct {
 	counts *hdrhistogram.Histogram // made at the first use
@@ -45,12 +45,12 @@ func (h *Hist) Count() uint64 { return uint64(h.histogram().TotalCount()) }
 // Max is the longest one, exactly.
 func (h *Hist) Max() time.Duration { return h.max }
 
-// Quantile is a duration that the share q (0 to 1) of all does not exceed; 0 if nothing was recorded.
+// Quantile returns the duration that the share q (0 to 1) of the recorded values does not exceed, or 0 if nothing was recorded.
 func (h *Hist) Quantile(q float64) time.Duration {
 	return min(time.Duration(h.histogram().ValueAtPercentile(100*q)), h.max)
 }
 
-// Series keeps for each slice of time the worst value that was seen in it. It is for one goroutine.
+// Series keeps the worst value that was seen in each slice of time. It is not safe for concurrent use.
 type Series struct {
 	start time.Time
 	slice time.Duration

@@ -14,7 +14,7 @@ const HeadSize = 24
 
 const magic = 0x77626e63 // "wbnc"
 
-// Head is the content of a body's first bytes.
+// Head is the header at the start of each message body. It identifies the message by its publisher's book and its number.
 type Head struct {
 	Book uint32
 	Seq  uint64    // from 1
@@ -29,7 +29,7 @@ func (h Head) Append(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(h.At.UnixNano()))
 }
 
-// ParseHead reads a head. Error: the body is not of a measurement.
+// ParseHead reads a head. It fails if the body was not published by a measurement.
 func ParseHead(body []byte) (Head, error) {
 	if len(body) < HeadSize || binary.BigEndian.Uint32(body) != magic {
 		return Head{}, fmt.Errorf("unknown message body of %d bytes", len(body))
@@ -40,7 +40,7 @@ func ParseHead(body []byte) (Head, error) {
 	}, nil
 }
 
-// Errors of the books.
+// Errors for confirms and deliveries that contradict a Book.
 var (
 	ErrNeverPublished = errors.New("message was never published")
 	ErrTwice          = errors.New("message was settled before")
@@ -60,7 +60,8 @@ func (s *bitset) set(i uint64) {
 	(*s)[i/64] |= 1 << (i % 64)
 }
 
-// Book records the messages of one publisher. Its methods may be called from any goroutine.
+// Book records which messages of one publisher were sent, confirmed and delivered, by their numbers. Its methods may be called from any
+// goroutine.
 type Book struct {
 	ID uint32
 
@@ -79,7 +80,7 @@ type Counts struct {
 	Confirmed   uint64
 	Nacked      uint64
 	Unknown     uint64 // given up when a connection was lost: neither confirmed nor refused
-	Delivered   uint64 // different messages
+	Delivered   uint64 // distinct messages
 	Doubled     uint64 // deliveries of a message that had been delivered before
 	Redelivered uint64 // of these, how many bore the redelivered flag
 }
@@ -87,7 +88,7 @@ type Counts struct {
 // New opens a book.
 func New(id uint32) *Book { return &Book{ID: id} }
 
-// Send gives out the next n numbers: first … first+n-1.
+// Send records n messages as sent, and returns the first of their consecutive numbers.
 func (b *Book) Send(n uint64) (first uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,8 +98,8 @@ func (b *Book) Send(n uint64) (first uint64) {
 	return first
 }
 
-// Settle records a confirm (ok) or a nack of seq, or with multiple of all from the oldest unsettled message on, and calls each for every
-// message that it settles. Error: ErrNeverPublished, ErrTwice.
+// Settle records a confirm (ok) or a nack of seq or, with multiple, of all messages up to seq. It calls each for every message that it
+// settles. It fails with ErrNeverPublished for an unknown number, and with ErrTwice if everything was settled before.
 func (b *Book) Settle(seq uint64, multiple, ok bool, each func(seq uint64)) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,13 +11,13 @@ import (
 	"warren/bench/proc"
 )
 
-// Backlog is a queue that is filled once and then synchronised again and again, because filling and emptying it takes some brokers far
-// longer than a synchronisation. Its master is on the first node.
+// Backlog is a benchmark queue that is filled once and then synchronised to its mirrors again and again, because filling and emptying it
+// takes some brokers far longer than a synchronisation. Its master is on the first node.
 type Backlog struct {
 	target Target
 	params Params
 	group  *load.Group
-	queues []queue // the queue and its neighbour
+	queues []queue // the queue, and a neighbour that shows the effect on other queues
 
 	mirrored bool // the queue has a policy
 }
@@ -40,7 +40,8 @@ func NewBacklog(ctx context.Context, t Target, p Params) (*Backlog, error) {
 func (b *Backlog) Run(ctx context.Context, p Params) (*Result, error) {
 	t, g, name := b.target, b.group, b.queues[0].name
 	r := &Result{Measurement: "sync", Peer: t.Cluster.Name(), Version: t.Cluster.Version(), Queue: t.Kind, Start: time.Now(), Params: p}
-	// No client uses a node that is killed: the first one for the proof, the second one for a delta.
+	// Clients avoid the node that will be killed: the first node in Verify, or the second when a returning mirror is measured
+	// (StrategyDelta).
 	connect, prepare := ConnectOther, b.dropMirrors
 	if p.Strategy == StrategyDelta {
 		connect, prepare = ConnectMaster, b.completeMirrors
@@ -69,7 +70,7 @@ func (b *Backlog) Run(ctx context.Context, p Params) (*Result, error) {
 	return r, nil
 }
 
-// dropMirrors leaves the queue with its master alone.
+// dropMirrors clears the policy, and waits until the queue has no mirrors.
 func (b *Backlog) dropMirrors(ctx context.Context) error {
 	if !b.mirrored {
 		return nil
@@ -106,8 +107,8 @@ func (b *Backlog) setPolicy(ctx context.Context, definition string) error {
 	return err
 }
 
-// Verify consumes the queue and checks that it had every confirmed message. With Params.Prove it first kills the master's node, so that
-// the messages are a mirror's. It returns their number. Error: ErrNotSynced, load.ErrLost.
+// Verify consumes the queue and checks that it had every confirmed message. With Params.Prove it first kills the master's node, so that the
+// messages come from a mirror. It returns their number, or ErrNotSynced or load.ErrLost.
 func (b *Backlog) Verify(ctx context.Context) (uint64, error) {
 	return holdToWord(ctx, b.group, b.target, b.params, b.queues)
 }

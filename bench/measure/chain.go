@@ -16,12 +16,12 @@ import (
 	"warren/bench/proc"
 )
 
-// Bare is the kind of "queue" that a bare chain is.
+// Bare is the Kind in the results of Chain, which measures no real queue.
 const Bare Kind = "chain"
 
-// Chain measures a chain of that many bare nodes (package chain) with the message size, window and rate of p, as Throughput measures a queue.
-// command starts a node: "--next ADDR --file PATH" is added, and the node writes its address to its standard output. The logs are in a new
-// directory within dir, which is removed afterwards.
+// Chain measures a chain of minimal replicating processes (package chain), as a baseline for the brokers. It uses the message size, window
+// and rate of p, as Throughput does for a queue. command starts a node: "--next ADDR --file PATH" is added, and the node writes its address
+// to its standard output. The logs are in a new directory within dir, which is removed afterwards.
 func Chain(ctx context.Context, command []string, dir string, nodes int, p Params) (_ *Result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	c := &chainNodes{command: command}
@@ -81,11 +81,11 @@ func pause(ctx context.Context, d time.Duration) error {
 type chainNodes struct {
 	command []string
 	dir     string
-	first   string // address
+	first   string // address of the first node
 	started []*exec.Cmd
 }
 
-// start starts the last node first: each is told the address of the next.
+// start starts n nodes, the last one first, because each needs the address of the next.
 func (c *chainNodes) start(ctx context.Context, parent string, n int) (err error) {
 	if err = os.MkdirAll(parent, 0o755); err == nil {
 		c.dir, err = os.MkdirTemp(parent, "chain-")

@@ -9,10 +9,11 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// Curve is a kind of things of which a cluster can have many.
+// Curve describes one scalability measurement, which adds more and more objects of one kind to a cluster, such as queues or connections.
+// Its add function raises their number from one of Sizes to the next.
 type Curve struct {
-	Name  string // in the plural
-	Title string // of its section
+	Name  string // the objects, in the plural
+	Title string // heading in the report
 	About string // a sentence for the reader of the figures
 	Sizes []int  // ascending
 
@@ -20,7 +21,7 @@ type Curve struct {
 	failover bool // a node is killed at each size
 }
 
-// Curves are all that Grow can measure.
+// Curves returns all curves that Grow can measure.
 func Curves() []Curve {
 	sizes := []int{10, 100, 1000, 10_000}
 	return []Curve{
@@ -70,7 +71,7 @@ func (s *scene) addBindings(ctx context.Context, from, to int) error {
 	})
 }
 
-// addPriorities declares the queue again, since their number cannot be changed.
+// addPriorities declares the queue anew, since a queue's number of priorities cannot be changed.
 func (s *scene) addPriorities(_ context.Context, _, to int) error {
 	_, err := s.channels[0].QueueDelete(s.queue, false, false, false)
 	if err == nil {
@@ -91,9 +92,10 @@ func (s *scene) addVhosts(ctx context.Context, from, to int) error {
 	return s.t.Cluster.AddVhosts(ctx, names)
 }
 
-// addLarge publishes one message of so many MiB, and notes how long small ones wait until it is confirmed.
+// addLarge publishes one message of the given size, and records the longest confirm time of the small messages that are published
+// meanwhile.
 func (s *scene) addLarge(ctx context.Context, _, mebibytes int) error {
-	small, large := s.channels[0], s.channels[len(s.t.Cluster.Nodes())%growers] // on one node
+	small, large := s.channels[0], s.channels[len(s.t.Cluster.Nodes())%growers] // two channels on the same node
 	q, err := large.QueueDeclare(s.queue+".large", true, false, false, false, nil)
 	if err = errors.Join(err, small.Confirm(false), large.Confirm(false)); err != nil {
 		return err

@@ -9,11 +9,12 @@ import (
 	"warren/bench/load"
 )
 
-// deltaNode is the node whose mirror goes and returns.
+// deltaNode is the index of the node that is killed and restarted to measure a delta synchronisation, in which a returning mirror gets only
+// what it has missed.
 const deltaNode = 1
 
-// returnOf kills a mirror's node, lets the load go on for a second, starts the node again and measures how long it takes until its copy
-// is listed as synchronised, the start of the process included. cut is called just before the start.
+// returnOf kills a mirror's node, lets the load go on for a moment, and starts the node again. It measures the time from that start until
+// the mirror is listed as synchronised. cut is called just before the start.
 func returnOf(ctx context.Context, g *load.Group, t Target, p Params, name string, node int, cut func()) (*Sync, error) {
 	if _, err := t.Cluster.Kill(ctx, node); err != nil {
 		return nil, err
@@ -48,9 +49,8 @@ func returnOf(ctx context.Context, g *load.Group, t Target, p Params, name strin
 	return s, nil
 }
 
-// Rolling stops every node in good order and starts it again, one after the other, each after the copies of the one before
-// are synchronised, while a paced load goes on whose clients connect again elsewhere. Error: load.ErrLost, load.ErrClaim, a
-// copy that does not come back.
+// Rolling measures a rolling restart under a paced load whose clients reconnect to other nodes. It stops and starts each node in turn, and
+// waits until its copy is synchronised before the next. It fails with load.ErrLost or load.ErrClaim, or if a copy does not come back.
 func Rolling(ctx context.Context, t Target, p Params) (_ *Result, err error) {
 	if t.Kind == Plain {
 		return nil, fmt.Errorf("a rolling restart needs a replicated queue")

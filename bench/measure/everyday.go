@@ -10,12 +10,12 @@ import (
 	"warren/bench/proc"
 )
 
-// stepLimit is how long the preparation of an everyday load may take, and its last operations.
+// stepLimit is the timeout for preparing an everyday load, and for finishing its last operations.
 const stepLimit = 90 * time.Second
 
-// Everyday is what a run of an everyday load found.
+// Everyday is the result of running an everyday load, which imitates a typical application.
 type Everyday struct {
-	PerSec float64 `json:"per_s"` // units of work
+	PerSec float64 `json:"per_s"` // units of work per second
 }
 
 // Mirror sets the policy that a target's kind of queues needs.
@@ -33,7 +33,7 @@ type Prepared struct {
 	operations []operation
 }
 
-// Prepare makes the load's queues and clients. Mirror must have been called for the target.
+// Prepare creates the load's queues and clients. Mirror must have been called for the target.
 func (l Load) Prepare(ctx context.Context, t Target) (*Prepared, error) {
 	p := &Prepared{name: l.Name, stage: newStage(ctx, t, l.Name)}
 	if err := p.stage.within(stepLimit, func() { p.operations = l.prepare(p.stage) }); err != nil {
@@ -45,7 +45,7 @@ func (l Load) Prepare(ctx context.Context, t Target) (*Prepared, error) {
 // Close ends the clients and deletes the queues.
 func (p *Prepared) Close() error { return p.stage.close() }
 
-// Run warms up and measures. After an error, only Close is of use.
+// Run warms up, and then measures the load for duration. After an error, the caller may only call Close.
 func (p *Prepared) Run(warmup, duration time.Duration) (*Result, error) {
 	t := p.stage.target
 	r := &Result{
@@ -71,7 +71,8 @@ func (p *Prepared) Run(warmup, duration time.Duration) (*Result, error) {
 	return r, nil
 }
 
-// repeat has every worker begin its operation at least once and then for so long, and waits for the last ones.
+// repeat runs each operation in a goroutine of its own, at least once and then repeatedly for d. It waits for all of them, and returns the
+// units of work done.
 func (p *Prepared) repeat(d time.Duration) (units int, err error) {
 	var mu sync.Mutex
 	var workers sync.WaitGroup

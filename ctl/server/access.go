@@ -16,7 +16,7 @@ import (
 // accessAdmin manages users and their permissions, and checks their logins.
 type accessAdmin struct {
 	*adapter
-	failures *failures // delays repeated failed logins to the HTTP API and the metrics
+	loginThrottle *loginThrottle // delays repeated failed logins to the HTTP API and the metrics
 }
 
 func (a accessAdmin) handlers() []admin.Handler {
@@ -79,7 +79,7 @@ func (a accessAdmin) principal(ctx context.Context, l admin.Login) (*rights.Prin
 	p, err := a.checkLogin(ctx, l)
 	if err != nil {
 		a.cfg.Log.Warn("login refused", "node", a.cfg.Node, "user", bounds.LoginName(l.Name), "peer", l.Address, "error", err)
-		a.failures.wait(ctx, l.Address)
+		a.loginThrottle.wait(ctx, l.Address)
 	}
 	return p, err
 }

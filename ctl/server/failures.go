@@ -9,9 +9,9 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// failures slows down the guessing of passwords. After failuresAtOnce failed logins from one address, the answer to each further failure is
+// loginThrottle slows down the guessing of passwords. After failuresAtOnce failed logins from one address, the answer to each further failure is
 // delayed.
-type failures struct {
+type loginThrottle struct {
 	mu     sync.Mutex
 	recent map[string]*attempts // by address
 }
@@ -28,9 +28,9 @@ const (
 	failureAddresses = 10_000
 )
 
-func newFailures() *failures { return &failures{recent: map[string]*attempts{}} }
+func newFailures() *loginThrottle { return &loginThrottle{recent: map[string]*attempts{}} }
 
-func (f *failures) wait(ctx context.Context, address string) {
+func (f *loginThrottle) wait(ctx context.Context, address string) {
 	if !f.count(address, time.Now()) {
 		return
 	}
@@ -39,7 +39,7 @@ func (f *failures) wait(ctx context.Context, address string) {
 }
 
 // count records a failed login, and reports whether its answer is to be delayed.
-func (f *failures) count(address string, now time.Time) bool {
+func (f *loginThrottle) count(address string, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.recent) >= failureAddresses {

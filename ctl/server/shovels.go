@@ -27,16 +27,17 @@ func (a bridgeAdmin) handlers() []admin.Handler {
 	}
 }
 
-// rabbitTime is how RabbitMQ writes the time of a change.
+// rabbitTime formats the time of a state change as RabbitMQ does.
 func rabbitTime(t time.Time) string { return t.Local().Format(time.DateTime) }
 
+// shovels describes the shovels that run on this node.
 func (a bridgeAdmin) shovels() (out []info.Shovel) {
 	jobs := a.n.Jobs()
 	if jobs == nil {
 		return nil
 	}
 	for _, s := range jobs.Statuses(parameter.ComponentShovel) {
-		definition, _ := s.About.(shovel.Definition) // it has none if this version cannot read it
+		definition, _ := s.About.(shovel.Definition) // missing if this version cannot read the definition
 		one := info.Shovel{
 			Node: a.cfg.Node, Timestamp: rabbitTime(a.n.RealTime(s.Changed)), Name: s.Key.Name, VHost: s.Key.VHost, Type: cmp.Or(definition.Type, shovel.Dynamic),
 			State: s.State, Reason: s.Reason, Messages: s.Moved, SrcURI: s.From, DestURI: s.To,
@@ -62,7 +63,7 @@ func describeEnds(out *info.Shovel, s parameter.Shovel) {
 	}
 }
 
-// restartJob is passed on to the node that runs the job.
+// restartJob restarts the job of a runtime parameter, such as a shovel. If the job runs on another node, it forwards the request there.
 func (a bridgeAdmin) restartJob(ctx context.Context, p admin.ParameterName) error {
 	if jobs := a.n.Jobs(); jobs != nil && jobs.Restart(bridge.Key{Kind: p.Component, VHost: p.VHost, Name: p.Name}) {
 		return nil

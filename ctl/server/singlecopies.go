@@ -14,20 +14,23 @@ import (
 const (
 	// singleCopiesTimeout keeps a master that does not answer from holding up set_policy. Its queues are reported as uncounted.
 	singleCopiesTimeout = 3 * time.Second
-	// namedSingleCopies is the length of admin.SingleCopies.Names.
+	// namedSingleCopies is the largest number of queues in admin.SingleCopies.Names.
 	namedSingleCopies = 5
 )
 
 // figuresFunc asks the masters of queues for their figures; see queueadmin.Masters.Figures.
 type figuresFunc func(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (complete bool, err error)
 
+// policySingleCopies counts the messages that still have only one copy in the queues to which a policy applies, so that set_policy can warn
+// of them.
 func (a policyAdmin) policySingleCopies(ctx context.Context, t admin.PolicyTrial) (admin.SingleCopies, error) {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) { queues = s.VhostQueues(t.Policy.VHost) })
 	return countSingleCopies(ctx, withPolicy(queues, t), a.n.Masters.Figures)
 }
 
-// countSingleCopies counts the messages in those of the queues whose mirrors all wait for sync_queue.
+// countSingleCopies counts the messages that have only one copy because all mirrors of their queue wait for sync_queue, and names the
+// queues with the most.
 func countSingleCopies(ctx context.Context, queues []*state.Queue, figures figuresFunc) (admin.SingleCopies, error) {
 	ctx, cancel := context.WithTimeout(ctx, singleCopiesTimeout)
 	defer cancel()

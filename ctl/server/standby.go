@@ -14,7 +14,9 @@ import (
 	"warren/metadata/state"
 )
 
-// A follower reports after each round. The nodes keep that in memory, and store it now and then, so that a restart forgets no standby.
+// Limits for standbys. A standby is a copy of the cluster's data at a second site, and its follower process reports to the cluster after
+// each round of copying. The nodes keep the latest report in memory, and store it in the metadata every storeStandbyEvery, so that a
+// restart forgets no standby.
 
 const (
 	maxStandbys       = 16
@@ -22,7 +24,7 @@ const (
 	longestProblem    = 1000
 )
 
-// standbyAdmin serves warren standby.
+// standbyAdmin answers the requests of "warren standby".
 type standbyAdmin struct{ *adapter }
 
 func (a standbyAdmin) handlers() []admin.Handler {
@@ -50,7 +52,7 @@ func (a standbyAdmin) condensed(ctx context.Context, r admin.CondensedRequest, s
 	return admin.AnswerCondensed(ctx, a.self, r, index, send)
 }
 
-// standbyReport is a report with its time.
+// standbyReport is a follower's report with the time at which it arrived.
 type standbyReport struct {
 	admin.Standby
 	At time.Time `json:"at"`
@@ -67,6 +69,7 @@ func storedStandbys(s *state.State) (all []standbyReport) {
 	return all
 }
 
+// reportStandby receives a follower's report, stores it if that is due, and passes it on to all running nodes.
 func (a standbyAdmin) reportStandby(ctx context.Context, s admin.Standby) (none admin.None, _ error) {
 	s.Parameter = fmt.Sprintf("%s%.6x", admin.StandbyParameters, sha256.Sum256([]byte(s.Name)))
 	s.Name, s.Problem = bounds.Clip(s.Name, bounds.Name), bounds.Clip(s.Problem, longestProblem)
@@ -77,12 +80,13 @@ func (a standbyAdmin) reportStandby(ctx context.Context, s admin.Standby) (none 
 	defer cancel()
 	var telling sync.WaitGroup
 	for _, node := range a.nodesUp() {
-		telling.Go(func() { _, _ = admin.HearOfStandby.Ask(ctx, node, s) }) // one that misses it shows a higher age
+		telling.Go(func() { _, _ = admin.HearOfStandby.Ask(ctx, node, s) }) // a node that misses the report only shows a higher age
 	}
 	telling.Wait()
 	return none, nil
 }
 
+// storeStandby saves a report as a global parameter, unless the stored one is recent and agrees on whether there is a problem.
 func (a standbyAdmin) storeStandby(ctx context.Context, s admin.Standby) error {
 	var all []standbyReport
 	a.n.View(func(s *state.State) { all = storedStandbys(s) })
@@ -104,7 +108,7 @@ func (a standbyAdmin) storeStandby(ctx context.Context, s admin.Standby) error {
 	return a.propose(ctx, &state.SetGlobalParameter{Name: s.Parameter, Value: string(value)})
 }
 
-// standbyNews are the last reports that a node has heard.
+// standbyNews caches the latest report of each standby that this node has received.
 type standbyNews struct {
 	mu    sync.Mutex
 	heard map[string]standbyReport
@@ -119,7 +123,7 @@ func (n *standbyNews) hear(s admin.Standby) {
 	n.heard[s.Parameter] = standbyReport{s, time.Now()}
 }
 
-// now returns the standbys with their present ages. A cluster that was replaced needs none.
+// now returns the standbys with their current ages. It returns none for a cluster that its standby has replaced.
 func (n *standbyNews) now(s *state.State, now time.Time) (all []admin.Standby) {
 	if s.Seal().Role == state.SealSuperseded {
 		return nil

@@ -2,7 +2,8 @@ package server
 
 import "warren/metadata/base/clock"
 
-// deadline is when an even time will come, in Unix milliseconds; 0: never.
+// deadline converts a time on the cluster's shared monotonic clock (clock.Even) to Unix milliseconds, for display to operators. Zero means
+// "never" and stays zero.
 func (a *adapter) deadline(at clock.Even) int64 {
 	if at == 0 {
 		return 0

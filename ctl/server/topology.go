@@ -135,7 +135,7 @@ func (a topologyAdmin) setEventExchange(ctx context.Context, to admin.Switch) er
 	return refusal(err)
 }
 
-// setTracing proposes nothing if there is nothing to change.
+// setTracing turns the tracing of a virtual host on or off. It proposes no change if the setting already has that value.
 func (a topologyAdmin) setTracing(ctx context.Context, to info.VHost) error {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return refusal(err)

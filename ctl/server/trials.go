@@ -10,9 +10,10 @@ import (
 	"warren/metadata/state"
 )
 
-// Trials answer "what if": a command is applied to a copy of the metadata, so that the answer is what the cluster would decide.
+// This file implements trials, the dry runs of policy changes. A command is applied to a copy of the metadata, so the result is exactly
+// what the cluster would decide.
 
-// namedFates is how many queues of each kind are named.
+// namedFates is the largest number of queues that one list in the result of a trial or forecast names.
 const namedFates = 100
 
 // try returns what a command would change, and the metadata as they would be.
@@ -37,6 +38,7 @@ func (a policyAdmin) try(ctx context.Context, cmd state.Command) ([]state.Change
 	return changes, s, nil
 }
 
+// fate counts a queue in a list of affected queues, and names it unless the list is full. to is the node of its new master, if any.
 func fate(all *admin.Fates, q *state.Queue, to string) {
 	all.Count++
 	if all.Count <= namedFates {
@@ -46,6 +48,8 @@ func fate(all *admin.Fates, q *state.Queue, to string) {
 
 func noFates() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
 
+// tryPolicy reports what setting a policy would do: which queues it matches, which copies are added or dropped, and how much data has to be
+// copied.
 func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
 	out := admin.PolicyOutcome{Matches: noFates(), Queues: []admin.CopiesMoved{}}
 	set, err := a.policyCommand(t.Policy, t.Operator)
@@ -95,7 +99,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	return out, err
 }
 
-// withPolicy keeps the queues to which the policy applies.
+// withPolicy returns the queues to which the trial's policy applies.
 func withPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*state.Queue) {
 	for _, q := range queues {
 		if t.Operator && q.HasOperator && q.OperatorPolicy == t.Policy.Name || !t.Operator && q.HasPolicy && q.Policy == t.Policy.Name {
@@ -105,7 +109,7 @@ func withPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*state.Qu
 	return matches
 }
 
-// missingFrom are the nodes that have a place in a queue, but none in another version of it.
+// missingFrom returns the nodes that are members of q but not of other, which is another version of the same queue.
 func missingFrom(q, other *state.Queue) []string {
 	nodes := []string{}
 	for _, m := range q.Members {

@@ -14,7 +14,8 @@ import (
 // may have to wait a second for its turn.
 const comparisonTimeout = 1500 * time.Millisecond
 
-// inService answers load balancers. A trouble that all nodes share takes none of them out of service.
+// inService tells a load balancer whether to send clients to this node. A node that turns some clients away stays in service unless another
+// node does better, so a fault that all nodes share takes none of them out of service.
 func (p *Prober) inService(ctx context.Context, _ admin.None) (admin.Service, error) {
 	own, err := p.refusals(ctx, admin.None{})
 	if err != nil || len(own) == 0 || health.Unfit(own) {
@@ -23,11 +24,12 @@ func (p *Prober) inService(ctx context.Context, _ admin.None) (admin.Service, er
 	return admin.Service{Refusals: own, InService: !p.outdone(ctx, own)}, nil
 }
 
-// outdone says whether another node is known to serve clients better. One that does not answer is not.
+// outdone says whether another node is known to serve clients better than this one, whose reasons for turning clients away are own. A node
+// that does not answer does not count.
 func (p *Prober) outdone(ctx context.Context, own []admin.Refusal) bool {
 	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
 	defer cancel()
-	// A service that has come back may have been noticed by another node first.
+	// Another node may just have noticed first that a login service is back, so this node tests the services again, at most once.
 	recovered := sync.OnceValue(func() bool { return p.n.Accounts.Proven(ctx) })
 	var better atomic.Bool
 	var asking sync.WaitGroup
@@ -50,8 +52,8 @@ func (p *Prober) outdone(ctx context.Context, own []admin.Refusal) bool {
 	return better.Load()
 }
 
-// logsInAlone says whether a peer can use the login services now, and this node cannot. Nodes notice the beginning and
-// the end of an outage at different times, so both try anew.
+// logsInAlone says whether a peer can use the login services now while this node cannot. Nodes notice the beginning and the end of an
+// outage at different times, so both test the services again.
 func (p *Prober) logsInAlone(ctx context.Context, peer string, recovered func() bool) bool {
 	var here bool
 	var trying sync.WaitGroup

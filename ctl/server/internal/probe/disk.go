@@ -18,13 +18,14 @@ import (
 
 const (
 	diskInterval = 5 * time.Second
-	// A node with many queues has many files. It rests walkRest times as long as it took to add them up, and does so
-	// only when the free space has changed by a walkStep-th of what is left above the limit.
+	// Adding up the sizes of a node's files is expensive if it has many queues. After each walk over them, the node therefore pauses
+	// walkRest times as long as the walk took. It walks again only when the free space has changed by 1/walkStep of what is left above the
+	// limit.
 	walkRest = 200
 	walkStep = 2000
 )
 
-// WatchDisk measures how fast the disk fills, and how much of that is the node's doing, until ctx ends.
+// WatchDisk measures how fast the disk fills, and how much of that the node's own files cause, until ctx ends.
 func (p *Prober) WatchDisk(ctx context.Context) {
 	own := append([]string{p.cfg.DataDir}, p.cfg.LogFiles...)
 	var s, walked alarms.DiskSample
@@ -74,7 +75,7 @@ func awaitSpaceOf(ctx context.Context, paths []string) (int64, error) {
 	}
 }
 
-// spaceOf adds up what files and directories take of the file system of the first one.
+// spaceOf adds up the disk space that the paths use on the file system of the first path.
 func spaceOf(ctx context.Context, paths []string) (size int64, _ error) {
 	home, err := os.Stat(paths[0])
 	if err != nil {
@@ -91,7 +92,7 @@ func spaceOf(ctx context.Context, paths []string) (size int64, _ error) {
 			}
 			switch {
 			case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
-				// it has just gone, or is not the node's
+				// The file has just been deleted, or does not belong to the node.
 			case err != nil:
 				return err
 			case about.Sys().(*syscall.Stat_t).Dev == home.Sys().(*syscall.Stat_t).Dev:
@@ -106,6 +107,7 @@ func spaceOf(ctx context.Context, paths []string) (size int64, _ error) {
 	return size, nil
 }
 
+// diskFilling predicts when the free space will fall to limit. It returns nil unless that is soon.
 func (p *Prober) diskFilling(limit uint64) *admin.DiskFilling {
 	f, soon := p.trend.Forecast(int64(limit))
 	if !soon {
@@ -114,7 +116,7 @@ func (p *Prober) diskFilling(limit uint64) *admin.DiskFilling {
 	return &admin.DiskFilling{Left: f.Left, Period: f.Period, Rate: f.Rate, OwnRate: f.OwnRate, OwnKnown: f.OwnKnown}
 }
 
-// diskFault makes a test write, and says why it has failed.
+// diskFault makes a test write, and returns why it failed, or "" if it succeeded.
 func (p *Prober) diskFault(ctx context.Context, _ admin.None) (string, error) {
 	err := p.n.ProveDisk(ctx)
 	if err == nil || ctx.Err() != nil {
@@ -123,7 +125,7 @@ func (p *Prober) diskFault(ctx context.Context, _ admin.None) (string, error) {
 	return withoutPaths(err), nil
 }
 
-// withoutPaths is the text of a disk's error for those who have not logged in.
+// withoutPaths describes a disk error without file names, because clients that have not logged in may see the text.
 func withoutPaths(err error) string {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno.Error()
@@ -134,7 +136,7 @@ func withoutPaths(err error) string {
 	return "a write has failed"
 }
 
-// quarantine lists the sets of messages that a queue has continued without, and those of deleted queues.
+// quarantine lists the quarantined sets of messages that a queue has continued without, and those of deleted queues.
 func (p *Prober) quarantine(context.Context, admin.None) (all []admin.AsideSet, _ error) {
 	sets, err := p.n.Salvage.Sets()
 	for _, s := range sets {

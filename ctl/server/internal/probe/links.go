@@ -11,14 +11,15 @@ import (
 	"warren/metadata/state"
 )
 
-// Knowledge says how far this node's view of the cluster can be trusted.
+// Knowledge says how far this node's view of the cluster can be trusted: whether it is in touch with a majority, and which peers it does
+// not reach.
 func (p *Prober) Knowledge() admin.Knowledge {
 	k := admin.Knowledge{Voters: p.n.Voters()}
 	k.Age, k.Stale = p.n.Stale()
 	if k.Stale && p.n.Votes().Majority() {
 		k.Cause = p.n.Paused()
 	}
-	if k.Stale { // a node with a bad disk falls silent, which makes its peers look silent to it
+	if k.Stale { // a node with a bad disk stops communicating, so its peers only seem silent
 		k.Cause = cmp.Or(p.n.DiskTrouble(), k.Cause)
 	}
 	silent := p.n.Silent()
@@ -35,13 +36,13 @@ func (p *Prober) Knowledge() admin.Knowledge {
 	return k
 }
 
-// lasting leaves out the silences that may yet end with a node being declared down.
+// lasting removes from k the peers that have been unreachable only briefly, since those may still be declared down.
 func (p *Prober) lasting(k admin.Knowledge) admin.Knowledge {
 	k.Unreachable = slices.DeleteFunc(k.Unreachable, func(s admin.Silence) bool { return s.For < 2*p.n.HearingLimit() })
 	return k
 }
 
-// tryLinks opens a new connection to each member that the node hears, and lists those that failed.
+// tryLinks opens a new connection to each member that the node currently reaches, and lists the failures.
 func (p *Prober) tryLinks(ctx context.Context, _ admin.None) (all []admin.LinkFault, _ error) {
 	faults, err := p.n.TryLinks(ctx)
 	for _, node := range slices.Sorted(maps.Keys(faults)) {
@@ -50,10 +51,11 @@ func (p *Prober) tryLinks(ctx context.Context, _ admin.None) (all []admin.LinkFa
 	return all, err
 }
 
-// mastersTimeout is how long a list of queues waits to learn whom their masters hear.
+// mastersTimeout is how long a listing of queues waits to learn which peers the masters' nodes reach.
 const mastersTimeout = 500 * time.Millisecond
 
-// KnowledgeOfMasters is what this node and those of some queues' masters know. Those that do not answer are left out.
+// KnowledgeOfMasters returns the Knowledge of this node and of the nodes with the masters of some queues, by node. Nodes that do not answer
+// are omitted.
 func (p *Prober) KnowledgeOfMasters(ctx context.Context, queues []*state.Queue) map[string]admin.Knowledge {
 	ctx, cancel := context.WithTimeout(ctx, mastersTimeout)
 	defer cancel()

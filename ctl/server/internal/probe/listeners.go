@@ -25,7 +25,7 @@ const (
 	purposeAMQPS = "AMQP 0-9-1 and AMQP 1.0 over TLS"
 )
 
-// Listeners are this node's own that are open.
+// Listeners returns this node's open listeners.
 func (p *Prober) Listeners() []info.Listener {
 	in := p.cfg.Config.Internode.Listen
 	out := []info.Listener{p.listener(in, "clustering", "inter-node and CLI tool communication")}
@@ -45,7 +45,7 @@ func (p *Prober) Listeners() []info.Listener {
 	return append(out, p.web.Listeners()...)
 }
 
-// ports are those of other protocols than AMQP 0-9-1, while the node serves clients.
+// ports returns the ports for protocols other than AMQP 0-9-1, or nil if the node serves no clients.
 func (p *Prober) ports() []clients.Port {
 	if s := p.n.Clients.Server(); s != nil && s.Serving() {
 		return s.Ports()
@@ -53,7 +53,7 @@ func (p *Prober) ports() []clients.Port {
 	return nil
 }
 
-// closedPorts says why clients cannot connect. A reason with a remedy of its own has that as a second sentence.
+// closedPorts says why each client port that should be open is not. If a reason has its own remedy, that follows as a second sentence.
 func (p *Prober) closedPorts() (reasons []string) {
 	for _, u := range p.cfg.Config.Unserved {
 		reasons = append(reasons, fmt.Sprintf("open the port for %s on %s: %s. %s", u.Purpose, u.Address(), u.Cause,
@@ -75,7 +75,7 @@ func (p *Prober) listener(l config.Listener, protocol, purpose string) info.List
 	return info.Listener{Node: p.cfg.Node, Interface: host, Port: l.Port, Protocol: protocol, Purpose: purpose}
 }
 
-// RecordedListeners are those of another node that the metadata name: all but those for HTTP.
+// RecordedListeners returns the listeners of another node that the metadata record: those for clustering and AMQP.
 func RecordedListeners(n *state.Node) []info.Listener {
 	var out []info.Listener
 	for _, l := range []struct{ addr, protocol, purpose string }{
@@ -98,7 +98,8 @@ func RecordedListeners(n *state.Node) []info.Listener {
 	return out
 }
 
-// certificatesInUse is certificates.Inventory.InUse of a running node.
+// certificatesInUse returns the function for certificates.Inventory.InUse, which looks up the certificates that a running listener has
+// loaded.
 func certificatesInUse(n *broker.Node, w *httplisten.Server) func(protocol string) clienttls.InUse {
 	return func(protocol string) clienttls.InUse {
 		switch protocol {
@@ -115,6 +116,8 @@ func certificatesInUse(n *broker.Node, w *httplisten.Server) func(protocol strin
 	}
 }
 
+// tlsFaults lists the faults that would spoil the node's next start, the authorities without a revocation list, and the unusable files of
+// trust stores.
 func (p *Prober) tlsFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault, error) {
 	all := p.restart.Faults(ctx, briefRehearsal)
 	add := func(f admin.TLSFault) {

@@ -1,5 +1,5 @@
-// Package probe makes the admin.NodeReport of a running node, and gathers those of its cluster with one request for
-// each member. Packages health and doctor judge them.
+// Package probe checks the health of a running node and writes the results into an admin.NodeReport. It also gathers the reports of the
+// whole cluster, with one request for each member. Packages health and doctor judge them.
 package probe
 
 import (
@@ -28,10 +28,10 @@ type Prober struct {
 	peer    func(name string) admin.Node
 	restart *startup.RestartCheck
 	trend   alarms.Trend
-	stalled watchdog.Guard // by node and section
+	stalled watchdog.Guard // remembers the checks that hang, by node and section
 }
 
-// Jobs describe what the node does with other brokers.
+// Jobs holds the functions that list the node's work with other brokers.
 type Jobs struct {
 	Shovels   func(context.Context, admin.None) ([]info.Shovel, error)
 	Links     func(context.Context, admin.None) ([]info.FederationLink, error)
@@ -46,7 +46,7 @@ func New(cfg launch.Config, n *broker.Node, w *httplisten.Server, peer func(name
 	}
 }
 
-// Close waits for the rehearsal of a start that may still run.
+// Close waits for a dry run of the node's next start, if one is still running.
 func (p *Prober) Close() { p.restart.Close() }
 
 // Handlers answer the requests about the node's health.
@@ -71,7 +71,7 @@ func infallible[T any](get func() T) func(context.Context, admin.None) (T, error
 	return func(context.Context, admin.None) (T, error) { return get(), nil }
 }
 
-// ownProbes fill the report of this node.
+// ownProbes returns, for each section of a report, the check that fills that section of r for this node.
 func (p *Prober) ownProbes(r *admin.NodeReport) probes {
 	return probes{
 		admin.ReportStatus:       into(&r.Status, p.Status),

@@ -18,21 +18,24 @@ import (
 )
 
 const (
-	// sectionTimeout is as long as a node waits for its own disk.
+	// sectionTimeout limits the check of one section of a report. It equals the time that a node waits for its own disk.
 	sectionTimeout = 3 * time.Second
-	// A rehearsal waits this long for the definitions, and again for the peers. The console repeats the brief one.
+	// These are the timeouts of a rehearsal, which is a dry run of the node's next start. Each applies once to the definitions and once to
+	// the peers. The console, which asks repeatedly, uses the brief one.
 	briefRehearsal, fullRehearsal = time.Second, 3 * time.Second
-	// slack lets an inner timeout end first, since that can name the cause.
+	// slack is added to an outer timeout so that the inner one ends first, since the inner one can name the cause.
 	slack = 500 * time.Millisecond
-	// hearingInterval is how often a peer that has not answered yet is checked for silence.
+	// hearingInterval is how often a request to a peer checks whether that peer has fallen silent.
 	hearingInterval = 100 * time.Millisecond
 )
 
-// A probe examines one section. It leaves the writing to store, so that one that ends late changes no report.
+// probe checks one section of a node's report. It returns a function that stores the result instead of storing it itself, so that a probe
+// which ends after its timeout cannot change the report.
 type probe func(context.Context) (store func(), _ error)
 
 type probes map[admin.ReportSection]probe
 
+// into makes a probe that stores the result of get in field.
 func into[T any](field *T, get func(context.Context, admin.None) (T, error)) probe {
 	return func(ctx context.Context) (func(), error) {
 		value, err := get(ctx, admin.None{})
@@ -40,12 +43,12 @@ func into[T any](field *T, get func(context.Context, admin.None) (T, error)) pro
 	}
 }
 
-// run runs the probes of a node concurrently, for the sections that have a timeout.
+// run runs the probes of the sections in timeouts concurrently, and returns the outcome of each.
 func (all probes) run(
 	ctx context.Context, stalled *watchdog.Guard, node string, timeouts map[admin.ReportSection]time.Duration,
 ) map[admin.ReportSection]admin.Outcome {
 	return concurrently(slices.Sorted(maps.Keys(timeouts)), func(s admin.ReportSection) admin.Outcome {
-		if all[s] == nil { // a later release asks
+		if all[s] == nil { // a later release asks for a section that this one lacks
 			return admin.Outcome{Unsupported: true}
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeouts[s])
@@ -92,7 +95,7 @@ func (p *Prober) timeouts(sections []admin.ReportSection) map[admin.ReportSectio
 	return all
 }
 
-// reportOf is the report of any member. If that does not answer, all sections are unknown.
+// reportOf returns the report of this node or of a peer. If the peer does not answer, all sections are unknown.
 func (p *Prober) reportOf(ctx context.Context, node string, sections ...admin.ReportSection) admin.NodeReport {
 	var r admin.NodeReport
 	timeouts := p.timeouts(sections)
@@ -105,7 +108,7 @@ func (p *Prober) reportOf(ctx context.Context, node string, sections ...admin.Re
 	defer watching.Wait()
 	ctx, cancel := context.WithTimeout(ctx, p.n.Timeout(slices.Max(slices.Collect(maps.Values(timeouts)))+2*slack))
 	defer cancel()
-	watching.Go(func() { // a node that has died is not given the time of a slow disk
+	watching.Go(func() { // give up early on a dead node; the long timeout is for slow disks
 		for retry.Sleep(ctx, hearingInterval) {
 			if !p.n.Hears(node) {
 				cancel()
@@ -123,7 +126,7 @@ func (p *Prober) reportOf(ctx context.Context, node string, sections ...admin.Re
 	return r
 }
 
-// heard leaves out the other nodes that are known to be silent.
+// heard returns nodes without the peers that are known to be silent.
 func (p *Prober) heard(nodes []string) []string {
 	silent := func(node string) bool { return node != p.cfg.Node && !p.n.Hears(node) }
 	return slices.DeleteFunc(slices.Clone(nodes), silent)
@@ -139,7 +142,7 @@ func (p *Prober) Members() (names []string) {
 	return names
 }
 
-// Gather asks nodes for one section or more, all at once. Those that are known to be silent are left out.
+// Gather asks the nodes concurrently for some sections of their reports. Nodes that are known to be silent are omitted.
 func (p *Prober) Gather(
 	ctx context.Context, nodes []string, sections ...admin.ReportSection,
 ) map[string]admin.NodeReport {
@@ -148,7 +151,7 @@ func (p *Prober) Gather(
 	})
 }
 
-// Survey gathers what a forecast needs. The restarting nodes also rehearse their next start.
+// Survey gathers the reports that a forecast of stops or failures needs. The nodes in restarting also check whether they would start again.
 func (p *Prober) Survey(ctx context.Context, restarting ...string) health.Survey {
 	s := health.Survey{Self: p.cfg.Node, Nodes: p.n.Masters.OutlookOf().Nodes}
 	sections := map[string][]admin.ReportSection{}

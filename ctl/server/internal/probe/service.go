@@ -14,7 +14,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Whether a client could connect to a node and be served there.
+// shortages maps each resource that a node can run out of to the reason that it reports for turning new clients away.
 
 var shortages = map[door.Shortage]admin.Refusal{
 	door.ShortOfDescriptors: {
@@ -27,6 +27,7 @@ var shortages = map[door.Shortage]admin.Refusal{
 	door.ShortOfMemory: {Kind: admin.RefusalMemory, Text: "it is near its limit of memory"},
 }
 
+// refusals lists the reasons for which this node would turn a new client away now.
 func (p *Prober) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, error) {
 	all := health.RefusalsOfState(p.serviceState())
 	if p.n.Sealed() {
@@ -69,6 +70,7 @@ func (p *Prober) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, e
 	return all, err
 }
 
+// prospects says for each client port whether a new client would be served there.
 func (p *Prober) prospects(context.Context, admin.None) ([]admin.Prospect, error) {
 	if s := p.n.Clients.Server(); s != nil && s.Serving() && !p.serviceState().Suspended {
 		return health.DescribePorts(s.Prospects(time.Now())), nil
@@ -93,6 +95,7 @@ func (p *Prober) servesAMQP() (serves bool) {
 	return serves
 }
 
+// loginFaults lists the external login services that this node cannot use.
 func (p *Prober) loginFaults(ctx context.Context, _ admin.None) (all []admin.LoginFault, _ error) {
 	if p.serviceState().Witness {
 		return nil, nil
@@ -104,7 +107,7 @@ func (p *Prober) loginFaults(ctx context.Context, _ admin.None) (all []admin.Log
 	return all, nil
 }
 
-// loginRefusal is the refusal of a node on which nobody can log in.
+// loginRefusal returns the refusal that names the failing login services, and whether it applies because nobody can log in.
 func (p *Prober) loginRefusal(ctx context.Context) (admin.Refusal, bool) {
 	faults, shut := p.n.Accounts.Faults(ctx)
 	var names []string
@@ -121,8 +124,8 @@ func (p *Prober) suspended() bool {
 	return s != nil && s.Suspended()
 }
 
-// shortOfDescriptors answers admin.ShortOfDescriptors. A node that is known to be silent is not asked: it shows in the
-// asker's Knowledge.
+// shortOfDescriptors lists the nodes that have run out of file descriptors or do not answer. It skips a node that is already known to be
+// silent, since the caller's admin.Knowledge shows that.
 func (p *Prober) shortOfDescriptors(ctx context.Context, of admin.Named) (short []admin.Shortage, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, p.n.HearingLimit())
 	defer cancel()

@@ -19,7 +19,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Status answers admin.Status.
+// Status describes this node: its state, listeners, limits, use of resources, and alarms.
 func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 	now, used := p.serviceState(), p.cfg.Machine.Usage()
 	s := admin.NodeStatus{
@@ -103,7 +103,7 @@ func (p *Prober) serviceState() admin.NodeStatus {
 	return s
 }
 
-// RabbitVersion is the version of RabbitMQ that clients are told.
+// RabbitVersion returns the version of RabbitMQ that the node announces to clients.
 func (p *Prober) RabbitVersion() string {
 	return cmp.Or(p.cfg.Config.Product.Version, amqp.DefaultProduct().Version)
 }
@@ -124,7 +124,7 @@ func setting(l config.Limit) string {
 	return fmt.Sprintf("%v of available memory", l.Relative)
 }
 
-// DescribeAlarm gives an alarm RabbitMQ's line, and the name of its resource for programs.
+// DescribeAlarm returns an alarm's text in RabbitMQ's words, and the name of its resource for programs.
 func DescribeAlarm(a alarms.Alarm) info.Alarm {
 	resource := info.ResourceDisk
 	if a.Resource == alarms.MemoryName {
@@ -146,7 +146,7 @@ func (p *Prober) mqttStatus() admin.MQTTStatus {
 	return s
 }
 
-// limitedUsers is NodeStatus.LimitedUsers.
+// limitedUsers counts the connections and channels on this node of each user who has limits.
 func (p *Prober) limitedUsers() map[string]admin.Load {
 	var limits []*state.Limits
 	p.n.View(func(s *state.State) { limits = s.AllUserLimits() })
@@ -163,7 +163,7 @@ func (p *Prober) limitedUsers() map[string]admin.Load {
 	return all
 }
 
-// limitedConnections is NodeStatus.LimitedConnections.
+// limitedConnections counts the connections on this node of each virtual host that has max-connections.
 func (p *Prober) limitedConnections() map[string]int64 {
 	var counts map[string]int64
 	p.n.View(func(s *state.State) { counts = ConnectionLimits(s) })

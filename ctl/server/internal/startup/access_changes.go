@@ -16,10 +16,11 @@ import (
 	"warren/metadata/state"
 )
 
-// The part of check-config that finds set-ups which work with release 0.7.0, and may meet the stricter rules of access of 0.8.0.
+// This file is the part of check-config that finds set-ups which work with release 0.7.0, but may break under the stricter access rules of
+// 0.8.0.
 
-// warnOfAccessChanges logs each such set-up with the line or command that restores it. stored is nil if the node has no metadata, as when
-// a configuration is checked on another host. A cluster that has finished its upgrade gets no warning.
+// warnOfAccessChanges logs each affected set-up with the setting or command that restores the old behaviour. stored is nil if the node has
+// no metadata, as when a configuration is checked on another host. A cluster that has finished its upgrade gets no warning.
 func warnOfAccessChanges(log *slog.Logger, cfg *config.Config, stored *state.State) {
 	if stored != nil && stored.FeatureEnabled(state.FeatureRelease8) {
 		return
@@ -37,7 +38,8 @@ func warnOfAccessChanges(log *slog.Logger, cfg *config.Config, stored *state.Sta
 // accessChange says what is refused now, and how to allow it again.
 type accessChange struct{ effect, remedy string }
 
-// changesOfLogins depend on tokens, directories and providers, which check-config cannot see.
+// changesOfLogins finds the OAuth 2 and LDAP settings that may be affected. Whether they are depends on tokens, directories and providers,
+// which check-config cannot see.
 func changesOfLogins(cfg *config.Config) (all []accessChange) {
 	uses := func(backend string) bool {
 		return slices.ContainsFunc(cfg.Auth.Backends, func(b config.AuthBackend) bool { return b.Authn == backend || b.Authz == backend })
@@ -118,7 +120,7 @@ func changesOfParameters(cfg *config.Config, s *state.State) (all []accessChange
 			if p.Component == state.ComponentAdoption {
 				continue
 			}
-			addresses, _ := parameter.Addresses(p.Component, p.Value) // a parameter that cannot be read says so when it runs
+			addresses, _ := parameter.Addresses(p.Component, p.Value) // an unreadable parameter reports its error when it runs
 			for _, u := range addresses {
 				if err := accounts.CheckBorrowed(cfg, u); err != nil {
 					effect := fmt.Sprintf("%s '%s' in vhost '%s' goes on, but only an administrator can change it", p.Component, p.Name, v.Name)

@@ -72,7 +72,7 @@ func Check(ctx context.Context, settings broker.Config, cookieFile string) error
 	if err := errors.Join(faults...); err != nil {
 		return err
 	}
-	if settings.ImportsFirstData() { // only an empty cluster takes them
+	if settings.ImportsFirstData() { // the initial definitions apply only to an empty cluster
 		definitions = nil
 	}
 	return rehearseStart(ctx, settings, cookieFile, definitions)
@@ -84,13 +84,14 @@ func checkSettings(settings broker.Config, cookieFile string) error {
 		broker.Check(settings), settings.SharedPorts(), checkHosts(settings.Config),
 		httplisten.CheckFiles(settings.Config, settings.Log),
 	}
-	if _, err := os.Stat(cookieFile); errors.Is(err, fs.ErrNotExist) { // the start makes one
+	if _, err := os.Stat(cookieFile); errors.Is(err, fs.ErrNotExist) { // the start would create the file
 		faults = append(faults, checkWritable("cookie file", cookieFile))
 	}
 	return errors.Join(faults...)
 }
 
-// checkCookieKept refuses a member of a cluster that would make up a new cookie.
+// checkCookieKept returns an error if a member of a larger cluster has no cookie and would generate a new one, which its peers would
+// refuse.
 func checkCookieKept(known bool, cookieFile string, members int) error {
 	if known || members < 2 {
 		return nil
@@ -99,7 +100,8 @@ func checkCookieKept(known bool, cookieFile string, members int) error {
 		"the other nodes refuse; copy the file from one of them", cookieFile)
 }
 
-// checkHandshakes refuses a node that would start and let no client through TLS, and warns of single ports.
+// checkHandshakes returns an error if the node would start but turn all clients away, for example because no TLS handshake can succeed. If
+// only some ports are affected, it logs warnings.
 func checkHandshakes(settings broker.Config) error {
 	listeners, unread := clients.NewListeners(settings.Config, machine.Or(settings.Machine),
 		slog.New(slog.DiscardHandler))
@@ -118,7 +120,8 @@ func checkHandshakes(settings broker.Config) error {
 	return nil
 }
 
-// checkValidity finds the node's own certificates with which it would start, and then be refused by clients or peers.
+// checkValidity returns an error if one of the node's own certificates is expired or not valid yet. The node would start with it, and then
+// be refused by clients or peers.
 func checkValidity(certificates []admin.Certificate, now time.Time) error {
 	for _, c := range certificates {
 		if !c.Authority && !c.NotAfter.IsZero() && (now.Before(c.NotBefore) || now.After(c.NotAfter)) {
@@ -131,7 +134,7 @@ func checkValidity(certificates []admin.Certificate, now time.Time) error {
 	return nil
 }
 
-// checkInternodeTrust verifies the node's certificate as its peers and tools will, which have the same authorities.
+// checkInternodeTrust verifies the node's certificate as its peers and the tools will, assuming that they trust the same authorities.
 func checkInternodeTrust(cfg *config.Config, address string) error {
 	files := cfg.Internode.TLS
 	if !files.On() {
@@ -155,7 +158,7 @@ func checkInternodeTrust(cfg *config.Config, address string) error {
 	return nil
 }
 
-// checkWritable is an error if this user can neither write to a path nor create it.
+// checkWritable returns an error if this user can neither write to a path nor create it.
 func checkWritable(what, path string) error {
 	for dir := path; ; dir = filepath.Dir(dir) {
 		err := unix.Access(dir, unix.W_OK)

@@ -16,10 +16,10 @@ import (
 	"warren/metadata/state"
 )
 
-// The part of check-config that finds a data directory on which no node can start.
+// This file is the part of check-config that detects a data directory on which no node can start.
 
-// checkLayout finds the first entry of a data directory that is not what a start takes it for. A start makes those that
-// are missing.
+// checkLayout returns an error for the first entry of a data directory that has the wrong type or is a broken link. Missing entries are
+// fine, because a start creates them.
 func checkLayout(dataDir string) error {
 	var directories []string
 	for dir := filepath.Clean(dataDir); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -62,10 +62,11 @@ func checkEntry(path string, directory bool) error {
 	return nil
 }
 
-// checkMetadata judges what offline.Metadata has returned.
+// checkMetadata returns an error if the stored metadata are damaged, unreadable, or missing although the node belongs to a cluster. stored
+// and unread are the result and the error of offline.Metadata.
 func checkMetadata(settings broker.Config, cfg offline.Config, stored *state.State, unread error) error {
-	id, _ := datadir.ReadIdentity(settings.DataDir)                // Check has reported a fault
-	members, _ := datadir.ReadMembers(cfg.Files, settings.DataDir) // a start goes on without them, too
+	id, _ := datadir.ReadIdentity(settings.DataDir)                // Check has already reported any error
+	members, _ := datadir.ReadMembers(cfg.Files, settings.DataDir) // a start, too, continues without the list
 	others := slices.ContainsFunc(members, func(m datadir.Member) bool { return m.Node != settings.Node })
 	peers := slices.ContainsFunc(settings.Peers, func(p config.Peer) bool { return p.Node != settings.Node })
 	const alone = "No other node has them: restore the data directory from a backup, or move it away to start empty. " +

@@ -22,10 +22,11 @@ import (
 	"warren/metadata/state"
 )
 
-// The part of check-config that depends on the machine and on the data directory.
+// This file is the part of check-config that depends on the machine and on the data directory. It rehearses a start, which means that it
+// goes through the steps without changing anything.
 
-// checkHosts finds listeners, of those that a start needs, whose hosts are not addresses of this machine, or whose
-// ports this process may not use.
+// checkHosts returns an error for each listener that a start needs and could not open, because its host is not an address of this machine
+// or this process may not use its port.
 func checkHosts(cfg *config.Config) (faults error) {
 	needed := []config.Listener{cfg.Internode.Listen}
 	if !cfg.Witness {
@@ -35,12 +36,12 @@ func checkHosts(cfg *config.Config) (faults error) {
 		needed = append(needed, p.Listener)
 	}
 	for _, l := range needed {
-		// The kernel decides as for the listener, and nothing can connect to this socket.
+		// A UDP socket passes the same checks of the kernel as the listener would, but no client can connect to it.
 		socket, err := net.ListenPacket("udp", l.Address())
 		switch {
 		case err == nil:
 			err = socket.Close()
-		case errors.Is(err, unix.EADDRINUSE): // by UDP, which says nothing about TCP
+		case errors.Is(err, unix.EADDRINUSE): // in use for UDP, which says nothing about TCP
 			err = nil
 		case errors.Is(err, unix.EACCES):
 			err = fmt.Errorf("%w; choose a port from 1024 on, or give the node and this command the capability "+
@@ -62,7 +63,7 @@ func checkOwnFiles(dataDir string) error {
 		}
 		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err == nil && (d.Name() == "aside" || d.Name() == "lost+found") && d.IsDir() {
-				return fs.SkipDir // a start does not need what was set aside, or the file system's own directory
+				return fs.SkipDir // a start needs neither the quarantine nor the file system's own directory
 			}
 			if err == nil {
 				err = unix.Access(path, unix.R_OK|unix.W_OK)
@@ -106,7 +107,8 @@ func rehearseStart(
 	}
 	warnOfAccessChanges(settings.Log, settings.Config, stored)
 	tolerated := slices.Clone(toleratedAtStart)
-	if stored == nil && (unread != nil || len(settings.Peers) > 1 || settings.JoinOnly) { // it may join a cluster that has more
+	// the node may join a cluster that has the missing objects
+	if stored == nil && (unread != nil || len(settings.Peers) > 1 || settings.JoinOnly) {
 		tolerated = append(tolerated, state.CodeNotFound)
 	}
 	s, err := broker.Rehearse(settings, stored)
@@ -128,8 +130,8 @@ func rehearseStart(
 	return err
 }
 
-// checkListed refuses an empty node that is not in its own list of peers, unless there is a peer to join. Most often
-// the list has the node under another name, for which it would wait for ever.
+// checkListed returns an error for an empty node that is not in its own list of peers, unless one of the peers is running. Most often the
+// list has the node under another name, and the node would wait for that name for ever.
 func checkListed(ctx context.Context, settings broker.Config) error {
 	listed := slices.ContainsFunc(settings.Peers, func(p config.Peer) bool { return p.Node == settings.Node })
 	if len(settings.Peers) == 0 || listed || settings.JoinOnly {
@@ -146,7 +148,8 @@ func checkListed(ctx context.Context, settings broker.Config) error {
 		settings.Node)
 }
 
-// rehearseImport is loadDefinitions without its changes. view lends it the metadata for short whiles.
+// rehearseImport checks that the configured definitions could be imported, without importing them. view gives it brief access to the
+// metadata.
 func rehearseImport(
 	settings broker.Config, view func(func(*state.State)), all []admin.Definition, tolerated []state.Code,
 ) error {

@@ -40,14 +40,14 @@ func NewRestartCheck(cfg launch.Config, n *broker.Node, peer func(name string) a
 	return &RestartCheck{cfg: cfg, n: n, peer: peer}
 }
 
-// Close waits for the trial of definitions that may still run.
+// Close waits for a dry run of the definitions that may still be running.
 func (r *RestartCheck) Close() { r.definitions.close() }
 
-// Longest is how long Faults takes at most. It allows 3 s for the files, whose file system may hang.
+// Longest returns the longest time that Faults can take with a timeout. It allows 3 s for reading the files, whose file system may hang.
 func Longest(timeout time.Duration) time.Duration { return 2*timeout + 3*time.Second }
 
-// Faults reads the files with the code of check-config, and asks the running nodes whether they would let
-// this one in. timeout is for each of the two.
+// Faults lists what would go wrong at the node's next start. It reads the files as check-config does, and asks the running nodes whether
+// they would admit this one. timeout applies to each of these two steps.
 func (r *RestartCheck) Faults(ctx context.Context, timeout time.Duration) []admin.TLSFault {
 	all, err := watchdog.Get(&r.files, "", Longest(timeout), func() ([]admin.TLSFault, error) {
 		return r.try(ctx, timeout), nil
@@ -67,7 +67,7 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 		}
 	}
 	quiet := slog.New(slog.DiscardHandler)
-	if r.cfg.NextStart == nil { // only the files of TLS are on disk
+	if r.cfg.NextStart == nil { // the configuration cannot be read again, so only the TLS files are checked
 		add(admin.TLSStopsStart, errors.Join(r.n.CheckFiles(), httplisten.CheckFiles(r.cfg.Config, quiet)))
 		add(admin.TLSDistrusted, checkInternodeTrust(r.cfg.Config, r.n.InternodeAddress()))
 		return all
@@ -99,7 +99,7 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 		}
 	}
 	add(admin.TLSDistrusted, err)
-	if !r.failsHandshakes() { // else the stop makes nothing worse
+	if !r.failsHandshakes() { // if handshakes already fail, a restart makes nothing worse
 		add(admin.TLSUnserving, checkHandshakes(settings))
 	}
 	return all
@@ -110,8 +110,8 @@ func (r *RestartCheck) failsHandshakes() bool {
 	return slices.ContainsFunc(all, func(one admin.Refusal) bool { return one.Kind == admin.RefusalCertificate })
 }
 
-// checkNextDefinitions tries the definitions of the next start on the metadata of now. Large ones take seconds, and a
-// node that lets the doctor wait counts as silent, so the result may be unknown.
+// checkNextDefinitions makes a dry run of the next start's definitions against the current metadata. It returns known = false if that does
+// not finish within timeout: large definitions take seconds, and a node that keeps the doctor waiting counts as silent.
 func (r *RestartCheck) checkNextDefinitions(
 	ctx context.Context, settings broker.Config, configFiles []string, timeout time.Duration,
 ) (known bool, _ error) {
@@ -124,7 +124,7 @@ func (r *RestartCheck) checkNextDefinitions(
 	if settings.DefinitionsServer.URL != "" { // the server is asked again each minute
 		about += fmt.Sprint(time.Now().Truncate(time.Minute).Unix())
 	}
-	for _, file := range configFiles { // limits and rules for passwords decide, too
+	for _, file := range configFiles { // limits and password rules in the configuration affect the result, too
 		about += fmt.Sprint(stampsOf(file))
 	}
 	return r.definitions.of(ctx, about, func() error { return r.tryDefinitions(context.WithoutCancel(ctx), settings) })
@@ -143,7 +143,7 @@ func (r *RestartCheck) tryDefinitions(ctx context.Context, settings broker.Confi
 	return rehearseImport(settings, r.n.View, definitions, toleratedAtStart)
 }
 
-// stampsOf changes with a file, or with the files of a directory.
+// stampsOf returns fingerprints that change when a file changes, or any file in a directory.
 func stampsOf(path string) (stamps []string) {
 	names := []string{path}
 	entries, _ := os.ReadDir(path) // none for a file
@@ -158,8 +158,8 @@ func stampsOf(path string) (stamps []string) {
 	return stamps
 }
 
-// checkAdmission asks the running nodes, which judge by the authorities that they have read at their own starts.
-// Those that do not say are mute. They forbid no stop.
+// checkAdmission asks the running nodes whether they would accept this node's cookie and certificate after a restart. They judge by the
+// authorities that they read at their own starts. mute lists the nodes that do not answer, which is no reason to forbid a stop.
 func (r *RestartCheck) checkAdmission(
 	ctx context.Context, next launch.Config, members []*state.Node,
 ) (mute []string, _ error) {
@@ -172,7 +172,7 @@ func (r *RestartCheck) checkAdmission(
 		}
 		shown.Chain, authorities = server.Certificates[0].Certificate, server.ClientCAs
 	}
-	second, _ := locate.ReadCookie(next.CookieFile + locate.NextSuffix) // a start does without one that it cannot use
+	second, _ := locate.ReadCookie(next.CookieFile + locate.NextSuffix) // a start, too, ignores an unusable second cookie
 	for _, cookie := range [][]byte{next.Cookie, second, []byte(strings.TrimSpace(os.Getenv(nextCookieVariable)))} {
 		if len(cookie) > 0 {
 			shown.CookieHashes = append(shown.CookieHashes, CookieHash(cookie))
@@ -214,7 +214,7 @@ func admissionFault(peer string, answer admin.Admission, authorities *x509.CertP
 	return nil
 }
 
-// TryCredentials answers the RestartCheck of another member.
+// TryCredentials answers another member's RestartCheck: it says whether this node would accept the cookie and the certificate shown.
 func (r *RestartCheck) TryCredentials(_ context.Context, shown admin.NodeCredentials) (admin.Admission, error) {
 	answer := admin.Admission{Chain: r.n.LinkCertificates().Chain}
 	cookies := [][]byte{r.cfg.Cookie}

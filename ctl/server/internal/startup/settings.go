@@ -13,10 +13,12 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// nextCookieVariable gives a node in a container the cookie that is about to replace its own.
+// nextCookieVariable names the environment variable that gives a node in a container the cookie which is about to replace its own. The
+// cookie is the secret that a cluster's nodes and tools share.
 const nextCookieVariable = "WARREN_NEXT_COOKIE"
 
-// FollowCookies has the node follow its cookie's files. A node on a simulated machine has none.
+// FollowCookies sets cfg.Cookies so that the running node notices changes of its cookie files. A node on a simulated machine has no such
+// files.
 func FollowCookies(cfg *launch.Config) error {
 	if cfg.Machine != nil || cfg.Recover != nil {
 		return nil
@@ -32,14 +34,14 @@ func FollowCookies(cfg *launch.Config) error {
 	return nil
 }
 
-// CookieHash tells whether two cookies are the same without giving them away.
+// CookieHash returns a hash by which two cookies can be compared without revealing them.
 func CookieHash(cookie []byte) string {
 	sum := sha256.Sum256(append([]byte("warren cookie\x00"), cookie...))
 	return base64.StdEncoding.EncodeToString(sum[:16])
 }
 
-// RecoverCommand is the command line with which an operator makes this node a cluster of its own, as far as the node
-// knows it.
+// RecoverCommand returns the command line with which an operator makes this node a cluster of its own, with the options that the node
+// knows.
 func RecoverCommand(cfg launch.Config) string {
 	line := fmt.Sprintf("warren recover --node %s --data %s --cookie-file %s", cfg.Node, cfg.DataDir, cfg.CookieFile)
 	if cfg.ConfigFile != "" {
@@ -48,7 +50,7 @@ func RecoverCommand(cfg launch.Config) string {
 	return line
 }
 
-// Settings are what the broker is started with.
+// Settings converts the launch configuration into the broker's configuration.
 func Settings(cfg launch.Config) broker.Config {
 	return broker.Config{
 		Config: cfg.Config, Node: cfg.Node, DataDir: cfg.DataDir, Cookie: cfg.Cookie, Version: cfg.Version,
@@ -58,7 +60,7 @@ func Settings(cfg launch.Config) broker.Config {
 	}
 }
 
-// OnlyOwnUsers says whether no login service knows users besides the cluster's own.
+// OnlyOwnUsers says whether all logins are checked against the cluster's own users, and none against an external service.
 func OnlyOwnUsers(cfg *config.Config) bool {
 	for _, b := range cfg.Auth.Backends {
 		if b.Authn != config.BackendInternal {

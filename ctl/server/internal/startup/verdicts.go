@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// How long the verdict on unchanged files holds, although the metadata may have changed. Somebody is fixing a fault,
-// and wants to see that soon.
+// How long the result of a check is cached while its files are unchanged, although the metadata may have changed. A fault is cached only
+// briefly, because an operator who fixes it wants to see the effect soon.
 const (
 	lifeOfApproval = time.Minute
 	lifeOfFault    = 5 * time.Second
 )
 
-// verdicts runs a slow trial, one at a time and beyond the timeout of whoever asked, and keeps its last result.
+// verdicts runs a slow check (a "trial"), such as the dry run of a node's definitions, and caches its last result. Only one trial runs at a
+// time, and it continues after its caller's timeout, so that a later call can get the result.
 type verdicts struct {
 	mu      sync.Mutex
 	closed  bool
@@ -23,7 +24,8 @@ type verdicts struct {
 	fault   error
 }
 
-// of returns the result of try for the input that about describes. A fault stays known until a trial has refuted it.
+// of returns the result of try for the input that the key about identifies. known is false if ctx ends before there is a result. An earlier
+// fault is still returned then, until a trial has refuted it.
 func (v *verdicts) of(ctx context.Context, about string, try func() error) (known bool, fault error) {
 	for {
 		running, fault := v.ask(about, try)
@@ -38,7 +40,8 @@ func (v *verdicts) of(ctx context.Context, about string, try func() error) (know
 	}
 }
 
-// ask returns the last fault of that input, and something to wait for unless the result is fresh.
+// ask returns the cached fault for the input. Unless that result is fresh, it starts a trial if none runs, and also returns a channel to
+// wait on.
 func (v *verdicts) ask(about string, try func() error) (running <-chan struct{}, fault error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -49,7 +52,7 @@ func (v *verdicts) ask(about string, try func() error) (running <-chan struct{},
 		}
 	}
 	if v.closed {
-		return make(chan struct{}), fault // no trial will end
+		return make(chan struct{}), fault // the channel is never closed, since no trial will run
 	}
 	if v.running == nil {
 		v.running = make(chan struct{})
@@ -67,7 +70,7 @@ func (v *verdicts) run(about string, try func() error) {
 	v.running = nil
 }
 
-// close waits for the trial that runs, and starts no other.
+// close waits for the running trial, and prevents further ones.
 func (v *verdicts) close() {
 	v.mu.Lock()
 	v.closed = true

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// ackPacer acknowledges at a fixed rate, the oldest delivery first. With prefetch p the acknowledgement of delivery i lets
-// delivery i+p through: the time in between is what the consumer waits for a delivery. The schedule goes on while it waits,
-// so that a stall counts for every delivery that it held up.
+// ackPacer acknowledges a consumer's deliveries at a fixed rate, the oldest first. With prefetch p, the acknowledgement of delivery i
+// allows delivery i+p, and the time between the two is measured as the consumer's wait. The schedule keeps running during a wait, so that a
+// stall counts for every delivery that it held up.
 type ackPacer struct {
 	cfg  ConsumerConfig
 	conn connection
 
 	mu    sync.Mutex
-	got   uint64      // deliveries of this connection
-	acked uint64      // of these
+	got   uint64      // deliveries received on this connection
+	acked uint64      // deliveries acknowledged
 	asked []time.Time // when acknowledgement i was due, by i modulo prefetch
 	more  chan struct{}
 }
@@ -28,7 +28,7 @@ func (a *ackPacer) delivered() (asked time.Time, ok bool) {
 	a.mu.Lock()
 	a.got++
 	n, p := a.got, uint64(len(a.asked))
-	if n > p && n-p <= a.acked { // else the broker does not keep to the prefetch, and nothing was waited for
+	if n > p && n-p <= a.acked { // otherwise the broker has exceeded the prefetch, and there was no wait
 		asked, ok = a.asked[n%p], true
 	}
 	a.mu.Unlock()
@@ -64,7 +64,8 @@ func (a *ackPacer) run(over <-chan struct{}) {
 	}
 }
 
-// take waits until there is a delivery to acknowledge, and records when that was due. The tags of a connection count its deliveries.
+// take waits until there is a delivery to acknowledge, records when the acknowledgement was due, and returns the delivery's tag. A
+// connection's tags number its deliveries from 1.
 func (a *ackPacer) take(over <-chan struct{}, due time.Time) (tag uint64, ok bool) {
 	for {
 		a.mu.Lock()

@@ -31,7 +31,7 @@ type amqp091Connection struct {
 
 	queue    string
 	message  amqp.Publishing
-	heads    []byte // of the messages that the next Flush publishes
+	heads    []byte // the ledger heads of the messages that the next Flush publishes
 	confirms chan amqp.Confirmation
 
 	deliveries <-chan amqp.Delivery
@@ -72,7 +72,7 @@ func (c *amqp091Connection) startPublishing(cfg PublisherConfig) error {
 	return nil
 }
 
-// Publish leaves the call to Flush, because the publisher must have counted a message before its confirm arrives.
+// Publish only queues the message for Flush, because the publisher must have counted a message before its confirm arrives.
 func (c *amqp091Connection) Publish(head []byte) { c.heads = append(c.heads, head...) }
 
 func (c *amqp091Connection) Full() bool { return true }
@@ -127,7 +127,7 @@ func (c *amqp091Connection) Next() (fastclient.Event, error) {
 
 func (c *amqp091Connection) Buffered() bool { return len(c.confirms) > 0 }
 
-// Close ignores what the broker answers: the books, not the way in which a connection ends, decide about a measurement.
+// Close ignores the broker's answer, because the ledger of messages decides whether a measurement is valid, however its connections end.
 func (c *amqp091Connection) Close() error {
 	if !c.closed.Swap(true) {
 		_ = c.conn.CloseDeadline(time.Now().Add(closeLimit))

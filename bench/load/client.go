@@ -7,7 +7,8 @@ import (
 	"warren/bench/load/hist"
 )
 
-// client is what a Publisher and a Consumer have in common: how they end, and how they measure a stall.
+// client is the part that a Publisher and a Consumer share: starting and stopping, the latency over time, and the measurement of how long
+// service takes to resume after a mark, such as a failure. A message is "due" at the time at which the schedule wanted it sent.
 type client struct {
 	stop chan struct{}
 	once sync.Once // closes stop
@@ -33,7 +34,7 @@ func (c *client) start(run func() error) {
 	}()
 }
 
-// answered notes the confirm or delivery of a message that was due then. It is called with mu held.
+// answered records that a message which was due at due has been confirmed or delivered at now. It is called with mu held.
 func (c *client) answered(due, now time.Time) {
 	if !c.mark.IsZero() && c.afterMark == stallNever && due.After(c.mark) {
 		c.afterMark = now.Sub(c.mark)
@@ -64,8 +65,8 @@ func (c *client) Done() <-chan struct{} { return c.done }
 // Err says why the client ended. Call it after Done.
 func (c *client) Err() error { return c.err }
 
-// Series is the worst latency over time: of confirms, or of deliveries (from the publisher on, or if the Consumer is paced, from the
-// acknowledgement that allowed them). It is a copy of what was recorded so far.
+// Series returns a copy of the worst latency in each slice of time. A Publisher measures confirms. A Consumer measures deliveries from
+// their publication or, if it is paced, from the acknowledgement that allowed them.
 func (c *client) Series() *hist.Series {
 	c.mu.Lock()
 	defer c.mu.Unlock()

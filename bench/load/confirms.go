@@ -10,8 +10,8 @@ import (
 	"warren/bench/load/ledger"
 )
 
-// readConfirms reads until the connection ends. base is how many messages were sent before this connection: its delivery
-// tags count from there.
+// readConfirms settles the publisher's messages and records their latencies, until the connection ends. base is the number of messages sent
+// on earlier connections, which turns a delivery tag into a message number.
 func (p *Publisher) readConfirms(conn connection, base uint64) error {
 	each := func(seq uint64) {
 		due := time.Unix(0, p.due[seq&uint64(len(p.due)-1)])
@@ -53,7 +53,7 @@ func (p *Publisher) readConfirms(conn connection, base uint64) error {
 // Book returns the record of the publisher's messages.
 func (p *Publisher) Book() *ledger.Book { return p.book }
 
-// Cut returns the latencies since the last Cut, and starts again.
+// Cut returns the confirm latencies recorded since the last Cut, and resets them.
 func (p *Publisher) Cut() *hist.Hist {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,8 +62,8 @@ func (p *Publisher) Cut() *hist.Hist {
 	return h
 }
 
-// Late is the largest delay that the generator itself caused, not the broker. The latencies include it: if it is not small in comparison,
-// the machine was too busy to measure. Call it after Done.
+// Late returns the largest delay that the load generator itself caused, as opposed to the broker. The latencies include it, so if it is not
+// small in comparison, the machine was too busy to measure. Call it after Done.
 func (p *Publisher) Late() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -77,7 +77,7 @@ func (p *Publisher) Reconnects() int {
 	return p.reconnects
 }
 
-// oldestDue is when the oldest unsettled message was due; ok is false if all is settled.
+// oldestDue returns when the oldest unsettled message was due to be sent. ok is false if all messages are settled.
 func (p *Publisher) oldestDue() (at time.Time, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -88,7 +88,7 @@ func (p *Publisher) oldestDue() (at time.Time, ok bool) {
 	return time.Unix(0, p.due[(low+1)&uint64(len(p.due)-1)]), true
 }
 
-// waitClosed waits for a channel.
+// waitClosed waits until c is closed or ctx ends.
 func waitClosed(ctx context.Context, c <-chan struct{}) error {
 	select {
 	case <-c:

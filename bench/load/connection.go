@@ -11,7 +11,8 @@ type Library string
 
 // Libraries.
 const (
-	// Wire is package wire. It gathers many publishes or acknowledgements into one write, so the broker is what limits a load.
+	// Wire is package fastclient. It batches many publishes or acknowledgements into one write, so that the broker, and not the client,
+	// limits the load.
 	Wire Library = ""
 	// AMQP091 is the unmodified github.com/rabbitmq/amqp091-go, used as an application uses it.
 	AMQP091 Library = "amqp091"
@@ -19,9 +20,9 @@ const (
 
 // connection is a connection with one channel, which either publishes or consumes. The methods are those of [fastclient.Conn].
 type connection interface {
-	// startPublishing asks for confirms, and says what Publish sends.
+	// startPublishing turns confirms on, and sets the queue, size and persistence of the messages that Publish sends.
 	startPublishing(cfg PublisherConfig) error
-	// Publish gathers a message whose body begins with head.
+	// Publish buffers a message whose body begins with head, until the next Flush.
 	Publish(head []byte)
 	Consume(queue string, prefetch uint16, noAck bool) error
 	Ack(tag uint64, multiple bool)

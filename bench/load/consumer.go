@@ -18,8 +18,8 @@ type ConsumerConfig struct {
 	URIs      []string
 	Library   Library
 	Queue     string
-	Prefetch  uint16 // 0: without limit; a paced consumer needs one
-	AckEvery  int    // one acknowledgement (multiple) for so many; 1: one each
+	Prefetch  uint16 // 0 means no limit; a paced consumer needs a limit
+	AckEvery  int    // deliveries that one acknowledgement covers
 	AutoAck   bool
 	Rate      float64 // acknowledgements per second; 0: at once
 	Reconnect bool
@@ -31,15 +31,15 @@ type Consumer struct {
 	cfg   ConsumerConfig
 	books *books
 
-	count atomic.Uint64 // deliveries of its own, doubled ones included
-	news  atomic.Uint64 // changes of the books: first deliveries
+	count atomic.Uint64 // all deliveries, duplicates included
+	news  atomic.Uint64 // first deliveries only
 
 	// guarded by mu
 	endToEnd *hist.Hist
-	wait     *hist.Hist // paced: from an acknowledgement that gives credit until the delivery that it lets through
+	wait     *hist.Hist // if paced: time from an acknowledgement until the delivery that it allows
 }
 
-// startConsumer starts one. It ends by itself only with an error.
+// startConsumer starts a consumer, which records its deliveries in the publishers' books. It runs until it is stopped or fails.
 func startConsumer(ctx context.Context, cfg ConsumerConfig, books *books, origin time.Time) *Consumer {
 	c := &Consumer{cfg: cfg, books: books, endToEnd: new(hist.Hist), wait: new(hist.Hist)}
 	c.init(origin)
@@ -83,6 +83,7 @@ func (c *Consumer) stopped() bool {
 	}
 }
 
+// session consumes over one connection until that fails or the consumer is stopped.
 func (c *Consumer) session(ctx context.Context, conn connection) error {
 	if err := conn.Consume(c.cfg.Queue, c.cfg.Prefetch, c.cfg.AutoAck); err != nil {
 		return errors.Join(err, conn.Close())
@@ -95,7 +96,7 @@ func (c *Consumer) session(ctx context.Context, conn connection) error {
 		case <-ctx.Done():
 		case <-over:
 		}
-		_ = conn.Close() // ends the reading; that it was this is known from stop and ctx
+		_ = conn.Close() // interrupts read; run learns the reason from stop and ctx
 	})
 	var acks *ackPacer
 	if c.cfg.Rate > 0 {
@@ -137,6 +138,7 @@ func (c *Consumer) read(conn connection, acks *ackPacer) error {
 	}
 }
 
+// deliver records a delivery in its publisher's book, and its latency.
 func (c *Consumer) deliver(e fastclient.Event, acks *ackPacer) error {
 	h, err := ledger.ParseHead(e.Body)
 	if err != nil {
@@ -176,7 +178,8 @@ func (c *Consumer) News() uint64 { return c.news.Load() }
 // Count counts all deliveries.
 func (c *Consumer) Count() uint64 { return c.count.Load() }
 
-// Cut returns the latencies since the last Cut, and starts again: from the publisher to here and, if paced, the waits for deliveries.
+// Cut returns the latencies since the last Cut, and resets them. endToEnd runs from publication to delivery, and wait is how long a paced
+// consumer waited for deliveries.
 func (c *Consumer) Cut() (endToEnd, wait *hist.Hist) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,33 +11,34 @@ import (
 	"warren/bench/load/ledger"
 )
 
-// Plan is a load: what its publishers and consumers do.
+// Plan describes a load by the settings of its publishers and consumers.
 type Plan struct {
 	Publishers []PublisherConfig
 	Consumers  []ConsumerConfig
 }
 
-// Group runs a plan. Its methods are for one goroutine.
+// Group runs publishers and consumers together, and checks their messages against each other. It is not safe for concurrent use.
 type Group struct {
 	Publishers []*Publisher
 	Consumers  []*Consumer
-	Origin     time.Time // from which series count
+	Origin     time.Time // time zero of the latency series
 
 	books  *books
 	ctx    context.Context
 	cancel context.CancelFunc
 }
 
-// ErrLost: confirmed messages were never delivered.
+// ErrLost means that confirmed messages were never delivered.
 var ErrLost = errors.New("confirmed messages were lost")
 
-// ErrClaim: the recorded messages do not support the measured figures.
+// ErrClaim means that the recorded messages do not support the measured figures.
 var ErrClaim = errors.New("fewer messages were confirmed than counted")
 
-// ErrRefused: the broker refused messages (basic.nack) where none may be refused.
+// ErrRefused means that the broker refused messages (basic.nack) where none may be refused.
 var ErrRefused = errors.New("the broker refused messages")
 
-// books holds a group's books by ID. Consumers look them up while others are opened.
+// books holds a group's books by ID. A book is one publisher's record of which messages were sent, confirmed and delivered. Consumers look
+// books up while new ones are added.
 type books struct {
 	mu   sync.RWMutex
 	list []*ledger.Book
@@ -108,7 +109,7 @@ func (g *Group) Counts() ledger.Counts {
 	return sum
 }
 
-// Failed is the first error of a publisher or consumer that has ended, nil if all are well.
+// Failed returns the error of the first publisher or consumer that has failed, or nil.
 func (g *Group) Failed() error {
 	for _, p := range g.Publishers {
 		select {
@@ -133,7 +134,7 @@ func (g *Group) Failed() error {
 
 const lookEvery = 50 * time.Millisecond
 
-// Run lets the load run for a time. Error: a client failed, or ctx ended.
+// Run lets the load run for d. It returns early with an error if a client fails or ctx ends.
 func (g *Group) Run(ctx context.Context, d time.Duration) error {
 	end := time.NewTimer(d)
 	defer end.Stop()
@@ -153,7 +154,7 @@ func (g *Group) Run(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// AwaitStart waits until every publisher has had an answer, at most for limit. Some brokers need seconds to admit hundreds of clients.
+// AwaitStart waits up to limit until every publisher has had its first confirm. Some brokers need seconds to admit hundreds of clients.
 func (g *Group) AwaitStart(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -167,7 +168,7 @@ func (g *Group) AwaitStart(ctx context.Context, limit time.Duration) error {
 	return nil
 }
 
-// Cut returns all latencies since the last Cut, and starts again.
+// Cut returns the latencies of all clients since the last Cut, and resets them.
 func (g *Group) Cut() (confirms, endToEnd, waits *hist.Hist) {
 	confirms, endToEnd, waits = new(hist.Hist), new(hist.Hist), new(hist.Hist)
 	for _, p := range g.Publishers {
@@ -181,7 +182,7 @@ func (g *Group) Cut() (confirms, endToEnd, waits *hist.Hist) {
 	return confirms, endToEnd, waits
 }
 
-// StopPublishers stops them and waits until all is settled, at most for limit.
+// StopPublishers stops the publishers, and waits up to limit until all their messages are settled.
 func (g *Group) StopPublishers(ctx context.Context, limit time.Duration) error {
 	for _, p := range g.Publishers {
 		p.Stop()
@@ -203,7 +204,8 @@ func (g *Group) StopPublishers(ctx context.Context, limit time.Duration) error {
 	return nil
 }
 
-// Drain waits until every confirmed message was delivered. Error: nothing new came for idle and some are missing (ErrLost).
+// Drain waits until every confirmed message has been delivered. It returns ErrLost if some are missing and no new message has arrived for
+// the duration idle.
 func (g *Group) Drain(ctx context.Context, idle time.Duration) error {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
@@ -243,7 +245,7 @@ func (g *Group) news() (n uint64) {
 	return n
 }
 
-// Refused is an error if the broker refused messages.
+// Refused returns ErrRefused if the broker refused any message.
 func (g *Group) Refused() error {
 	if c := g.Counts(); c.Nacked > 0 {
 		return fmt.Errorf("%d of %d: %w", c.Nacked, c.Sent, ErrRefused)
@@ -251,7 +253,7 @@ func (g *Group) Refused() error {
 	return nil
 }
 
-// Verify compares a claimed number of confirms with the recorded messages. Error: ErrClaim.
+// Verify returns ErrClaim if the books do not support a claimed number of confirms.
 func (g *Group) Verify(claimed uint64) error {
 	var confirmed uint64
 	for _, b := range g.books.all() {

@@ -10,17 +10,17 @@ import (
 // longestSleep bounds a sleep, so that a stop is seen soon at any rate.
 const longestSleep = 20 * time.Millisecond
 
-// pacer is a schedule: message i is due at start + i/rate. Without a rate everything is due now.
+// pacer schedules messages at a fixed rate: message i is due at start + i/rate. With a rate of 0, every message is due at once.
 type pacer struct {
 	rate  float64
 	start time.Time
 	next  uint64
 	now   time.Time
-	held  bool          // since the last due the caller could not have sent
-	late  time.Duration // the longest that a message was overdue although the caller was not held
+	held  bool          // the broker has held the caller back since the last call of due
+	late  time.Duration // the longest that a message was overdue although the caller was not held back
 }
 
-// due gives how many messages, at most most, are due, and the index of the first.
+// due takes up to most messages that are due now from the schedule, and returns their number and the index of the first.
 func (p *pacer) due(most uint64) (n, first uint64) {
 	p.now = time.Now()
 	if p.rate == 0 {
@@ -50,8 +50,8 @@ func (p *pacer) at(i uint64) time.Time {
 	return p.start.Add(time.Duration(float64(i) / p.rate * float64(time.Second)))
 }
 
-// sleep sleeps until the next message is due. It asks the kernel itself: the runtime's timers wake up to a millisecond late
-// when the process is idle, which a latency at a fixed rate would show as the broker's.
+// sleep sleeps until the next message is due. It calls the kernel directly, because Go's timers wake up to a millisecond late in an idle
+// process, and that delay would be measured as the broker's latency.
 func (p *pacer) sleep() {
 	d := min(time.Until(p.at(p.next)), longestSleep)
 	if d <= 0 {

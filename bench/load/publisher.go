@@ -13,21 +13,21 @@ import (
 )
 
 const (
-	sendBatch   = 64                     // messages that are due at once and get one reading of the clock
-	redialEvery = 5 * time.Millisecond   // between attempts to connect again
-	redialLimit = 120 * time.Second      // after it a client gives up
-	seriesSlice = 10 * time.Millisecond  // of the latencies over time
-	stallNever  = time.Duration(1 << 62) // an answer that has not come
+	sendBatch   = 64                     // most messages that are sent with one reading of the clock
+	redialEvery = 5 * time.Millisecond   // sleep
+	redialLimit = 120 * time.Second      // time after which a client gives up reconnecting
+	seriesSlice = 10 * time.Millisecond  // resolution of the latency series
+	stallNever  = time.Duration(1 << 62) // stands for an answer that has not come yet
 )
 
 // PublisherConfig says what a publisher does.
 type PublisherConfig struct {
-	URIs       []string // of which the first is used, and the next ones when a connection is lost
+	URIs       []string // the first is used, and the next one after each lost connection
 	Library    Library
 	Queue      string
 	Size       int // bytes, at least ledger.HeadSize
 	Persistent bool
-	Window     int     // unconfirmed messages under way at most
+	Window     int     // most unconfirmed messages in flight
 	Rate       float64 // messages per second; 0: as fast as the window allows
 	Reconnect  bool    // go on after the connection is lost
 	Messages   uint64  // stop after so many; 0: until Stop
@@ -38,9 +38,9 @@ type Publisher struct {
 	client
 	cfg  PublisherConfig
 	book *ledger.Book
-	wake chan struct{} // confirms came in
+	wake chan struct{} // signals that confirms have arrived
 
-	due     []int64 // UnixNano, by number modulo its length, which is a power of two
+	due     []int64 // when each message was due, in Unix nanoseconds, by its number modulo the length (a power of two)
 	written atomic.Uint64
 	settled atomic.Uint64
 	low     atomic.Uint64
@@ -49,10 +49,10 @@ type Publisher struct {
 	latency    *hist.Hist
 	late       time.Duration // the longest that the generator itself was behind its schedule without being held back
 	reconnects int
-	now        time.Time // of the confirm that is being settled
+	now        time.Time // arrival time of the confirm that is being settled
 }
 
-// startPublisher starts one. It ends by itself only with an error.
+// startPublisher starts a publisher, which records its messages in book. It runs until it is stopped, has sent cfg.Messages, or fails.
 func startPublisher(ctx context.Context, cfg PublisherConfig, book *ledger.Book, origin time.Time) *Publisher {
 	p := &Publisher{
 		cfg: cfg, book: book, wake: make(chan struct{}, 1), due: make([]int64, 1<<bits.Len(uint(8*cfg.Window))), latency: new(hist.Hist),
@@ -70,7 +70,7 @@ func (p *Publisher) run(ctx context.Context) error {
 			return fmt.Errorf("publisher %d: %w", p.book.ID, err)
 		}
 		if conn == nil {
-			return nil // stopped while it was away
+			return nil // stopped while reconnecting
 		}
 		err = p.session(ctx, conn, &pace)
 		p.mu.Lock()
@@ -90,7 +90,8 @@ func (p *Publisher) run(ctx context.Context) error {
 	}
 }
 
-// dial connects to one of the URIs. With again it tries until it succeeds or is stopped (then it gives nil).
+// dial connects to one of the URIs. If again is set, it retries until it succeeds or redialLimit has passed. It returns a nil connection if
+// stop is closed first.
 func dial(ctx context.Context, library Library, uris []string, attempt int, again bool, stop <-chan struct{}) (connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, redialLimit)
 	defer cancel()
@@ -132,11 +133,13 @@ func (p *Publisher) session(ctx context.Context, conn connection, pace *pacer) e
 	return err
 }
 
-// readError carries what the reader found.
+// readError marks an error that came from the goroutine which reads confirms.
 type readError struct{ error }
 
 func (e *readError) Unwrap() error { return e.error }
 
+// write publishes as fast as the confirm window and the schedule allow. It returns once the publisher is stopped or has sent all its
+// messages, and all are settled.
 func (p *Publisher) write(ctx context.Context, conn connection, pace *pacer, read <-chan error) error {
 	var head []byte
 	stop := p.stop
@@ -191,14 +194,14 @@ func (p *Publisher) write(ctx context.Context, conn connection, pace *pacer, rea
 	}
 }
 
-// waitConfirms writes what is gathered and waits until a confirm comes in.
+// waitConfirms flushes the buffered messages and waits until a confirm arrives.
 func (p *Publisher) waitConfirms(ctx context.Context, conn connection, stop <-chan struct{}, read <-chan error) error {
 	if err := conn.Flush(); err != nil {
 		return err
 	}
 	select {
 	case <-p.wake:
-	case <-stop: // it stays closed, and the caller sees it again
+	case <-stop: // stop stays closed, so the caller sees it too
 	case err := <-read:
 		return &readError{err}
 	case <-ctx.Done():

@@ -12,11 +12,12 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// fewAuthorities is how many private authorities a file may have for each to count as chosen for the clients.
+// fewAuthorities is the largest number of private certificate authorities in a file for which each is assumed to be there for some clients.
 const fewAuthorities = 10
 
-// markUnused marks the authorities whose ends concern nobody. Those matter that stand behind the listener's own chain,
-// and the private ones by which it checks its peers, unless the file also has their renewals.
+// markUnused marks the certificate authorities whose expiry does not matter, so that they cause no warnings. An authority matters if it is
+// an issuer in the listener's own chain, or if it is one of a few private authorities by which the listener verifies its peers. It does not
+// matter if the file also has its renewal.
 func markUnused(authorities, chain []admin.Certificate, verifies bool) []admin.Certificate {
 	issuers := map[string]bool{}
 	for _, c := range chain {
@@ -59,7 +60,7 @@ func isPublic(a admin.Certificate) bool {
 	return err == nil
 }
 
-// RevocationLists lists the newest list of each authority, and the files that are unusable.
+// RevocationLists lists the newest certificate revocation list of each authority, and the files that are unusable.
 func (v Inventory) RevocationLists(context.Context, admin.None) (all []admin.RevocationList, _ error) {
 	c := v.Config
 	modes := []string{

@@ -13,7 +13,7 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// The listeners with TLS that have files of their own, as RabbitMQ names them.
+// The names that RabbitMQ gives to the TLS listeners that have certificate files of their own.
 const (
 	OfLinks    = "clustering"
 	OfAMQP     = "amqp/ssl"
@@ -23,10 +23,10 @@ const (
 	OfWebMQTT  = "https/web-mqtt"
 )
 
-// Inventory lists the files of TLS that a node is configured with.
+// Inventory lists the certificates and revocation lists that a node is configured with.
 type Inventory struct {
 	Config *config.Config
-	// InUse says what the listener of a protocol works with; nil while the application does not run.
+	// InUse returns the certificates that the listener of a protocol has loaded. It is nil while the application does not run.
 	InUse func(protocol string) clienttls.InUse
 }
 
@@ -35,7 +35,7 @@ func (v Inventory) List(context.Context, admin.None) ([]admin.Certificate, error
 	return v.All(), nil
 }
 
-// All are the certificates of the listeners that have TLS.
+// All returns the certificates of all listeners that have TLS.
 func (v Inventory) All() (out []admin.Certificate) {
 	c := v.Config
 	add := func(protocol string, port uint16, files config.ClientTLS) {
@@ -65,11 +65,11 @@ func (v Inventory) All() (out []admin.Certificate) {
 	return out
 }
 
-// certificateFile is what a file holds, and what a listener has once read from it and uses. The files alone would hide
-// that a listener, which could not take up a renewal, shows an expired certificate.
+// certificateFile holds the certificates that are in a file now, and those that a listener loaded from it earlier and still uses. The file
+// alone would hide that a listener presents an expired certificate because it could not load the renewal.
 type certificateFile struct{ stored, used []admin.Certificate }
 
-// all are the stored certificates, and those that only the listener still has.
+// all returns the stored certificates, and marks as Replaced and adds those that only the listener still has.
 func (f certificateFile) all() []admin.Certificate {
 	all := slices.Clone(f.stored)
 	for _, used := range f.used {
@@ -86,7 +86,7 @@ func (v Inventory) certificatesOf(
 ) (chain, authorities certificateFile) {
 	chain.stored = ownCertificates(protocol, port, files.CertFile, files.KeyFile, files.Password)
 	authorities.stored = certificatesIn(protocol, port, files.CACertFile, true)
-	if !files.VerifyPeer { // nothing reads the file then, so its damage does no harm
+	if !files.VerifyPeer { // without peer verification the file is not read, so damage does no harm
 		authorities.stored = slices.DeleteFunc(authorities.stored, func(c admin.Certificate) bool {
 			return c.NotAfter.IsZero()
 		})
@@ -106,7 +106,7 @@ func (v Inventory) certificatesOf(
 	return chain, authorities
 }
 
-// ownCertificates is certificatesIn for the chain that a listener presents, which must fit its key.
+// ownCertificates is certificatesIn for the chain that a listener presents. It also checks that the chain matches the key.
 func ownCertificates(protocol string, port uint16, file, keyFile string, password config.Secret) []admin.Certificate {
 	chain := certificatesIn(protocol, port, file, false)
 	if _, err := clienttls.LoadKeyPair(file, keyFile, string(password)); err != nil && file != "" {
@@ -115,8 +115,8 @@ func ownCertificates(protocol string, port uint16, file, keyFile string, passwor
 	return chain
 }
 
-// certificatesIn reads a file. One that cannot be read or has no certificate, and each damaged part of it, is a
-// certificate without a subject, which is not valid.
+// certificatesIn returns the certificates in a PEM file. An unreadable file, a file without a certificate and a damaged part each yield an
+// entry without a subject or validity.
 func certificatesIn(protocol string, port uint16, file string, authority bool) (out []admin.Certificate) {
 	if file == "" {
 		return nil
@@ -127,7 +127,7 @@ func certificatesIn(protocol string, port uint16, file string, authority bool) (
 		return []admin.Certificate{plain}
 	}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" { // a key is nobody's business
+		if block.Type == "CERTIFICATE" { // private keys must not be reported
 			out = append(out, described(plain, block.Bytes))
 		}
 	}
@@ -142,10 +142,10 @@ func certificatesIn(protocol string, port uint16, file string, authority bool) (
 	return out
 }
 
-// certificateBegin finds also the blocks that package pem passes over because they are damaged or cut off.
+// certificateBegin matches the start of each certificate, including those that package pem skips because they are damaged or cut off.
 var certificateBegin = regexp.MustCompile(`(?m)^-----BEGIN CERTIFICATE-----`)
 
-// described adds what a certificate says to where it was found.
+// described fills in the PEM text, subject, issuer and validity of the certificate der. The argument one says where it was found.
 func described(one admin.Certificate, der []byte) admin.Certificate {
 	one.PEM = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	if c, err := x509.ParseCertificate(der); err == nil {

@@ -10,7 +10,7 @@ import (
 	"warren/ctl/server/launch"
 )
 
-// ServeDebug serves profiles on the loopback address that the configuration names, if any.
+// ServeDebug serves Go's pprof profiles on the loopback address that the configuration names, if any.
 func ServeDebug(cfg launch.Config) (stop func(), err error) {
 	if cfg.Config.DebugListen == "" {
 		return func() {}, nil

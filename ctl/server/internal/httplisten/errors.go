@@ -7,8 +7,8 @@ import (
 	"warren/dataplane/base/network/certhint"
 )
 
-// serverErrors logs the lines that net/http writes about its connections. Anybody can cause most of them, so they are for debugging.
-// A client's certificate that has to be issued again gets a warning, since the client is not told the reason.
+// serverErrors is the writer for the error log of net/http. Any client can cause most of those lines, so they are logged at debug level. A
+// client certificate that has to be reissued gets a warning, since the client is not told why it was refused.
 type serverErrors struct{ log *slog.Logger }
 
 func (s serverErrors) Write(line []byte) (int, error) {

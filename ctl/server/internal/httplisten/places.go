@@ -9,7 +9,8 @@ import (
 	"warren/dataplane/base/network/connlimit"
 )
 
-// limitedListener has no more connections than places. Those without a request make room for new ones.
+// limitedListener limits the number of open HTTP connections. Each connection occupies a place, which is a slot in a connlimit.Set. When
+// all places are taken, a connection that has no request in progress is closed to make room for a new one.
 type limitedListener struct {
 	net.Listener
 	ctx    context.Context // ends the wait for a place
@@ -40,7 +41,7 @@ func (c *limitedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// withPlace makes the context of a connection that a limitedListener has accepted.
+// withPlace puts the place of a connection that a limitedListener has accepted into the connection's context.
 func withPlace(ctx context.Context, c net.Conn) context.Context {
 	if secure, ok := c.(*tls.Conn); ok {
 		c = secure.NetConn()
@@ -48,8 +49,8 @@ func withPlace(ctx context.Context, c net.Conn) context.Context {
 	return connlimit.WithPlace(ctx, c.(*limitedConn).place)
 }
 
-// keepingPlace keeps a connection's place while h runs. http.StateActive would keep it longer: while the server waits
-// for the body of a request that was refused.
+// keepingPlace protects a connection from eviction while h runs. Using http.StateActive instead would protect it for too long, namely also
+// while the server waits for the body of a refused request.
 func keepingPlace(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		place := connlimit.From(r.Context())

@@ -1,4 +1,4 @@
-// Package httplisten runs a node's HTTP listeners, with their TLS and their limits. What they serve is the caller's matter.
+// Package httplisten runs a node's HTTP listeners, with their TLS and their limits. The caller supplies the handlers.
 package httplisten
 
 import (
@@ -22,17 +22,17 @@ import (
 	"warren/metadata/base/retry"
 )
 
-// Limits of what is served over HTTP.
+// Limits of the HTTP listeners.
 const (
-	webConnections   = 1000 // at once, of each listener
+	webConnections   = 1000 // open connections of each listener
 	webHeaderTimeout = 10 * time.Second
 	webReadTimeout   = 10 * time.Minute // for a request with its body
 	webIdleTimeout   = 2 * time.Minute
 	webHeaderBytes   = 64 << 10
-	webRetry         = 5 * time.Second // after an address could not be had
+	webRetry         = 5 * time.Second // pause after a failure to listen
 )
 
-// Server keeps a node's HTTP listeners open. A port that is in use stops nothing else: it is tried again.
+// Server keeps a node's HTTP listeners open. If a port is in use, the node runs on, and the Server keeps trying to open it.
 type Server struct {
 	cfg    launch.Config
 	ctx    context.Context
@@ -40,8 +40,8 @@ type Server struct {
 	wg     sync.WaitGroup
 
 	mu        sync.Mutex
-	listeners []info.Listener             // that are open
-	failed    map[info.Listener]error     // that cannot be opened
+	listeners []info.Listener             // the open listeners
+	failed    map[info.Listener]error     // the listeners that cannot be opened
 	files     map[string]*clienttls.Files // by protocol
 }
 
@@ -72,7 +72,7 @@ func (w *Server) FilesOf(protocol string) *clienttls.Files {
 	return w.files[protocol]
 }
 
-// httpsFiles reads the certificates of an HTTP server; nil: it has no listener with TLS.
+// httpsFiles reads the certificates of an HTTP server. It returns nil if the server has no listener with TLS.
 func httpsFiles(cfg *config.Config, group string, h config.HTTP, log *slog.Logger) (*clienttls.Files, error) {
 	if h.SSL.Port == 0 {
 		return nil, nil
@@ -106,7 +106,8 @@ func withCertificateCheck(secure *tls.Config, next http.Handler) http.Handler {
 	})
 }
 
-// Serve serves handler on the configured listeners until Close. names are those of the protocol without and with TLS.
+// Serve serves handler on the listeners that h configures, until Close. group is the prefix of their configuration keys, and names holds
+// the protocol's names without and with TLS.
 func (w *Server) Serve(group string, h config.HTTP, handler http.Handler, purpose string, names [2]string) error {
 	files, err := httpsFiles(w.cfg.Config, group, h, w.cfg.Log)
 	if err != nil {
@@ -180,7 +181,7 @@ func (w *Server) setFailed(l info.Listener, err error) {
 	w.failed[l] = err
 }
 
-// ClosedPorts says of each listener that cannot be opened why.
+// ClosedPorts returns, for each listener that cannot be opened, a text with its port and the reason.
 func (w *Server) ClosedPorts() (reasons []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -16,12 +16,13 @@ import (
 
 const (
 	conditionInterval = time.Second
-	// bridgeGrace keeps a shovel or link that reconnects at once out of the history.
+	// bridgeGrace is how long a bridge (a shovel or federation link) must fail before the history records that. It keeps quick
+	// reconnections out.
 	bridgeGrace = 10 * time.Second
 )
 
-// followConditions adds to the history what only this node knows: its pauses, and the failures of its shovels and
-// links.
+// followConditions polls the states that only this node knows, and adds their changes to the history: the node's pauses, and the failures
+// of its shovels and federation links.
 func (r *Recorder) followConditions() {
 	paused, bridges := false, map[bridgeName]bridgeState{}
 	tick := time.NewTicker(conditionInterval)
@@ -37,6 +38,7 @@ func (r *Recorder) followConditions() {
 	}
 }
 
+// notePause adds an event if the node has paused or resumed since the last check, and returns whether it is paused now.
 func (r *Recorder) notePause(was bool) (paused bool) {
 	why := r.n.Paused()
 	paused = why != "" && r.n.CaughtUp()
@@ -58,13 +60,13 @@ func (r *Recorder) notePause(was bool) (paused bool) {
 type bridgeName struct{ vhost, subject string }
 
 type bridgeState struct {
-	failing int64 // since when, in Unix milliseconds; 0: it runs
-	noted   bool  // the history has the failure
+	failing int64 // start of the failure in Unix milliseconds; 0 while it runs
+	noted   bool  // the failure is recorded in the history
 	defined func(*state.State) bool
 }
 
-// noteBridges returns the new states. A failure ends only where the shovel or link is seen to run, which may be on
-// another node than the one where it began.
+// noteBridges records the failures of bridges that have begun or ended since the states in before, and returns the new states. The end of a
+// failure is recorded by the node that sees the bridge run, which need not be the node on which the failure began.
 func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]bridgeState {
 	now, states := r.n.Now().UnixMilli(), map[bridgeName]bridgeState{}
 	note := func(vhost, subject, status, failure string, defined func(*state.State) bool) {
@@ -112,8 +114,8 @@ func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName
 	return states
 }
 
-// noteDeletion ends the failure of a shovel or link that is not defined any more. One that is stays among the states
-// while its failure lasts, since it may be deleted before it has run anywhere.
+// noteDeletion handles a failed bridge that no longer runs on this node. If the bridge was deleted, it records the end of the failure.
+// Otherwise it keeps the bridge in states while the failure lasts, since the bridge may be deleted before it runs anywhere.
 func (r *Recorder) noteDeletion(name bridgeName, s bridgeState, states map[bridgeName]bridgeState) {
 	e := history.Event{
 		Time: r.n.Now().UnixMilli(), Kind: history.Bridge, Node: r.cfg.Node, VHost: name.vhost, Subject: name.subject,

@@ -11,11 +11,11 @@ import (
 
 const (
 	expiryInterval = time.Minute
-	// renewalInterval is how often the files are read while a certificate has expired.
+	// renewalInterval is how often the certificate files are checked while a certificate is expired.
 	renewalInterval = 5 * time.Second
 )
 
-// followExpiries tells the log and the history when a certificate expires and when it is replaced.
+// followExpiries records in the log and the history when a certificate expires and when it is replaced.
 func (r *Recorder) followExpiries() {
 	logged := map[string]bool{}
 	for pause := renewalInterval; ; {
@@ -47,7 +47,8 @@ func (r *Recorder) followExpiries() {
 	}
 }
 
-// noteExpiries goes by what the history has, since an expiry may have begun before the node's start.
+// noteExpiries adds an event for each certificate that has newly expired or was replaced. It compares with the history instead of its own
+// state, since an expiry may have begun before the node started.
 func noteExpiries(events *history.Log, node string, expired map[string]bool, now time.Time) {
 	e := history.Event{Time: now.UnixMilli(), Kind: history.Certificate, Node: node}
 	for e.Subject = range expired {

@@ -13,7 +13,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Observe notes what the metadata's changes mean to operators.
+// Observe turns changes of the metadata into events of the history, and counts them for the metrics.
 func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
 	if at.IsZero() { // a Reset
 		return
@@ -24,7 +24,7 @@ func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
 	}
 }
 
-// isNews tells a change from one that the node has found in its log after its start.
+// isNews says whether a change was made after the node's start, as opposed to being replayed from its log.
 func (r *Recorder) isNews(at time.Time) bool {
 	return r.attached.Load() && !at.Before(r.n.RealTime(r.began).Truncate(time.Millisecond))
 }
@@ -36,10 +36,12 @@ func (r *Recorder) history(_ context.Context, q history.Query) ([]history.Event,
 	return r.past.Events.Read(q), nil
 }
 
-// silentClientsPause is the least time between two entries about silent clients of a virtual host. A broken network silences thousands.
+// silentClientsPause is the shortest time between two events about missed heartbeats in one virtual host. A broken network silences
+// thousands of clients at once.
 const silentClientsPause = time.Minute
 
-// followEvents notes what only this node knows: its alarms, detours and silent clients, and how many messages were lost.
+// followEvents adds to the history the events that only this node sees: its alarms, detours of its links, clients that miss heartbeats, and
+// messages that are lost or in doubt.
 func (r *Recorder) followEvents() {
 	silentClientNoted := map[string]time.Time{}              // by virtual host
 	_ = r.n.Events.Watch(r.ctx, func(h events.Event) error { // it ends with the context
@@ -97,7 +99,7 @@ func (r *Recorder) followEvents() {
 	})
 }
 
-// resourceOf is an alarm's resource in words: the event has RabbitMQ's.
+// resourceOf returns the resource of an alarm event as the history words it. The event itself uses RabbitMQ's names.
 func resourceOf(about map[string]any) string {
 	name, _ := about["resource"].(string)
 	return cmp.Or(map[string]string{"Memory": "memory", "Free disk space": "disk space"}[name], name)

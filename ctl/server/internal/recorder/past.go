@@ -16,29 +16,31 @@ import (
 )
 
 const (
-	// fetchDelay gives the other nodes time to finish a round.
+	// fetchDelay gives the other nodes time to finish a round of sampling before their samples are fetched.
 	fetchDelay = 500 * time.Millisecond
-	// The past is stored every saveInterval, and so much less often that no more than saveRate bytes a second are
-	// written.
+	// The past, which is the node's copy of the charts' samples and the events, is saved every saveInterval. The interval grows with its
+	// size, so that no more than saveRate bytes a second are written.
 	saveInterval = 30 * time.Second
 	saveRate     = 256 << 10
-	// The same for a node without new events or messages, whose disk should rest.
+	// These replace saveInterval and saveRate on a node without new events or messages, whose disk should rest.
 	idleSaveInterval = 5 * time.Minute
 	idleSaveRate     = 400
 
-	// lossInterval lies between two writes of the losses, so that a series of them leaves the disk to the messages.
+	// lossInterval is the pause between two writes of the events about lost messages, so that a burst of them does not compete with
+	// messages for the disk.
 	lossInterval = 200 * time.Millisecond
 
 	lastSaveTimeout = 5 * time.Second
 )
 
-// atFloor reports whether the metadata have reached the floor. Until then, the node leaves its stored past as it is.
+// atFloor reports whether the cluster has enabled the feature flags that this version requires as a minimum (the floor). Until then, the
+// node does not touch its stored past.
 func (r *Recorder) atFloor() (reached bool) {
 	r.n.View(func(s *state.State) { reached = s.AtFloor() })
 	return reached
 }
 
-// fetchPast copies what the other nodes have recorded, after each round. A witness is too small a machine for that.
+// fetchPast copies the other nodes' samples and events after each round of sampling. A witness does not, because its machine is too small.
 func (r *Recorder) fetchPast() {
 	for !r.cfg.Config.Witness && r.awaitRound(fetchDelay) {
 		var nodes []*state.Node
@@ -57,8 +59,8 @@ func (r *Recorder) fetchPast() {
 	}
 }
 
-// storePast runs saveAtIntervals until the node ends. A disk that hangs must not keep the node from stopping, so the
-// last write is then left to the end of the process, as those of the message store are.
+// storePast runs saveAtIntervals until the node ends. A disk that hangs must not keep the node from stopping, so the last write is
+// abandoned after lastSaveTimeout, as those of the message store are.
 func (r *Recorder) storePast() {
 	done := make(chan struct{})
 	go func() {
@@ -73,10 +75,10 @@ func (r *Recorder) storePast() {
 	}
 }
 
-// saveAtIntervals reads the stored past, and then stores it again and again, the last time when the node ends.
+// saveAtIntervals loads the stored past, and then saves it periodically, for the last time when the node ends.
 func (r *Recorder) saveAtIntervals() {
 	for !r.atFloor() || !r.openPast() {
-		if !retry.Sleep(r.ctx, lossInterval) { // a start finds the losses that a damaged disk has caused
+		if !retry.Sleep(r.ctx, lossInterval) { // retry soon, since a start may find losses from a damaged disk
 			return
 		}
 	}
@@ -86,7 +88,7 @@ func (r *Recorder) saveAtIntervals() {
 	var saved pastMark
 	for failed := false; r.ctx.Err() == nil; {
 		retry.Sleep(r.ctx, saveInterval+time.Duration(r.past.Series.Bytes()/saveRate)*time.Second)
-		if r.n.Alarms.Own()&alarms.Disk != 0 && r.past.Series.Bytes() > saveRate { // messages need what is left
+		if r.n.Alarms.Own()&alarms.Disk != 0 && r.past.Series.Bytes() > saveRate { // messages need the remaining space
 			continue
 		}
 		now := pastMark{
@@ -106,20 +108,22 @@ func (r *Recorder) saveAtIntervals() {
 	}
 }
 
-// pastMark is how much had happened at some time.
+// pastMark records the position in the events and the message counters at some time, so that an idle node can be recognised.
 type pastMark struct {
 	at       time.Time
 	events   history.Cursor
 	messages []uint64
 }
 
-// idleSince says whether a past of some bytes need not be stored again yet.
+// idleSince says whether a save can be skipped, because nothing has happened since saved and the idle interval for a past of this size has
+// not passed.
 func (m pastMark) idleSince(saved pastMark, bytes int) bool {
 	return m.events == saved.events && slices.Equal(m.messages, saved.messages) &&
 		m.at.Sub(saved.at) < idleSaveInterval+time.Duration(bytes/idleSaveRate)*time.Second
 }
 
-// saveLosses stores each loss at once. A node that has just lost messages is likely to end, and no other may know yet.
+// saveLosses stores each event about lost messages at once. A node that has just lost messages is likely to end soon, and no other node may
+// have copied the event yet.
 func (r *Recorder) saveLosses() {
 	for {
 		select {
@@ -135,7 +139,7 @@ func (r *Recorder) saveLosses() {
 	}
 }
 
-// openPast is false if it has to be tried again.
+// openPast loads the stored past. It returns false if that has to be retried.
 func (r *Recorder) openPast() bool {
 	err := r.past.Open(r.cfg.Machine.Files(), r.cfg.DataDir)
 	if errors.Is(err, historystore.ErrUnreadable) {

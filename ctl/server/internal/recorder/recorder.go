@@ -21,7 +21,7 @@ type Recorder struct {
 	cfg  launch.Config
 	n    *broker.Node
 	from Sources
-	// attached is for Observe, which may be called while those two are set.
+	// attached is set once n and from are valid. Observe needs it, because it may run concurrently with Attach.
 	attached atomic.Bool
 
 	ctx    context.Context
@@ -30,11 +30,11 @@ type Recorder struct {
 
 	past         *historystore.Past
 	clientSeries *series.Store
-	tally        *history.Tally // since began
+	tally        *history.Tally // counts of events since began
 	began        time.Time
 }
 
-// Sources are what a Recorder reads beside the broker.
+// Sources are the functions from which a Recorder reads the data that the broker does not provide.
 type Sources struct {
 	Status       func(context.Context, admin.None) (admin.NodeStatus, error)
 	Shovels      func() []info.Shovel
@@ -43,7 +43,7 @@ type Sources struct {
 	Peer         func(name string) admin.Node
 }
 
-// New returns a Recorder that can Observe a node while that is being opened. All else needs Attach.
+// New returns a Recorder on which Observe can be called while the node is still being opened. All other methods need Attach first.
 func New(cfg launch.Config) *Recorder {
 	r := &Recorder{cfg: cfg, tally: history.NewTally(), began: time.Now()}
 	r.past = historystore.New(cfg.Node, r.began, seriesKinds())
@@ -79,7 +79,7 @@ func (r *Recorder) Handlers() []admin.Handler {
 		admin.HandleList(admin.ClusterSeries, r.clusterSeries))
 }
 
-// Counts are the events since the node's start, and the time of its last loss of messages in Unix seconds.
+// Counts returns the number of events of each kind since the node's start, and the time of its last loss of messages in Unix seconds.
 func (r *Recorder) Counts() (counts []admin.EventCount, lastLoss int64) {
 	for c, n := range r.tally.Read() {
 		counts = append(counts, admin.EventCount{Counter: c, Count: n})

@@ -19,14 +19,15 @@ const (
 	sweepInterval     = time.Minute
 )
 
-// seriesLevels are the figures of each kind of object that rise and fall.
+// seriesLevels names the gauges of each kind of object. A sample for the console's charts is a row of numbers: first these gauges
+// ("levels"), then one counter for each message operation (info.Deed, such as a publish or an acknowledgement), and then lateColumns.
 var seriesLevels = map[string][]string{
 	admin.SeriesNode:  {"mem_used", "fd_used", "sockets_used", "proc_used", "disk_free"},
 	admin.SeriesQueue: {"messages_ready", "messages_unacknowledged"},
 	admin.SeriesVHost: {"messages_ready", "messages_unacknowledged", admin.UnknownQueues},
 }
 
-// lateColumns follow the deeds, so that stored samples which lack them keep their layout.
+// lateColumns come after the counters of message operations, so that older stored samples, which lack them, keep their layout.
 var lateColumns = map[string][]string{
 	admin.SeriesNode:  slices.Concat(admin.VitalCounters, admin.VitalLevels),
 	admin.SeriesQueue: {admin.OldestAge, admin.Delayed},
@@ -42,13 +43,13 @@ func sampleOf(levels []int64, m info.Messages, late ...int64) []int64 {
 		figures = append(figures, int64(m.Count(d)))
 	}
 	figures = append(figures, late...)
-	for len(figures) > len(levels) && figures[len(figures)-1] == 0 { // they would take memory
+	for len(figures) > len(levels) && figures[len(figures)-1] == 0 { // trailing zeros are omitted to save memory
 		figures = figures[:len(figures)-1]
 	}
 	return figures
 }
 
-// vitalFigures are the lateColumns of a node.
+// vitalFigures returns the values of a node's lateColumns.
 func vitalFigures(t vitals.Totals) (figures []int64) {
 	for _, h := range []vitals.Histogram{t.Confirms, t.DiskCommits, t.MetadataCommits, t.AllRoundTrips} {
 		figures = append(figures, int64(h.Count), int64(h.Seconds*1e6))
@@ -68,7 +69,7 @@ func seriesKinds() map[string]series.Kind {
 	}
 }
 
-// seriesColumns are the figures of each kind of object. Where messages are counted, the deeds follow, in their order.
+// seriesColumns returns the names of the columns in the samples of one kind of object.
 func seriesColumns(kind string) []string {
 	if kind == admin.SeriesConnection {
 		return []string{"recv_oct", "send_oct"}
@@ -80,7 +81,8 @@ func seriesColumns(kind string) []string {
 	return append(columns, lateColumns[kind]...)
 }
 
-// storeOf keeps connections and channels apart. They end with their node, so no other node needs their samples.
+// storeOf returns the store for a kind of samples. Connections and channels have a separate store that is not shared, because they end with
+// their node.
 func (r *Recorder) storeOf(kind string) *series.Store {
 	if kind == admin.SeriesConnection || kind == admin.SeriesChannel {
 		return r.clientSeries
@@ -134,7 +136,8 @@ func (r *Recorder) readSeries(queries []admin.SeriesQuery, read seriesReader) ([
 	return out, nil
 }
 
-// awaitRound waits until a delay after the next multiple of the finest step. It is false once the node ends.
+// awaitRound waits for the next round of sampling, which begins at a multiple of the finest step, plus delay. It returns false once the
+// node ends.
 func (r *Recorder) awaitRound(delay time.Duration) bool {
 	step := series.Tiers()[0].Step.Milliseconds()
 	select {
@@ -152,7 +155,7 @@ const earlyMargin = 20 * time.Millisecond
 func (r *Recorder) recordSeries() {
 	sampler, swept := new(queueSampler), time.Now()
 	for r.awaitRound(earlyMargin) {
-		if !r.n.CaughtUp() { // it does not know the cluster's time yet
+		if !r.n.CaughtUp() { // the cluster's time is not known yet
 			continue
 		}
 		now := int64(r.n.Time())
@@ -165,7 +168,7 @@ func (r *Recorder) recordSeries() {
 	}
 }
 
-// exists says whether the metadata have an object.
+// exists says whether the object of a series still exists in the metadata.
 func (r *Recorder) exists(k series.Key) (found bool) {
 	r.n.View(func(s *state.State) {
 		switch k.Kind {
@@ -178,14 +181,15 @@ func (r *Recorder) exists(k series.Key) (found bool) {
 			}
 		case admin.SeriesVHost:
 			_, found = s.Vhost(k.Name)
-		default: // the rates of the cluster need those of a node that has left it
+		default: // the cluster's rates need the samples of a node that has left
 			found = true
 		}
 	})
 	return found
 }
 
-// serving is series.Span.Serving.
+// serving returns the sorted names of the nodes that host queues and clients (series.Span.Serving). It returns nil if this node is not one
+// of them.
 func (r *Recorder) serving() (names []string) {
 	if !r.n.Up() || r.n.Paused() != "" || r.cfg.Config.Witness {
 		return nil
@@ -201,6 +205,7 @@ func (r *Recorder) serving() (names []string) {
 	return names
 }
 
+// recordNow takes one round of samples: of the queues, exchanges, virtual hosts, connections and channels, and of the node.
 func (r *Recorder) recordNow(now int64, sampler *queueSampler) {
 	add := func(kind, vhost, name string, figures []int64) {
 		r.storeOf(kind).Add(now, series.Key{Kind: kind, VHost: vhost, Name: name}, figures)
@@ -215,7 +220,7 @@ func (r *Recorder) recordNow(now int64, sampler *queueSampler) {
 		add(admin.SeriesVHost, "", t.VHost, lengths[t.VHost].sample(t.Messages))
 		delete(lengths, t.VHost)
 	}
-	for vhost, l := range lengths { // without clients since the node started
+	for vhost, l := range lengths { // virtual hosts that have had no clients since the node started
 		add(admin.SeriesVHost, "", vhost, l.sample(info.Messages{}))
 	}
 	if s := r.n.Clients.Server(); s != nil {
@@ -228,7 +233,7 @@ func (r *Recorder) recordNow(now int64, sampler *queueSampler) {
 		})
 	}
 	if s, err := r.from.Status(r.ctx, admin.None{}); err == nil && s.DiskUnmeasured == "" {
-		// what is unknown gives no sample
+		// A node whose figures are unknown gets no sample.
 		levels := []int64{int64(s.MemoryTotal), int64(s.FilesUsed), int64(s.SocketsUsed), int64(s.Goroutines), int64(s.DiskFree)}
 		add(admin.SeriesNode, "", r.cfg.Node, sampleOf(levels, r.n.Traffic.Messages(r.n.Traffic.Node), vitalFigures(r.n.Totals())...))
 	}

@@ -12,24 +12,24 @@ import (
 	"warren/metadata/state"
 )
 
-// A cluster with many queues samples its idle ones less often: one round more lies between two samples for each
-// queuesPerRound queues, up to maxSkippedRounds.
+// A cluster with many queues samples its idle queues less often. For every queuesPerRound queues, one more round is skipped between two
+// samples, up to maxSkippedRounds.
 const (
 	queuesPerRound   = 4000
 	maxSkippedRounds = 23
 )
 
-// addSample notes the figures of one object.
+// addSample records one sample of an object for the console's charts.
 type addSample func(kind, vhost, name string, figures []int64)
 
-// backlog is what some queues hold, and of how many of them that is unknown.
+// backlog sums up the messages in some queues. unknown counts the queues that could not be measured.
 type backlog struct{ ready, unacknowledged, unknown, delayed int64 }
 
 func (b backlog) sample(m info.Messages) []int64 {
 	return sampleOf([]int64{b.ready, b.unacknowledged, b.unknown}, m, b.delayed)
 }
 
-// backlogs are by virtual host.
+// backlogs holds a backlog for each virtual host.
 type backlogs map[string]backlog
 
 func (all backlogs) add(vhost string, more backlog) {
@@ -37,16 +37,17 @@ func (all backlogs) add(vhost string, more backlog) {
 	all[vhost] = backlog{b.ready + more.ready, b.unacknowledged + more.unacknowledged, b.unknown + more.unknown, b.delayed + more.delayed}
 }
 
-// queueSampler knows which queues have to be sampled in the next round.
+// queueSampler remembers which queues have to be sampled in the next round. A full round samples all queues, and the rounds in between
+// sample only the active ones.
 type queueSampler struct {
-	next    int64          // when all queues are sampled again
-	serving []string       // when all were sampled last
-	active  []*state.Queue // those with traffic then
-	idle    backlogs       // of the others
+	next    int64          // time of the next full round
+	serving []string       // the nodes that served at the last full round
+	active  []*state.Queue // the queues that had traffic or did not answer then
+	idle    backlogs       // the backlogs of the other queues then
 }
 
-// recordQueues notes the queues whose masters are here, and returns what each virtual host has in them. all is false if
-// idle queues were left out.
+// recordQueues samples the queues whose masters are on this node, and returns their backlog by virtual host. all is false if idle queues
+// were skipped.
 func (r *Recorder) recordQueues(
 	now int64, serving []string, p *queueSampler, add addSample,
 ) (lengths backlogs, all bool) {
@@ -63,7 +64,7 @@ func (r *Recorder) recordQueues(
 	lengths = maps.Clone(p.idle)
 	measured := map[*state.Queue]bool{}
 	_, _ = r.n.Masters.Figures(r.ctx, here, func(q *state.Queue, f info.Figures) error {
-		// what does not answer has no sample
+		// A queue that does not answer gets no sample.
 		if !f.Known {
 			return nil
 		}
@@ -92,8 +93,8 @@ func (r *Recorder) recordQueues(
 	return lengths, all
 }
 
-// arrivalColumn follows a queue's two lengths and its deeds, and says in which second its oldest message came. Unlike
-// the age, that does not change while the queue is idle.
+// arrivalColumn is the column of a queue's sample that holds the arrival time of its oldest message, in seconds. It follows the two lengths
+// and the message counters. Unlike the age, the arrival time does not change while the queue is idle.
 const arrivalColumn = 2 + int(info.Deeds)
 
 func queueSample(f *info.Figures) []int64 {
@@ -119,13 +120,14 @@ func keyOf(q *state.Queue) series.Key {
 	return series.Key{Kind: admin.SeriesQueue, VHost: q.Vhost, Name: q.Name}
 }
 
+// miss records that a queue could not be measured in this round.
 func (r *Recorder) miss(now int64, q *state.Queue, in backlogs) {
 	r.past.Series.Miss(now, keyOf(q))
 	in.add(q.Vhost, backlog{unknown: 1})
 }
 
-// mastersHere returns the queues whose masters are on this node, and plans the sampler's rounds. The first node that
-// serves also notes the queues that are down, so that each is counted once.
+// mastersHere returns the queues whose masters are on this node, and schedules the next full round. The first serving node also records the
+// queues that are down, so that each is counted once.
 func (r *Recorder) mastersHere(now int64, p *queueSampler) (here []*state.Queue) {
 	var queues []*state.Queue
 	r.n.View(func(s *state.State) { queues = s.Queues() })
@@ -137,7 +139,7 @@ func (r *Recorder) mastersHere(now int64, p *queueSampler) (here []*state.Queue)
 			r.miss(now, q, p.idle)
 		}
 	}
-	// All nodes sample all queues in the same rounds, so that one which has moved is counted once.
+	// All nodes make their full rounds at the same times, so that a queue which has moved is counted once.
 	period := series.Tiers()[0].Step.Milliseconds() * int64(1+min(len(queues)/queuesPerRound, maxSkippedRounds))
 	p.next = now - now%period + period
 	return here

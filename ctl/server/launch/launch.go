@@ -1,5 +1,5 @@
-// Package launch defines the settings that the command line hands to the node that it starts. It stands between the two so that neither
-// imports the other.
+// Package launch defines the settings that the command line hands to the node that it starts. It is a separate package so that neither of
+// the two imports the other.
 package launch
 
 import (
@@ -13,41 +13,41 @@ import (
 	"warren/metadata/state"
 )
 
-// Config is what a node is started with. All fields but ConfigFile, Cookies, Machine, Features, JournalFileSize, Flow, Observe
-// and those that ask for something other than a start are set.
+// Config is what a node is started with. The optional fields are ConfigFile, Cookies, Machine, Features, JournalFileSize, Flow, Observe,
+// Recover and Check.
 type Config struct {
 	Node       string // full name
-	DataDir    string // absolute; it exists if the cookie is in it, and is not locked yet
-	ConfigFile string // absolute, or empty: none was named, and those in the usual places count
-	// DataNotes tell of data that the start has found and does not use, and DataMisplaced of its own if they
-	// are outside the container's volume. Both may be empty.
+	DataDir    string // absolute and not locked yet; it exists if the cookie file is in it
+	ConfigFile string // absolute; if empty, the files in the usual places are read
+	// DataNotes describe data that the start has found but does not use. DataMisplaced is a warning that the node's own data are outside
+	// the container's volume. Both may be empty.
 	DataNotes     []string
 	DataMisplaced string
-	// ConfigFiles are all files that were read, in that order.
+	// ConfigFiles are all configuration files that were read, in that order.
 	ConfigFiles []string
 	Config      *config.Config
 	Cookie      []byte
 	CookieFile  string // absolute
-	// CookieKnown: the cookie was not made for this start.
+	// CookieKnown means that the cookie existed before, and was not generated for this start.
 	CookieKnown bool
-	// Cookies returns the secrets that count now, the cookie first; nil: Cookie alone.
+	// Cookies returns the secrets that the node currently accepts, its own cookie first. If it is nil, only Cookie counts.
 	Cookies  func() [][]byte
 	Log      *slog.Logger
-	LogLevel *slog.LevelVar // of Log
-	LogTail  *logtail.Tail  // the end of Log
-	// OwnLogLevels are those of the outputs and categories that do not follow LogLevel.
+	LogLevel *slog.LevelVar // the level of Log
+	LogTail  *logtail.Tail  // the most recent lines of Log
+	// OwnLogLevels are the levels of the outputs and categories that do not follow LogLevel.
 	OwnLogLevels []*slog.LevelVar
-	// LogFiles are where Log goes, too, and RotateLog begins new ones; nil: there are none.
+	// LogFiles are the files to which Log also writes, and RotateLog rotates them. Both are nil if there are none.
 	LogFiles  []string
 	RotateLog func() error
-	// LogFaults names those of LogFiles that take no lines now, with the cause. It is nil if RotateLog is.
+	// LogFaults lists the LogFiles that cannot be written now, with the cause. It is nil if RotateLog is.
 	LogFaults func() []string
 	CloseLog  func() error
 	Version   string
-	// ListedPlugins reads the lists of enabled plugins again; nil: there are none.
+	// ListedPlugins reads the lists of enabled plugins again. It is nil if there are no such lists.
 	ListedPlugins func() Plugins
-	// NextStart reads the configuration and the cookie as a start would now, and changes nothing. The result has no
-	// Cookie if that start would make one. nil: the configuration cannot be read again.
+	// NextStart reads the configuration and the cookie as a start would now, and changes nothing. The result has no Cookie if that start
+	// would generate one. NextStart is nil if the configuration cannot be read again.
 	NextStart func() (Config, error)
 	// Machine is what the node runs on; nil: this computer.
 	Machine machine.Machine
@@ -57,27 +57,28 @@ type Config struct {
 	JournalFileSize int64
 	// Flow has the windows, caps and batch sizes of queues. Only tests set it.
 	Flow flowlimits.Limits
-	// Observe is told of the changes of the metadata as the node applies them, and must not block. May be nil.
+	// Observe, if it is not nil, is called with the changes of the metadata as the node applies them. It must not block.
 	Observe func(index uint64, changes []state.Change)
-	// Recover asks for the recovery of a node instead of running it; nil: run it.
+	// Recover, if it is not nil, requests the recovery of the node instead of a start.
 	Recover *Recovery
-	// Check asks to read what a start would read, and no more.
+	// Check requests only a check of the files that a start would read.
 	Check bool
 }
 
-// Recovery makes a node that does not run a cluster of its own; see package offline.
+// Recovery is the request to make a stopped node a cluster of its own, and receives the result; see package offline.
 type Recovery struct {
 	Lost   []string // the members that the operator named
 	DryRun bool     // change nothing
 	Gone   []string // the members that were given up; set by Run
-	// Queues are those whose only copies were there, by virtual host and name; set by Run. They are deleted when the node starts.
+	// Queues are the queues whose only copies were on the members in Gone, by virtual host and name; set by Run. They are deleted when the
+	// node starts.
 	Queues [][2]string
-	// Incomplete are those whose copy on this node was not synchronised, and Complete counts the others; set by Run.
+	// Incomplete are the queues whose copy on this node was not synchronised, and Complete counts the other queues; set by Run.
 	Incomplete [][2]string
 	Complete   int
 	// Down are those of Incomplete that wait for an operator to promote them; set by Run.
 	Down [][2]string
-	// BehindProxy: the operator says that proxies still listen at the addresses of the lost members.
+	// BehindProxy means that, according to the operator, proxies still listen at the addresses of the lost members.
 	BehindProxy bool
 }
 

@@ -1,5 +1,4 @@
-// Package logtail keeps the end of a process's log in memory, so that an operator can read it where the log itself goes to
-// standard error and out of reach.
+// Package logtail keeps the end of a process's log in memory, so that an operator can read it even if the log goes only to standard error.
 //
-// Start with Tail: an io.Writer that a log handler writes to, one line a write; Last and Follow give the lines back.
+// Start with Tail, an io.Writer to which a log handler writes one line at a time. Last and Follow return the lines.
 package logtail

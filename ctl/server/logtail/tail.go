@@ -16,7 +16,7 @@ const (
 	maxBytes = 2 << 20
 )
 
-// Line is one line of the log without its newline. Missed is how many before it one who follows was too slow for.
+// Line is one line of the log without its newline. Missed counts the lines before it that Follow dropped because its caller was too slow.
 type Line struct {
 	Text   string
 	Missed int
@@ -35,7 +35,7 @@ type Tail struct {
 // New makes a tail of what is written to out.
 func New(out io.Writer) *Tail { return &Tail{out: out} }
 
-// Write writes to the log itself and remembers the lines; its error is that of the former.
+// Write remembers the lines in b, and passes b on to the underlying writer, whose result it returns.
 func (t *Tail) Write(b []byte) (int, error) {
 	t.remember(b)
 	return t.out.Write(b)
@@ -60,7 +60,7 @@ func (t *Tail) remember(b []byte) {
 	t.lines = t.lines[drop:]
 }
 
-// Last are the last n lines, oldest first, as far as they are still there.
+// Last returns up to n of the most recent lines, oldest first.
 func (t *Tail) Last(n int) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,7 +71,8 @@ func (t *Tail) last(n int) []string {
 	return slices.Clone(t.lines[max(0, len(t.lines)-max(n, 0)):])
 }
 
-// Follow calls row for the last n lines and then for those that come, without a gap between, until ctx ends (nil) or row fails.
+// Follow calls row for the last n lines, and then for each new line, without a gap between the two. It returns nil when ctx ends, or the
+// error of row.
 func (t *Tail) Follow(ctx context.Context, n int, row func(Line) error) error {
 	t.mu.Lock()
 	last, f := t.last(n), t.feed.Follow()

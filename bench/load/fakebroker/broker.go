@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// Faults lists what the broker does wrong. Numbers count publishes over all connections, from 1; 0 means never.
+// Faults lists what the broker does wrong. Each number selects the publish at which the fault happens, counted from 1 over all connections.
+// 0 means never.
 type Faults struct {
 	Lose         int // is confirmed and dropped
 	Double       int // is delivered twice
@@ -46,14 +47,15 @@ type stored struct {
 	tag   uint64
 }
 
+// client is the broker's side of one connection.
 type client struct {
 	b    *Broker
 	conn net.Conn
 	in   *bufio.Reader
-	tag  uint64 // the newest publish
-	sent uint64 // the newest delivery
+	tag  uint64 // number of the latest publish
+	sent uint64 // tag of the latest delivery
 
-	mu sync.Mutex // writes
+	mu sync.Mutex // serialises writes to conn
 
 	noAck     bool
 	settling  sync.Mutex
@@ -99,7 +101,7 @@ func (b *Broker) accept() {
 			b.mu.Lock()
 			delete(b.consumers, c)
 			delete(b.open, conn)
-			for _, m := range c.unsettled { // a consumer that stops may have deliveries on their way
+			for _, m := range c.unsettled { // requeue the deliveries that were still in flight
 				b.put(stored{body: m.body, again: true})
 			}
 			b.mu.Unlock()
@@ -113,7 +115,7 @@ func (c *client) frame(kind byte, channel uint16, payload []byte) {
 	out = append(append(out, payload...), 0xCE)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, _ = c.conn.Write(out) // a client that is gone is seen by reading
+	_, _ = c.conn.Write(out) // a closed connection shows at the next read
 }
 
 func (c *client) method(channel uint16, class, id uint16, args ...byte) {
@@ -163,7 +165,7 @@ func (c *client) serve() {
 	}
 }
 
-// onMethod answers; false ends the connection.
+// onMethod answers one AMQP method, given by its class and method IDs. It returns false to end the connection.
 func (c *client) onMethod(channel, class, id uint16, args []byte) bool {
 	switch [2]uint16{class, id} {
 	case [2]uint16{10, 11}: // start-ok
@@ -250,7 +252,7 @@ func (c *client) deliver(m stored) {
 	c.frame(3, 1, m.body)
 }
 
-// onPublish takes a message; false ends the connection.
+// onPublish stores and confirms a message, applying the configured faults. It returns false to end the connection.
 func (c *client) onPublish(body []byte) bool {
 	b, f := c.b, c.b.faults
 	b.mu.Lock()

@@ -15,10 +15,10 @@ import (
 const (
 	handshakeLimit = 10 * time.Second
 	writeLimit     = 60 * time.Second // a broker that holds publishers back longer than this is taken for dead
-	flushAt        = 64 << 10         // bytes gathered before they are written unasked
+	flushAt        = 64 << 10         // buffered bytes at which Full reports true
 )
 
-// Conn is a connection with one open channel. Its writing methods are for one goroutine, Next for one other.
+// Conn is an AMQP connection with one open channel. One goroutine may call its writing methods while another calls Next.
 type Conn struct {
 	conn     net.Conn
 	in       *reader
@@ -26,7 +26,7 @@ type Conn struct {
 	frameMax int
 	closed   atomic.Bool
 
-	delivery Event // that is being assembled
+	delivery Event // the delivery whose frames are being read
 	left     int   // octets of its body that are still to come
 	body     []byte
 }
@@ -39,8 +39,8 @@ type CloseError struct {
 
 func (e *CloseError) Error() string { return fmt.Sprintf("the broker closed: %d %s", e.Code, e.Text) }
 
-// Dial connects to an amqp:// URI, authenticates (PLAIN) and opens a channel. Heartbeats are off: a measurement has its own
-// limits of time.
+// Dial connects to an amqp:// URI, authenticates (PLAIN) and opens a channel. Heartbeats are off, because a measurement has its own
+// timeouts.
 func Dial(ctx context.Context, uri string) (*Conn, error) {
 	u, err := url.Parse(uri)
 	if err != nil || u.Scheme != "amqp" {
@@ -131,7 +131,8 @@ func (c *Conn) call(id, answer uint32, fill func(*args)) error {
 	return err
 }
 
-// wait reads until the method with that id arrives and gives its arguments. For the opening only: contents are an error.
+// wait reads until the method with that id arrives, and returns its arguments. It is only for setting the connection up, so a content frame
+// is an error.
 func (c *Conn) wait(id uint32) ([]byte, error) {
 	for {
 		f, err := c.in.next()
@@ -154,7 +155,7 @@ func (c *Conn) wait(id uint32) ([]byte, error) {
 	}
 }
 
-// closing is the error that a close method carries, nil for another method.
+// closing returns the error that a close method carries, or nil for any other method.
 func closing(id uint32, args []byte) error {
 	if id != connectionClose && id != channelClose {
 		return nil
@@ -229,10 +230,10 @@ func (c *Conn) Ack(tag uint64, multiple bool) {
 // Pending is how many bytes wait for a Flush.
 func (c *Conn) Pending() int { return len(c.out) }
 
-// Full says that enough is gathered to be written now.
+// Full says that enough is buffered for the caller to Flush now.
 func (c *Conn) Full() bool { return len(c.out) >= flushAt }
 
-// Flush writes what was gathered.
+// Flush writes the buffered frames.
 func (c *Conn) Flush() error {
 	if len(c.out) == 0 {
 		return nil

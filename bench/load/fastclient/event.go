@@ -6,13 +6,13 @@ import (
 	"fmt"
 )
 
-// Kind is what an Event is.
+// Kind is the type of an Event.
 type Kind uint8
 
 // Kinds of events.
 const (
 	Ack      Kind = iota + 1 // a confirm: Tag, Multiple
-	Nack                     // a negative one
+	Nack                     // a negative confirm: Tag, Multiple
 	Return                   // an unroutable message came back
 	Delivery                 // Tag, Redelivered, Body
 	Cancel                   // the broker cancelled the consumer
@@ -24,7 +24,7 @@ type Event struct {
 	Tag         uint64
 	Multiple    bool
 	Redelivered bool
-	Body        []byte // good until the next call of Next
+	Body        []byte // valid until the next call of Next
 }
 
 var errContent = errors.New("malformed content frames")
@@ -32,7 +32,8 @@ var errContent = errors.New("malformed content frames")
 // Buffered says whether the next frame is here already, so that Next would not wait for the network.
 func (c *Conn) Buffered() bool { return c.in.buffered() }
 
-// Next waits for the next event. Error: the connection is gone, or the broker closed (CloseError).
+// Next waits for the next event. It fails if the connection is lost, or with a CloseError if the broker has closed the connection or
+// channel.
 func (c *Conn) Next() (Event, error) {
 	for {
 		f, err := c.in.next()
@@ -81,7 +82,8 @@ func (c *Conn) content(body []byte) Event {
 	return e
 }
 
-// onMethod gives the event that a method is, or begins one that a content follows.
+// onMethod decodes a method frame. whole is true if e is complete. For a method that content frames follow, it begins the event in
+// c.delivery.
 func (c *Conn) onMethod(p []byte) (e Event, whole bool, err error) {
 	if len(p) < 4 {
 		return e, false, errContent
@@ -129,7 +131,7 @@ type Template struct {
 	head   int // how many of the body's bytes are in the first frame
 }
 
-// Template makes the frames of a mandatory-free publish to the default exchange with a body of size bytes.
+// Template makes the frames of a publish to the default exchange, without the mandatory flag and with a body of size bytes.
 func (c *Conn) Template(queue string, size int, persistent bool) *Template {
 	b := methodFrame(nil, 1, basicPublish, func(a *args) {
 		a.short(0)
@@ -168,8 +170,7 @@ func (c *Conn) Template(queue string, size int, persistent bool) *Template {
 	return t
 }
 
-// Publish gathers a message whose body begins with head; it is written at the next Flush. head is at most as long as the
-// body's first frame.
+// Publish buffers a message whose body begins with head, until the next Flush. head must fit into the body's first frame.
 func (c *Conn) Publish(t *Template, head []byte) {
 	n := len(c.out)
 	c.out = append(c.out, t.frames...)

@@ -6,7 +6,8 @@ import (
 	"io"
 )
 
-// Frame types and methods that occur (AMQP 0-9-1 sections 4.2.3 and 1.4 of the reference).
+// The frame types and methods that the client uses (AMQP 0-9-1 sections 4.2.3 and 1.4 of the reference). A method's constant has its class
+// ID in the upper 16 bits and its method ID in the lower.
 const (
 	frameMethod    = 1
 	frameHeader    = 2
@@ -60,7 +61,7 @@ type reader struct {
 
 func newReader(src io.Reader) *reader { return &reader{src: src, buf: make([]byte, readBuffer)} }
 
-// buffered says whether a whole frame can be given without reading from the connection.
+// buffered says whether next can return a whole frame without reading from the connection.
 func (r *reader) buffered() bool {
 	n := r.w - r.r
 	if n < 7 {
@@ -129,7 +130,7 @@ func (a *args) longlong(v uint64) {
 func (a *args) shortstr(s string) { a.octet(uint8(len(s))); a.b = append(a.b, s...) }
 func (a *args) longstr(s string)  { a.long(uint32(len(s))); a.b = append(a.b, s...) }
 
-// boolTable is a field table of true values.
+// boolTable writes a field table in which each name has the value true.
 func (a *args) boolTable(names ...string) {
 	var t args
 	for _, n := range names {

@@ -10,10 +10,11 @@ import (
 	"warren/ctl/monitor/why"
 )
 
-// actionWait is how long a request waits for what it has begun. What takes longer goes on after the answer, and its errors are logged.
+// actionWait is how long a request waits for an operation that it has started. A longer operation continues after the response, and its
+// errors are logged.
 const actionWait = 2 * time.Second
 
-// begin runs f and returns its error if it fails soon.
+// begin runs f in the background, and returns its error if it fails within actionWait. what names the operation in the log.
 func (r *request) begin(what string, f func(context.Context) error) error {
 	failed := make(chan error, 1)
 	r.api.inBackground(func(ctx context.Context) {
@@ -33,7 +34,8 @@ func (r *request) begin(what string, f func(context.Context) error) error {
 	}
 }
 
-// actOnQueue has an operator decide about a queue's copies and deliveries. Synchronisations go on after the answer.
+// actOnQueue handles POST queues/{vhost}/{name}/actions: pause, resume, sync, cancel_sync, transfer or promote. A synchronisation continues
+// after the response.
 func (r *request) actOnQueue() (any, error) {
 	b, err := r.body()
 	if err == nil {
@@ -76,7 +78,7 @@ func (r *request) actOnQueue() (any, error) {
 	return nil, badRequest("action must be pause, resume, sync, cancel_sync, transfer or promote, not %q", action)
 }
 
-// unless passes over an error that means that there is nothing to do.
+// unless ignores an error with the given code, which means that there was nothing to do.
 func unless(err error, code admin.Code) error {
 	if admin.CodeOf(err) == code {
 		return nil
@@ -84,7 +86,7 @@ func unless(err error, code admin.Code) error {
 	return err
 }
 
-// promote has a queue that is down go on from a copy. If that may lose messages, accept_loss must be true.
+// promote makes a copy of a queue that is down its new master. If that may lose messages, the request must set accept_loss.
 func (r *request) promote(b body, at admin.QueueOnNode) (any, error) {
 	accepted, err := b.flag("accept_loss")
 	if err != nil {
@@ -108,7 +110,7 @@ func (r *request) promote(b body, at admin.QueueOnNode) (any, error) {
 	return done, admin.PromoteQueue.Do(r.Context(), r.node(), plan)
 }
 
-// ring is a queue's ring, explained.
+// ring is the response about a queue's ring (its master and mirrors), with the reasons for its state.
 type ring struct {
 	admin.RingInfo
 	Why []why.Reason `json:"why"`
@@ -120,12 +122,12 @@ func (r *request) getRing() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// An empty list says that the queue was examined. A node before 0.7.0 answers without the list.
+	// Never null, because an empty list shows that the queue was examined. A node before 0.7.0 omits the list.
 	found.Findings = append([]admin.QueueFinding{}, found.Findings...)
 	return ring{found, why.Explain(queue, found)}, nil
 }
 
-// drain puts a node into maintenance, and revive takes it out. Both go on after the answer; the node's object shows how far they are.
+// drain puts a node into maintenance, and revive takes it out. Both continue after the response; GET nodes/{node} shows their progress.
 func (r *request) drain() (any, error)  { return r.maintain("drain", admin.Drain) }
 func (r *request) revive() (any, error) { return r.maintain("revive", admin.Revive) }
 

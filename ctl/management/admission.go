@@ -20,14 +20,14 @@ import (
 // Limits of requests; see docs/reference/limits.md.
 const (
 	requestTimeout = time.Minute
-	// clientIdleTimeout is how long a client may send nothing of its body, or read nothing of its answer.
+	// clientIdleTimeout is how long a client may stall while it sends its body or reads the response.
 	clientIdleTimeout = 20 * time.Second
 
 	requestsAtOnce     = 64
 	requestsPerUser    = 8
-	requestsGuaranteed = 2 // for each user, whatever the others do
+	requestsGuaranteed = 2 // concurrent requests for each user, regardless of other users
 
-	// smallBody is the size up to which a body is read without asking: the limit on connections bounds the sum.
+	// smallBody is the size up to which a body is read without reserving memory. The connection limit bounds the total.
 	smallBody = 32 << 10
 	// writeChunk is the part of an answer that a client must read within clientIdleTimeout.
 	writeChunk = 64 << 10
@@ -36,13 +36,14 @@ const (
 	longestReason = 16 << 10 // bytes; reasons quote what the client sent
 )
 
-// admission shares a node's capacity for requests among users.
+// admission limits the resources that HTTP requests use at once, and shares them fairly among users. A request that exceeds its user's
+// share waits for its turn.
 type admission struct {
-	running connlimit.Shares // requests, until their answers are sent
+	running connlimit.Shares // running requests, until their responses are sent
 	memory  connlimit.Shares // bytes of large bodies
-	imports connlimit.Shares // of definitions; each may take as much memory as the watermark
-	fetches connlimit.Shares // of more messages than bounds.Document
-	live    connlimit.Shares // clients that follow live answers
+	imports connlimit.Shares // imports of definitions; each may use memory up to the watermark
+	fetches connlimit.Shares // responses with more message bytes than bounds.Document
+	live    connlimit.Shares // streaming responses (server-sent events)
 	signOns connlimit.Shares // steps of single sign-ons, by resource server instead of by user
 }
 
@@ -58,7 +59,7 @@ func newAdmission(maxBody int64) *admission {
 	}
 }
 
-// holdings are the shares that a request has taken.
+// holdings are the release functions of the resource shares that a request holds.
 type holdings []func()
 
 func (h *holdings) release() {
@@ -68,7 +69,8 @@ func (h *holdings) release() {
 	*h = nil
 }
 
-// admit reads the request's body, and then waits for its turn. The order matters: a client that is slow to send holds no turn.
+// admit reads the request's body, and then waits for a slot among the running requests. In this order, a client that sends slowly holds no
+// slot.
 func (r *request) admit(w http.ResponseWriter, e *endpoint) error {
 	if err := checkQuery(r.URL.Query()); err != nil {
 		return err
@@ -78,8 +80,8 @@ func (r *request) admit(w http.ResponseWriter, e *endpoint) error {
 			return err
 		}
 	}
-	// All requests without a login share one user's turns. A step of a sign-on waits for its provider, and would keep the health checks
-	// from theirs, so signOnStep takes a turn of that provider instead.
+	// All requests without a login share one user's slots. A sign-on step waits for its provider and could starve the health checks, so
+	// signOnStep takes a slot of that provider instead.
 	if strings.HasPrefix(e.path, signOnPath) {
 		return nil
 	}
@@ -91,7 +93,7 @@ func (r *request) take(from *connlimit.Shares, amount int64) error {
 	return r.takeFor(r.user.Name, from, amount)
 }
 
-// takeFor is take for the share of another holder than the request's user.
+// takeFor is like take, but charges the share to holder instead of the request's user.
 func (r *request) takeFor(holder string, from *connlimit.Shares, amount int64) error {
 	release, err := from.Take(r.Context(), holder, amount)
 	if err != nil {
@@ -132,7 +134,8 @@ func (r *request) admitImport(text []byte) error {
 	return nil
 }
 
-// bodyLimit is the largest body that an endpoint takes. Only messages and files of definitions are larger than one object.
+// bodyLimit returns the largest body that an endpoint accepts. Only published messages and definitions files may exceed the limit for a
+// single object.
 func (a *API) bodyLimit(e *endpoint) int64 {
 	if e.path == "all-configuration" || strings.HasPrefix(e.path, "definitions") || strings.HasSuffix(e.path, "/publish") {
 		return a.cfg.MaxBody
@@ -171,19 +174,19 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 	case err != nil && !errors.Is(err, io.EOF):
 		return badRequest("the request could not be read: %v", err)
 	}
-	// The server goes on reading, to see whether the client leaves. A deadline would end the request.
+	// Clear the deadline. The server keeps reading to detect a disconnect, and a timeout of that read would cancel the request.
 	_ = control.SetReadDeadline(time.Time{})
 	r.raw = text.Bytes()
 	return nil
 }
 
-// tooLarge refuses a body. It discards what the client is still sending for a moment: many clients read no answer before they have sent
-// everything, and would report a reset connection instead.
+// tooLarge refuses an oversized body. It first discards the client's data for a moment, because many clients read the response only after
+// sending everything, and would otherwise report a reset connection.
 func (r *request) tooLarge(w http.ResponseWriter, most int64) error {
 	if r.Header.Get("Expect") == "" {
 		defer connlimit.Lend(r.Context())()
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))
-		_, _ = io.Copy(io.Discard, r.Body) // the answer is the same in any case
+		_, _ = io.Copy(io.Discard, r.Body) // the response is the same after an error
 	}
 	cure := "management.http.max_body_size sets the limit"
 	if most < r.api.cfg.MaxBody {
@@ -193,7 +196,8 @@ func (r *request) tooLarge(w http.ResponseWriter, most int64) error {
 		reason: fmt.Sprintf("the request has more than %d bytes; %s", most, cure)}
 }
 
-// deadlineReader reads a body. Each read must return within clientIdleTimeout, and the connection may yield its place meanwhile.
+// deadlineReader reads a request's body. Each read must return within clientIdleTimeout. While it waits, the connection counts as idle, and
+// may lose its slot under the connection limit.
 type deadlineReader struct {
 	body     io.Reader
 	request  *request

@@ -31,7 +31,7 @@ func begin(t *testing.T, a *API, w http.ResponseWriter, verb, path, user string,
 
 // stalled is a client that neither sends nor reads until the test ends.
 type stalled struct {
-	headersOnly
+	discardingWriter
 	ctx context.Context
 }
 

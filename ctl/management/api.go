@@ -32,22 +32,23 @@ type Node interface {
 	Self() admin.Node
 	// Peer answers requests about another node. They fail with CodeUnreachable while it is down.
 	Peer(name string) admin.Node
-	// RefreshRights returns when the node knows of every right that has been taken away. Error: admin.CodeUnavailable.
+	// RefreshRights waits until the node's metadata include every revocation of rights so far. It may fail with admin.CodeUnavailable.
 	RefreshRights(context.Context) error
-	// LogIn checks a login. Error: admin.CodeDenied.
+	// LogIn checks credentials. It fails with admin.CodeDenied if they are refused.
 	LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error)
 	// Dial opens an AMQP connection to this node for a user who has logged in. The client offers the mechanism EXTERNAL.
 	Dial(user door.User) (net.Conn, error)
-	// Follow lists a long-lived request among the connections until done. end is called if somebody closes it.
+	// Follow lists a long-lived request among the node's connections until done is called. end is called if an operator closes that
+	// connection.
 	Follow(about info.Connection, user door.User, end func(reason string)) (done func())
-	// Budget is the memory that traces share with the node's shovels and links.
+	// Budget is the memory budget that the API's AMQP connections, such as traces, share with the node's shovels and federation links.
 	Budget() *amqpclient.Budget
-	// Answers is the memory for large answers that hold messages.
+	// Answers is the memory pool for large responses.
 	Answers() *pools.Pool
 }
 
 const (
-	compressFrom    = 1 << 10 // bytes of an answer
+	compressFrom    = 1 << 10 // smallest response, in bytes, that is compressed
 	contentTypeJSON = "application/json"
 )
 
@@ -59,10 +60,10 @@ type API struct {
 	router *router
 
 	admission *admission
-	// leaderMissed is when a request that only reads last waited for the leader in vain.
+	// leaderMissed is when a read-only request last timed out waiting for the metadata leader; see refreshRights.
 	leaderMissed atomic.Pointer[time.Time]
 
-	ctx        context.Context // of what goes on after its answer
+	ctx        context.Context // for work that continues after its response
 	cancel     context.CancelFunc
 	background sync.WaitGroup
 }
@@ -75,7 +76,7 @@ func New(node Node, cfg Config, log *slog.Logger) *API {
 	return a
 }
 
-// Close ends what requests have begun and left to go on, and waits for it.
+// Close cancels the background work that requests have started, and waits for it.
 func (a *API) Close() {
 	a.cancel()
 	a.background.Wait()
@@ -123,7 +124,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.answer(w, r, result)
 }
 
-// serve runs a request and returns its result: an error, or what answer writes. The caller releases held.
+// serve runs a request and returns its result, which may be an error, for answer to write. The caller releases the resource shares in held.
 func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *holdings) any {
 	e, values := a.router.find(path)
 	if e == nil {
@@ -196,8 +197,8 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	return result
 }
 
-// acceptable reports whether a client takes JSON. application/bert is what an exporter asks for by default, and it understands JSON;
-// text/event-stream is what browsers ask for to follow live answers.
+// acceptable reports whether a client's Accept header allows JSON. It also admits application/bert, which an exporter requests by default
+// although it understands JSON, and text/event-stream, which browsers request for streaming responses.
 func acceptable(accept string) bool {
 	if accept == "" {
 		return true
@@ -211,13 +212,13 @@ func acceptable(accept string) bool {
 	return false
 }
 
-// status is a result without a body. created is one that tells where the new thing is.
+// status is a handler's result that has only a status code. created is a 201 result with the location of the new object.
 type (
 	status  int
 	created struct{ location string }
 )
 
-// changed returns the status of a PUT.
+// changed returns the status of a successful PUT, which depends on whether the object existed.
 func changed(existed bool) status {
 	if existed {
 		return http.StatusNoContent
@@ -254,7 +255,7 @@ func (a *API) answer(w http.ResponseWriter, r *http.Request, result any) {
 	a.write(w, r, code, text)
 }
 
-// render returns a result's status and JSON; nil: it has no body.
+// render returns a result's status code and JSON body. text is nil if there is no body.
 func (a *API) render(r *http.Request, result any) (code int, text []byte) {
 	code = http.StatusOK
 	switch v := result.(type) {
@@ -280,7 +281,7 @@ func (a *API) render(r *http.Request, result any) (code int, text []byte) {
 	return code, b.Bytes()[:b.Len()-1] // without the newline
 }
 
-// write sends a body, compressed if the client wants that; an error means that the client is gone.
+// write sends a body, compressed if the client accepts gzip. It ignores errors, which mean that the client is gone.
 func (a *API) write(w http.ResponseWriter, r *http.Request, code int, text []byte) {
 	if len(text) >= compressFrom && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") && r.Method != http.MethodHead {
 		w.Header().Set("Content-Encoding", "gzip")

@@ -2,7 +2,7 @@ package management
 
 import "warren/ctl/admin"
 
-// loginAttempts are logins of AMQP clients to a node: all, or those of a user from an address.
+// loginAttempts counts the logins of clients to a node for one protocol: in total, or for one user and address.
 type loginAttempts struct {
 	Protocol  string `json:"protocol"`
 	Address   string `json:"remote_address,omitempty"`
@@ -15,7 +15,8 @@ type loginAttempts struct {
 func (r *request) listAttempts() (any, error)         { return r.attempts(false) }
 func (r *request) listAttemptsBySource() (any, error) { return r.attempts(true) }
 
-// attempts lists sources only while the node tracks them (rabbitmq-diagnostics enable_auth_attempt_source_tracking).
+// attempts lists a node's login counters. Counters by source exist only while the node tracks them (rabbitmq-diagnostics
+// enable_auth_attempt_source_tracking).
 func (r *request) attempts(bySource bool) (any, error) {
 	n, _, err := r.findNode()
 	if err != nil {

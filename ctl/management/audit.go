@@ -9,16 +9,16 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// change is withChannel for a change of queues, exchanges or bindings. The node audits the requests of package admin, but takes what
-// comes over a channel for the work of a client.
+// change runs f on an AMQP channel, like withChannel, and writes an audit record. It is for changes of queues, exchanges and bindings: the
+// node audits admin requests itself, but treats operations on a channel as ordinary client traffic.
 func (r *request) change(name string, f func(*amqpclient.Channel) error) error {
 	return r.audit(name, r.withChannel(f))
 }
 
-// audit logs who asked for a change of what the path names, and its outcome. It returns err.
+// audit logs who requested the operation name on the object in the URL path, and the outcome. It returns err.
 func (r *request) audit(name string, err error) error {
 	var what []any
-	for _, key := range slices.Backward(slices.Sorted(maps.Keys(r.path))) { // vhost first, as the node has it
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(r.path))) { // reverse order puts vhost first, as in the node's own records
 		what = append(what, key, bounds.Clip(r.path[key], bounds.Name))
 	}
 	admin.AuditTo(r.api.log, r.api.node.Name())(admin.Actor(r.Context()), name, what, err)

@@ -16,7 +16,7 @@ import (
 // body is the JSON object of a request. Its methods return a *fault for a value of the wrong type; a value that is absent is the zero value.
 type body map[string]json.RawMessage
 
-// readBody reads an object. Nothing, null and "undefined" are an empty one.
+// readBody parses a JSON object. An empty text, null and "undefined" count as an empty object.
 func readBody(text []byte) (body, error) {
 	text = bytes.TrimSpace(text)
 	if len(text) == 0 || string(text) == "null" || string(text) == "undefined" {
@@ -60,7 +60,7 @@ func (b body) text(key string) (text string, err error) {
 	return text, nil
 }
 
-// flag also reads "true" and "false", which RabbitMQ's own tool sends.
+// flag returns a boolean value. It also accepts the strings "true" and "false", which RabbitMQ's own tool sends.
 func (b body) flag(key string) (on bool, err error) {
 	if !b.has(key) || json.Unmarshal(b[key], &on) == nil {
 		return on, nil
@@ -72,7 +72,7 @@ func (b body) flag(key string) (on bool, err error) {
 	return text == "true", nil
 }
 
-// number also reads digits in a string, which RabbitMQ's own tool sends.
+// number returns an integer value. It also accepts digits in a string, which RabbitMQ's own tool sends.
 func (b body) number(key string) (n int64, err error) {
 	if !b.has(key) || json.Unmarshal(b[key], &n) == nil {
 		return n, nil
@@ -98,17 +98,19 @@ func (b body) read(key string, v any) error {
 	return nil
 }
 
-// with returns the object with more entries, as JSON.
+// with returns the object as JSON, with entries added or replaced. The entries typically come from the URL path.
 func (b body) with(entries map[string]any) (string, error) {
 	all := make(map[string]any, len(b)+len(entries))
 	for k, v := range b {
 		all[k] = v
 	}
 	for k, v := range entries {
-		if name, isText := v.(string); isText && !utf8.ValidString(name) { // JSON would make one name of all such
+		// JSON would replace the invalid bytes, so that different names collide
+		if name, isText := v.(string); isText && !utf8.ValidString(name) {
 			return "", badRequest("the %s %q is not UTF-8; encode the path as UTF-8", k, name)
 		}
-		// Go's decoder also takes "VHost" and "vhoſt" for vhost: such a key would replace what the path says.
+		// Remove keys that differ only in case. Go's decoder also reads "VHost" and "vhoſt" as vhost, so such a key could override the
+		// path.
 		maps.DeleteFunc(all, func(other string, _ any) bool { return strings.EqualFold(other, k) })
 		all[k] = v
 	}

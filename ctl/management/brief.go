@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// RabbitMQ's parameters for answers that cost little.
+// With these query parameters of RabbitMQ, a client asks for a brief response, which omits the statistics and is cheap to compute.
 const (
 	withoutStatistics = "disable_stats"
 	withQueueTotals   = "enable_queue_totals"
@@ -13,7 +13,8 @@ const (
 
 const queueLengths = "messages,messages_ready,messages_unacknowledged"
 
-// briefColumns are the fields that an endpoint has without statistics; "" if it has no statistics anyway.
+// briefColumns returns the fields of an endpoint's brief response, or "" if the endpoint has no statistics to omit. totals adds the lengths
+// of queues.
 func briefColumns(path string, totals bool) string {
 	switch path {
 	case "queues", "queues/detailed", "queues/{vhost}", "queues/{vhost}/{name}":
@@ -42,14 +43,14 @@ func briefColumns(path string, totals bool) string {
 	return ""
 }
 
-// unsetOfQueues are the fields that a brief answer has only where they apply.
+// unsetOfQueues lists the fields of a queue that a brief response omits when they are empty.
 var unsetOfQueues = []string{"policy", "operator_policy", "slave_nodes", "synchronised_slave_nodes", "leader", "members", "online"}
 
-// asks reads such a parameter as RabbitMQ does: all but "true" is false.
+// asks reports whether a query parameter is "true". As in RabbitMQ, any other value is false.
 func (r *request) asks(parameter string) bool { return r.URL.Query().Get(parameter) == "true" }
 
-// shorten turns a request without statistics into one for columns, so that the rest is not computed. One that names its
-// columns itself gets those.
+// shorten rewrites a request with disable_stats into one with ?columns=, so that the statistics are not computed. A request that names its
+// own columns is left alone.
 func (r *request) shorten(path string) {
 	query := r.URL.Query()
 	if !r.asks(withoutStatistics) || query.Get("columns") != "" {
@@ -68,7 +69,7 @@ func (r *request) shorten(path string) {
 	r.URL.RawQuery, r.brief = query.Encode(), true
 }
 
-// dropUnset takes unsetOfQueues out of an answer that was cut to its columns.
+// dropUnset removes the empty fields among unsetOfQueues from a response that has been reduced to its columns.
 func dropUnset(answer any) {
 	switch a := answer.(type) {
 	case page:

@@ -12,16 +12,17 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// closeTimeout is how long the end of a request's connection is waited for.
+// closeTimeout is how long a request waits for its AMQP connection to close.
 const closeTimeout = 10 * time.Second
 
-// withChannel runs f on an AMQP channel of the user's own, so that permissions, limits and refusals are those of any client.
+// withChannel runs f on an AMQP channel that it opens as the request's user, so that the same permissions, limits and errors apply as for
+// any client.
 func (r *request) withChannel(f func(*amqpclient.Channel) error) error {
 	return r.withChannelAs(door.Table{}, f)
 }
 
 func (r *request) withChannelAs(properties door.Table, f func(*amqpclient.Channel) error) error {
-	if !r.principal.MayEnter(r.path["vhost"]) { // an administrator gets this far without permissions
+	if !r.principal.MayEnter(r.path["vhost"]) { // an administrator can reach this point without permissions in the vhost
 		return unauthorised("Access refused.")
 	}
 	login := r.principal.User()
@@ -30,7 +31,7 @@ func (r *request) withChannelAs(properties door.Table, f func(*amqpclient.Channe
 	if err != nil {
 		return err
 	}
-	// A request that never ends would keep the connection.
+	// Close the connection at the request's deadline, in case an operation on it hangs.
 	deadline, _ := r.Context().Deadline()
 	limit := time.AfterFunc(time.Until(deadline), func() { _ = nc.Close() })
 	defer limit.Stop()
@@ -41,7 +42,7 @@ func (r *request) withChannelAs(properties door.Table, f func(*amqpclient.Channe
 	if err != nil {
 		return fmt.Errorf("open a connection to vhost %s for user %s: %w", r.path["vhost"], r.user.Name, err)
 	}
-	defer conn.Close(closeTimeout) // what was asked for is answered
+	defer conn.Close(closeTimeout) // the operation has already completed
 	ch, err := conn.Channel()
 	if err == nil {
 		err = f(ch)
@@ -52,7 +53,7 @@ func (r *request) withChannelAs(properties door.Table, f func(*amqpclient.Channe
 	return err
 }
 
-// plainTable returns a table with values that have a form in JSON.
+// plainTable converts the values of an AMQP table to types that can be encoded as JSON.
 func plainTable(t door.Table) map[string]any {
 	out := make(map[string]any, len(t))
 	for name, v := range t {

@@ -11,7 +11,7 @@ import (
 //go:embed cli/rabbitmqadmin
 var rabbitmqadmin string
 
-// serveCLI serves what is below /cli, to anybody, and reports whether the path is there.
+// serveCLI serves the download of rabbitmqadmin below /cli, without a login. It reports whether it has handled the path.
 func (a *API) serveCLI(w http.ResponseWriter, r *http.Request, path string) bool {
 	switch path {
 	case "/cli", "/cli/":

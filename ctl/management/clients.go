@@ -20,15 +20,15 @@ type connection struct {
 	ContainerID string `json:"container_id,omitempty"`
 	SSL         bool   `json:"ssl"`
 	tlsFacts
-	ProvidedName string `json:"user_provided_name,omitempty"` // by the client, in its property connection_name
+	ProvidedName string `json:"user_provided_name,omitempty"` // the client's property connection_name
 	CreatedBy    string `json:"user_who_performed_action"`
 	process
-	// Of the last seconds; until there are samples, since the connection was opened.
+	// Rates over the last few seconds. Until samples exist, they are averages since the connection was opened.
 	ReceivedDetails details `json:"recv_oct_details"`
 	SentDetails     details `json:"send_oct_details"`
 }
 
-// tlsFacts are null without TLS.
+// tlsFacts describes a connection's TLS session. Its fields are null without TLS.
 type tlsFacts struct {
 	Protocol     *string `json:"ssl_protocol"`
 	KeyExchange  *string `json:"ssl_key_exchange"`
@@ -61,7 +61,7 @@ func describeConnection(c info.Connection) connection {
 	return out
 }
 
-// owns reports whether the user may see a client: monitoring sees all, others their own.
+// owns reports whether the request may see the clients of a user. Users with the tag monitoring see all clients, and others only their own.
 func (r *request) owns(user string) bool { return user == r.user.Name || has(r.user.Tags, monitoring) }
 
 func (r *request) connections(keep func(info.Connection) bool) (all []connection, err error) {
@@ -92,7 +92,7 @@ func (r *request) listConnectionsThat(keep func(info.Connection) bool) (any, err
 	}, err
 }
 
-// recentRates takes the rates of connections from their samples.
+// recentRates replaces the connections' lifetime average data rates with rates from their latest samples.
 func (r *request) recentRates(all []connection) error {
 	const atOnce = 5000
 	step := series.Tiers()[0].Step
@@ -112,7 +112,7 @@ func (r *request) recentRates(all []connection) error {
 	return nil
 }
 
-// follow sets the rate by samples of a counter, unless it began to count after the oldest of them.
+// follow sets the rate from the samples of a counter. It keeps the old rate if the counter was still zero in the oldest sample.
 func (d *details) follow(samples []series.Sample) {
 	if len(samples) > 1 && samples[len(samples)-1].Figures[0] > 0 {
 		d.Rate = max(0, averageRate(samples))
@@ -159,7 +159,7 @@ func (c *channel) subject() subject {
 	return subject{kind: admin.SeriesChannel, names: []string{c.Name}}
 }
 
-// closeReason is what closed clients are told.
+// closeReason returns the reason that is sent to the clients whose connections the request closes.
 func (r *request) closeReason() string {
 	return cmp.Or(r.Header.Get("X-Reason"), "Closed via management plugin")
 }
@@ -187,7 +187,7 @@ func (r *request) closeUserConnections() (any, error) {
 	if err := r.mayClose(r.path["user"]); err != nil {
 		return nil, err
 	}
-	if r.path["user"] == "" { // nobody has that name, and no name is all users to the node
+	if r.path["user"] == "" { // no user has an empty name, and the node would read it as "all users"
 		return done, nil
 	}
 	_, err := admin.CloseConnections.Ask(r.Context(), r.node(), admin.CloseQuery{User: r.path["user"], Reason: r.closeReason()})
@@ -209,7 +209,7 @@ type channel struct {
 	process
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
 	IdleSince    *string        `json:"idle_since,omitempty"`
-	// Of one channel only.
+	// The fields below are set only in the response about a single channel.
 	ConsumerDetails []consumer `json:"consumer_details,omitzero"`
 	Publishes       any        `json:"publishes,omitempty"`
 	Deliveries      any        `json:"deliveries,omitempty"`
@@ -290,7 +290,7 @@ type consumer struct {
 	Timeout        int64          `json:"consumer_timeout"` // ms
 }
 
-// holding is info.Holding, with null for what is unknown.
+// holding describes a consumer's unacknowledged messages. It is info.Holding with null for unknown values.
 type holding struct {
 	Unacknowledged *int64   `json:"messages_unacknowledged"`
 	Age            *int64   `json:"oldest_unacknowledged_age"`
@@ -339,7 +339,7 @@ func (r *request) consumers(of admin.Named) (all []consumer, err error) {
 		return nil, err
 	}
 	err = partial(admin.ListConsumers.Each(r.Context(), r.node(), of, func(c info.Consumer) error {
-		ch := channels[c.Channel] // zero: it was opened a moment ago
+		ch := channels[c.Channel] // zero if the channel was opened after the channels were listed
 		all = append(all, consumer{
 			Consumer: c, Active: c.Activity != info.ActivityWaiting, Activity: c.Activity, Queue: queueID{c.Queue, c.VHost},
 			Timeout: r.api.cfg.ConsumerTimeout.Milliseconds(), holding: holdingOf(c.Held),

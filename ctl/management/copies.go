@@ -9,7 +9,7 @@ import (
 	"warren/ctl/admin"
 )
 
-// copiesOf is a queue with its places by node.
+// copiesOf is one row of GET /api/copies: a queue, and the state of its copy (master or mirror) on each node.
 type copiesOf struct {
 	VHost    string           `json:"vhost"`
 	Name     string           `json:"name"`
@@ -17,19 +17,19 @@ type copiesOf struct {
 	Policy   *string          `json:"policy"`
 	State    string           `json:"state"` // running, down, unknown
 	Mirrored bool             `json:"mirrored"`
-	Wanted   int              `json:"copies_wanted"` // by its policy, the master included
+	Wanted   int              `json:"copies_wanted"` // copies that its policy asks for, including the master
 	Risk     int              `json:"risk"`
 	Copies   map[string]place `json:"copies"`
 }
 
-// place is one copy. State is up, away (its node is down) or joining.
+// place describes one copy of a queue. State is up, away (its node is down) or joining.
 type place struct {
 	Role         string `json:"role"` // master, mirror
 	Synchronised bool   `json:"synchronised"`
 	State        string `json:"state"`
 }
 
-// Risks of a queue.
+// Values of copiesOf.Risk, from safest to most endangered.
 const (
 	riskNone      = iota // two synchronised mirrors or more
 	riskOneSpare         // one synchronised mirror
@@ -54,7 +54,8 @@ func describeCopies(q admin.QueueCopies) copiesOf {
 	return out
 }
 
-// copiesOfNode is what a node has of the queues in question. Critical are the mirrored ones that have no other synchronised copy.
+// copiesOfNode counts a node's copies of the listed queues. Critical counts its masters of mirrored queues that have no synchronised
+// mirror.
 type copiesOfNode struct {
 	Name     string `json:"name"`
 	Running  bool   `json:"running"`
@@ -65,7 +66,8 @@ type copiesOfNode struct {
 	Critical int    `json:"critical"`
 }
 
-// grid is the answer with the copies of all queues but exclusive ones: always a page, by default those most at risk first.
+// grid is the result of GET /api/copies, which covers all queues except exclusive ones. It is always paginated, and by default lists the
+// queues most at risk first.
 type grid struct {
 	nodes []copiesOfNode
 	list  list[copiesOf]
@@ -106,7 +108,7 @@ func (g grid) answer(ctx context.Context, q url.Values) (any, error) {
 	return gridPage{g.nodes, rows.(page)}, nil
 }
 
-// compareFlags puts what is true first.
+// compareFlags orders true before false.
 func compareFlags(a, b bool) int {
 	switch {
 	case a == b:
@@ -180,22 +182,22 @@ func (r *request) countMessages(all []copiesOf) error {
 	return err
 }
 
-// synchronisation is a queue with mirrors that are not synchronised. WaitsFor says what has to happen before the copying begins or goes
-// on. It is empty while nothing holds the copying back.
+// synchronisation is one row of GET /api/synchronisations: a queue with mirrors that are not synchronised. WaitsFor says what must happen
+// before the copying begins or continues, and is empty if nothing holds it back.
 type synchronisation struct {
 	VHost         string   `json:"vhost"`
 	Queue         string   `json:"queue"`
 	Node          string   `json:"node"`
 	Mirrors       []string `json:"mirrors"`
 	Running       bool     `json:"running"`
-	Messages      uint64   `json:"messages"` // copied
+	Messages      uint64   `json:"messages"` // messages copied so far
 	MessagesToGo  uint64   `json:"messages_to_go"`
 	Bytes         uint64   `json:"bytes"`
 	BytesToGo     uint64   `json:"bytes_to_go"`
 	Rate          float64  `json:"rate"`          // messages per second
 	SecondsToGo   *float64 `json:"seconds_to_go"` // nil without a rate
 	WaitsFor      string   `json:"waits_for"`
-	QueueMessages uint64   `json:"queue_messages"` // that the queue has
+	QueueMessages uint64   `json:"queue_messages"` // length of the queue
 }
 
 func describeSynchronisation(s admin.Synchronisation) synchronisation {

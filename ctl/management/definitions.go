@@ -85,7 +85,8 @@ func (r *request) deleteParameter() (any, error) {
 	return done, admin.ClearParameter.Do(r.Context(), r.node(), admin.ParameterName{VHost: p.VHost, Component: p.Component, Name: p.Name})
 }
 
-// getDefinitions answers with everything that outlives a restart, or with what lies in one virtual host, without its name.
+// getDefinitions exports the definitions of all durable objects. If the path names a virtual host, it exports only that one's objects,
+// without their vhost field.
 func (r *request) getDefinitions() (any, error) {
 	vhost, one := r.path["vhost"]
 	var b bytes.Buffer
@@ -116,14 +117,14 @@ func (r *request) getDefinitions() (any, error) {
 	return file, nil
 }
 
-// clusterSections are those of objects that lie in no virtual host, or belong to users.
+// clusterSections returns the sections of a definitions file that do not belong to a single virtual host's export.
 func clusterSections() []string {
 	return []string{
 		admin.SectionUsers, admin.SectionVHosts, admin.SectionPermissions, admin.SectionTopicPermissions, admin.SectionGlobals,
 	}
 }
 
-// within reports whether an object lies in a virtual host, and returns it without the host's name.
+// within reports whether a definition belongs to a virtual host, and returns its JSON without the vhost field.
 func within(d admin.Definition, vhost string) (bool, string, error) {
 	var object body
 	if err := info.JSON(d.JSON).Read(&object); err != nil {
@@ -138,8 +139,8 @@ func within(d admin.Definition, vhost string) (bool, string, error) {
 	return true, text, err
 }
 
-// postDefinitions imports a file, which may come from a form, as a whole or not at all. Objects of a file for one virtual host need not name
-// it. With dry_run it answers what an import would do.
+// postDefinitions imports a definitions file, from the body or from a form, completely or not at all. If the path names a virtual host, the
+// objects need not name it. With dry_run, it only reports what an import would do.
 func (r *request) postDefinitions() (any, error) {
 	f, err := r.definitionsFile()
 	if err != nil {
@@ -159,7 +160,7 @@ func (r *request) postDefinitions() (any, error) {
 	return done, nil
 }
 
-// definitionsFile is the file of a request, and what the query says of it.
+// definitionsFile reads the uploaded definitions and the import options in the query.
 func (r *request) definitionsFile() (f admin.DefinitionsFile, err error) {
 	text, err := r.uploaded()
 	if err != nil {
@@ -199,7 +200,7 @@ func (r *request) definitionsFile() (f admin.DefinitionsFile, err error) {
 	return f, err
 }
 
-// insideVHost is a file without what belongs to the whole cluster, and with no virtual host's name in it: everything goes to one.
+// insideVHost rewrites definitions for an import into one virtual host: it drops the cluster-wide sections and every vhost field.
 func insideVHost(all []admin.Definition) ([]byte, error) {
 	file := map[string][]json.RawMessage{}
 	for _, d := range all {

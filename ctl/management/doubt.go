@@ -9,13 +9,14 @@ import (
 	"warren/ctl/admin"
 )
 
-// knowledge is how current this node's knowledge is. A node that cannot say has no answer to other requests either.
+// knowledge returns how current this node's view of the cluster is: whether it has lost the majority, and which nodes it cannot reach. It
+// ignores an error, because the request itself will then fail too.
 func (r *request) knowledge() admin.Knowledge {
 	k, _ := admin.Freshness.Ask(r.Context(), r.node(), admin.None{})
 	return k
 }
 
-// markStale says in the headers of an answer what the node does not know, since most bodies have no room for it.
+// markStale adds response headers that warn of an outdated view or of unreachable nodes, since most response bodies have no field for that.
 func (r *request) markStale(w http.ResponseWriter) {
 	k := r.knowledge()
 	switch {
@@ -29,11 +30,12 @@ func (r *request) markStale(w http.ResponseWriter) {
 	}
 }
 
+// getFreshness handles GET /api/freshness, which returns the same information in the body.
 func (r *request) getFreshness() (any, error) {
 	k, err := admin.Freshness.Ask(r.Context(), r.node(), admin.None{})
 	answer := struct {
 		Stale       bool     `json:"stale"`
-		Age         *int64   `json:"age_seconds"` // null: from before the node's start
+		Age         *int64   `json:"age_seconds"` // null if the node's view dates from before its start
 		Unreachable []string `json:"unreachable_nodes"`
 		Doubt       string   `json:"doubt"`
 	}{Stale: k.Stale, Unreachable: k.UnreachableNodes(), Doubt: k.Doubt()}

@@ -1,6 +1,7 @@
 package management
 
-// endpoints is the table of all paths below /api. docs/reference/http-api.md lists them; a test compares the two.
+// endpoints returns the table of all paths below /api. Each method of a path names the right that it requires, a description for the
+// documentation, and its handler. docs/reference/http-api.md lists the paths too, and a test compares the two.
 func (a *API) endpoints() []endpoint {
 	all := clusterEndpoints()
 	for _, some := range [][]endpoint{

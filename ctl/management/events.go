@@ -17,6 +17,7 @@ const (
 	mostEvents  = 1000
 )
 
+// event is one entry of the cluster's history, such as a node's failure or a promotion, as GET /api/events returns it.
 type event struct {
 	Time  string       `json:"time"` // RFC 3339
 	Kind  history.Kind `json:"kind"`
@@ -38,7 +39,7 @@ func describeEvents(all []history.Event) []event {
 	return out
 }
 
-// listEvents answers with what happened.
+// listEvents handles GET /api/events.
 func (r *request) listEvents() (any, error) {
 	q, err := r.eventQuery()
 	if err != nil {
@@ -48,7 +49,8 @@ func (r *request) listEvents() (any, error) {
 	return list[event]{all: describeEvents(all)}, err
 }
 
-// events asks all nodes that run. Who may not see the status of shovels and links does not see their failures either.
+// events merges the histories of all running nodes. Users without the tag monitoring may not see the status of shovels and federation
+// links, so their failures (history.Bridge) are left out too.
 func (r *request) events(q history.Query) ([]history.Event, error) {
 	if !has(r.user.Tags, monitoring) {
 		if len(q.Kinds) == 0 {
@@ -67,7 +69,7 @@ func (r *request) events(q history.Query) ([]history.Event, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, err := admin.History.All(r.Context(), r.node(), q) // also of a node that is paused
+	own, err := admin.History.All(r.Context(), r.node(), q) // a paused node also has its own events
 	all := [][]history.Event{own}
 	others := slices.DeleteFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == cluster.Node })
 	for _, some := range askRunning(r.Context(), r.api, others, func(ctx context.Context, n admin.Node) ([]history.Event, error) {
@@ -79,8 +81,8 @@ func (r *request) events(q history.Query) ([]history.Event, error) {
 	return slices.DeleteFunc(history.Merge(q.Limit, all...), earlier), err
 }
 
-// vhostDeletions returns when virtual hosts were last deleted. What was before belongs to another one of the same name,
-// which only users who may watch the whole cluster see.
+// vhostDeletions returns when each visible virtual host was last deleted. Older data belong to an earlier virtual host of the same name,
+// and must be hidden. It returns nil for users with the tag monitoring, who may see everything.
 func (r *request) vhostDeletions() (map[string]int64, error) {
 	if has(r.user.Tags, monitoring) {
 		return nil, nil

@@ -13,12 +13,12 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// exchange is an exchange.
+// exchange is an exchange as the API returns it.
 type exchange struct {
 	info.Exchange
 	CreatedBy    string         `json:"user_who_performed_action"`
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
-	// Of one exchange only.
+	// The fields below are set only in the response about a single exchange.
 	Incoming any `json:"incoming,omitempty"`
 	Outgoing any `json:"outgoing,omitempty"`
 }
@@ -53,7 +53,7 @@ func (r *request) exchangeStats(all []exchange) error {
 	return err
 }
 
-// findExchange returns the exchange of the path, where the default exchange is amq.default or empty.
+// findExchange looks up an exchange in the path's virtual host. The default exchange is named amq.default or "".
 func (r *request) findExchange(name string) (info.Exchange, bool, error) {
 	all, err := admin.ListExchanges.All(r.Context(), r.node(), admin.Named{VHost: r.path["vhost"]})
 	i := slices.IndexFunc(all, func(x info.Exchange) bool { return x.Name == exchangeOf(name) })
@@ -137,7 +137,7 @@ func (r *request) deleteExchange() (any, error) {
 	})
 }
 
-// binding is a binding. PropertiesKey tells those between the same two ends apart.
+// binding is a binding as the API returns it. PropertiesKey distinguishes bindings that have the same source and destination.
 type binding struct {
 	info.Binding
 	PropertiesKey string `json:"properties_key"`
@@ -145,7 +145,8 @@ type binding struct {
 
 func describeBinding(b info.Binding) binding { return binding{b, propertiesKey(b)} }
 
-// propertiesKey is ~ for neither key nor arguments, the escaped routing key without arguments, and KEY~HASH with them.
+// propertiesKey returns "~" for a binding without routing key and arguments, the escaped routing key for one without arguments, and
+// otherwise KEY~HASH.
 func propertiesKey(b info.Binding) string {
 	if len(b.Arguments) == 0 {
 		if b.RoutingKey == "" {
@@ -155,7 +156,7 @@ func propertiesKey(b info.Binding) string {
 	}
 	text, err := b.Arguments.MarshalJSON()
 	if err != nil {
-		text = nil // arguments from a client always have a form in JSON
+		text = nil // cannot happen: a client's arguments can always be encoded as JSON
 	}
 	h := fnv.New32a()
 	_, _ = h.Write(text) // never fails
@@ -188,7 +189,7 @@ func (r *request) bindings() ([]info.Binding, error) {
 	return all, nil
 }
 
-// listBindings returns those that keep chooses; nil: all.
+// bindingsThat lists the visible bindings for which keep is true, or all if keep is nil.
 func (r *request) bindingsThat(keep func(info.Binding) bool) (any, error) {
 	all, err := r.bindings()
 	var out []binding
@@ -233,7 +234,7 @@ func (r *request) listBindingsTo() (any, error) {
 	})
 }
 
-// between reports whether a binding joins the two ends of the path.
+// between reports whether a binding has the source and the destination that the path names.
 func (r *request) between(b info.Binding) bool {
 	kind := map[string]string{"q": "queue", "e": "exchange"}[r.path["kind"]]
 	destination := r.path["destination"]
@@ -287,7 +288,7 @@ func (r *request) bind() (any, error) {
 	return created{url.PathEscape(destination) + "/" + url.PathEscape(id)}, nil
 }
 
-// findBinding finds the binding of the path, whose key clients send escaped once, twice or not at all.
+// findBinding finds the binding that the path names. Clients send its properties key escaped once, twice or not at all.
 func (r *request) findBinding() (info.Binding, error) {
 	if err := r.checkKind(); err != nil {
 		return info.Binding{}, err
@@ -302,7 +303,7 @@ func (r *request) findBinding() (info.Binding, error) {
 			return b, nil
 		}
 	}
-	for _, b := range all { // the router has taken the escapes out of a key that was sent as the API gave it
+	for _, b := range all { // if the client sent the key exactly as the API returned it, the router has unescaped it
 		if plain, err := url.PathUnescape(propertiesKey(b)); err == nil && r.between(b) && plain == given {
 			return b, nil
 		}

@@ -13,11 +13,11 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// fault is an answer that says why a request was not carried out.
+// fault is an error response of the API. more holds additional keys for its JSON body.
 type fault struct {
 	status int
-	kind   string // the machine's word: bad_request, not_found, …
-	reason string // for people
+	kind   string // error code for programs: bad_request, not_found, …
+	reason string // explanation for humans
 	more   map[string]any
 }
 
@@ -37,17 +37,17 @@ func badRequest(format string, args ...any) *fault {
 	return &fault{status: http.StatusBadRequest, kind: "bad_request", reason: fmt.Sprintf(format, args...)}
 }
 
-// notFound is the answer for a thing that does not exist.
+// notFound is the response if the requested object does not exist.
 func notFound() *fault {
 	return &fault{status: http.StatusNotFound, kind: "Object Not Found", reason: "Not Found"}
 }
 
-// missing is the answer for a change below a thing that does not exist.
+// missing is the 404 response if an object on which the request depends, such as its virtual host, does not exist.
 func missing(reason string) *fault {
 	return &fault{status: http.StatusNotFound, kind: "not_found", reason: reason}
 }
 
-// unauthorised is the answer for a user who lacks a right: 401, as clients expect, not 403.
+// unauthorised is the response for a user who lacks a right. Its status is 401, as RabbitMQ's clients expect, not 403.
 func unauthorised(reason string) *fault {
 	return &fault{status: http.StatusUnauthorized, kind: "not_authorised", reason: reason}
 }
@@ -70,6 +70,7 @@ func faultOf(err error) *fault {
 	return &fault{status: http.StatusInternalServerError, kind: "internal_server_error", reason: err.Error()}
 }
 
+// refusal converts an error of an admin request into a response.
 func refusal(e *admin.Error) *fault {
 	text := strings.TrimSpace(e.Text)
 	switch e.Code {
@@ -94,7 +95,7 @@ func refusal(e *admin.Error) *fault {
 	return &fault{status: http.StatusInternalServerError, kind: "internal_server_error", reason: text}
 }
 
-// exceptionFault is the answer for what AMQP refuses: the text without the name of the code.
+// exceptionFault converts an AMQP exception into a response. The reason is its text without the name of the reply code.
 func exceptionFault(e *door.Error) *fault {
 	text := e.Text
 	switch e.Code {

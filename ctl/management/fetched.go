@@ -7,7 +7,7 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// mostFetchedBytes limits the messages of one answer, as JSON.
+// mostFetchedBytes limits the size, as JSON, of the messages in one response.
 const mostFetchedBytes = 32 << 20
 
 // jsonSize is about how many bytes a text takes in JSON, where a control character takes up to six.
@@ -21,22 +21,23 @@ func jsonSize(text string) int {
 	return size
 }
 
-// answerFactor is how many times its size a message takes until it has been sent as JSON.
+// answerFactor estimates the memory that a message needs until it has been sent as JSON, as a multiple of its size.
 const answerFactor = 4
 
-// fetched adds up the messages of an answer.
+// fetched accounts for the memory of the messages that a request collects for its response. Once they exceed bounds.Document, it reserves
+// memory from the node's pool for large responses.
 type fetched struct {
 	request *request
 	bytes   int
-	large   bool // it has room in the node's memory
+	large   bool // the request holds a reservation in the pool
 }
 
-// room waits until a body may be read.
+// room reserves memory for a message body of the given size, and waits if necessary.
 func (f *fetched) room(body int64) error {
 	if int64(f.bytes)+body <= bounds.Document {
 		return nil
 	}
-	if f.large { // it must not wait for the pool that it holds
+	if f.large { // waiting for a pool of which it already holds a part could deadlock
 		f.request.holdMemory(answerFactor * body)
 		return nil
 	}
@@ -56,7 +57,7 @@ func (f *fetched) add(bytes int) (full bool, err error) {
 	return f.bytes > mostFetchedBytes, err
 }
 
-// takeLargeAnswer waits until the user has no other large answer, and the node has room for messages of so many bytes.
+// takeLargeAnswer waits until the user has no other large response in progress, and reserves memory for messages of the given size.
 func (r *request) takeLargeAnswer(bytes int64) error {
 	if err := r.take(&r.api.admission.fetches, 1); err != nil {
 		return err
@@ -70,17 +71,17 @@ func (r *request) takeLargeAnswer(bytes int64) error {
 	return r.reauthorise()
 }
 
-// holdMemory counts more of an answer that has its room.
+// holdMemory enlarges the request's reservation without waiting.
 func (r *request) holdMemory(bytes int64) {
 	pool := r.api.node.Answers()
 	pool.Add(bytes)
 	*r.held = append(*r.held, func() { pool.Give(bytes) })
 }
 
-// rowCost is about how many bytes a connection, channel or consumer takes until the answer is sent.
+// rowCost estimates the bytes that one listed connection, channel or consumer needs until the response is sent.
 const rowCost = 3 << 10
 
-// keepRow counts a client that the request has collected. Requests that collect many take turns.
+// keepRow reserves memory for one more listed connection, channel or consumer. Requests for long lists may have to wait for each other.
 func (r *request) keepRow() error {
 	if r.listing == nil {
 		r.listing = &pools.Listing{Pool: r.api.node.Answers(), Who: "user '" + r.user.Name + "'"}

@@ -6,14 +6,15 @@ import (
 	"sync"
 )
 
-// fielder is an object whose fields are not those of a struct.
+// fielder is an object that resolves its JSON field names itself. This file looks up the fields of response objects by those names, for
+// ?columns= and ?sort=, and uses reflection for all other objects.
 type fielder interface {
 	// Field returns a field by its name in JSON.
 	Field(name string) (any, bool)
 }
 
-// fieldIndex finds the fields of struct types by their names in JSON, those of embedded structs too.
-var fieldIndex sync.Map // reflect.Type → map[string][]int; what it holds never changes
+// fieldIndex caches, for each struct type, the index of every field by its JSON name, including the fields of embedded structs.
+var fieldIndex sync.Map // reflect.Type → map[string][]int; entries are immutable
 
 func indexOf(t reflect.Type) map[string][]int {
 	if known, ok := fieldIndex.Load(t); ok {
@@ -36,7 +37,7 @@ func indexOf(t reflect.Type) map[string][]int {
 	return index
 }
 
-// lookup follows a path of names in JSON, such as message_stats, publish_details, rate.
+// lookup returns the nested field of v at a path of JSON names, such as message_stats, publish_details, rate.
 func lookup(v any, path []string) (any, bool) {
 	for _, name := range path {
 		if r := reflect.ValueOf(v); r.Kind() == reflect.Pointer && r.IsNil() {
@@ -58,7 +59,7 @@ func lookup(v any, path []string) (any, bool) {
 			if !ok {
 				return nil, false
 			}
-			field, err := r.FieldByIndexErr(index) // an error: an embedded pointer is nil
+			field, err := r.FieldByIndexErr(index) // fails if an embedded pointer is nil
 			if err != nil {
 				return nil, false
 			}
@@ -76,7 +77,7 @@ func lookup(v any, path []string) (any, bool) {
 	return v, true
 }
 
-// rank is what lists are sorted by. An absent value is 0 among numbers and comes first among texts.
+// rank is the sort key of a value. An absent value sorts as 0 among numbers, and first among texts.
 type rank struct {
 	number float64
 	text   string
@@ -102,7 +103,7 @@ func rankOf(v any) (k rank) {
 	return k
 }
 
-// only returns the fields that columns names, a path each; nested objects have the fields below them that are named.
+// only returns v reduced to the given columns, each of which is a path of JSON names. The nesting of the fields is kept.
 func only(v any, columns [][]string) map[string]any {
 	out := map[string]any{}
 	for _, path := range columns {
@@ -124,7 +125,7 @@ func only(v any, columns [][]string) map[string]any {
 	return out
 }
 
-// splitColumns reads a list of paths.
+// splitColumns parses ?columns=, a comma-separated list of dotted paths.
 func splitColumns(text string) (columns [][]string) {
 	for path := range strings.SplitSeq(text, ",") {
 		if path != "" {

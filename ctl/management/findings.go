@@ -5,7 +5,8 @@ import (
 	"warren/dataplane/broker/auth/rights"
 )
 
-// listFindings is warren doctor. A user without the tag monitoring is told of the nodes, and of the queues that he or she may see.
+// listFindings handles GET /api/findings, which returns the diagnosis of "warren doctor". A user without the tag monitoring gets only the
+// findings about nodes, and about queues in virtual hosts that the user may see.
 func (r *request) listFindings() (any, error) {
 	var scope admin.Scope
 	if !r.principal.Has(rights.Monitoring) {
@@ -17,7 +18,7 @@ func (r *request) listFindings() (any, error) {
 	return admin.Examine.Ask(r.Context(), r.node(), scope)
 }
 
-// addFindings gives queues the doctor's findings that mark them.
+// addFindings sets each queue's Findings to the problems that "warren doctor" reports for it.
 func (r *request) addFindings(all []*queue) error {
 	names := make([]admin.QueueName, len(all))
 	byName := make(map[admin.QueueName]*queue, len(all))

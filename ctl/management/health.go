@@ -16,11 +16,11 @@ import (
 	"warren/dataplane/door/amqp/amqpclient"
 )
 
-// Health checks answer 200, or 503 with the reason.
+// This file has the handlers of the health checks, which respond with 200, or with 503 and the reason.
 
 func healthy() (any, error) { return map[string]string{"status": "ok"}, nil }
 
-// unhealthy is not in the form of other errors: its word is in status.
+// unhealthy returns a failed check. Unlike other errors, its body has "status":"failed" in place of the key "error".
 func unhealthy(reason string, more map[string]any) (any, error) {
 	return nil, &fault{status: http.StatusServiceUnavailable, kind: failedCheck, reason: reason, more: more}
 }
@@ -32,7 +32,7 @@ type alarm struct {
 	Resource string `json:"resource"`
 }
 
-// alarms returns those of one node, or of all for "".
+// alarms returns the alarms of one node, or of all nodes if node is "".
 func (r *request) alarms(node string) ([]alarm, admin.Knowledge, error) {
 	raised, knowledge, err := health.Alarms(r.Context(), r.node(), node)
 	var all []alarm
@@ -68,7 +68,7 @@ func healthyUnless(err error) (any, error) {
 	return healthy()
 }
 
-// checkNode is the old check of a node: it runs, and has no alarm.
+// checkNode is RabbitMQ's old health check, which passes if a node is running and has no alarm.
 func (r *request) checkNode() (any, error) {
 	name := r.path["node"]
 	if name == "" {
@@ -92,7 +92,8 @@ func (r *request) checkNode() (any, error) {
 	if knowledge.Misses(name) {
 		return unhealthy(knowledge.Doubt(), nil)
 	}
-	// Orchestrators restart a node that fails this check, which many clients are no reason for.
+	// Ignore the alarm for file descriptors. Orchestrators restart a node that fails this check, and having many clients is no reason for a
+	// restart.
 	all = slices.DeleteFunc(all, func(a alarm) bool { return a.Resource == info.ResourceDescriptors })
 	if err != nil || len(all) == 0 {
 		return healthyUnless(err)
@@ -136,7 +137,7 @@ func (r *request) checkCritical() (any, error) {
 	return r.checkStop(admin.CriticalQueues, "There are classic mirrored queues without online synchronised mirrors")
 }
 
-// checkStop fails if something forbids stopping this node. reason is RabbitMQ's for queues that do.
+// checkStop fails if this node cannot be stopped safely. reason is RabbitMQ's message for the case that queues need the node.
 func (r *request) checkStop(request admin.Query[admin.None, admin.Critical], reason string) (any, error) {
 	verdict, err := health.Critical(r.Context(), r.node(), request)
 	if err == nil && verdict.Safe() && len(verdict.Unchecked) > 0 {
@@ -148,7 +149,7 @@ func (r *request) checkStop(request admin.Query[admin.None, admin.Critical], rea
 	if len(verdict.Cluster) > 0 {
 		reason = "If this node is stopped now, " + strings.Join(verdict.Cluster, ", and ")
 	}
-	if !r.principal.Has(rights.Monitoring) { // the verdict is the node's, but the names belong to their virtual hosts
+	if !r.principal.Has(rights.Monitoring) { // anybody may see the verdict, but queue names only of visible virtual hosts
 		if err := r.readPermissions(); err != nil {
 			return nil, err
 		}
@@ -266,15 +267,15 @@ func (r *request) checkClusterSize() (any, error) {
 		map[string]any{"members": len(cluster.Nodes), "online": online, "target": target})
 }
 
-// checkAliveness publishes a message to a queue of its own, and gets it. During an alarm, the publish would wait for the alarm's end, so
-// the check only fetches from the queue. It must pass then: liveness probes would otherwise restart a node that its consumers are emptying.
+// checkAliveness publishes a message to a test queue and fetches it. During an alarm a publish would block, so the check only fetches. It
+// must still pass, because liveness probes would otherwise restart a node whose consumers are working off the backlog.
 func (r *request) checkAliveness() (any, error) {
 	const queue = "aliveness-test"
 	refusals, err := admin.Refusals.All(r.Context(), r.node(), admin.None{})
 	if err != nil {
 		return nil, err
 	}
-	for _, refusal := range refusals { // the test's own connection needs no socket, so it does not meet them all
+	for _, refusal := range refusals { // the test's own connection uses no socket, so it would miss some of these refusals
 		if refusal.Trouble() && refusal.VHost == "" {
 			return unhealthy("the node turns clients away: "+refusal.Text, nil)
 		}

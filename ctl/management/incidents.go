@@ -7,9 +7,10 @@ import (
 	"warren/ctl/monitor/historystore"
 )
 
-// mostDetails is how many events of one incident an answer has.
+// mostDetails limits the events that a response lists for one incident.
 const mostDetails = 100
 
+// incident is a group of events of the cluster's history that have a common cause, such as a node's failure.
 type incident struct {
 	Time     string           `json:"time"`
 	Ended    *string          `json:"ended"`
@@ -21,7 +22,8 @@ type incident struct {
 	Omitted  int              `json:"events_omitted"`
 }
 
-// listIncidents groups all events before it selects, since an incident that is cut in two would be told wrongly.
+// listIncidents handles GET /api/incidents. It groups all events before it applies the query's filters, because filtering first could cut
+// an incident in two and misreport it.
 func (r *request) listIncidents() (any, error) {
 	if err := r.readMonitored(); err != nil {
 		return nil, err

@@ -7,30 +7,31 @@ import (
 	"strings"
 )
 
-// list is the answer of an endpoint that lists: it is ordered, and cut into pages if the request asks for one.
+// list is the result of an endpoint that returns a list. Its answer method applies the query's filter, order, pagination and columns, and
+// computes expensive fields only where they are needed.
 type list[T any] struct {
-	all   []T             // in their usual order
-	name  func(*T) string // what a page may be chosen by; nil: the endpoint has no pages
-	alias func(*T) string // a second name that a page may be chosen by; may be nil
-	// complete, if not nil, fills in what is costly. It is called for the rows of the answer only, unless the order depends on a field
-	// that it fills in. known are the fields that it does not fill in.
+	all   []T             // the rows, in their default order
+	name  func(*T) string // the text that ?name= filters by; nil: no pagination
+	alias func(*T) string // a second text that ?name= may match; may be nil
+	// complete, if not nil, fills in the expensive fields, and known lists the fields that are set without it. It is called only for the
+	// returned rows, unless the list is sorted by an expensive field.
 	complete func([]T) error
 	known    []string
 	// extend, if not nil, fills in the field named extension, for the rows of the answer and only if columns names it.
 	extend    func([]T) error
 	extension string
-	// sample, if not nil, returns the rows with samples, or nothing if the request asks for none.
+	// sample, if not nil, returns the rows with their time series added, or nil if the request asks for none.
 	sample func([]T) ([]any, error)
 	// missing says in a sentence which rows the list may lack; "" if none.
 	missing string
 }
 
-// answerable is a result that depends on the query: a list.
+// answerable is a result, such as a list, whose response depends on the query parameters.
 type answerable interface {
 	answer(ctx context.Context, q url.Values) (any, error)
 }
 
-// lacking is a result that may say in a sentence what is missing from it.
+// lacking is a result that may be incomplete. lacks says in a sentence what is missing, or returns "".
 type lacking interface{ lacks() string }
 
 // lacks implements lacking.
@@ -56,7 +57,7 @@ func (l list[T]) answer(ctx context.Context, q url.Values) (any, error) {
 	return *paged, nil
 }
 
-// choose returns the rows that a request asks for, in its order. If it asks for a page, that is returned too, without its items.
+// choose filters, sorts and paginates the rows. If the request asks for a page, it also returns that page's counts, without its items.
 func (l *list[T]) choose(ctx context.Context, q url.Values) ([]T, *page, error) {
 	if l.name == nil || q.Get("page") == "" {
 		err := l.sort(q)
@@ -76,7 +77,7 @@ func (l *list[T]) choose(ctx context.Context, q url.Values) ([]T, *page, error) 
 	return l.all[first : first+p.ItemCount], p, err
 }
 
-// items returns rows as they are answered: a list that is never null.
+// items returns the rows in their final form, with samples and reduced to columns. The result never encodes as null.
 func (l *list[T]) items(rows []T, columns [][]string) (any, error) {
 	if l.extend != nil && slices.ContainsFunc(columns, func(path []string) bool { return path[0] == l.extension }) {
 		if err := l.extend(rows); err != nil {
@@ -107,7 +108,8 @@ func (l *list[T]) showsCostly(columns [][]string) bool {
 	return len(columns) == 0 || slices.ContainsFunc(columns, l.costly)
 }
 
-// completesAll says whether the answer needs what is costly of every row. Then it is cheaper to make the rows complete at once.
+// completesAll reports whether the response needs the expensive fields of every row. It is then cheaper to fetch the rows complete in the
+// first place.
 func (l *list[T]) completesAll(q url.Values) bool {
 	sorts := q.Get("sort") != "" && l.costly(strings.Split(q.Get("sort"), "."))
 	if q.Get("page") != "" {
@@ -116,7 +118,7 @@ func (l *list[T]) completesAll(q url.Values) bool {
 	return sorts || l.showsCostly(splitColumns(q.Get("columns")))
 }
 
-// filter keeps the rows that the request names.
+// filter keeps the rows that match ?name=.
 func (l *list[T]) filter(ctx context.Context, q url.Values) error {
 	if q.Get("name") == "" {
 		return nil
@@ -131,7 +133,7 @@ func (l *list[T]) filter(ctx context.Context, q url.Values) error {
 	return err
 }
 
-// sort orders the rows by a field, completed if the field asks for it.
+// sort orders the rows by ?sort=. If that is an expensive field, it completes all rows first.
 func (l *list[T]) sort(q url.Values) error {
 	reverse, err := flagOf(q, "sort_reverse")
 	if err != nil {
@@ -155,7 +157,7 @@ func (l *list[T]) sort(q url.Values) error {
 	return nil
 }
 
-// take keeps a copy of the rows with these numbers, in this order.
+// take replaces the rows with those at the given indexes, in that order.
 func (l *list[T]) take(numbers []int) {
 	taken := make([]T, len(numbers))
 	for i, n := range numbers {

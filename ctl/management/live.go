@@ -13,30 +13,30 @@ import (
 	"time"
 )
 
-// Limits of live answers.
+// Limits of GET /api/live.
 const (
-	livePages        = 64 // at once; each may take a megabyte to compress what it is sent
-	liveQuestions    = 16 // of one page
-	liveUsual        = 5  // seconds between two answers to a question
+	livePages        = 64 // concurrent streams; each may need a megabyte for compression
+	liveQuestions    = 16 // paths that one stream may follow
+	liveUsual        = 5  // default seconds between two polls of a path
 	liveLongest      = 300
-	liveHeartbeat    = 5 * time.Second  // after which something is sent though nothing changed, so that both sides see that the other one is there
+	liveHeartbeat    = 5 * time.Second  // longest silence on a stream, so that both sides notice a dead peer
 	liveWriteTimeout = 30 * time.Second // for a client that does not read
 )
 
-// live is an answer that goes on until the client leaves: the answers to several GET requests, and each of them again when it has changed.
-// They are sent as server-sent events. A client that was cut off comes back, to this node or another, with the id of the last event, and
-// is sent what has changed since.
+// live is the streaming response of GET /api/live, with which the console stays up to date. It polls several API paths, and sends each
+// result as a server-sent event at first and whenever it changes. A client that was disconnected reconnects to any node with the id of its
+// last event, and gets only the results that have changed since.
 type live struct {
 	user      string
 	questions []*question
 }
 
-// question is a GET request that is repeated.
+// question is a GET request that a live stream polls.
 type question struct {
 	url   *url.URL
 	every time.Duration
 	next  time.Time
-	tag   string // of the last answer that the client has
+	tag   string // hash of the last result that the client has
 }
 
 func (r *request) live() (any, error) {
@@ -91,7 +91,7 @@ func (l live) serve(a *API, w http.ResponseWriter, r *http.Request) {
 				if body, changed := q.ask(ctx, a, r); changed {
 					s.write("id: %s\ndata: {\"get\":%d,%s}\n\n", l.id(), i, body)
 				}
-				q.next = time.Now().Add(q.every) // an answer that takes long is not asked for more often for that
+				q.next = time.Now().Add(q.every) // counted from the end, so that slow requests do not run back to back
 			}
 			if q.next.Before(next) {
 				next = q.next
@@ -110,7 +110,7 @@ func (l live) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// id names the answers that a client has which has read everything.
+// id returns the event id, which joins the hashes of the latest results of all questions.
 func (l live) id() string {
 	tags := make([]string, len(l.questions))
 	for i, q := range l.questions {
@@ -119,14 +119,14 @@ func (l live) id() string {
 	return strings.Join(tags, ".")
 }
 
-// ask repeats the request, with the client's credentials. changed: the client does not have this answer.
+// ask runs the request with the client's credentials. changed reports whether the result differs from the one that the client has.
 func (q *question) ask(ctx context.Context, a *API, r *http.Request) (body string, changed bool) {
 	again := r.Clone(ctx)
 	again.URL, again.Body = q.url, http.NoBody
 	path := strings.TrimPrefix(q.url.EscapedPath(), a.cfg.Path+"/api/")
 	var held holdings
 	defer held.release()
-	code, text := a.render(again, a.serve(headersOnly{}, again, path, &held))
+	code, text := a.render(again, a.serve(discardingWriter{}, again, path, &held))
 	if ctx.Err() != nil {
 		return "", false
 	}
@@ -134,7 +134,7 @@ func (q *question) ask(ctx context.Context, a *API, r *http.Request) (body strin
 		text = []byte("null") // a status without a body
 	}
 	h := fnv.New64a()
-	_, _ = fmt.Fprintf(h, "%s %d %s", q.url, code, text) // hashes take everything
+	_, _ = fmt.Fprintf(h, "%s %d %s", q.url, code, text) // writing to a hash cannot fail
 	tag := fmt.Sprintf("%016x", h.Sum64())
 	if tag == q.tag {
 		return "", false
@@ -143,19 +143,20 @@ func (q *question) ask(ctx context.Context, a *API, r *http.Request) (body strin
 	return fmt.Sprintf(`"status":%d,"answer":%s`, code, text), true
 }
 
-// headersOnly is where a repeated request leaves its headers, which nobody reads.
-type headersOnly struct{}
+// discardingWriter is the http.ResponseWriter for polled requests. It discards everything.
+type discardingWriter struct{}
 
 // Header implements http.ResponseWriter.
-func (headersOnly) Header() http.Header { return http.Header{} }
+func (discardingWriter) Header() http.Header { return http.Header{} }
 
 // Write implements http.ResponseWriter.
-func (headersOnly) Write(b []byte) (int, error) { return len(b), nil }
+func (discardingWriter) Write(b []byte) (int, error) { return len(b), nil }
 
 // WriteHeader implements http.ResponseWriter.
-func (headersOnly) WriteHeader(int) {}
+func (discardingWriter) WriteHeader(int) {}
 
-// eventStream writes server-sent events, compressed if the client wants that. Errors mean that the client is gone; flush tells.
+// eventStream writes server-sent events, compressed if the client accepts gzip. A write error means that the client is gone, and flush
+// reports it.
 type eventStream struct {
 	control *http.ResponseController
 	to      io.Writer
@@ -192,7 +193,7 @@ func (s *eventStream) write(format string, args ...any) {
 	}
 }
 
-// flush sends what was written, or a sign of life. It reports whether the client is there.
+// flush sends the buffered events, or a heartbeat if there are none. It reports whether the client is still connected.
 func (s *eventStream) flush() bool {
 	if !s.any {
 		s.write(":\n\n")

@@ -9,6 +9,7 @@ import (
 	"warren/ctl/admin"
 )
 
+// memberEndpoints returns the paths that show and change the members (replicas) of quorum queues.
 func memberEndpoints() []endpoint {
 	return []endpoint{
 		{"queues/quorum/{vhost}/{queue}/status", []method{get(inVHost, "the members of a quorum queue", (*request).memberStatus)}},
@@ -27,7 +28,7 @@ func (r *request) membership() admin.Membership {
 	return admin.Membership{VHost: r.path["vhost"], Name: r.path["queue"], Type: "quorum"}
 }
 
-// typeReason is RabbitMQ's word for a queue that is not a quorum queue.
+// typeReason returns RabbitMQ's error code for a queue that is not a quorum queue.
 func typeReason(err error) string {
 	if admin.TextOf(err) == "classic" {
 		return "classic_queue_not_supported"
@@ -76,7 +77,7 @@ func (r *request) changeMember(action admin.Action[admin.Membership]) error {
 	}
 }
 
-// memberFields reads texts that the body must have, and checks the membership that it may have.
+// memberFields reads the required strings in fields from the body, and validates the optional key "membership".
 func (r *request) memberFields(fields map[string]*string) error {
 	b, err := r.body()
 	if err != nil {
@@ -122,7 +123,7 @@ func (r *request) shrink() (any, error) {
 	return accepted, unchanged(admin.Shrink.All(r.Context(), r.node(), admin.Removal{Name: r.path["node"], Force: force}))
 }
 
-// unchanged makes an error of the queues that grow or shrink could not change: a script must not take a node for empty that is not.
+// unchanged returns an error if grow or shrink could not change some queues, so that a script does not wrongly assume that a node is empty.
 func unchanged(queues []admin.Resized, err error) error {
 	failed := slices.DeleteFunc(queues, func(q admin.Resized) bool { return q.Error == "" })
 	if err != nil || len(failed) == 0 {
@@ -139,7 +140,7 @@ func (r *request) checkQuorumCritical() (any, error) {
 	return r.checkStop(admin.QuorumCritical, "There are quorum queues that would lose their quorum if the target node is shut down")
 }
 
-// unlessMembersFixed keeps to management.restrictions.quorum_queue_replica_operations.disabled.
+// unlessMembersFixed wraps a handler, and refuses the request if management.restrictions.quorum_queue_replica_operations.disabled is set.
 func unlessMembersFixed(run func(*request) (any, error)) func(*request) (any, error) {
 	return func(r *request) (any, error) {
 		if r.api.cfg.MembersFixed {

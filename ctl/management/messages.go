@@ -15,21 +15,23 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// mostMessages is how many messages one request gets at most.
+// mostMessages limits the messages that one request fetches from a queue.
 const mostMessages = 10_000
 
-// message is one message that a request got.
+// message is a fetched message as the API returns it.
 type message struct {
 	PayloadBytes int            `json:"payload_bytes"`
 	Redelivered  bool           `json:"redelivered"`
 	Exchange     string         `json:"exchange"`
 	RoutingKey   string         `json:"routing_key"`
-	MessageCount uint32         `json:"message_count"` // that remain
+	MessageCount uint32         `json:"message_count"` // messages that remain in the queue
 	Properties   map[string]any `json:"properties"`
 	Payload      string         `json:"payload"`
 	Encoding     string         `json:"payload_encoding"` // string or base64
 }
 
+// getMessages handles POST queues/{vhost}/{name}/get. It fetches messages with basic.get, and then acknowledges or rejects them as ackmode
+// says.
 func (r *request) getMessages() (any, error) {
 	b, err := r.body()
 	if err == nil {
@@ -114,10 +116,10 @@ func payloadOf(body []byte, encoding string, truncate int) (payload, used string
 	if encoding == "base64" || !utf8.Valid(body) {
 		return base64.StdEncoding.EncodeToString(cut), "base64"
 	}
-	return strings.ToValidUTF8(string(cut), ""), "string" // it may have been cut within a character
+	return strings.ToValidUTF8(string(cut), ""), "string" // truncation may have split a character
 }
 
-// publish answers whether the message reached a queue.
+// publish publishes one message, and reports whether it was routed to a queue.
 func (r *request) publish() (any, error) {
 	b, err := r.body()
 	if err == nil {
@@ -134,7 +136,8 @@ func (r *request) publish() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A request that waited would hold memory and a place that all tenants share. Other faults show when it publishes.
+	// Refuse at once if the vhost is over its quota: a blocked request would hold memory and a request slot, which all tenants share. Other
+	// errors surface when the message is published.
 	if v, _, _ := r.findVHostInfo(r.path["vhost"]); v.Quota != nil && v.Quota.Blocked {
 		return nil, admin.Errorf(admin.CodeUnavailable, "the message is not published: %s; consume or purge some", v.Quota.Reason())
 	}
@@ -149,7 +152,7 @@ func (r *request) publish() (any, error) {
 	return map[string]bool{"routed": routed}, err
 }
 
-// exchangeOf returns the name in AMQP of an exchange in a path.
+// exchangeOf converts an exchange's name in a URL path to its AMQP name, in which the default exchange is "".
 func exchangeOf(name string) string {
 	if name == "amq.default" {
 		return ""
@@ -177,7 +180,7 @@ func publishing(b body) (p amqpclient.Content, err error) {
 		return p, badRequest("payload_encoding must be string or base64, not %q", encoding)
 	}
 	var given body
-	if string(b["properties"]) != "[]" { // PHP writes an empty object so
+	if string(b["properties"]) != "[]" { // PHP encodes an empty object as []
 		if err := b.read("properties", &given); err != nil {
 			return p, err
 		}
@@ -186,7 +189,8 @@ func publishing(b body) (p amqpclient.Content, err error) {
 	return p, err
 }
 
-// encodeProperties leaves out empty texts and the delivery mode 0: forms send these for "none".
+// encodeProperties converts the JSON properties of a message to their AMQP encoding. It omits empty strings and the delivery mode 0, which
+// web forms send for "none".
 func encodeProperties(given body) (_ []byte, err error) {
 	named := door.Table{}
 	for name := range (property.List{Present: math.MaxUint16}).Named() {

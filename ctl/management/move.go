@@ -10,10 +10,10 @@ import (
 	"warren/dataplane/queue/selection"
 )
 
-// mostMoved limits a request that moves messages: clients repeat it for more, as fast as they choose.
+// mostMoved limits the messages that one request moves. Clients repeat the request to move more, at their own pace.
 const mostMoved = 500
 
-// publishConfirmed waits until the message is confirmed, and reports whether it reached a queue.
+// publishConfirmed publishes a mandatory message, waits for its confirm, and reports whether it reached a queue.
 func publishConfirmed(ctx context.Context, ch *amqpclient.Channel, m amqpclient.Content) (routed bool, err error) {
 	if err := ch.Publish(m, true); err != nil {
 		return false, err
@@ -25,16 +25,16 @@ func publishConfirmed(ctx context.Context, ch *amqpclient.Channel, m amqpclient.
 	return verdict == amqpclient.Confirmed, err
 }
 
-// moved says how many messages left a queue, and how many stayed because there was no queue or no room for them.
+// moved is the response to a move. Stayed counts the messages that remained because their destination was missing or full.
 type moved struct {
 	Moved     int  `json:"moved"`
 	Stayed    int  `json:"stayed"`
-	Uncertain int  `json:"uncertain,omitempty"` // see selection.Task
+	Uncertain int  `json:"uncertain,omitempty"` // messages whose outcome is unknown; see selection.Task
 	Spared    bool `json:"needs_allow_overflow,omitempty"`
 }
 
-// move moves the next messages of a queue to another one, or, if none is named, each dead letter back to the queue that it came from. A
-// message leaves the queue when the other one has confirmed it.
+// move moves the messages at the head of a queue to another queue. If none is named, it returns each dead letter to the queue that it came
+// from. A message leaves the source only after the destination has confirmed it.
 func (r *request) move() (any, error) {
 	b, err := r.body()
 	if err != nil {

@@ -43,10 +43,10 @@ func (r *request) deleteRetained() (any, error) {
 const (
 	deviceConnected = "connected"
 	deviceAway      = "away"
-	deviceUnknown   = "unknown" // a node that may have its connection did not answer
+	deviceUnknown   = "unknown" // a node that may hold its connection did not answer
 )
 
-// device is a client identifier of a virtual host that has a connection, or queues.
+// device is an MQTT client, identified by its client identifier and virtual host, that is connected or has the queues of a stored session.
 type device struct {
 	ClientID string `json:"client_id"`
 	VHost    string `json:"vhost"`
@@ -58,7 +58,7 @@ type device struct {
 	Dropped  *int64 `json:"messages_dropped,omitempty"`
 }
 
-// wholeDevice is the answer about one device.
+// wholeDevice is the detailed response about a single device.
 type wholeDevice struct {
 	device
 	Connection    *connection          `json:"connection"`
@@ -74,7 +74,8 @@ func connectedDevice(c *info.Connection) device {
 	}
 }
 
-// eachDevice calls found for the connections of MQTT, and returns the state of the devices that have none.
+// eachDevice calls found for every MQTT connection. It returns the state of devices without a connection: away, or unknown if some node did
+// not answer.
 func (r *request) eachDevice(found func(*info.Connection)) (others string, err error) {
 	err = admin.ListConnections.Each(r.Context(), r.node(), admin.None{}, func(c info.Connection) error {
 		if plugin := info.PluginOf(c.Protocol); plugin == info.PluginMQTT || plugin == info.PluginWebMQTT {
@@ -152,7 +153,8 @@ func (r *request) getDevice() (any, error) {
 	return out, partial(err)
 }
 
-// takeDetails takes the subscriptions from the connection, which also has those that need no queue.
+// takeDetails copies the details of the device's connection. Its subscriptions replace the stored ones, because they also include those
+// that need no queue.
 func (d *wholeDevice) takeDetails(details info.Arguments) {
 	d.Subscriptions = []admin.Subscription{}
 	for _, s := range details.Get("subscriptions").List {

@@ -8,6 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
+// nodeEndpoints returns miscellaneous paths: password hashing, the node's settings, tracing, and paths of RabbitMQ that do not apply to
+// Warren.
 func nodeEndpoints() []endpoint {
 	noETS := get(monitor, "refused: there are no Erlang tables", (*request).refuseETS)
 	reset := remove(admins, "does nothing: there is no statistics database", (*request).startVHost)

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// node is a member of the cluster. One that does not answer has no figures, as in RabbitMQ.
+// node is a member of the cluster as the API returns it. A node that does not answer has no statistics, as in RabbitMQ.
 type node struct {
 	Name           string        `json:"name"`
 	Running        bool          `json:"running"`
@@ -37,7 +37,7 @@ type node struct {
 	Witness        bool   `json:"warren_witness"`
 }
 
-// nodeFigures are what only the node itself can say.
+// nodeFigures are the statistics that only the node itself can report.
 type nodeFigures struct {
 	Uptime        int64  `json:"uptime"` // ms
 	Processors    int    `json:"processors"`
@@ -55,16 +55,16 @@ type nodeFigures struct {
 	ProcTotal     uint64 `json:"proc_total"` // goroutines, in the place of Erlang's processes
 	ProcUsed      uint64 `json:"proc_used"`
 	NetTickTime   int    `json:"net_ticktime"`
-	Masters       uint64 `json:"warren_masters"` // of queues: a node that is drained gives up those that have a synchronised mirror
+	Masters       uint64 `json:"warren_masters"` // queue masters; a drain moves those that have a synchronised mirror
 
 	MemoryPlan *admin.MemoryPlan `json:"warren_memory,omitempty"`
-	// DiskReclaimable is how many bytes of removed messages have yet to come back during a disk alarm.
+	// DiskReclaimable is the disk space of removed messages, in bytes, that has yet to be freed during a disk alarm.
 	DiskReclaimable uint64 `json:"warren_disk_reclaimable,omitempty"`
 	unmeasured
 	nodeChurn
 }
 
-// feature is a thing that a broker has or has not.
+// feature describes an exchange type or an authentication mechanism.
 type feature struct {
 	Name        string `json:"name"`
 	Description string `json:"description"`
@@ -176,7 +176,8 @@ func (r *request) findNode() (info.Node, map[string]admin.NodeStatus, error) {
 		return info.Node{}, nil, notFound()
 	}
 	statuses := r.api.statuses(r.Context(), cluster.Nodes[i:i+1])
-	if len(statuses[r.path["node"]].Knowledge.Unreachable) > 0 { // it is a partition if those answer this node
+	// ask all nodes: a peer that answers here but is unreachable there means a partition
+	if len(statuses[r.path["node"]].Knowledge.Unreachable) > 0 {
 		statuses = r.api.statuses(r.Context(), cluster.Nodes)
 	}
 	return cluster.Nodes[i], statuses, nil
@@ -191,7 +192,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	}
 	s, ok := statuses[n.Name]
 	if !ok {
-		if out.Running { // it was heard a moment ago, and has not answered this request
+		if out.Running { // listed as running, but it has not answered this request
 			out.Running, out.WarrenStatus = false, admin.StatusUnreachable
 		}
 		return out
@@ -231,7 +232,7 @@ func webContexts(listeners []info.Listener, node string) (out []webContext) {
 	return out
 }
 
-// memoryOf sorts what a Go program knows of its memory into RabbitMQ's categories.
+// memoryOf maps the Go runtime's memory statistics to RabbitMQ's categories.
 func memoryOf(s admin.NodeStatus) memory {
 	share := map[string]uint64{}
 	for _, m := range s.MemoryBreakdown {
@@ -248,7 +249,7 @@ func memoryOf(s admin.NodeStatus) memory {
 	}
 }
 
-// memoryAnswer is what of says of the node in the path, if it runs.
+// memoryAnswer applies of to the status of the node in the path, or responds with "not_available" if that node does not answer.
 func (r *request) memoryAnswer(of func(admin.NodeStatus) any) (any, error) {
 	n, statuses, err := r.findNode()
 	if err != nil {
@@ -329,7 +330,7 @@ func (r *request) setClusterName() (any, error) {
 	return done, admin.SetGlobalParameter.Do(r.Context(), r.node(), info.Parameter{Name: "cluster_name", Value: info.JSON(b["name"])})
 }
 
-// rebalance moves masters one by one, which goes on after the answer.
+// rebalance starts spreading the queue masters over the nodes, which continues after the response.
 func (r *request) rebalance() (any, error) {
 	r.api.inBackground(func(ctx context.Context) {
 		if _, err := admin.Rebalance.All(admin.WithActor(ctx, admin.Actor(r.Context())), r.node(), admin.Rebalancing{}); err != nil {

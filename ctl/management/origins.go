@@ -12,11 +12,12 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// actingReads are the endpoints whose GET declares a queue and takes messages from it.
+// actingReads are the endpoints whose GET has side effects: it declares a queue and takes messages from it.
 var actingReads = []string{"aliveness-test/{vhost}", "trace/{vhost}"}
 
-// checkOrigin refuses a change that a browser sends for a page of another origin. Such a page can use the password of guest, and
-// whatever the browser adds by itself: a remembered login, a client certificate, or the cookie of a proxy.
+// checkOrigin protects against cross-site request forgery: it refuses a change that a browser sends for a page of another origin. Such a
+// page could use guest's well-known password, or credentials that the browser adds by itself: a remembered login, a client certificate, or
+// a proxy's cookie.
 func (a *API) checkOrigin(r *http.Request, e *endpoint) error {
 	origin := r.Header.Get("Origin")
 	if a.trusts(origin) {
@@ -42,12 +43,14 @@ func (a *API) checkOrigin(r *http.Request, e *endpoint) error {
 		bounds.Clip(origin, bounds.Name))}
 }
 
-// reboundOrigin returns the origin of a browser's request whose host name a stranger may have pointed at this node, and is empty for any
-// other request. The stranger's page would have the API's own origin, so checkOrigin cannot tell it from the console.
+// reboundOrigin detects possible DNS rebinding. It returns the origin of a browser's request if an attacker could have pointed its host
+// name at this node, and otherwise "". The attacker's page would have the API's own origin, so checkOrigin cannot distinguish it from the
+// console.
 func (a *API) reboundOrigin(r *http.Request) string {
 	// A page cannot keep its browser from sending Accept-Language, and most other programs send neither header.
 	fromBrowser := r.Header["Accept-Language"] != nil || r.Header["Origin"] != nil
-	// Browsers send Sec-Fetch-Mode only to loopback hosts and over TLS, also if a proxy ends it. The certificate then proves the name.
+	// Browsers send Sec-Fetch-Mode only to loopback hosts and over TLS, even if a proxy terminates it. With TLS, the certificate proves the
+	// name.
 	verified := r.TLS != nil || r.Header.Get("Sec-Fetch-Mode") != ""
 	page := url.URL{Scheme: "http", Host: r.Host}
 	if !fromBrowser || verified || !webhost.CanBeRebound(page.Hostname()) || a.trusts(page.String()) || a.trusts(r.Header.Get("Origin")) {
@@ -63,7 +66,7 @@ func (a *API) trusts(origin string) bool {
 	return origin != "" && (slices.Contains(a.cfg.Origins, origin) || slices.Contains(a.cfg.Origins, "*"))
 }
 
-// crossOrigin lets scripts of the configured origins use the API.
+// crossOrigin sets the CORS headers that let scripts of the configured origins use the API.
 func (a *API) crossOrigin(w http.ResponseWriter, r *http.Request) {
 	origin := r.Header.Get("Origin")
 	if !a.trusts(origin) {

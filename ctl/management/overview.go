@@ -13,7 +13,8 @@ import (
 	"warren/metadata/state"
 )
 
-// overview has message_stats, queue_totals and object_totals always: some clients stop without them.
+// overview is the response of GET /api/overview. It always includes message_stats, queue_totals and object_totals, because some clients
+// fail without them.
 type overview struct {
 	ManagementVersion string           `json:"management_version"`
 	RatesMode         string           `json:"rates_mode"`
@@ -38,12 +39,13 @@ type overview struct {
 	Contexts          []webContext     `json:"contexts"`
 	Version           string           `json:"warren_version"`
 	Alarms            []info.Alarm     `json:"warren_alarms"`
-	Refusing          []string         `json:"warren_refusing_vhosts,omitempty"` // whose clients cannot be passed through to the old cluster
-	LastBackup        int64            `json:"warren_last_backup"`               // in Unix seconds; 0: never
-	StandbyAge        float64          `json:"warren_standby_age,omitempty"`     // in seconds
-	Doubt             string           `json:"warren_doubt"`                     // what this node does not know; see admin.Knowledge
-	UnknownQueues     int              `json:"warren_unknown_queues"`            // whose masters did not answer: the totals lack them
-	Unconsumed        int              `json:"warren_unconsumed_queues"`         // that hold ready messages and have no consumer
+	// vhosts being adopted whose clients cannot be passed through to the old RabbitMQ cluster
+	Refusing      []string `json:"warren_refusing_vhosts,omitempty"`
+	LastBackup    int64    `json:"warren_last_backup"`           // in Unix seconds; 0: never
+	StandbyAge    float64  `json:"warren_standby_age,omitempty"` // in seconds
+	Doubt         string   `json:"warren_doubt"`                 // a warning if this node's view of the cluster is incomplete; see admin.Knowledge
+	UnknownQueues int      `json:"warren_unknown_queues"`        // queues missing from the totals, because their masters did not answer
+	Unconsumed    int      `json:"warren_unconsumed_queues"`     // queues with ready messages but no consumer
 }
 
 type queueTotals struct {
@@ -108,7 +110,7 @@ func (r *request) overview() (any, error) {
 	for _, n := range askRunning(r.Context(), r.api, cluster.Nodes, activityOf) {
 		o.LastBackup = max(o.LastBackup, n.LastBackup)
 		if age := admin.OldestStandby(n.Standbys).Seconds(); age > 0 && (o.StandbyAge == 0 || age < o.StandbyAge) {
-			o.StandbyAge = age // the other nodes have missed a report
+			o.StandbyAge = age // the lowest age counts: a higher one means that a node has missed the standby's report
 		}
 		(*info.Messages)(&o.ChurnRates).Add(n.Churn)
 		for _, t := range n.Traffic {
@@ -127,7 +129,7 @@ func (r *request) overview() (any, error) {
 	return r.sampled(o, subject{kind: admin.SeriesVHost, names: vhosts}, subject{kind: admin.SeriesNode, names: nodes})
 }
 
-// wholeStatistics widens columns that name a part of message_stats: RabbitMQ's overview has all of it then.
+// wholeStatistics replaces columns that name a part of message_stats with all of message_stats, as RabbitMQ's overview does.
 func wholeStatistics(columns [][]string) {
 	for i, path := range columns {
 		if path[0] == "message_stats" {
@@ -136,7 +138,7 @@ func wholeStatistics(columns [][]string) {
 	}
 }
 
-// count fills in the totals of what the user may see.
+// count fills in the totals of the objects that the user may see.
 func (r *request) count(ctx context.Context, o *overview) error {
 	if err := r.readMonitored(); err != nil {
 		return err
@@ -163,7 +165,7 @@ func (r *request) count(ctx context.Context, o *overview) error {
 	}))
 }
 
-// countQueues asks the queues' masters only if the answer shows something that they know.
+// countQueues adds the queues to the totals. It asks their masters only if a requested column needs their statistics.
 func (r *request) countQueues(ctx context.Context, o *overview) error {
 	columns := splitColumns(r.URL.Query().Get("columns"))
 	if len(columns) > 0 && !slices.ContainsFunc(columns, sumsQueues) {
@@ -185,23 +187,23 @@ func (r *request) countQueues(ctx context.Context, o *overview) error {
 	})
 }
 
-// needsNoConsumer says whether a queue is meant to hold messages without a consumer: a stream keeps what was read, a table
-// its rows, a session what comes while its device is away, a retry queue what is not due yet, and others dead letters.
+// needsNoConsumer reports whether it is normal for a queue to hold messages without a consumer. That is so for streams, Warren's internal
+// holding queues, the queues of MQTT sessions, retry queues and dead-letter queues.
 func needsNoConsumer(q info.Queue) bool {
 	_, ofSession := mqtt.ClientOf(q.Name)
 	switch {
 	case q.Type == "stream" || state.IsHoldingQueue(q.Name) || ofSession:
 		return true
-	case q.Work != nil: // as rabbitmqctl why judges it
+	case q.Work != nil: // the same judgement as in "rabbitmqctl why"
 		return q.Work.Delays() || q.Work.Parks()
 	}
 	return delays(q)
 }
 
-// delays says whether a queue passes its messages on when they expire, by its own time to live or by theirs.
+// delays reports whether a queue dead-letters its messages when they expire, by the queue's time to live or by their own.
 func delays(q info.Queue) bool {
 	var byPolicy map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(q.EffectivePolicy), &byPolicy) // it is empty without a policy
+	_ = json.Unmarshal([]byte(q.EffectivePolicy), &byPolicy) // empty without a policy
 	has := func(key string) bool {
 		return byPolicy[key] != nil || slices.ContainsFunc(q.Arguments, func(a info.Argument) bool { return a.Name == "x-"+key })
 	}
@@ -216,7 +218,7 @@ func sumsQueues(path []string) bool {
 	return path[0] == "queue_totals" || path[0] == "warren_unconsumed_queues" || path[0] == "warren_unknown_queues"
 }
 
-// partial passes over the error that ends a list of which some rows are missing: the API answers with what there is.
+// partial ignores the timeout that ends a list if some nodes did not answer, so that the API responds with the rows that it has.
 func partial(err error) error {
 	if admin.CodeOf(err) == admin.CodeTimeout {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// Limits of what one request looks at.
+// Defaults and limits of a peek request.
 const (
 	usualPeeked  = 10
 	mostPeeked   = 500
@@ -83,7 +83,8 @@ func (r *request) peek() (any, error) {
 	return list[peekedMessage]{all: out}, err
 }
 
-// mayStillPeek is asked after the read, which may have waited for a new master and found what was published meanwhile.
+// mayStillPeek checks the user's rights again after the read. The read may have waited for a new master, and returned messages that were
+// published after the rights were revoked.
 func (r *request) mayStillPeek() error {
 	if err := r.reauthorise(); err != nil {
 		return err
@@ -91,7 +92,7 @@ func (r *request) mayStillPeek() error {
 	return r.may(rights.Read, r.path["name"])
 }
 
-// mayPeek refuses whom basic.get would refuse.
+// mayPeek applies the checks of basic.get: the user needs read permission, and the queue must not be exclusive.
 func (r *request) mayPeek() error {
 	if err := r.may(rights.Read, r.path["name"]); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// policyKind are the requests about policies or operator policies.
+// policyKind holds the admin requests for either policies or operator policies. Its methods are the HTTP handlers that both kinds share.
 type policyKind struct {
 	operator bool
 	all      admin.List[admin.Named, info.Policy]
@@ -78,7 +78,7 @@ func (k policyKind) remove(r *request) (any, error) {
 	return done, k.clear.Do(r.Context(), r.node(), admin.Named{VHost: r.path["vhost"], Name: r.path["name"]})
 }
 
-// mayChangePolicies keeps to management.restrictions.operator_policy_changes.disabled.
+// mayChangePolicies refuses changes of operator policies if management.restrictions.operator_policy_changes.disabled is set.
 func (r *request) mayChangePolicies(k policyKind) error {
 	if k.operator && r.api.cfg.OperatorPoliciesFixed {
 		return &fault{status: http.StatusMethodNotAllowed, kind: "method_not_allowed",
@@ -87,7 +87,8 @@ func (r *request) mayChangePolicies(k policyKind) error {
 	return nil
 }
 
-// vhosts are the names of the path's virtual host, or else of all that the user sees, sorted.
+// vhosts returns the path's virtual host, or else the sorted names of all that the user may see. In that case readPermissions must have
+// run.
 func (r *request) vhosts() []string {
 	if name, one := r.path["vhost"]; one {
 		return []string{name}

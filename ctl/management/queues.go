@@ -14,7 +14,7 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// queue is a queue. What RabbitMQ tells of its own storage and runtime is 0, where clients read it.
+// queue is a queue as the API returns it. Fields that describe RabbitMQ's storage and runtime are present as zeros if clients read them.
 type queue struct {
 	info.Queue
 	Type                      string    `json:"type"`
@@ -24,7 +24,7 @@ type queue struct {
 	Mirrors                   []string  `json:"slave_nodes,omitzero"`
 	InSync                    []string  `json:"synchronised_slave_nodes,omitzero"`
 	Recoverable               []string  `json:"recoverable_slaves"`
-	Leader                    string    `json:"leader,omitzero"` // like the next two, of queues that were declared as quorum queues
+	Leader                    string    `json:"leader,omitzero"` // Leader, Members and Online are set only for quorum queues and streams
 	Members                   []string  `json:"members,omitzero"`
 	Online                    []string  `json:"online,omitzero"`
 	ExclusiveConsumerTag      *string   `json:"exclusive_consumer_tag"`
@@ -37,19 +37,21 @@ type queue struct {
 	*counts
 	FiguresKnown    bool `json:"warren_figures_known"`
 	NeedsNoConsumer bool `json:"warren_needs_no_consumer,omitempty"`
-	// Findings are in a list only if its columns name them. They are null if they are unknown.
+	// Findings are the queue's problems according to "warren doctor". A list includes them only if ?columns= names them. They are nil if
+	// unknown.
 	Findings []admin.QueueFinding `json:"warren_findings,omitzero"`
 
 	IdleSince    *string        `json:"idle_since,omitempty"`
 	Owner        any            `json:"owner_pid_details,omitempty"`
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
-	// Of one queue only.
+	// The fields below are set only in the response about a single queue.
 	ConsumerDetails []consumer `json:"consumer_details,omitzero"`
 	Incoming        any        `json:"incoming,omitempty"`
 	Deliveries      any        `json:"deliveries,omitempty"`
 }
 
-// counts are absent while a queue's master does not answer, as in RabbitMQ. They hide those of info.Queue.
+// counts holds a queue's message counts, which shadow those of the embedded info.Queue. As in RabbitMQ, they are absent while the queue's
+// master does not answer.
 type counts struct {
 	Total               uint64  `json:"messages"`
 	Ready               uint64  `json:"messages_ready"`
@@ -128,7 +130,7 @@ func (q *queue) subject() subject {
 	return subject{kind: admin.SeriesQueue, vhost: q.VHost, names: []string{q.Name}}
 }
 
-// orNull is null for no text.
+// orNull returns nil for an empty text, so that it encodes as null.
 func orNull(text string) *string {
 	if text == "" {
 		return nil
@@ -144,7 +146,8 @@ func nodesOf(all []info.PID) []string {
 	return names
 }
 
-// knownOfQueues are the fields that the metadata know: lists that are ordered by them need no figures but those of the answer's rows.
+// knownOfQueues returns the fields that come from the metadata, without asking a queue's master. A list sorted by one of them needs
+// statistics only for the rows that it returns.
 func knownOfQueues() []string {
 	return []string{
 		"name", "vhost", "node", "durable", "auto_delete", "exclusive", "arguments", "policy", "operator_policy", "effective_policy_definition",
@@ -156,12 +159,12 @@ func (r *request) listQueues() (any, error) {
 	if err := r.readPermissions(); err != nil {
 		return nil, err
 	}
-	l := list[*queue]{ // a row has more than a kilobyte, too much to be copied while the list grows and is sorted
+	l := list[*queue]{ // pointers, because a row of more than a kilobyte is too large to copy while the list grows and is sorted
 		name: func(q **queue) string { return (*q).Name }, known: knownOfQueues(),
 		sample: sampleRows(r, func(q **queue) subject { return (*q).subject() }),
 		extend: r.addFindings, extension: "warren_findings",
 	}
-	if r.brief { // only a master knows that its queue is syncing, which is not worth asking them all
+	if r.brief { // only a master knows the state "syncing", which is not worth asking every master for
 		l.known = append(l.known, "state")
 	}
 	query := r.URL.Query()
@@ -183,7 +186,7 @@ func (r *request) listQueues() (any, error) {
 	return l, err
 }
 
-// queuePage is a page of queues in the order of their names. It is chosen among the names, so that only its own rows are described.
+// queuePage is a page of queues sorted by name. It paginates the names first, so that only the queues on the page are described.
 type queuePage struct {
 	r    *request
 	rows list[*queue]
@@ -208,7 +211,7 @@ func (p queuePage) answer(ctx context.Context, q url.Values) (any, error) {
 	}
 	rows := make([]*queue, len(chosen))
 	for i, n := range chosen {
-		rows[i] = new(describeQueue(info.Queue{VHost: n.VHost, Name: n.Name})) // stands if the queue is deleted meanwhile
+		rows[i] = new(describeQueue(info.Queue{VHost: n.VHost, Name: n.Name})) // remains if the queue has been deleted meanwhile
 	}
 	if err := p.r.measure(rows); err != nil {
 		return nil, err
@@ -217,7 +220,8 @@ func (p queuePage) answer(ctx context.Context, q url.Values) (any, error) {
 	return *out, err
 }
 
-// eachQueue lists the queues of virtual hosts: by name, or with figures as their masters answer. One whose master does not has none.
+// eachQueue calls row for each queue of the virtual hosts. Without figures, the queues come in the order of their names. With figures, they
+// come with statistics as their masters answer; a queue whose master does not answer has none.
 func (r *request) eachQueue(ctx context.Context, vhosts []string, figures bool, row func(info.Queue) error) error {
 	if len(vhosts) == 0 {
 		return nil
@@ -305,7 +309,7 @@ func (r *request) putQueue() (any, error) {
 	})
 }
 
-// declareAt has the request's queue count as declared at another node, which puts its master there.
+// declareAt makes the request's declaration count as made on another node, so that the queue's master is placed there.
 func (r *request) declareAt(node string) error {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
@@ -318,7 +322,7 @@ func (r *request) declareAt(node string) error {
 	return nil
 }
 
-// needQueue fails if the queue of the path does not exist; AMQP would not say so when it is deleted.
+// needQueue fails with 404 if the path's queue does not exist. AMQP's queue.delete would succeed for a missing queue.
 func (r *request) needQueue() error {
 	_, ok, err := r.findQueue(r.Context())
 	if err == nil && !ok {

@@ -9,12 +9,12 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// details is how fast a figure changes, by the second.
+// details is the rate of change of a figure, per second. RabbitMQ's API has a field X_details for each figure X.
 type details struct {
 	Rate float64 `json:"rate"`
 }
 
-// gcQueues is how much RabbitMQ has yet to forget of what is gone. Nothing has to wait here.
+// gcQueues is RabbitMQ's backlog of statistics about deleted objects that await removal. It is always zero in Warren.
 type gcQueues struct {
 	ConnectionClosed int `json:"connection_closed"`
 	ChannelClosed    int `json:"channel_closed"`
@@ -26,7 +26,8 @@ type gcQueues struct {
 	ChannelConsumer  int `json:"channel_consumer_deleted"`
 }
 
-// unmeasured are figures of Erlang's virtual machine and of RabbitMQ's files. Some clients stop if they are absent.
+// unmeasured holds statistics of Erlang's virtual machine and of RabbitMQ's files. They are zero in Warren, but some clients fail if they
+// are absent.
 type unmeasured struct {
 	GCQueueLength               gcQueues `json:"metrics_gc_queue_length"`
 	GCNum                       int      `json:"gc_num"`
@@ -76,7 +77,7 @@ type unmeasured struct {
 	DiskFreeDetails             details  `json:"disk_free_details"`
 }
 
-// nodeChurn is what came and went on a node.
+// nodeChurn counts the connections, channels and queues that were created and removed on a node.
 type nodeChurn struct {
 	ConnectionCreated        uint64  `json:"connection_created"`
 	ConnectionCreatedDetails details `json:"connection_created_details"`
@@ -107,7 +108,7 @@ func churnOf(m info.Messages) nodeChurn {
 	}
 }
 
-// collected are the figures of Erlang's garbage collection, of what has none.
+// collected holds Erlang's garbage collection statistics, which are zero in Warren.
 type collected struct {
 	MinorGCs        int `json:"minor_gcs"`
 	FullsweepAfter  int `json:"fullsweep_after"`
@@ -116,14 +117,14 @@ type collected struct {
 	MaxHeapSize     int `json:"max_heap_size"`
 }
 
-// process are the figures of an Erlang process, of what is none.
+// process holds the statistics that RabbitMQ reports for an object's Erlang process, which are zero in Warren.
 type process struct {
 	GarbageCollection collected `json:"garbage_collection"`
 	Reductions        int       `json:"reductions"`
 	ReductionsDetails details   `json:"reductions_details"`
 }
 
-// changes are how fast the messages of a queue or of several change in number.
+// changes holds the rates at which the length of a queue, or the total of several, changes.
 type changes struct {
 	MessagesDetails               details `json:"messages_details"`
 	MessagesReadyDetails          details `json:"messages_ready_details"`
@@ -146,7 +147,7 @@ func statsOf(m info.Messages) *info.Messages {
 	return new(m)
 }
 
-// idleSince is when something was done last, nil if something is being done.
+// idleSince returns the time of an object's last activity, or nil if it is active or the time is unknown.
 func idleSince(m info.Messages) *string {
 	if m.Since == 0 || len(m.Rates) > 0 {
 		return nil
@@ -155,7 +156,7 @@ func idleSince(m info.Messages) *string {
 	return &text
 }
 
-// activities asks all nodes that run what they have counted, at once. One that does not answer is not in the result.
+// activities fetches the counters of all running nodes in parallel. A node that does not answer is not in the result.
 func (r *request) activities(ctx context.Context) (map[string]admin.NodeActivity, error) {
 	cluster, err := admin.ClusterStatus.Ask(ctx, r.node(), admin.None{})
 	if err != nil {
@@ -164,10 +165,10 @@ func (r *request) activities(ctx context.Context) (map[string]admin.NodeActivity
 	return askRunning(ctx, r.api, cluster.Nodes, activityOf), nil
 }
 
-// peerTimeout is how long one node may keep the others' answers waiting.
+// peerTimeout is how long askRunning waits for a node.
 const peerTimeout = 3 * time.Second
 
-// askRunning asks all nodes that run, at once. One that does not answer is not in the result.
+// askRunning calls ask for all running nodes in parallel, and returns the results by node name. A node that does not answer is left out.
 func askRunning[T any](ctx context.Context, a *API, nodes []info.Node, ask func(context.Context, admin.Node) (T, error)) map[string]T {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -193,12 +194,13 @@ func askRunning[T any](ctx context.Context, a *API, nodes []info.Node, ask func(
 	return all
 }
 
-// activityOf is asked of nodes by askRunning.
+// activityOf fetches one node's counters, for use with askRunning.
 func activityOf(ctx context.Context, n admin.Node) (admin.NodeActivity, error) {
 	return admin.Activity.Ask(ctx, n, admin.None{})
 }
 
-// traffic adds up what the clients of all nodes did: by virtual host, or with each exchange.
+// traffic sums the message statistics of all nodes, by virtual host or, with ofExchanges, by exchange. The key is the virtual host and the
+// exchange's name.
 func (r *request) traffic(ofExchanges bool) (map[[2]string]*info.Messages, error) {
 	nodes, err := r.activities(r.Context())
 	sums := map[[2]string]*info.Messages{}

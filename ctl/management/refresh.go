@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// refreshTimeout is how long a request that only reads waits for the leader.
+	// refreshTimeout is how long a read-only request waits for the metadata leader to confirm the users' rights.
 	refreshTimeout = 500 * time.Millisecond
-	// askLeaderAgain is for how long such requests do not wait after one has waited in vain.
+	// askLeaderAgain is how long read-only requests skip that wait after it has timed out.
 	askLeaderAgain = 3 * time.Second
 )
 
@@ -18,8 +18,8 @@ func (r *request) onlyReads() bool { return r.Method == http.MethodGet || r.Meth
 // needsLeader reports whether the request changes something or reads a secret.
 func (r *request) needsLeader() bool { return !r.onlyReads() || r.right&secret != 0 }
 
-// refreshRights keeps a node that was stalled from going by users and rights that are gone. A request that only reads, and reads
-// no secret, is answered without a leader too, since operators need it most then.
+// refreshRights catches up with the metadata leader, so that a node that was stalled does not honour deleted users or revoked rights. A
+// request that reads only non-secret data proceeds even without a leader, since operators need such data most during an outage.
 func (r *request) refreshRights() error {
 	if r.needsLeader() {
 		return r.api.node.RefreshRights(r.Context())

@@ -15,24 +15,24 @@ import (
 	"warren/dataplane/door"
 )
 
-// request is one request of a user who is logged in.
+// request is the state of one API request. The API's handlers are its methods.
 type request struct {
 	*http.Request
-	brief bool // see shorten
+	brief bool // statistics are omitted; see shorten
 	api   *API
-	path  map[string]string // texts in the places of the endpoint's braces
+	path  map[string]string // values of the path's parameters, such as {vhost}
 	raw   []byte            // body
 	held  *holdings
 	user  info.User
-	// listing counts the clients that the request has collected; see keepRow.
+	// listing reserves memory for the rows that the request has collected; see keepRow.
 	listing *pools.Listing
 	// principal decides what the user may do.
 	principal *rights.Principal
-	// visible are the virtual hosts whose contents lists show; see readPermissions.
+	// visible holds the virtual hosts whose objects the user's lists may show; see readPermissions.
 	visible map[string]bool
-	// home is the node that queues count as declared at; "": this one.
+	// home is the node on which queues count as declared, which places their masters; "" means this node.
 	home string
-	// What the user has to keep while the request waits, or goes on until its client leaves.
+	// right and needs are the tag and the permissions that the user must keep while the request waits or streams.
 	right right
 	needs []door.Question
 }
@@ -48,7 +48,7 @@ func (r *request) logIn(w http.ResponseWriter) error {
 		return unauthorised("This node takes access tokens only (management.disable_basic_auth): send the header Authorization: Bearer TOKEN")
 	}
 	if token, ok := r.bearerToken(); ok {
-		password, given = token, true // it names the user
+		password, given = token, true // the token identifies the user
 	}
 	if !given && r.Header.Get("Authorization") == "" {
 		r.challenge(w)
@@ -83,7 +83,7 @@ func (r *request) bearerToken() (token string, given bool) {
 	return strings.TrimSpace(token), strings.EqualFold(scheme, "Bearer")
 }
 
-// challenge asks for a password. The console has a form of its own, over which the browser must not put another.
+// challenge makes the client ask for a password. The console is exempt, because the browser's dialogue would cover its own login form.
 func (r *request) challenge(w http.ResponseWriter) {
 	if !fromConsole(r.Request) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
@@ -95,7 +95,7 @@ func (r *request) actAs(principal *rights.Principal) {
 	r.Request = r.WithContext(rights.NewContext(r.Context(), principal))
 }
 
-// reauthorise gives a request that has waited, for its body or its turn, the rights that its user has now.
+// reauthorise checks the user's current rights again, after the request has waited for its body or for a resource.
 func (r *request) reauthorise() error {
 	if r.principal == nil { // the route needs no login
 		return nil
@@ -118,10 +118,10 @@ func (r *request) reauthorise() error {
 
 var errLoginFailed error = &fault{status: http.StatusUnauthorized, kind: "not_authorized", reason: "Login failed"}
 
-// errNoCredentials is answered without a body: browsers then ask for a password.
+// errNoCredentials is sent without a body. Browsers then ask for a password.
 var errNoCredentials error = &fault{status: http.StatusUnauthorized}
 
-// has reports whether a user's tags include a right.
+// has reports whether a user's tags include or imply the tag need.
 func has(tags []string, need tag) bool { return need == nobody || rights.Tag(need.String()).In(tags) }
 
 // authorise checks the user's tags, the virtual host of the path, and the user's permissions there.
@@ -147,8 +147,8 @@ func (r *request) authorise(m *method) error {
 	return nil
 }
 
-// manages reports whether the user may see what is in a virtual host, and set what the user's tags allow there. An administrator needs no
-// permissions for that, but does for queues, exchanges, bindings and messages.
+// manages reports whether the user may see a virtual host's objects, and change the settings there that the user's tags allow. An
+// administrator needs no permissions in the virtual host for that, but does for operations on queues, exchanges, bindings and messages.
 func (r *request) manages(vhost string) bool {
 	return r.principal.Has(rights.Administrator) || r.principal.MayEnter(vhost)
 }
@@ -166,10 +166,11 @@ func (r *request) findVHost(name, verb string) error {
 	return notFound()
 }
 
-// readPermissions finds the virtual hosts whose contents lists show the user.
+// readPermissions fills r.visible with the virtual hosts whose objects the user may list.
 func (r *request) readPermissions() error { return r.findVisible(false) }
 
-// readMonitored is readPermissions for what the tag monitoring shows of all virtual hosts: totals, limits and consumers.
+// readMonitored is like readPermissions, but makes all virtual hosts visible to a user with the tag monitoring. It is for totals, limits
+// and consumers.
 func (r *request) readMonitored() error { return r.findVisible(r.principal.Has(rights.Monitoring)) }
 
 func (r *request) findVisible(all bool) error {
@@ -193,7 +194,8 @@ func (r *request) findVisible(all bool) error {
 	return r.Context().Err()
 }
 
-// may checks the user's permission for a queue of the path's virtual host where no AMQP connection does it.
+// may checks the user's permission for a queue in the path's virtual host. It is for handlers that use no AMQP connection, which would
+// check that itself.
 func (r *request) may(permission, queue string) error {
 	vhost := r.path["vhost"]
 	question := door.Question{Kind: door.KindQueue, VHost: vhost, Permission: permission, Name: queue}
@@ -203,7 +205,7 @@ func (r *request) may(permission, queue string) error {
 	return nil
 }
 
-// wholeNumber reads a number between two others. The error continues its name.
+// wholeNumber parses an integer from least to most. The error's text is meant to follow the parameter's name.
 func wholeNumber(text string, least, most int) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < least || n > most {

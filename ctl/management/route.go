@@ -7,17 +7,18 @@ import (
 	"strings"
 )
 
-// right is what a user must have for a request: a tag, and what the flags below add.
+// right is what a user must have for a request: a user tag, combined with the flags below.
 type right uint8
 
 const (
 	// ofVHost also requires permissions in the virtual host of the path.
 	ofVHost right = 1 << 7
-	// secret marks an answer with passwords or their hashes. The node gives it only after the leader has confirmed the user's rights.
+	// secret marks a response that contains passwords or their hashes. The node sends it only after the metadata leader has confirmed the
+	// user's rights.
 	secret right = 1 << 6
 )
 
-// Rights that endpoints have.
+// The rights that endpoints require.
 const (
 	anybody        = right(nobody)
 	user           = right(management)
@@ -33,7 +34,7 @@ func (r right) tag() tag { return tag(r &^ (ofVHost | secret)) }
 
 func (r right) vhost() bool { return r&ofVHost != 0 }
 
-// tag is a user's tag; see has for what each includes.
+// tag is one of RabbitMQ's user tags. The function has decides which tags imply others.
 type tag uint8
 
 const (
@@ -49,7 +50,7 @@ func (t tag) String() string {
 	return [...]string{"none", "management", "policymaker", "monitoring", "administrator"}[t]
 }
 
-// endpoint is a path below /api and what may be done with it. A segment in braces is any text; {vhost} is a virtual host that exists.
+// endpoint is a path below /api with its HTTP methods. A segment in braces is a parameter, and {vhost} must name an existing virtual host.
 type endpoint struct {
 	path    string
 	methods []method
@@ -78,7 +79,7 @@ func remove(r right, about string, run func(*request) (any, error)) method {
 	return method{http.MethodDelete, r, about, run}
 }
 
-// allow is the value of the header that names the methods.
+// allow returns the value of the Allow header.
 func (e *endpoint) allow() string {
 	var verbs []string
 	for _, verb := range []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete} {
@@ -92,7 +93,7 @@ func (e *endpoint) allow() string {
 	return strings.Join(append(verbs, http.MethodOptions), ", ")
 }
 
-// method finds what a verb does; HEAD is GET. nil: nothing.
+// method returns the endpoint's method for a verb, or nil. HEAD counts as GET.
 func (e *endpoint) method(verb string) *method {
 	if verb == http.MethodHead {
 		verb = http.MethodGet
@@ -104,9 +105,10 @@ func (e *endpoint) method(verb string) *method {
 	return &e.methods[i]
 }
 
-// router finds endpoints. http.ServeMux cannot: it decodes %2F and removes empty segments, which name the default exchange.
+// router maps paths to endpoints. http.ServeMux is unsuitable because it decodes %2F and removes empty segments, which name the default
+// exchange.
 type router struct {
-	bySize map[int][]route // by the number of segments, those with the most fixed segments first
+	bySize map[int][]route // routes by their number of segments, those with the most literal segments first
 }
 
 type route struct {
@@ -133,7 +135,7 @@ func newRouter(all []endpoint) *router {
 	return r
 }
 
-// find finds the endpoint of an escaped path below /api/, and the texts in the places of its braces.
+// find returns the endpoint for an escaped path below /api/, and the values of its parameters.
 func (r *router) find(path string) (*endpoint, map[string]string) {
 	segments := strings.Split(path, "/")
 	if n := len(segments); n > 1 && segments[n-1] == "" { // a trailing slash means nothing

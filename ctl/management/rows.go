@@ -15,7 +15,8 @@ import (
 	"warren/metadata/policy"
 )
 
-// Filtering, sorting and paging work on the numbers of rows, so that they are compiled once and not for each type of row.
+// This file filters, sorts and paginates lists. Its functions work on row indexes, so that they are compiled once instead of for each type
+// of row.
 
 // Limits of pages.
 const (
@@ -24,7 +25,7 @@ const (
 	filterTimeout   = time.Second // for a regular expression over a whole list
 )
 
-// page is a part of a list.
+// page is a paginated response, in RabbitMQ's format.
 type page struct {
 	FilteredCount int `json:"filtered_count"`
 	ItemCount     int `json:"item_count"`
@@ -37,7 +38,7 @@ type page struct {
 	Incomplete string `json:"warren_incomplete,omitempty"`
 }
 
-// pageOf returns the page that a request asks for, before its rows are known.
+// pageOf parses ?page= and ?page_size=. total is the number of rows before filtering.
 func pageOf(q url.Values, total int) (*page, error) {
 	number, err := strconv.Atoi(q.Get("page"))
 	size := usualPageSize
@@ -54,7 +55,7 @@ func pageOf(q url.Values, total int) (*page, error) {
 	return &page{Page: number, PageSize: size, TotalCount: total}, nil
 }
 
-// place counts the page's share of the rows that the filter has kept, and returns the number of its first row.
+// place sets the page's counts, given the number of rows that the filter has kept, and returns the index of the page's first row.
 func (p *page) place(kept int) (first int, _ error) {
 	first = min(p.Page-1, kept) * p.PageSize // a huge page number must not overflow
 	if first >= kept && p.Page > 1 {
@@ -65,7 +66,7 @@ func (p *page) place(kept int) (first int, _ error) {
 	return first, nil
 }
 
-// namedRows returns the rows whose name or alias has the request's text in it, or matches its expression; case does not matter.
+// namedRows returns the indexes of the rows whose name or alias contains ?name=, or with ?use_regex=true matches it. Case is ignored.
 func namedRows(ctx context.Context, q url.Values, rows int, names func(row int) (name, alias string)) (kept []int, _ error) {
 	text, expression := q.Get("name"), q.Get("use_regex") == "true"
 	keep := func(s string) (bool, error) { return strings.Contains(strings.ToLower(s), strings.ToLower(text)), nil }
@@ -87,12 +88,12 @@ func namedRows(ctx context.Context, q url.Values, rows int, names func(row int) 
 		name, alias := names(i)
 		ok, err := keep(name)
 		if !ok && err == nil && alias != "" {
-			if expression { // the memory of a match is bounded only for names of that length
+			if expression { // matching needs bounded memory only up to this length
 				alias = alias[:min(len(alias), bounds.ShortName)]
 			}
 			ok, err = keep(alias)
 		}
-		if err != nil { // it would be as slow for every other name
+		if err != nil { // the expression would be too slow for the other names too
 			return nil, badRequest("%v", err)
 		}
 		if ok {
@@ -110,7 +111,7 @@ func reversedRows(rows int) []int {
 	return order
 }
 
-// sortedRows orders rows by a field. Those that are equal in it keep their usual order.
+// sortedRows returns the row indexes ordered by the field at path. Equal rows keep their original order.
 func sortedRows(rows int, row func(int) any, path []string, reverse bool) []int {
 	order, keys := make([]int, rows), make([]rank, rows)
 	for i := range rows {

@@ -14,8 +14,10 @@ import (
 	"warren/ctl/admin/series"
 )
 
-// A request may ask for the course of figures over time: for each class of figures how far back (age) and at what distance (incr), in
-// seconds.
+// This file adds time series to responses, as RabbitMQ's API does. For each class of figures, a request gives CLASS_age, how far back the
+// samples go, and CLASS_incr, their interval, both in seconds. A column is the series of one figure, newest sample first.
+//
+// mostSamples limits the length of one series.
 const mostSamples = 500
 
 // mostSamplesInAll limits objects times samples: a full page with 60 intervals each.
@@ -23,14 +25,14 @@ const mostSamplesInAll = largestPageSize * 60
 
 var sampleClasses = []string{"lengths", "msg_rates", "data_rates", "node_stats"}
 
-// rangeClasses say which range a figure belongs to; message rates are all others.
+// rangeClasses maps figures to their classes; classOf covers the figures that are not listed.
 var rangeClasses = map[string]string{
 	"messages": "lengths", "messages_ready": "lengths", "messages_unacknowledged": "lengths", "recv_oct": "data_rates", "send_oct": "data_rates",
 	admin.UnknownQueues: "lengths", admin.OldestAge: "lengths", admin.Delayed: "lengths",
 	"mem_used": "node_stats", "fd_used": "node_stats", "sockets_used": "node_stats", "proc_used": "node_stats", "disk_free": "node_stats",
 }
 
-// sampleRange is one of the ranges of a request.
+// sampleRange is the age and the interval that a request gives for a class.
 type sampleRange struct{ age, incr time.Duration }
 
 // rangesOf reads the ranges of a request by class.
@@ -51,13 +53,13 @@ func rangesOf(q url.Values) (map[string]sampleRange, error) {
 	return ranges, nil
 }
 
-// subject is what samples are of: the sum of some objects.
+// subject names the objects of one kind whose figures are summed into a series.
 type subject struct {
 	kind, vhost string
 	names       []string
 }
 
-// sampled returns an object whose rates have the samples that the request asks for.
+// sampled returns v with the samples that the request asks for added to its X_details fields.
 func (r *request) sampled(v any, of ...subject) (any, error) {
 	all, err := r.sampleAll([]any{v}, [][]subject{of})
 	if err != nil {
@@ -77,15 +79,15 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 			return nil, badRequest("the answer would have more than %d samples; ask for a smaller page or a shorter age", mostSamplesInAll)
 		}
 	}
-	columns := make([]map[string][]series.Sample, len(all)) // by name, one figure each
+	columns := make([]map[string][]series.Sample, len(all)) // for each object, the series by figure
 	for i := range columns {
 		columns[i] = map[string][]series.Sample{}
 	}
-	spans := map[sampleRange][]string{} // classes
+	spans := map[sampleRange][]string{} // the classes that share each range
 	for class, span := range ranges {
 		spans[span] = append(spans[span], class)
 	}
-	until := map[string]int64{} // by class
+	until := map[string]int64{} // time of the newest sample, by class
 	for span, classes := range spans {
 		newest, err := r.readSeries(span, classes, of, columns)
 		if err != nil {
@@ -102,7 +104,7 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 			columns[i][admin.OldestAge] = slices.DeleteFunc(ages, func(s series.Sample) bool { return s.Figures[0] < 0 })
 		}
 		sumColumns(columns[i])
-		if some := columns[i]["messages"]; some != nil { // Erlang's, which a client wants to see all the same
+		if some := columns[i]["messages"]; some != nil { // an Erlang figure that a client expects: zeros at the same times
 			columns[i]["reductions"] = addColumn(nil, some, 1)
 		}
 		if some := columns[i]["publish"]; some != nil { // not measured: zeros at the same times
@@ -112,14 +114,14 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 			return nil, err
 		}
 		if object, is := out[i].(map[string]any); is {
-			makeRoom(object, columns[i], of[i])
+			addMissingDetails(object, columns[i], of[i])
 		}
 		addSamples(out[i], columns[i], until)
 	}
 	return out, nil
 }
 
-// plain returns what an object is in JSON.
+// plain converts an object to generic JSON values, so that fields can be added to it.
 func plain(object any) (v any, err error) {
 	text, err := json.Marshal(object)
 	if err != nil {
@@ -140,11 +142,13 @@ func classOf(column string) string {
 	return "msg_rates"
 }
 
+// isVital reports whether a column is one of Warren's own node statistics, which responses show under warren_vitals.
 func isVital(column string) bool {
 	return slices.Contains(admin.VitalCounters, column) || slices.Contains(admin.VitalLevels, column)
 }
 
-// readSeries adds some classes of figures to columns, and returns the time that the newest sample has or would have.
+// readSeries fetches the series of some classes for each object in of, and adds them to that object's columns. until is the time of the
+// newest possible sample.
 func (r *request) readSeries(span sampleRange, classes []string, of [][]subject, columns []map[string][]series.Sample) (until int64, _ error) {
 	var questions []admin.SeriesQuery
 	var owners []int
@@ -174,7 +178,7 @@ func (r *request) readSeries(span sampleRange, classes []string, of [][]subject,
 	return until, err
 }
 
-// sinceDeletion leaves out the samples of virtual hosts that have only their names in common with today's.
+// sinceDeletion drops the samples of an earlier, deleted virtual host with the same name.
 func sinceDeletion(samples []series.Sample, q admin.SeriesQuery, deleted map[string]int64) []series.Sample {
 	since := deleted[q.VHost]
 	if q.Kind == admin.SeriesVHost {
@@ -185,18 +189,19 @@ func sinceDeletion(samples []series.Sample, q admin.SeriesQuery, deleted map[str
 	if since == 0 {
 		return samples
 	}
-	margin := 2 * series.Tiers()[0].Step.Milliseconds() // a sample may have been taken a little before its time
+	margin := 2 * series.Tiers()[0].Step.Milliseconds() // a sample may have been taken a little before its timestamp
 	return slices.DeleteFunc(samples, func(s series.Sample) bool { return s.Time <= since+margin })
 }
 
-// ofKind keeps the zeros that one kind of object has in a column from filling the gaps of the kind that counts it.
+// ofKind reports whether a column belongs to a kind of subject: node statistics and churn to nodes, and the rest to other kinds. Otherwise
+// the zeros of the wrong kind would fill the gaps in the real series.
 func ofKind(kind, column string) bool {
 	object, _, _ := strings.Cut(column, "_")
 	churn := object == "connection" || object == "channel" || object == "queue"
 	return (kind == admin.SeriesNode) == (churn || classOf(column) == "node_stats")
 }
 
-// askSeries returns the answers of one node that has the whole cluster's samples, or else those of all nodes that run.
+// askSeries fetches the series of the whole cluster in one request. If that is unsupported, it fetches the series of each running node.
 func (r *request) askSeries(questions []admin.SeriesQuery) (map[string][]admin.FigureSeries, error) {
 	whole, err := admin.ClusterSeries.All(r.Context(), r.node(), questions)
 	if admin.CodeOf(err) != admin.CodeUnsupported {
@@ -211,7 +216,8 @@ func (r *request) askSeries(questions []admin.SeriesQuery) (map[string][]admin.F
 	}), nil
 }
 
-// addColumn adds a figure of other samples to a column. Nodes whose clocks differ have samples at the same times, but for the newest.
+// addColumn adds the figure with the given index in more to column, sample by sample. An index beyond the figures adds zeros. Nodes sample
+// at the same timestamps even if their clocks differ, except for the newest samples.
 func addColumn(column, more []series.Sample, figure int) []series.Sample {
 	if column == nil {
 		column = []series.Sample{}
@@ -230,9 +236,9 @@ func addColumn(column, more []series.Sample, figure int) []series.Sample {
 	return column
 }
 
-// makeRoom adds the details of figures that an object lacks at present and has had before: those of a dead node, or of
-// a queue that is down or whose new master has counted nothing yet.
-func makeRoom(object map[string]any, columns map[string][]series.Sample, of []subject) {
+// addMissingDetails adds empty X_details fields, for addSamples to fill, for figures that have a history but that the object currently lacks. That
+// happens to a dead node, and to a queue that is down or whose new master has counted nothing yet.
+func addMissingDetails(object map[string]any, columns map[string][]series.Sample, of []subject) {
 	if len(of) > 1 || of[0].kind == admin.SeriesVHost { // a total
 		if columns[admin.UnknownQueues] != nil {
 			object[admin.UnknownQueues+"_details"] = map[string]any{}
@@ -244,7 +250,7 @@ func makeRoom(object map[string]any, columns map[string][]series.Sample, of []su
 			return
 		}
 	}
-	makeRoomForVitals(object, columns)
+	addVitalDetails(object, columns)
 	for name, samples := range columns {
 		had := slices.ContainsFunc(samples, func(s series.Sample) bool { return s.Figures[0] != 0 })
 		if !had || !slices.Contains(charted, name) {
@@ -264,8 +270,8 @@ func makeRoom(object map[string]any, columns map[string][]series.Sample, of []su
 	}
 }
 
-// makeRoomForVitals adds the figures of nodes that exist only as samples.
-func makeRoomForVitals(object map[string]any, columns map[string][]series.Sample) {
+// addVitalDetails adds the X_details fields for the node statistics that exist only as samples.
+func addVitalDetails(object map[string]any, columns map[string][]series.Sample) {
 	vitals := map[string]any{}
 	for name := range columns {
 		if isVital(name) {
@@ -277,19 +283,20 @@ func makeRoomForVitals(object map[string]any, columns map[string][]series.Sample
 	}
 }
 
-// charted are the figures that makeRoom is for.
+// charted lists the figures that addMissingDetails adds.
 var charted = []string{
 	"messages", "messages_ready", "messages_unacknowledged", "mem_used", "disk_free", "fd_used",
 	"publish", "publish_in", "publish_out", "deliver_get", "ack", "redeliver", admin.OldestAge, admin.Delayed,
 }
 
-// dropUnknownLengths takes out the times at which a total was zero only as far as it was known.
+// dropUnknownLengths removes the samples in which the total queue length is zero while some queues' lengths were unknown, because that zero
+// may be wrong.
 func dropUnknownLengths(columns map[string][]series.Sample) {
 	unknown, ready, unacknowledged := columns[admin.UnknownQueues], columns["messages_ready"], columns["messages_unacknowledged"]
 	if len(unknown) == 0 || len(unknown) != len(ready) {
 		return
 	}
-	delayed := addColumn(columns[admin.Delayed], unknown, 1) // it gets the same times
+	delayed := addColumn(columns[admin.Delayed], unknown, 1) // adds zeros, so that it has the same timestamps
 	for i, u := range slices.Backward(unknown) {
 		if u.Figures[0] > 0 && ready[i].Figures[0]+unacknowledged[i].Figures[0]+delayed[i].Figures[0] == 0 {
 			delayed = slices.Delete(delayed, i, i+1)
@@ -316,7 +323,7 @@ func sumColumns(columns map[string][]series.Sample) {
 	}
 }
 
-// addSamples adds to each rate, the object X_details for a figure X, the samples of X, their average, and the average rate.
+// addSamples adds the samples, the average and the average rate of each figure X to the field X_details, anywhere in v.
 func addSamples(v any, columns map[string][]series.Sample, until map[string]int64) {
 	object, ok := v.(map[string]any)
 	if !ok {
@@ -352,7 +359,8 @@ func addSamples(v any, columns map[string][]series.Sample, until map[string]int6
 	}
 }
 
-// presentTime is this node's time, kept shortly after that of the cluster's newest sample in case its clock is wrong.
+// presentTime returns the current time in milliseconds, clamped to shortly after the cluster's newest sample in case this node's clock is
+// wrong.
 func presentTime(newest int64) int64 {
 	const longestLag = 10_000
 	now := time.Now().UnixMilli()
@@ -362,7 +370,8 @@ func presentTime(newest int64) int64 {
 	return min(max(now, newest), newest+longestLag)
 }
 
-// presentSample is a figure as it is now, if it is known. Clients count on one sample, also before the first is recorded.
+// presentSample returns a figure's current value as a single sample, or nil if it is unknown. Clients expect at least one sample, even
+// before the first is recorded.
 func presentSample(object map[string]any, figure string, at int64) []series.Sample {
 	number, _ := object[figure].(json.Number)
 	n, err := number.Int64()
@@ -372,7 +381,7 @@ func presentSample(object map[string]any, figure string, at int64) []series.Samp
 	return []series.Sample{{Time: at, Figures: []int64{n}}}
 }
 
-// averageRate is how much a figure grew a second between the last of its samples and the first, which is the newest.
+// averageRate returns a figure's average growth per second over its samples, which are ordered newest first.
 func averageRate(samples []series.Sample) float64 {
 	newest, oldest := samples[0], samples[len(samples)-1]
 	if newest.Time == oldest.Time {
@@ -381,7 +390,7 @@ func averageRate(samples []series.Sample) float64 {
 	return float64(newest.Figures[0]-oldest.Figures[0]) * 1000 / float64(newest.Time-oldest.Time)
 }
 
-// sampleRows samples the rows of a list, if they are no more than a page has.
+// sampleRows returns the sample function of a list. It adds no samples if there are more rows than the largest page has.
 func sampleRows[T any](r *request, of func(*T) subject) func([]T) ([]any, error) {
 	return func(rows []T) ([]any, error) {
 		if ranges, err := rangesOf(r.URL.Query()); err != nil || len(ranges) == 0 || len(rows) > largestPageSize {

@@ -7,7 +7,8 @@ import (
 	"warren/dataplane/door"
 )
 
-// checkSeal refuses changes while the cluster is sealed: the other site would not get them.
+// checkSeal refuses requests that change something while the cluster is sealed. A cluster is sealed during and after a switch to its
+// standby site, which would not receive the changes.
 func (a *API) checkSeal(e *endpoint, m *method) error {
 	reads := m.verb == http.MethodGet || m.right == anybody || strings.HasPrefix(e.path, "what-if/") || strings.HasSuffix(e.path, "/peek")
 	if reads || a.cfg.Sealed == nil || !a.cfg.Sealed() {

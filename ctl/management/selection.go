@@ -16,18 +16,20 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// The routes below queues/{vhost}/{name}/messages. The node checks the user's permissions at each step.
+// This file handles the paths below queues/{vhost}/{name}/messages, which count, list, move and delete the messages that match a selection.
+// Moves and deletions run on the node as tasks. The node checks the user's permissions at each step.
 
 const (
-	// longestSearch is after how long a search answers with what it has, and with where to go on.
+	// longestSearch is the time after which a search responds with its results so far, and with the position at which to continue.
 	longestSearch = 10 * time.Second
-	// cancelTimeout is how long the answer to a cancellation waits for the messages that are under way.
+	// cancelTimeout is how long a cancellation waits for the task's messages in flight.
 	cancelTimeout = 2 * time.Second
 )
 
 var errEnough = errors.New("the answer is full")
 
-// selecting reads a request with a selection. It refuses unknown keys: a misspelt condition would select too much.
+// selecting parses a body that has a selection in "select", and may have the given keys. It refuses unknown keys, because a misspelt
+// condition would select too much.
 func (r *request) selecting(keys ...string) (b body, s selection.Selection, err error) {
 	if b, err = r.body(); err != nil {
 		return nil, s, err
@@ -67,7 +69,7 @@ func setCondition(s *selection.Selection, name string, raw json.RawMessage) erro
 	return s.SetAll(name, texts)
 }
 
-// messageFault answers a node's refusal as that of a channel is answered.
+// messageFault converts a node's refusal into the response that the same refusal on an AMQP channel would give.
 func messageFault(err error) error {
 	switch admin.CodeOf(err) {
 	case admin.CodeDenied:
@@ -78,8 +80,8 @@ func messageFault(err error) error {
 	return err
 }
 
-// searched says how far a search has come. After, if it is there, is the condition with which it goes on. Before is the
-// condition that keeps a later request to the messages that the queue had.
+// searched reports the progress of a search. If After is set, the search is unfinished, and the client passes it as a condition to
+// continue. Before is a condition that limits a later request to the messages that the queue had during this one.
 type searched struct {
 	Examined   int    `json:"examined"`
 	After      uint64 `json:"after,omitempty"`
@@ -174,6 +176,7 @@ func (r *request) listSelected() (any, error) {
 	}{all, progress}, err
 }
 
+// order parses the body of a move or a deletion, which may have the given additional keys.
 func (r *request) order(keys ...string) (b body, o selection.Order, err error) {
 	o.VHost, o.Queue = r.path["vhost"], r.path["name"]
 	if b, o.Select, err = r.selecting(append(keys, "rate", "dry_run")...); err != nil {

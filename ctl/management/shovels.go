@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// ofAllNodes asks every node that runs, in their order. What is defined for a node that does not answer is listed as
-// unknown, unless another node has it by now. identify returns the node of a shovel or link, and what names it.
+// ofAllNodes lists the shovels or federation links of all running nodes, with the request ask. It adds those that defined expects on a node
+// that did not answer, in an unknown state, unless another node has reported them. identify returns an item's node and its unique key.
 func ofAllNodes[T any](r *request, ask, defined admin.List[admin.None, T], identify func(T) (string, [2]string)) (all []T, err error) {
 	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
 	if err != nil {
@@ -102,7 +102,7 @@ func (r *request) listLinks() (any, error) {
 	return list[federationLink]{all: out}, err
 }
 
-// federationLink is a link with the channel on which it publishes here. Monitoring agents take its figures from that.
+// federationLink is a federation link with its local channel, from which monitoring agents read the link's statistics.
 type federationLink struct {
 	info.FederationLink
 	LocalConnection string   `json:"local_connection,omitempty"`
@@ -133,9 +133,10 @@ func (r *request) restartLink() (any, error) {
 	return nil, notFound()
 }
 
-// refusedVHosts says for which virtual hosts this node refuses clients because it cannot reach the old cluster.
+// refusedVHosts returns the virtual hosts that are being adopted from RabbitMQ and whose clients this node refuses, because it cannot reach
+// that old cluster.
 func (r *request) refusedVHosts() (all []string) {
-	seen, _ := admin.AdoptionsSeen.All(r.Context(), r.node(), admin.None{}) // a node that cannot answer says so elsewhere
+	seen, _ := admin.AdoptionsSeen.All(r.Context(), r.node(), admin.None{}) // other requests report a node that cannot answer
 	for _, a := range seen {
 		if a.Refusing {
 			all = append(all, a.Adoption.VHost)

@@ -14,10 +14,10 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// callbackPath is where providers send browsers back to. It is RabbitMQ's, so that a client that was registered for it stays as it is.
+// callbackPath is the OAuth redirect path of the console. It is the same as RabbitMQ's, so that existing client registrations keep working.
 const callbackPath = "js/oidc-oauth/login-callback.html"
 
-// signOnPath is what the paths of the steps of a sign-on begin with.
+// signOnPath is the common prefix of the endpoints for the steps of a single sign-on.
 const signOnPath = "auth/sign-on/"
 
 func signOnEndpoints() []endpoint {
@@ -29,7 +29,8 @@ func signOnEndpoints() []endpoint {
 	}
 }
 
-// authSettings also says whether the request has come with a token. The page sends none, so a proxy has added it.
+// authSettings returns the console's login options. It also reports whether the request carried a token: the console sends none here, so a
+// proxy must have added it.
 func (r *request) authSettings() (any, error) {
 	settings := signOnSettings(r.api.cfg)
 	if _, given := r.bearerToken(); given {
@@ -38,7 +39,7 @@ func (r *request) authSettings() (any, error) {
 	return settings, nil
 }
 
-// signOnSettings has RabbitMQ's fields, except the client's secret.
+// signOnSettings returns the OAuth settings with RabbitMQ's field names, without the client secret.
 func signOnSettings(cfg Config) map[string]any {
 	if len(cfg.Providers) == 0 {
 		return map[string]any{"oauth_enabled": false}
@@ -86,7 +87,7 @@ type signOnStep struct {
 	oauthlogin.Tokens
 }
 
-// signOnStep reads the step and finds its provider. It then waits for a turn to ask that provider.
+// signOnStep parses the body of a step and finds its provider. It then waits for a slot among the concurrent requests to that provider.
 func (r *request) signOnStep() (*oauthlogin.Provider, signOnStep, error) {
 	var step signOnStep
 	if err := json.Unmarshal(r.raw, &step); err != nil {
@@ -160,7 +161,8 @@ func providerFault(err error) error {
 const arrivalPage = `<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><title>Warren</title>
 <meta name="access-token" content="%s"><script type="module" src="lib/arrive.js"></script></head><body></body></html>`
 
-// serveArrival takes the form with which a provider sends a signed-in user to /login, and reports whether the request is that.
+// serveArrival handles a sign-on that begins at the provider, which posts a form with the access token to /login. It reports whether the
+// request was such a form.
 func (a *API) serveArrival(w http.ResponseWriter, r *http.Request, path string) bool {
 	expected := slices.ContainsFunc(a.cfg.Providers, func(p *oauthlogin.Provider) bool { return p.Config().BeginsAtProvider() })
 	if path != "/login" || r.Method != http.MethodPost || !expected {

@@ -13,22 +13,23 @@ import (
 	"warren/metadata/state"
 )
 
-// Limits of following the firehose. The oldest messages are dropped for a client that does not keep up.
+// Limits of GET /api/trace, which streams RabbitMQ's firehose (copies of all publishes and deliveries). If a client does not keep up, the
+// oldest messages are dropped.
 const (
-	traceDuration = 10 * time.Minute // after which the client has to ask again, and so to show its rights again
+	traceDuration = 10 * time.Minute // then the client must reconnect, which checks its rights again
 	traceBacklog  = 1000
 	traceBytes    = 16 << 20
 	tracePrefetch = 16
 	tracePayload  = 1024 // bytes of a body that are sent
 )
 
-// endless is a result that goes on until the client leaves.
+// endless is a handler's result that streams until the client disconnects.
 type endless interface {
 	serve(a *API, w http.ResponseWriter, r *http.Request)
 }
 
-// traceStream sends the traced messages of a virtual host as server-sent events. It reads them through a channel of the user's own,
-// so it needs the permissions that a client needs for that.
+// traceStream sends the traced messages of a virtual host as server-sent events. It consumes them over an AMQP channel as the user, who
+// therefore needs the same permissions as a client would.
 type traceStream struct{ request *request }
 
 // tracedMessage is a publish or a delivery. Its properties' headers are those of the firehose.
@@ -105,12 +106,12 @@ func (t traceStream) send(ctx context.Context, s *eventStream, ch *amqpclient.Ch
 			return
 		}
 		for _, d := range deliveries {
-			m, _ := describeMessage(d, "auto", tracePayload) // the node has written these properties itself
+			m, _ := describeMessage(d, "auto", tracePayload) // cannot fail: the node has encoded these properties itself
 			if text, err := json.Marshal(tracedMessage{time.Now().UnixMilli(), m}); err == nil {
 				s.write("data: %s\n\n", text)
 			}
 			window.Release(d.Size())
-			_ = ch.Ack(d.Tag, false) // Err tells
+			_ = ch.Ack(d.Tag, false) // ch.Err reports a failure below
 		}
 		if cancelled || ch.Err() != nil {
 			return

@@ -5,7 +5,8 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// What-if: what the cluster would decide, without a change.
+// tryStop handles GET what-if/stop/{node}. It predicts what would happen to the cluster and its queues if the node stopped for the given
+// reason, and changes nothing.
 
 func (r *request) tryStop() (any, error) {
 	var plan admin.Plan
@@ -25,6 +26,7 @@ func (r *request) tryStop() (any, error) {
 	return admin.Forecast.Ask(r.Context(), r.node(), plan)
 }
 
+// try predicts what setting the policy in the request's body would do, without setting it.
 func (k policyKind) try(r *request) (any, error) {
 	p, err := r.policyOfBody()
 	if err != nil {
@@ -33,7 +35,7 @@ func (k policyKind) try(r *request) (any, error) {
 	return admin.TryPolicy.Ask(r.Context(), r.node(), admin.PolicyTrial{Policy: p, Operator: k.operator})
 }
 
-// policyOfBody reads the policy of a PUT.
+// policyOfBody parses the policy in the request's body.
 func (r *request) policyOfBody() (info.Policy, error) {
 	b, err := r.body()
 	if err == nil {

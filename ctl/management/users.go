@@ -46,7 +46,7 @@ func (r *request) getUser() (any, error) {
 	return u, err
 }
 
-// errProtected begins with RabbitMQ's text.
+// errProtected refuses a change of a user with the tag "protected". Its text begins with RabbitMQ's message.
 var errProtected error = badRequest("Protected users cannot be modified via the HTTP API; use rabbitmqctl, which can also remove the tag protected")
 
 func isProtected(u info.User) bool { return slices.Contains(u.Tags, rights.Protected) }
@@ -109,12 +109,12 @@ func (r *request) deleteUsers() (any, error) {
 	}
 	protected := slices.DeleteFunc(all, func(u info.User) bool { return !isProtected(u) })
 	for _, name := range names {
-		if slices.ContainsFunc(protected, func(u info.User) bool { return u.Name == name }) { // as in RabbitMQ, the others are deleted
+		if slices.ContainsFunc(protected, func(u info.User) bool { return u.Name == name }) { // skip only this user, as RabbitMQ does
 			r.api.log.Warn("a bulk deletion has left out a user with the tag protected; delete the user with rabbitmqctl", "user", name)
 			continue
 		}
 		err := admin.DeleteUser.Do(r.Context(), r.node(), admin.Named{Name: name})
-		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchUser { // such a user is as it was asked for
+		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchUser { // a missing user counts as deleted
 			return nil, err
 		}
 	}
@@ -189,7 +189,8 @@ func (r *request) deletePermission() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Scripts take 404 for the success of an earlier attempt, so it waits for all nodes, too.
+	// Clear even permissions that are already gone. Scripts read a 404 as the success of an earlier attempt, so it must also wait until all
+	// nodes have the change.
 	err = admin.ClearPermissions.Do(r.Context(), r.node(), info.Permission{User: r.path["user"], VHost: r.path["vhost"]})
 	if !ok && (err == nil || admin.CodeOf(err) == admin.CodeNoSuchUser) {
 		return nil, notFound()
@@ -197,7 +198,7 @@ func (r *request) deletePermission() (any, error) {
 	return done, err
 }
 
-// topicPermissions returns those of the path's user in the path's virtual host, one for each exchange.
+// topicPermissions returns the topic permissions of the path's user in the path's virtual host, one for each exchange.
 func (r *request) topicPermissions() ([]info.TopicPermission, error) {
 	all, err := admin.ListTopicPermissions.All(r.Context(), r.node(), admin.AccessQuery{VHost: r.path["vhost"], ByHost: true})
 	return slices.DeleteFunc(all, func(p info.TopicPermission) bool { return p.User != r.path["user"] }), err
@@ -220,7 +221,7 @@ func (r *request) putTopicPermission() (any, error) {
 	if err == nil {
 		exchange, err = b.text("exchange")
 	}
-	if err == nil && !b.has("exchange") { // it would stand for the default exchange, and leave the one that was meant open
+	if err == nil && !b.has("exchange") { // null would mean the default exchange, and leave the intended one unrestricted
 		err = badRequest("exchange must be a string, not null")
 	}
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// vhost is a virtual host.
+// vhost is a virtual host as the API returns it.
 type vhost struct {
 	info.VHost
 	Metadata     vhostMetadata     `json:"metadata"`
@@ -19,7 +19,7 @@ type vhost struct {
 	MessageBytes uint64         `json:"message_bytes"`
 	// UnknownQueues is how many queues the totals lack, since their masters did not answer.
 	UnknownQueues int `json:"warren_unknown_queues"`
-	// Of the connections that are open.
+	// Traffic of the connections that are currently open.
 	Received        uint64  `json:"recv_oct"`
 	ReceivedDetails details `json:"recv_oct_details"`
 	Sent            uint64  `json:"send_oct"`
@@ -48,7 +48,7 @@ func describeVHost(v info.VHost) vhost {
 	return out
 }
 
-// totals adds up the messages of virtual hosts.
+// totals fills in the message counts and the traffic of virtual hosts.
 func (r *request) totals(all []vhost) error {
 	traffic, err := r.traffic(false)
 	if err != nil {
@@ -125,7 +125,7 @@ func (r *request) getVHost() (any, error) {
 	return r.sampled(&all[0], subject{kind: admin.SeriesVHost, names: []string{v.Name}})
 }
 
-// putVHost creates a virtual host, in which its creator may do everything, or changes what the request names.
+// putVHost creates a virtual host and gives its creator full permissions there. For an existing one, it changes the fields in the request.
 func (r *request) putVHost() (any, error) {
 	b, err := r.body()
 	if err != nil {
@@ -165,7 +165,7 @@ func (r *request) deleteVHost() (any, error) {
 	switch admin.CodeOf(err) {
 	case admin.CodeNoSuchVHost:
 		return nil, notFound()
-	case admin.CodeRefused: // it is protected
+	case admin.CodeRefused: // the vhost is protected from deletion
 		f := faultOf(err)
 		f.status = http.StatusPreconditionFailed
 		return nil, f
@@ -173,7 +173,7 @@ func (r *request) deleteVHost() (any, error) {
 	return done, err
 }
 
-// startVHost is there for scripts: a virtual host always runs.
+// startVHost does nothing, because a virtual host always runs. It exists for scripts written for RabbitMQ.
 func (r *request) startVHost() (any, error) { return done, nil }
 
 func (r *request) listVHostPermissions() (any, error) {
@@ -186,7 +186,7 @@ func (r *request) listVHostTopicPermissions() (any, error) {
 	return list[info.TopicPermission]{all: all}, err
 }
 
-// limits is an entry of the lists of limits.
+// limits is one row in the list of the limits of virtual hosts or of users.
 type limits struct {
 	VHost string    `json:"vhost,omitempty"`
 	User  string    `json:"user,omitempty"`
@@ -247,7 +247,7 @@ func mergeLimit(text, name string, value int64) (string, error) {
 	return b.with(map[string]any{name: value})
 }
 
-// limitValue is the value of the request, as it is: the node says what is wrong with it.
+// limitValue returns the limit in the request's body. It passes an invalid value on unchanged, so that the node reports the error.
 func (r *request) limitValue() (any, error) {
 	b, err := r.body()
 	if err == nil {
@@ -256,7 +256,7 @@ func (r *request) limitValue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n, err := b.number("value"); err == nil && b.has("value") { // null is not 0, which would allow nothing
+	if n, err := b.number("value"); err == nil && b.has("value") { // null must not become 0, which would allow nothing
 		return n, nil
 	}
 	return b["value"], nil
@@ -284,7 +284,7 @@ func (r *request) deleteVHostLimit() (any, error) {
 	return done, admin.SetVHostLimits.Do(r.Context(), r.node(), admin.Limits{Owner: r.path["vhost"], Definition: definition})
 }
 
-// protect protects a virtual host or queue from deletion, or with DELETE no longer.
+// protect turns the deletion protection of a virtual host or queue on (POST) or off (DELETE).
 func (r *request) protect() (any, error) {
 	return done, admin.Protect.Do(r.Context(), r.node(), admin.Protection{VHost: r.path["vhost"], Queue: r.path["name"], On: r.Method == http.MethodPost})
 }

@@ -15,10 +15,11 @@ import (
 	"warren/dataplane/door"
 )
 
-// watchInterval is how often the rights behind an endless answer are looked at while nothing is sent.
+// watchInterval is how often the user's rights are checked during a streaming response.
 const watchInterval = time.Second
 
-// watched is an endless answer that operators list and close like a connection, and that ends with its user's rights.
+// watched wraps a streaming (endless) response. It lists the stream among the node's connections, where operators can close it, and ends it
+// when the user loses the required rights.
 type watched struct {
 	request *request
 	stream  endless
@@ -50,7 +51,7 @@ func (e watched) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	e.stream.serve(a, w, r.WithContext(ctx))
 }
 
-// stillAllowed checks the login, the tag and the permissions of an endless request anew.
+// stillAllowed checks the login, the tag and the permissions of a streaming request again.
 func (r *request) stillAllowed() error {
 	now, err := r.principal.Now()
 	if err != nil {
@@ -87,8 +88,8 @@ func (e watched) describe(r *http.Request) info.Connection {
 // liveDetail marks the connection of a request to /api/live, with which a page of the console keeps itself up to date.
 const liveDetail = "live"
 
-// hidesLive reports whether the request has asked to leave a connection out. The node sets both the protocol and the
-// detail, so no client can hide itself.
+// hidesLive reports whether c is a stream of /api/live that the request has asked to omit. The node sets both the protocol and the detail,
+// so no client can hide itself this way.
 func (r *request) hidesLive(c info.Connection) bool {
 	return c.Protocol == info.ProtocolHTTP && c.Details.Get(liveDetail).Bool && r.asks("warren_hide_live")
 }

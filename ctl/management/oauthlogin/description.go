@@ -11,10 +11,10 @@ import (
 	"warren/dataplane/broker/auth/oauthtoken"
 )
 
-// descriptionLasts is how long a description is used before the provider is asked again.
+// descriptionLasts is how long a provider's discovery document is cached.
 const descriptionLasts = time.Minute
 
-// description is what a provider says of itself (OpenID Connect Discovery).
+// description holds a provider's endpoints, from its discovery document (OpenID Connect Discovery). read is when it was fetched.
 type description struct {
 	Authorization string `json:"authorization_endpoint"`
 	Token         string `json:"token_endpoint"`
@@ -24,7 +24,8 @@ type description struct {
 	read time.Time
 }
 
-// describe returns the provider's addresses. Those of the configuration come first, and are enough if it has both of a sign-in.
+// describe returns the provider's endpoints. Configured endpoints take precedence, and if both the authorization and the token endpoint are
+// configured, no document is fetched.
 func (p *Provider) describe(ctx context.Context) (*description, error) {
 	if d := p.described.Load(); d != nil && time.Since(d.read) < descriptionLasts {
 		return d, nil
@@ -39,7 +40,7 @@ func (p *Provider) describe(ctx context.Context) (*description, error) {
 	d.Authorization = cmp.Or(own.Authorization, d.Authorization)
 	d.Token = cmp.Or(own.Token, d.Token)
 	d.EndSession = cmp.Or(own.EndSession, d.EndSession)
-	// The page goes to these addresses, and would run one that begins with javascript:.
+	// The browser navigates to these addresses, and would execute a javascript: URL.
 	if !isWebAddress(d.Authorization) || !isWebAddress(d.Token) || d.EndSession != "" && !isWebAddress(d.EndSession) {
 		return nil, errors.New("the provider's description lacks an endpoint, or has one that is no web address; " +
 			"check management.oauth_metadata_url")

@@ -9,16 +9,18 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// A provider may demand the header Origin of a client that is registered as a single-page application, and refuse it
-// from any other. The configuration does not say which kind the client is, so the node finds out.
+// An OAuth provider may require the Origin header in the token requests of a client that is registered as a single-page application, and
+// reject that header from any other client. The configuration does not say which kind the client is, so the node tries both forms and
+// remembers the one that works.
 
-// manner is how the node asks for tokens.
-type manner struct {
-	origin bool // with that header, as a page would
-	proven bool // it has yielded a token
+// requestForm is the form of token request that the node tries first.
+type requestForm struct {
+	origin bool // send the Origin header, as a browser would
+	proven bool // this form has yielded a token before
 }
 
-// redeem asks for tokens on behalf of the page at an address, and in the other manner if the provider refuses.
+// redeem requests tokens on behalf of the console at the URL page. If the provider refuses, it tries again with the opposite choice for the
+// Origin header.
 func (p *Provider) redeem(ctx context.Context, page string, ask func(context.Context) (*oauth2.Token, error)) (Tokens, error) {
 	at, err := url.Parse(page)
 	if err != nil {
@@ -31,11 +33,11 @@ func (p *Provider) redeem(ctx context.Context, page string, ask func(context.Con
 		}
 		token, err := ask(context.WithValue(ctx, oauth2.HTTPClient, &client))
 		if err == nil {
-			p.manner.Store(&manner{origin: origin, proven: true})
+			p.requestForm.Store(&requestForm{origin: origin, proven: true})
 		}
 		return token, err
 	}
-	first, known := manner{origin: p.cfg.Secret == ""}, p.manner.Load()
+	first, known := requestForm{origin: p.cfg.Secret == ""}, p.requestForm.Load()
 	if known != nil {
 		first = *known
 	}
@@ -47,8 +49,8 @@ func (p *Provider) redeem(ctx context.Context, page string, ask func(context.Con
 	if token, again := try(!first.origin); again == nil {
 		return tokensOf(token, nil)
 	}
-	if !first.proven { // the first attempt may have used the code up, so the next sign-in begins with the other manner
-		p.manner.CompareAndSwap(known, &manner{origin: !first.origin})
+	if !first.proven { // the first attempt may have used up the code, so the next sign-in starts with the other form
+		p.requestForm.CompareAndSwap(known, &requestForm{origin: !first.origin})
 	}
 	return tokensOf(nil, err)
 }

@@ -22,18 +22,18 @@ import (
 // requestTimeout bounds one request to a provider.
 const requestTimeout = 5 * time.Second
 
-// ErrRefused: the provider has answered, and gives no token for this code or refresh token. To ask again does not help.
+// ErrRefused means that the provider has answered, but issues no token for this code or refresh token. Retrying does not help.
 var ErrRefused = errors.New("the provider refuses the sign-in")
 
-// Provider is where the users of one resource server sign in.
+// Provider is the OAuth 2 provider at which the users of one resource server sign in.
 type Provider struct {
-	cfg       config.SignOnProvider
-	client    *http.Client
-	described atomic.Pointer[description]
-	manner    atomic.Pointer[manner] // nil: no token has been asked for
+	cfg         config.SignOnProvider
+	client      *http.Client
+	described   atomic.Pointer[description]
+	requestForm atomic.Pointer[requestForm] // nil until a token request has succeeded or been refused
 }
 
-// New returns the providers of a configuration. It asks none of them.
+// New returns the configured providers, without contacting them.
 func New(all []config.SignOnProvider, log *slog.Logger) ([]*Provider, error) {
 	var providers []*Provider
 	for _, cfg := range all {
@@ -49,7 +49,8 @@ func New(all []config.SignOnProvider, log *slog.Logger) ([]*Provider, error) {
 	return providers, nil
 }
 
-// checkRedirect lets a description move. Requests with the client's secret go only where the description says.
+// checkRedirect follows redirects only for GET requests, which fetch the discovery document, and never from https to http. Requests with
+// the client secret thus go only to the endpoints that the document names.
 func checkRedirect(r *http.Request, via []*http.Request) error {
 	if via[0].Method != http.MethodGet || len(via) > 3 || via[0].URL.Scheme == "https" && r.URL.Scheme != "https" {
 		return http.ErrUseLastResponse
@@ -60,7 +61,8 @@ func checkRedirect(r *http.Request, via []*http.Request) error {
 // Config returns the provider's settings.
 func (p *Provider) Config() config.SignOnProvider { return p.cfg }
 
-// Beginning is where the page goes to sign in, and what it must keep until it is back.
+// Beginning is the start of a sign-in: the URL to which the browser goes, and the state and PKCE verifier that the page must keep until it
+// returns.
 type Beginning struct {
 	URL      string `json:"url"`
 	State    string `json:"state"`
@@ -103,7 +105,7 @@ func (p *Provider) Begin(ctx context.Context, callback string) (Beginning, error
 	return b, nil
 }
 
-// Finish trades the code with which the browser has come back for tokens.
+// Finish exchanges the authorization code, with which the browser has returned, for tokens.
 func (p *Provider) Finish(ctx context.Context, callback, code, verifier string) (Tokens, error) {
 	flow, err := p.flow(ctx, callback)
 	if err != nil {
@@ -130,7 +132,7 @@ func tokensOf(t *oauth2.Token, err error) (Tokens, error) {
 	switch {
 	case errors.As(err, &answer) && answer.ErrorCode != "" && answer.Response.StatusCode < http.StatusInternalServerError:
 		return Tokens{}, fmt.Errorf("%w: %s", ErrRefused, cmp.Or(answer.ErrorDescription, answer.ErrorCode))
-	case errors.As(err, &answer): // its text is not passed on, since it may repeat the request with the secret
+	case errors.As(err, &answer): // the response's text is withheld, since it may echo the request with the secret
 		return Tokens{}, fmt.Errorf("ask the provider for a token: it answered with status %d", answer.Response.StatusCode)
 	case err != nil:
 		return Tokens{}, fmt.Errorf("ask the provider for a token: %w", err)
@@ -143,8 +145,8 @@ func tokensOf(t *oauth2.Token, err error) (Tokens, error) {
 	return tokens, nil
 }
 
-// End revokes the refresh token if the provider can do that. It returns where the browser ends its session at the provider before it is
-// sent home, or "" if there is no such place. That address is also returned if the revocation has failed.
+// End revokes the refresh token, if the provider supports that. It returns the provider's logout URL, which sends the browser on to home,
+// or "" if the provider has none. The URL is returned even if the revocation fails.
 func (p *Provider) End(ctx context.Context, t Tokens, home string) (string, error) {
 	d, err := p.describe(ctx)
 	if err != nil {

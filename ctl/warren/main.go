@@ -1,5 +1,5 @@
-// Command warren is the one binary of Warren: node, operator's tools and local cluster, by subcommand or by the name that it
-// is called by. All of it is in package command.
+// Command warren is Warren's only binary. It acts as a node, as the operator's tools or as a local cluster, depending on the subcommand or
+// on the name by which it is called. Package command implements all of these.
 package main
 
 import (

@@ -18,15 +18,15 @@ import (
 //go:embed static
 var static embed.FS
 
-// file is one file of the page, as it is sent.
+// file is one static file of the console, ready to be sent. kind is its content type.
 type file struct {
 	kind       string
 	plain      []byte
 	compressed []byte
-	tag        string // of the content
+	tag        string // hash of the content, for the ETag
 }
 
-// files reads all files once, by their paths.
+// files loads and compresses the embedded files on first use, and returns them by path.
 var files = sync.OnceValues(func() (map[string]*file, error) {
 	all := map[string]*file{}
 	err := fs.WalkDir(static, "static", func(name string, d fs.DirEntry, err error) error {
@@ -51,7 +51,7 @@ var files = sync.OnceValues(func() (map[string]*file, error) {
 	return all, err
 })
 
-// kindOf does not ask the system, whose list of types may be wrong.
+// kindOf returns a file's content type. That of JavaScript is fixed, because the system's list of types may be wrong.
 func kindOf(name string) string {
 	if path.Ext(name) == ".js" {
 		return "text/javascript; charset=utf-8"
@@ -59,8 +59,8 @@ func kindOf(name string) string {
 	return mime.TypeByExtension(path.Ext(name))
 }
 
-// New returns a handler that serves the page at prefix (empty, or such as /warren), and leaves everything else to api. headers are added to
-// the page's answers.
+// New returns a handler that serves the console's files below prefix (empty, or such as /warren), and passes all other requests to api.
+// headers are added to the responses with those files.
 func New(prefix string, headers map[string]string, api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, below := strings.CutPrefix(r.URL.Path, prefix+"/")
@@ -84,7 +84,7 @@ func New(prefix string, headers map[string]string, api http.Handler) http.Handle
 	})
 }
 
-// serve sends the file, unless the browser has it. Browsers ask each time, so that they never mix files of two versions.
+// serve sends the file, unless the browser has it cached. Browsers must revalidate each time, so that they never mix files of two versions.
 func (f *file) serve(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Type", f.kind)

@@ -187,8 +187,8 @@ func (r *request) countQueues(ctx context.Context, o *overview) error {
 	})
 }
 
-// needsNoConsumer reports whether it is normal for a queue to hold messages without a consumer. That is so for streams, Warren's internal
-// holding queues, the queues of MQTT sessions, retry queues and dead-letter queues.
+// needsNoConsumer reports whether it is normal for a queue to hold messages without a consumer. That is so for streams, the internal queues
+// in which exchanges and MQTT tables keep messages, the queues of MQTT sessions, retry queues and dead-letter queues.
 func needsNoConsumer(q info.Queue) bool {
 	_, ofSession := mqtt.ClientOf(q.Name)
 	switch {

@@ -5,9 +5,9 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// tryStop handles GET what-if/stop/{node}. It predicts what would happen to the cluster and its queues if the node stopped for the given
-// reason, and changes nothing.
+// This file has handlers below what-if/, which predict the effect of stopping a node or setting a policy, and change nothing.
 
+// tryStop predicts what would happen to the cluster and its queues if the path's node stopped for the reason in ?reason=.
 func (r *request) tryStop() (any, error) {
 	var plan admin.Plan
 	node := []string{r.path["node"]}

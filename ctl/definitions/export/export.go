@@ -13,7 +13,7 @@ import (
 
 // vhostJSON is a virtual host in a definitions file.
 type vhostJSON struct {
-	Limits   []any        `json:"limits"` // pairs; read from the parameters, where they are too
+	Limits   []any        `json:"limits"` // name and value pairs; an import reads the limits from the parameters instead
 	Metadata metadataJSON `json:"metadata"`
 	Name     string       `json:"name"`
 }
@@ -31,7 +31,7 @@ type exchangeJSON struct {
 	Internal bool `json:"internal,omitempty"`
 }
 
-// exporter gives rows until one fails.
+// exporter encodes definitions and passes them to row, until the first error.
 type exporter struct {
 	row func(admin.Definition) error
 	err error
@@ -53,13 +53,13 @@ func (e *exporter) add(section string, v any) {
 // Definitions calls row for each definition in the metadata, which it reads through view.
 func Definitions(view func(func(*state.State)), row func(admin.Definition) error) error {
 	e := &exporter{row: row}
-	var shots []func()
-	view(func(s *state.State) { // the records are immutable: what is slow happens outside of the lock
+	var steps []func()
+	view(func(s *state.State) { // the records are immutable, so the slow encoding happens after the lock is released
 		for _, v := range s.Vhosts() {
 			policies, operators := s.Policies(v.Name, false), s.Policies(v.Name, true)
 			queues, exchanges, bindings := s.VhostQueues(v.Name), s.Exchanges(v.Name), s.Bindings(v.Name)
 			limits, parameters := s.VhostLimits(v.Name), VisibleParameters(s, v.Name)
-			shots = append(shots, func() {
+			steps = append(steps, func() {
 				e.vhost(v, limits)
 				for _, p := range parameters {
 					e.add(admin.SectionParameters, Parameter(p))
@@ -73,10 +73,10 @@ func Definitions(view func(func(*state.State)), row func(admin.Definition) error
 		for _, l := range s.AllUserLimits() {
 			limits[l.Owner] = l
 		}
-		shots = append(shots, func() { e.users(users, limits, permissions, topics, globals) })
+		steps = append(steps, func() { e.users(users, limits, permissions, topics, globals) })
 	})
-	for _, shot := range shots {
-		shot()
+	for _, step := range steps {
+		step()
 	}
 	return e.err
 }
@@ -134,13 +134,13 @@ func (e *exporter) policies(policies, operators []*state.Policy) {
 	}
 }
 
-// topology leaves out exclusive queues with their bindings, predeclared exchanges and bindings of the default exchange.
-// RabbitMQ leaves out internal exchanges too, and so loses them.
+// topology exports queues, exchanges and bindings. It leaves out exclusive queues with their bindings, predeclared exchanges and bindings
+// of the default exchange. It includes internal exchanges, which RabbitMQ's export loses.
 func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, bindings []*state.Binding) {
 	exclusive := map[string]bool{}
 	for _, q := range queues {
 		exclusive[q.Name] = q.Exclusive
-		if _, holding := q.HoldsFor(); !holding && !q.Exclusive && !q.IsTable() { // an exchange brings its own queue
+		if _, holding := q.HoldsFor(); !holding && !q.Exclusive && !q.IsTable() { // a holding queue is created with its exchange
 			e.add(admin.SectionQueues, check.QueueJSON{
 				Arguments: field.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: q.DeclaredType().String(), VHost: q.Vhost,
 			})

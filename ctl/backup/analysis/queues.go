@@ -11,9 +11,10 @@ import (
 	"warren/metadata/state"
 )
 
-// Queues describes those of the queues that belong in a backup. parameters are all runtime parameters.
+// Queues describes the queues that belong in a backup: those that are durable and not exclusive. parameters are all runtime parameters;
+// they show which queues a shovel reads.
 func Queues(queues []*state.Queue, parameters []*state.Parameter) (all []admin.BackupQueue) {
-	// By name alone: a shovel may reach its own cluster under any address, and a false match costs little.
+	// Match by name alone, because a shovel may reach its own cluster under any address, and a false match costs little.
 	shovelled := map[string]bool{}
 	for _, p := range parameters {
 		if p.Component != parameter.ComponentShovel {
@@ -33,7 +34,7 @@ func Queues(queues []*state.Queue, parameters []*state.Parameter) (all []admin.B
 	return all
 }
 
-// backupQueue describes a queue for the tool: its limits, its master, and its synchronised mirrors.
+// backupQueue describes a queue for the backup tool: its limits, its master, and its synchronised mirrors.
 func backupQueue(q *state.Queue) admin.BackupQueue {
 	b := admin.BackupQueue{
 		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(),
@@ -81,7 +82,7 @@ func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 	return limited
 }
 
-// movingQueues names those of the queues that pass messages on by themselves.
+// movingQueues names the queues that pass messages on by themselves, as dead letters.
 func movingQueues(queues []*state.Queue) (names []admin.QueueName) {
 	for _, q := range queues {
 		if settingsOf(q).DeadLetter {
@@ -95,13 +96,13 @@ func movingQueues(queues []*state.Queue) (names []admin.QueueName) {
 func Predecessors(s *state.State) (ids []string) {
 	for _, g := range s.Globals() {
 		if g.Name == admin.PredecessorsParameter && json.Unmarshal([]byte(g.Value), &ids) != nil {
-			return nil // an operator has overwritten it
+			return nil // an operator has overwritten the parameter with something else
 		}
 	}
 	return ids
 }
 
-// disksOf adds up what each node gets of queues with these sizes.
+// disksOf adds up how many bytes each node will store for the queues. sizes[i] is the size of one copy of queues[i].
 func disksOf(s *state.State, queues []admin.QueueName, sizes []int64) map[string]admin.BackupDisk {
 	disks := map[string]admin.BackupDisk{}
 	for i, name := range queues[:min(len(queues), len(sizes))] {

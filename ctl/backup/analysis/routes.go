@@ -20,7 +20,8 @@ import (
 	"warren/metadata/state"
 )
 
-// reached returns the queues with messages and a limit that the origins can reach after the restore.
+// reached returns the queues that have messages and a length limit, and that can receive messages from the origins after the restore. An
+// origin is a restored queue, or an object that publishes by itself, such as a shovel.
 func (c Cluster) reached(
 	ctx context.Context, origins []catalog.Object, before, after *state.State,
 ) (all []admin.BackupReached, _ error) {
@@ -80,16 +81,16 @@ func toQueue(vhost, name string) loss.Address {
 	return loss.Address{VHost: vhost, Key: name, HasKey: true}
 }
 
-// maxCopies keeps the products of a number of copies from overflowing.
+// maxCopies caps the number of copies of a message, so that multiplying by it cannot overflow.
 const maxCopies = 1 << 16
 
-// routes are the connections between the queues and exchanges of a cluster.
+// routes predicts where messages go in a cluster by its bindings, dead letter exchanges and shovels.
 type routes struct {
 	s *state.State
 	// shovels are the destinations of shovels, by their source queues.
 	shovels map[loss.Name][]loss.Address
 	reaches map[loss.Address]map[string]bool
-	// shared are the predictions without an origin, by their first addresses.
+	// shared caches the predictions that do not depend on an origin, keyed by the addresses at which they start.
 	shared map[string]map[loss.Name]int
 }
 
@@ -103,7 +104,7 @@ func newRoutes(s *state.State) *routes {
 		}
 		settings, err := parameter.ParseShovel(p.Value)
 		if err != nil {
-			continue // it does not run
+			continue // an unreadable shovel does not run
 		}
 		for _, vhost := range r.vhostsOf(settings.Source) {
 			for _, name := range r.sourcesOf(p, settings.Source, vhost) {
@@ -115,8 +116,9 @@ func newRoutes(s *state.State) *routes {
 	return r
 }
 
-// copies says how often each queue can get a message that leaves origin for some addresses. Hundreds of queues may have the
-// same dead letter exchange. They share one prediction, unless the message returns to its origin on ways that can be counted.
+// copies returns how many copies each queue can receive of a message that leaves origin for the addresses in first. Hundreds of queues may
+// have the same dead letter exchange, so they share one prediction. An origin gets its own only if the message can return to it fewer than
+// maxCopies times.
 func (r *routes) copies(origin loss.Name, first ...loss.Address) map[loss.Name]int {
 	key := fmt.Sprintf("%#v", first)
 	if r.shared[key] == nil {
@@ -126,7 +128,7 @@ func (r *routes) copies(origin loss.Name, first ...loss.Address) map[loss.Name]i
 	if returns := copies[origin]; returns > 0 && returns < maxCopies {
 		copies = r.predict(origin, first)
 	}
-	delete(copies, origin) // a message that returns to it has made room there
+	delete(copies, origin) // a message that returns to its origin has made room there by leaving
 	return copies
 }
 
@@ -201,7 +203,7 @@ func (r *routes) destinationsOf(p *state.Parameter) (addresses []loss.Address) {
 	}
 	settings, err := parameter.ParseShovel(p.Value)
 	if err != nil {
-		return nil // it does not run
+		return nil // an unreadable shovel does not run
 	}
 	to := settings.Destination
 	for _, vhost := range r.vhostsOf(to) {
@@ -219,7 +221,8 @@ func (r *routes) destinationsOf(p *state.Parameter) (addresses []loss.Address) {
 	return addresses
 }
 
-// from returns what every message of an origin can reach, and what only those can that expire or exceed its limit.
+// from returns the queues that an origin's messages can reach, with the number of copies. every applies to all its messages, and letters
+// only to those that are dead-lettered because they expire or exceed its limit.
 func (r *routes) from(o catalog.Object) (every, letters map[loss.Name]int) {
 	switch o.Kind {
 	case catalog.Queue:
@@ -229,9 +232,9 @@ func (r *routes) from(o catalog.Object) (every, letters map[loss.Name]int) {
 		}
 		self, settings := queueNode(o.VHost, o.Name), settingsOf(q)
 		if settings.DeadLetters.Due || settings.TTL.Set {
-			return r.copies(self, slices.Concat(r.shovels[self], lettersOf(q))...), nil
+			return r.copies(self, slices.Concat(r.shovels[self], deadLetterAddresses(q))...), nil
 		}
-		return r.copies(self, r.shovels[self]...), r.copies(self, lettersOf(q)...)
+		return r.copies(self, r.shovels[self]...), r.copies(self, deadLetterAddresses(q)...)
 	case catalog.Parameter:
 		if p, exists := r.s.Parameter(o.VHost, o.Detail, o.Name); exists {
 			return r.copies(loss.Name{}, r.destinationsOf(p)...), nil
@@ -253,7 +256,7 @@ func (r *routes) targets(senders []admin.QueueName) (targets []admin.BackupQueue
 	for _, name := range senders {
 		if q, exists := r.s.Queue(name.VHost, name.Name); exists {
 			first = append(first, r.shovels[queueNode(q.Vhost, q.Name)]...)
-			first = append(first, lettersOf(q)...)
+			first = append(first, deadLetterAddresses(q)...)
 		}
 	}
 	reached := r.copies(loss.Name{}, first...)
@@ -265,8 +268,8 @@ func (r *routes) targets(senders []admin.QueueName) (targets []admin.BackupQueue
 	return targets
 }
 
-// lettersOf returns the address to which a queue sends its dead letters, if it has one.
-func lettersOf(q *state.Queue) []loss.Address {
+// deadLetterAddresses returns the address to which a queue sends its dead letters, if it has one.
+func deadLetterAddresses(q *state.Queue) []loss.Address {
 	to := deadletter.Facts(q.Vhost, settingsOf(q)).DeadLetters
 	if to == nil || q.Name == state.RetainedTable { // unlike a will, a retained message is never published again
 		return nil

@@ -10,11 +10,11 @@ import (
 	"warren/metadata/state"
 )
 
-// Messages that wait for their time or their target were confirmed under the policies of today, and meet those of a
-// restore only when they move on. Nobody knows their routing keys here, so any queue or exchange of their virtual host
-// may be on their way.
+// Delayed messages and pending dead letters were confirmed under the cluster's present policies, but will be routed under the policies that
+// a restore brings. This file finds such waiting messages. Their routing keys are not known here, so they are assumed to reach any queue or
+// exchange of their virtual host.
 
-// waitingMessages names, for each virtual host that has such messages, one queue in which they wait.
+// waitingMessages maps each virtual host with waiting messages to one queue in which they wait.
 func (c Cluster) waitingMessages(ctx context.Context, s *state.State) (map[string]string, error) {
 	delays := func(q *state.Queue) bool { _, holds := q.HoldsFor(); return holds }
 	senders := slices.DeleteFunc(slices.Clone(s.Queues()), func(q *state.Queue) bool {
@@ -34,7 +34,8 @@ func mayReach(queue string) string {
 	return fmt.Sprintf("which the messages that wait in queue %q may reach", queue)
 }
 
-// findLostAlternates blames the policies that take away or change the alternate exchange that a policy has given.
+// findLostAlternates records a harm for each new policy that removes or changes an alternate exchange given by a present policy, in a
+// virtual host with waiting messages.
 func (t *policyTrial) findLostAlternates(waiting map[string]string) {
 	const key = "alternate-exchange"
 	for vhost, queue := range waiting {

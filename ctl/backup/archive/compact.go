@@ -10,20 +10,21 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// One living message keeps its whole file, and a follower writes a file every few seconds. So it writes the living messages of some files
-// anew (standby.md, The directory).
+// A standby's follower writes a data file every few seconds, and one live message (one that the backup still needs) keeps a whole file from
+// being deleted. So the follower compacts the directory: it copies the live messages of some files into new ones (standby.md, The
+// directory).
 
 const (
-	// slack is how many dead bytes are never worth the work.
+	// slack is the number of dead bytes that is always tolerated, because a compaction would not be worth it.
 	slack = 256 << 10
-	// mostPerRound bounds the bytes by which a compaction delays a cut.
+	// mostPerRound limits the bytes that a compaction copies in one round, because it delays the backup.
 	mostPerRound = 2 * fileBytes
-	// mergeFiles is how many files with short blocks are merged at least, and mergeBytes how much they may hold.
+	// mergeFiles is the fewest files with short blocks that are merged, and mergeBytes the most that they may hold together.
 	mergeFiles = 16
 	mergeBytes = fileBytes / 2
 )
 
-// Compactor remembers from round to round how much of each block lives. The zero value is ready for use.
+// Compactor compacts a standby's directory. It caches from round to round how much of each block is live. The zero value is ready for use.
 type Compactor struct {
 	files map[string]map[int64]living // by offset
 }
@@ -34,7 +35,7 @@ type living struct {
 	bytes    int64
 }
 
-// usage is what a backup needs of a data file.
+// usage is the size of a data file, and the bytes and blocks of it that a backup needs.
 type usage struct {
 	name               string
 	size, live, blocks int64
@@ -109,7 +110,7 @@ func (c *Compactor) liveBytes(d *Dir, b Block) (int64, error) {
 	return c.files[b.File][b.Offset].bytes + indexBytes(b), nil
 }
 
-// indexBytes is about what a block takes in the index of its file. No compaction would save that.
+// indexBytes estimates the size of a block's entry in its file's index. It counts as live, because a compaction would not save it.
 func indexBytes(b Block) int64 { return 200 + 8*int64(len(b.Positions)) }
 
 // appendLiving reads a block, and appends the records of the messages at its Positions.
@@ -122,7 +123,7 @@ func (d *Dir) appendLiving(to []byte, b Block) ([]byte, error) {
 	return to, err
 }
 
-// wasteful chooses the emptiest files, until the dead bytes of the others are at most half of all that lives.
+// wasteful chooses the files with the lowest share of live bytes, until the dead bytes of the others are at most half of all live bytes.
 func wasteful(files []usage) (chosen []usage) {
 	var dead, live, work int64
 	for _, f := range files {
@@ -138,8 +139,8 @@ func wasteful(files []usage) (chosen []usage) {
 	return chosen
 }
 
-// fragmented chooses the newest small files with short blocks for a merge. No chosen file has more than half of their
-// bytes, so a message is written again only when its file at least doubles.
+// fragmented chooses the newest small files with short blocks for a merge. No chosen file has more than half of the merged bytes, so a
+// message is rewritten only when its file at least doubles in size.
 func fragmented(files []usage) (chosen []usage) {
 	var run []usage
 	var sum, largest int64

@@ -21,7 +21,7 @@ import (
 const (
 	dataSuffix = ".messages"
 	dataHeader = "warren messages backup %d\n"
-	// footerBytes are the index's length and checksum.
+	// footerBytes is the size of a data file's footer, which holds the index's length and checksum.
 	footerBytes = 8
 
 	// A data file ends at fileBytes or after fileTime. That is the most work that a killed backup loses.
@@ -35,7 +35,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Index ends a data file and says what is in it, so that an interrupted backup goes on from its files.
+// Index is stored at the end of a data file and lists its blocks, so that an interrupted backup, which has no manifest, can resume from its
+// files.
 type Index struct {
 	Cluster string   `json:"cluster_id"`
 	Blocks  []Stored `json:"blocks"`
@@ -54,7 +55,7 @@ type Writer struct {
 	id      string
 	cluster string
 	sealing errgroup.Group
-	// untouched has the fileState of each finished file that nobody else is seen to have changed, by its name.
+	// untouched maps the name of each finished file to its fileState, unless another program was seen to change the file.
 	untouched sync.Map
 
 	mu      sync.Mutex
@@ -121,7 +122,7 @@ func (w *Writer) write(b []byte) {
 	}
 }
 
-// seal ends the open file with its index, and has it synced and named in the background.
+// seal ends the open file with its index, and then syncs it and renames it into place in the background.
 func (w *Writer) seal() {
 	index, err := json.Marshal(Index{Cluster: w.cluster, Blocks: w.blocks})
 	if w.err == nil {
@@ -179,7 +180,7 @@ func readBlock(f *os.File, b Block, buffer []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.Offset > info.Size()-int64(b.Size) { // before a wrong size takes memory
+	if b.Offset > info.Size()-int64(b.Size) { // check first, so that a wrong size allocates no memory
 		return nil, errCutShort
 	}
 	buffer = slices.Grow(buffer[:0], b.Size)[:b.Size]

@@ -46,13 +46,13 @@ func newDirAt(path string) *Dir {
 // Path is where the directory is.
 func (d *Dir) Path() string { return d.path }
 
-// Open opens a directory for reading, which may be read-only. It keeps Prune away until Close.
+// Open opens a directory for reading, which may be read-only. It locks out Prune until Close.
 func Open(path string) (*Dir, error) {
 	d := newDirAt(path)
 	if err := d.checkFormat(); err != nil {
 		return nil, err
 	}
-	// A reader does without the lock where the file is lost or the file system has no locks.
+	// A reader continues without the lock if the file is missing or the file system has no locks.
 	for began := time.Now(); ; time.Sleep(sweepTime / 500) {
 		err := d.lock(formatFile, os.O_RDONLY, unix.LOCK_SH)
 		if !errors.Is(err, vfs.ErrLocked) {
@@ -89,7 +89,7 @@ func OpenForWriting(path string, create bool) (_ *Dir, err error) {
 	return d, nil
 }
 
-// unused reports whether the directory holds no more than a new volume does, or than a first start left.
+// unused reports whether the directory is empty, apart from the files of a new volume or of an interrupted first start.
 func (d *Dir) unused() bool {
 	entries, err := os.ReadDir(d.path)
 	for _, e := range entries {
@@ -133,7 +133,8 @@ func (d *Dir) format() (version int, ok bool) {
 	return version, err == nil && version > 0 && string(text) == fmt.Sprintf(formatLine, version)
 }
 
-// checkFormat accepts a directory whose FORMAT is damaged: each file says its version, too.
+// checkFormat refuses a directory of a newer format, or one that holds no backups. It accepts a damaged FORMAT if there are backups,
+// because each file states its version too.
 func (d *Dir) checkFormat() error {
 	if _, err := os.ReadDir(d.path); err != nil {
 		return fmt.Errorf("open the backup directory: %w", err)
@@ -180,7 +181,7 @@ func (d *Dir) join(elem ...string) string {
 // Scratch makes a directory for temporary files. The caller removes it, or else the next writer does.
 func (d *Dir) Scratch() (string, error) { return os.MkdirTemp(d.join(tempDir), "scratch") }
 
-// writeFile gives a file its name when all of it is on disk.
+// writeFile writes a file atomically: it gets its name only when all of it is on disk.
 func (d *Dir) writeFile(name string, content []byte) error {
 	f, err := os.CreateTemp(d.join(tempDir), "file")
 	if err != nil {
@@ -192,7 +193,7 @@ func (d *Dir) writeFile(name string, content []byte) error {
 	return d.publish(f, name)
 }
 
-// publish syncs and closes a temporary file, and names it.
+// publish syncs and closes a temporary file, and renames it to name.
 func (d *Dir) publish(f *os.File, name string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
@@ -200,7 +201,8 @@ func (d *Dir) publish(f *os.File, name string) error {
 	return os.Rename(f.Name(), d.join(name))
 }
 
-// names lists a subdirectory, ascending. Tools that copy files leave out empty directories.
+// names lists a subdirectory in ascending order. A missing one counts as empty, because tools that copy files may leave out empty
+// directories.
 func (d *Dir) names(sub string) ([]string, error) {
 	names, err := vfs.OS{}.ReadDir(d.join(sub))
 	if errors.Is(err, fs.ErrNotExist) {

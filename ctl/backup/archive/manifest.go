@@ -19,7 +19,7 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// Backup is a manifest. It exists only for a backup that has finished.
+// Backup is the manifest of a finished backup: its definitions, and for each queue the blocks in the data files that hold its messages.
 type Backup struct {
 	ID          string    `json:"id"`
 	Version     string    `json:"warren_version"`
@@ -42,11 +42,11 @@ type Backup struct {
 	Predecessors []string `json:"predecessors,omitempty"`
 	// DefaultType is the default_queue_type in the configuration of a node, if that was known to have one.
 	DefaultType string `json:"default_queue_type,omitempty"`
-	// Caveats say which messages were not in the cluster although an operator may expect them there.
+	// Caveats name messages that an operator may expect in the backup, but that were not in the cluster.
 	Caveats []string `json:"caveats,omitempty"`
-	// Expired are the IDs of queues in earlier backups that have since ended by their own rule.
+	// Expired are the IDs of queues in earlier backups that have since expired by their own rule, such as x-expires.
 	Expired []uint64 `json:"expired_queues,omitempty"`
-	// Verified has a stamp for each data file. Commit fills it in.
+	// Verified records for each data file when it was last known to be intact. Commit fills it in.
 	Verified map[string]Stamp `json:"verified,omitempty"`
 }
 
@@ -71,7 +71,7 @@ func (b *Backup) Bytes() (n int64) {
 	return n
 }
 
-// Complete reports whether the backup has all that it was to have.
+// Complete reports whether no queue is missing from the backup, in whole or in part.
 func (b *Backup) Complete() bool { return len(b.Missing) == 0 }
 
 // Covers reports whether a virtual host was backed up, if it existed.
@@ -93,7 +93,7 @@ type Name struct {
 	Name  string `json:"name"`
 }
 
-// String is the name as errors have it, with control characters escaped.
+// String formats the name for messages, with control characters escaped.
 func (n Name) String() string { return fmt.Sprintf("queue %q in vhost %q", n.Name, n.VHost) }
 
 // RawName is the bytes of a virtual host's and a queue's name where JSON, which has only UTF-8, would change them.
@@ -157,14 +157,15 @@ type Queue struct {
 	LossEpoch uint64 `json:"loss_epoch,omitempty"`
 	// Lost is how many messages the queue had lost in its life, for instance through damage.
 	Lost uint64 `json:"lost,omitempty"`
-	// Left is how many of its messages had left the queue again by the end of the cut. By so many, a full queue exceeds its limit here.
+	// Left is how many of the saved messages had left the queue by the end of the backup. A full queue can exceed its length limit in the
+	// backup by that number.
 	Left uint64 `json:"left,omitempty"`
-	// MaxLength and MaxBytes are the limits beyond which it dropped messages. Releases before 0.6 wrote no MaxLength.
+	// MaxLength and MaxBytes are the limits beyond which the queue dropped messages. Releases before 0.6 wrote no MaxLength.
 	MaxLength *int64 `json:"max_length,omitempty"`
 	MaxBytes  *int64 `json:"max_bytes,omitempty"`
-	// TTL is its message-ttl.
+	// TTL is the queue's message-ttl.
 	TTL *int64 `json:"message_ttl,omitempty"`
-	// MaxAge is its max-age in milliseconds.
+	// MaxAge is a stream's max-age in milliseconds.
 	MaxAge *int64 `json:"max_age,omitempty"`
 	// Next is the position that the queue's next message was to get.
 	Next   uint64  `json:"next"`
@@ -200,12 +201,12 @@ type Block struct {
 	Dues        snapshot.Dues   `json:"retry_times,omitempty"`
 }
 
-// NoteDeliveries takes what a survey says about the deliveries of the block's messages.
+// NoteDeliveries copies the redelivered flags, delivery counts and retry times of the block's messages from a survey of their queue.
 func (b *Block) NoteDeliveries(s *snapshot.Survey) {
 	b.Redelivered, b.Counts, b.Dues = b.Positions.And(s.Redelivered), s.Counts.In(b.Positions), s.Dues.In(b.Positions)
 }
 
-// envelope is a manifest's file.
+// envelope is the content of a manifest's file: the Backup with its format and checksum.
 type envelope struct {
 	Format int             `json:"format"`
 	SHA256 string          `json:"sha256"`
@@ -214,7 +215,8 @@ type envelope struct {
 
 const idLayout = "20060102T150405Z"
 
-// manifestFiles are the two equal files of a backup, so that no single damaged file costs all its messages.
+// manifestFiles returns the names of a backup's two identical manifest files. There are two, so that no single damaged file costs all its
+// messages.
 func manifestFiles(id string) []string {
 	return []string{path.Join(manifestDir, id+".json"), path.Join(manifestDir, id+".copy.json")}
 }
@@ -255,8 +257,8 @@ func (d *Dir) NewID(now time.Time) (string, error) {
 	return now.Format(idLayout), nil
 }
 
-// Load reads a backup from the first of its files that is whole, and names a damaged one that it passed over. Errors: *DamageError,
-// ErrFormat.
+// Load reads a backup from the first intact one of its manifest files. damaged has the error of a file that it skipped. Errors:
+// *DamageError, ErrFormat.
 func (d *Dir) Load(id string) (b *Backup, damaged []error, err error) {
 	for _, file := range manifestFiles(id) {
 		if b, err = d.loadFile(id, file); err == nil {

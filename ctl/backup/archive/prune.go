@@ -13,13 +13,13 @@ import (
 	"warren/dataplane/base/files/vfs"
 )
 
-// Retention says which backups stay, of each cluster and each choice of virtual hosts.
+// Retention says which backups are kept. It applies separately to each cluster and each selection of virtual hosts.
 type Retention struct {
 	// Keep is how many complete backups stay, with the partial ones that are newer than the oldest of them.
 	Keep int
-	// DropLostQueues lets a backup go although it is the last with the messages of a queue that later ones lack.
+	// DropLostQueues allows removing a backup although it is the last one with the messages of a queue that later ones lack.
 	DropLostQueues bool
-	// DropCluster is the ID of a cluster all of whose backups go. Another cluster must have one.
+	// DropCluster is the ID of a cluster whose backups are all removed. The directory must also have a backup of another cluster.
 	DropCluster string
 }
 
@@ -32,9 +32,9 @@ type Pruned struct {
 	Kept    int
 	// Spared are the backups that stay only because of queues that later ones lack.
 	Spared []Spared
-	// Damaged are the backups that were complete, and are not counted.
+	// Damaged names the backups that were complete but are damaged, and so do not count towards Keep.
 	Damaged []error
-	// Surpassed are the backups that are not counted because an earlier one is ahead of them.
+	// Surpassed are the backups that do not count towards Keep, because an earlier backup has a later state of a queue.
 	Surpassed []*Surpassed
 	// Earlier has the name of each cluster, by its ID, that has backups and did not make the newest one.
 	Earlier map[string]string
@@ -48,7 +48,7 @@ type Spared struct {
 	Queues []Name
 }
 
-// Prune is PruneTo with the usual retention.
+// Prune calls PruneTo with only Keep set.
 func (d *Dir) Prune(keep int) (Pruned, error) { return d.PruneTo(Retention{Keep: keep}) }
 
 // PruneTo removes the backups that are not to stay, and the data files that neither a kept nor an interrupted backup
@@ -99,24 +99,24 @@ func (d *Dir) remove(p *Pruned, needed map[string]bool) error {
 	return nil
 }
 
-// series are the backups of one cluster and one choice of virtual hosts that Prune has kept so far.
+// series summarises the backups of one cluster and one selection of virtual hosts that Prune has kept so far, going from the newest to the
+// oldest. Its maps are keyed by queue ID.
 type series struct {
 	complete int
-	// whole are the IDs of the queues that one of them has in full, or that have expired. A queue that was declared
-	// anew has another ID.
+	// whole marks the queues that a kept backup has in full, or that have expired. A queue that was declared anew has another ID.
 	whole map[uint64]bool
-	// partly are those of which one of them has only some messages.
+	// partly marks the queues of which a kept backup has only some messages.
 	partly map[uint64]bool
-	// lost has the epoch of the last promotion with loss that they know of each queue.
+	// lost holds the epoch of each queue's last known promotion with loss.
 	lost map[uint64]uint64
-	// later has each queue as the oldest of them has it.
+	// later holds each queue as the oldest backup seen so far has it.
 	later map[uint64]*Queue
 }
 
-// passLoss is called with each queue of each backup, from the newest backup to the oldest. If the queue has lost messages
+// applyLoss is called with each queue of each backup, from the newest backup to the oldest. If the queue has lost messages
 // after the backup of q, the series forgets that later backups have the queue, because they cannot replace this one.
 // Positions that have gone back are a loss too: the queue was started from an older disk.
-func (s *series) passLoss(q *Queue) {
+func (s *series) applyLoss(q *Queue) {
 	later := s.later[q.ID]
 	s.later[q.ID] = q
 	promotedWithLoss := s.lost[q.ID] > q.epoch()
@@ -129,9 +129,9 @@ func (s *series) passLoss(q *Queue) {
 	s.lost[q.ID] = max(s.lost[q.ID], q.LossEpoch)
 }
 
-// passExpired marks the queues that had expired before b as needing no older backup. passLoss still finds a queue that had
+// applyExpired marks the queues that had expired before b as needing no older backup. applyLoss still finds a queue that had
 // lost messages before it expired.
-func (s *series) passExpired(b *Backup) {
+func (s *series) applyExpired(b *Backup) {
 	for _, id := range b.Expired {
 		if s.later[id] == nil {
 			s.whole[id] = true
@@ -146,7 +146,7 @@ func (d *Dir) NoteExpired(b *Backup, remembered []uint64) error {
 	known, stored := slices.Clone(remembered), map[uint64]bool{}
 	for _, id := range ids {
 		old, _, err := d.Load(id)
-		if err != nil || old.Cluster != b.Cluster { // Prune reports the former
+		if err != nil || old.Cluster != b.Cluster { // Prune reports an unreadable backup
 			continue
 		}
 		known = append(known, old.Expired...)
@@ -154,7 +154,7 @@ func (d *Dir) NoteExpired(b *Backup, remembered []uint64) error {
 			stored[old.Queues[i].ID] = true
 		}
 	}
-	for i := range b.Queues { // a cluster that was set back to older disks has them again
+	for i := range b.Queues { // a cluster that was restarted from older disks may have an expired queue again
 		delete(stored, b.Queues[i].ID)
 	}
 	known = slices.DeleteFunc(known, func(id uint64) bool { return !stored[id] })
@@ -220,7 +220,7 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 // findings to p.
 func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 	d.Learn(b)
-	defer s.passExpired(b)
+	defer s.applyExpired(b)
 	recent := s.complete < r.Keep
 	lacking := b.lacking()
 	surpassed := d.Surpassing(b, nil)
@@ -228,7 +228,7 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 	var last []Name
 	for i := range b.Queues {
 		q := &b.Queues[i]
-		s.passLoss(q)
+		s.applyLoss(q)
 		if s.whole[q.ID] && !recent {
 			continue
 		}
@@ -239,7 +239,7 @@ func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 		if err != nil || lacking[q.Name] || surpassed != nil {
 			if !s.whole[q.ID] && !s.partly[q.ID] && d.hasSome(q) {
 				last = append(last, q.Name)
-				s.partly[q.ID] = surpassed == nil // or else an earlier one has the better part
+				s.partly[q.ID] = surpassed == nil // if b is surpassed, an earlier backup has more of the queue
 			}
 			continue
 		}
@@ -272,8 +272,8 @@ func (d *Dir) hasSome(q *Queue) bool {
 	})
 }
 
-// checkQueue reads those of a queue's data files that have changed. Age alone is no reason: Prune leaves no stamps, and
-// would read the files of older backups every night.
+// checkQueue checks a queue's data files, reading those that have changed. It does not reread a file because of its age: Prune does not
+// save the time of a check, and would read the files of older backups every night.
 func (d *Dir) checkQueue(q *Queue) error {
 	for _, block := range q.Blocks {
 		if err := d.Check(block, math.MaxInt64); err != nil {

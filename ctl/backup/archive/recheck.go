@@ -6,8 +6,8 @@ import (
 	"math"
 )
 
-// A backup takes a while, in which another program, such as a job that cleans up, can remove or change its data files.
-// To read all of them back would double the work of the disk, so only those are read that the file system calls changed.
+// While a backup runs, another program, such as a clean-up job, can remove or change its data files. Reading them all back would double the
+// disk's work, so only the files that the file system reports as changed are read again.
 
 // watch notices that somebody else has written to a file between two writes of its owner.
 type watch struct {
@@ -23,8 +23,8 @@ func (w *watch) compare(now fs.FileInfo, err error) {
 	w.changed = w.changed || err != nil || w.last != nil && (now.Size() != w.last.Size() || !now.ModTime().Equal(w.last.ModTime()))
 }
 
-// Recheck makes sure that the data files of a backup are still whole: those that w has written, and the earlier ones. It comes
-// after Close. Error: *DamageError.
+// Recheck checks that the data files of a backup are still intact, both those that w has written and the earlier ones. Call it after Close.
+// Error: *DamageError.
 func (w *Writer) Recheck(b *Backup) error {
 	seen := map[string]bool{}
 	for i := range b.Queues {

@@ -17,22 +17,23 @@ import (
 )
 
 const (
-	// StandbyFile marks the directory of a standby, and has its record. Unlike all other files it is replaced.
+	// StandbyFile marks the directory of a standby, and holds the standby's state. Unlike all other files, it is overwritten.
 	StandbyFile = "standby.json"
-	// reserveFile keeps room for the record, so that a full disk does not prevent a take-over.
+	// reserveFile reserves disk space for StandbyFile, so that a full disk does not prevent a take-over.
 	reserveFile  = "RESERVE"
 	reserveBytes = 64 << 10
 	// sweepTime is how long a reader waits for a Sweep.
 	sweepTime = 5 * time.Second
 )
 
-// IsStandby reports whether a follower keeps the directory.
+// IsStandby reports whether the directory belongs to a standby, whose follower keeps replacing the backup in it.
 func (d *Dir) IsStandby() bool {
 	_, err := os.Stat(d.join(StandbyFile))
 	return err == nil
 }
 
-// RefuseStandby is for commands that would add or remove backups beside a follower.
+// RefuseStandby returns an error for a standby's directory. Commands that add or remove backups call it, because only the follower may do
+// that there.
 func (d *Dir) RefuseStandby() error {
 	if d.IsStandby() {
 		return fmt.Errorf("%s is a standby's, which keeps only its last cut, and %w; name another", d.path, ErrNoBackups)
@@ -40,7 +41,7 @@ func (d *Dir) RefuseStandby() error {
 	return nil
 }
 
-// WriteStandby replaces StandbyFile. An urgent record may use up the reserve.
+// WriteStandby replaces StandbyFile. If that fails and the record is urgent, it deletes reserveFile to make room and tries again.
 func (d *Dir) WriteStandby(record []byte, urgent bool) error {
 	err := d.writeFile(StandbyFile, record)
 	if err != nil && urgent && os.Remove(d.join(reserveFile)) == nil {
@@ -82,7 +83,8 @@ func (b *Backup) Outdates(earlier *Backup) (bytes int64) {
 	return own(earlier) - own(b)
 }
 
-// Sweep removes all but some backups and their files. Error: vfs.ErrLocked while somebody reads the directory.
+// Sweep removes all backups except those in keep, and the data files that those do not need. Error: vfs.ErrLocked while another command
+// reads the directory.
 func (d *Dir) Sweep(keep ...*Backup) error {
 	guard := newDirAt(d.path)
 	if err := guard.lock(formatFile, os.O_RDWR, unix.LOCK_EX); err != nil {

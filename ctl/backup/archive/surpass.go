@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// The ID of a backup from data directories says when they were read, and nothing about their age.
+// A backup from data directories is made from the disks of stopped nodes. Its ID says when the disks were read, not how old their contents
+// are, so an earlier backup can hold a later state. This file detects that.
 
-// Surpassed says that an earlier backup has more of a queue than a later one from data directories.
+// Surpassed says that the earlier backup By has more of Queue than the later backup ID, which is from data directories.
 type Surpassed struct {
 	ID, By string
 	Queue  Name
@@ -29,7 +30,7 @@ func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
 		next[b.Queues[i].ID] = b.Queues[i].Next
 	}
 	lacking := b.lacking()
-	ids, _ := d.IDs() // the caller has listed them, too, and has reported an error
+	ids, _ := d.IDs() // the caller has listed the IDs too, and has reported any error
 	for _, id := range slices.Backward(ids) {
 		if id >= b.ID {
 			continue
@@ -52,13 +53,13 @@ func (d *Dir) Surpassing(b *Backup, wanted func(Name) bool) *Surpassed {
 			}
 		}
 		if !old.FromData && old.Complete() && len(old.VHosts) == 0 {
-			break // it has all that earlier ones could say
+			break // older backups cannot be ahead of this complete one
 		}
 	}
 	return nil
 }
 
-// lacking are the names in Missing.
+// lacking returns the set of the names in Missing.
 func (b *Backup) lacking() map[Name]bool {
 	names := map[Name]bool{}
 	for _, m := range b.Missing {

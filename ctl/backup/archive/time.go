@@ -7,7 +7,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Clocks say what the times in a backup's messages mean: those are even times of its cluster (docs/design/time.md).
+// Clocks relates the times in a backup's messages to real time. The messages have even time, the steady clock of their cluster, and
+// Calendar converts that (docs/design/time.md).
 type Clocks struct {
 	Calendar clock.Calendar `json:"calendar"`
 	// Even was the cluster's time when the tool's clock showed Tool. A backup from data directories has neither.
@@ -15,7 +16,7 @@ type Clocks struct {
 	Tool time.Time  `json:"tool,omitzero"`
 }
 
-// agree reports whether nothing but time has passed between two backups. Either may have no clocks.
+// agree reports whether the clocks of two backups differ only by the time that has passed between them. Either may be nil.
 func (c *Clocks) agree(other *Clocks) bool {
 	if c == nil || other == nil {
 		return c == other
@@ -28,7 +29,7 @@ func (c *Clocks) agree(other *Clocks) bool {
 // Began is when the backup began, by its ID.
 func (b *Backup) Began() time.Time {
 	began, err := time.Parse(idLayout, b.ID)
-	if err != nil || began.After(b.Finished) { // an ID is above all earlier ones, whatever the clock shows
+	if err != nil || began.After(b.Finished) { // an ID can be ahead of the clock, because it must sort after all earlier ones
 		return b.Finished
 	}
 	return began

@@ -11,34 +11,34 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A backup builds on a data file only if the file was written, or read and found whole, within TrustFor, and the file
-// system has recorded no change of it since (backup.md, Verification).
+// A backup reuses a data file only if the file was written, or read and found intact, within TrustFor, and the file system has recorded no
+// change of it since (backup.md, Verification).
 
-// TrustFor is how long a data file that has not changed is taken for whole.
+// TrustFor is how long an unchanged data file is assumed to be intact.
 const TrustFor = 72 * time.Hour
 
-// Stamp says when a data file was known to be whole, and what the file system said of it then.
+// Stamp records when a data file was known to be intact, and its state in the file system at that time.
 type Stamp struct {
 	At time.Time `json:"at"`
 	fileState
 }
 
-// fileState changes with every write to a file, and when it is replaced. No program can set Changed.
+// fileState changes with every write to a file, and when the file is replaced. Changed is the ctime, which no program can set.
 type fileState struct {
 	Size    int64  `json:"size"`
 	Inode   uint64 `json:"inode"`
 	Changed int64  `json:"ctime_ns"`
 }
 
-// trust is what an open directory knows of its data files.
+// trust caches which data files of an open directory are intact or damaged.
 type trust struct {
 	mu      sync.Mutex
 	stamps  map[string]Stamp
 	damaged map[string]error
-	blocks  map[string]map[extent]bool // of the files that were read
+	blocks  map[string]map[extent]bool // the blocks of each file that was read
 }
 
-// extent is what a manifest and the index of a data file both say of a block.
+// extent identifies a block within its file, as both a manifest and the file's index record it.
 type extent struct {
 	offset int64
 	size   int
@@ -55,8 +55,8 @@ func stateOf(path string) (fileState, error) {
 	return fileState{Size: s.Size, Inode: s.Ino, Changed: s.Ctim.Nano()}, nil
 }
 
-// Learn takes the stamps of a backup in the directory, unless it has newer ones. A file that was changed in the same
-// tick of the file system's clock as the manifest could have changed again unnoticed, so its stamp does not count.
+// Learn adopts the stamps in a backup's manifest, unless the directory has newer ones. It ignores the stamp of a file that was changed in
+// the same tick of the file system's clock as the manifest, because that file could have changed again unnoticed.
 func (d *Dir) Learn(b *Backup) {
 	var written int64
 	for _, file := range manifestFiles(b.ID) {
@@ -131,8 +131,8 @@ func (d *Dir) readWhole(file string) error {
 	return err
 }
 
-// distrust has the next backup read a file that was found damaged. Setting its mode again moves its change time, and
-// nothing else. Where that fails, the directory is a read-only copy or somebody else's.
+// distrust makes the next backup read a file that was found damaged. It sets the file's mode to the same value, which changes only its
+// ctime. A failure is ignored, because it means that the directory is a read-only copy or somebody else's.
 func (d *Dir) distrust(file string) {
 	if info, err := os.Stat(d.join(dataDir, file)); err == nil {
 		_ = os.Chmod(d.join(dataDir, file), info.Mode())

@@ -20,7 +20,7 @@ type Findings struct {
 	Leftovers []error
 	// Orphans are all data files that no backup needs. They are the only trace of a backup that has lost both manifests.
 	Orphans []string
-	// Losses are the messages that cannot be restored because of them.
+	// Losses are the messages that cannot be restored because of damaged files.
 	Losses []Loss
 }
 
@@ -36,7 +36,7 @@ func (l Loss) String() string {
 	return fmt.Sprintf("backup %s has lost %d messages of %s", l.Backup, l.Messages, l.Queue)
 }
 
-// blockKey tells blocks apart.
+// blockKey identifies a block in the directory.
 type blockKey struct {
 	file   string
 	offset int64
@@ -54,9 +54,9 @@ type verifier struct {
 	buffer  []byte
 }
 
-// Verify reads every byte of every backup. progress is told how many bytes of how many are done.
+// Verify reads every byte of every backup. progress is called with the numbers of bytes done and in total.
 func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (found Findings, _ error) {
-	ids, err := d.IDs() // first: a backup that finishes meanwhile has files that are not listed
+	ids, err := d.IDs() // list the backups first, or one that finishes meanwhile would have files that are not listed
 	if err != nil {
 		return found, err
 	}

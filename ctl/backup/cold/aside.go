@@ -8,18 +8,18 @@ import (
 	"warren/dataplane/storage/store"
 )
 
-// A backup has what the queues hold. The messages that they went on without may have their last copy on the disks that
-// the operator is about to empty, so the backup says where they are.
+// A node sets messages aside (quarantines them) when their queue continues without them. A backup does not include them, yet their last
+// copy may be on the disks that the operator is about to empty. So the backup's notes say where they are.
 
 const salvageCure = "keep that directory: 'rabbitmqctl salvage' publishes them on a node that runs on it"
 
-// unsalvaged are the sets of a store with messages that have not been published again.
+// unsalvaged returns the store's sets of quarantined messages that have not all been published again.
 func unsalvaged(s *store.Store) ([]store.AsideSet, error) {
 	all, err := s.Asides()
 	return slices.DeleteFunc(all, func(set store.AsideSet) bool { return set.Published >= set.Messages }), err
 }
 
-// setAsideOf says where messages of a queue were set aside; empty: nowhere.
+// setAsideOf returns a sentence that says where messages of a queue were set aside, or "" if none were.
 func setAsideOf(id uint64, dirs []*dataDir) string {
 	for _, d := range dirs {
 		if slices.ContainsFunc(d.aside, func(set store.AsideSet) bool { return uint64(set.Queue) == id }) {
@@ -29,7 +29,7 @@ func setAsideOf(id uint64, dirs []*dataDir) string {
 	return ""
 }
 
-// setAside notes the directories with messages that were set aside.
+// setAside returns a note for each directory with messages that were set aside.
 func setAside(dirs []*dataDir) (notes []string) {
 	for _, d := range dirs {
 		left := 0
@@ -47,7 +47,8 @@ func setAside(dirs []*dataDir) (notes []string) {
 	return notes
 }
 
-// earlierLosses notes the queues that are whole in a backup, although the cluster has counted a loss of theirs.
+// earlierLosses returns a note if the backup has queues that count as complete, although the cluster had lost some of their messages
+// earlier.
 func earlierLosses(b *archive.Backup) []string {
 	var lossy []archive.Name
 	for _, q := range b.Queues {

@@ -8,34 +8,36 @@ import (
 	"warren/dataplane/storage/backingqueue"
 )
 
-// queueCopy is a data directory's copy of a queue.
+// queueCopy is the copy of a queue in one stopped node's data directory. A message is identified by its position in the queue and its
+// epoch, which grows with each change of master.
 type queueCopy struct {
 	snapshot.Survey
 	dir   *dataDir
 	store backingqueue.Queue
 	// gaps are the positions at which the copy may lack messages that the queue had.
 	gaps snapshot.Set
-	// wanted and lossEpoch are the losses of the whole queue; see mirror.Replica.Recoverable.
+	// wanted are the positions that the queue as a whole has lost, and lossEpoch is the epoch of its last promotion with loss; see
+	// mirror.Replica.Recoverable.
 	wanted    snapshot.Set
 	lossEpoch uint64
-	// openEnded: the copy may have had messages from Next on.
+	// openEnded is true if the copy may have lost messages at its end, from Next on.
 	openEnded bool
 }
 
-// piece is messages that are taken from one copy.
+// piece is a set of messages of one epoch that are taken from one copy.
 type piece struct {
 	from      *queueCopy
 	epoch     uint64
 	positions snapshot.Set
 }
 
-// choose sorts the copies, newest first, and says which messages are taken from which copy, in the order of the queue. The
-// newest copy decides wherever it has no gap. Older copies fill its gaps, and bring what the queue has lost since their
-// time; they may also bring back messages that were consumed. doubt are the positions about which no copy knows.
+// choose sorts the copies, newest first, and returns which messages are taken from which copy, in the order of the queue. The newest copy
+// decides wherever it has no gap. Older copies fill its gaps, and supply the messages that the queue has lost since; they may also bring
+// back messages that were consumed. doubt holds the positions that are in a gap of every copy.
 func choose(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 	slices.SortStableFunc(copies, func(a, b *queueCopy) int {
 		return cmp.Or(cmp.Compare(b.Epochs.Newest(), a.Epochs.Newest()), cmp.Compare(b.Next, a.Next), cmp.Compare(len(a.gaps), len(b.gaps)),
-			cmp.Compare(a.Held.Count(), b.Held.Count())) // of two that have taken the same, the later one has had more removed
+			cmp.Compare(a.Held.Count(), b.Held.Count())) // of two copies that received the same messages, the newer has had more removed
 	})
 	newest := copies[0]
 	doubt = snapshot.Between(1, newest.Next)
@@ -45,7 +47,7 @@ func choose(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 	for _, c := range copies {
 		open, shared := snapshot.Union(doubt, newest.wanted), snapshot.Set(nil)
 		beforeLoss := c.Epochs.Newest() < lossEpoch
-		if beforeLoss { // from here on this copy is the newest of the queue as it was
+		if beforeLoss { // this is the newest copy from before that loss
 			lossEpoch = c.lossEpoch
 		}
 		for _, epoch := range epochsOf(c) {
@@ -66,14 +68,14 @@ func choose(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 	return inOrder(runs), doubt
 }
 
-// endIsKnown reports whether a copy that knows where it ends reaches as far as the newest, which is the first.
+// endIsKnown reports whether some copy that is not openEnded reaches as far as the newest copy, copies[0].
 func endIsKnown(copies []*queueCopy) bool {
 	return slices.ContainsFunc(copies, func(c *queueCopy) bool {
 		return !c.openEnded && c.Next >= copies[0].Next && c.Epochs.Newest() >= copies[0].Epochs.Newest()
 	})
 }
 
-// epochsOf lists the epochs of a copy, with 0 for the positions before its table.
+// epochsOf lists the epochs of a copy, beginning with 0 for the positions before its first recorded epoch.
 func epochsOf(c *queueCopy) []uint64 {
 	epochs := []uint64{0}
 	for _, line := range c.Epochs {

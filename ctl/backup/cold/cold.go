@@ -38,7 +38,7 @@ type Options struct {
 	DataDirs []string
 	VHosts   []string // empty: all
 	Version  string   // of the tool
-	// Progress, if not nil, is told how many queues of how many are done.
+	// Progress, if not nil, is called with the numbers of queues done and in total.
 	Progress func(done, total uint64)
 }
 
@@ -77,7 +77,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	}
 	readable := slices.ContainsFunc(nodes, func(n *dataDir) bool { return n.metadata != nil })
 	for _, n := range nodes {
-		// A wrong user or a full disk has a better remedy.
+		// Missing permissions or a full disk can be fixed, so they are no reason to rescue the metadata.
 		passing := errors.Is(n.metadataFault, fs.ErrPermission) || errors.Is(n.metadataFault, syscall.ENOSPC)
 		if !readable && !passing {
 			out.Notes = append(out.Notes, n.rescueMetadata())
@@ -117,7 +117,8 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	return out, dir.Commit(out.Backup)
 }
 
-// newestID is the Raft index, or the ID of a queue above it: an import gives its queues IDs beyond its own index.
+// newestID returns the highest ID that a queue can have had. That is the Raft index, or more, because an import gives its queues IDs beyond
+// its own index.
 func newestID(s *state.State) uint64 {
 	id := s.Index()
 	for s.HadQueue(id + 1) {
@@ -187,19 +188,20 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 		}
 	}
 	if nodes[0].rescued.lost == 0 {
-		out.Missing = append(out.Missing, nameless(nodes)...)
+		out.Missing = append(out.Missing, queuesWithoutName(nodes)...)
 	} else if err := rescueOrphans(ctx, w, proof, out); err != nil {
 		return err
 	}
-	out.Missing = append(out.Missing, proof.unheardOf()...)
+	out.Missing = append(out.Missing, proof.unknownQueues()...)
 	out.Notes = append(out.Notes, earlierLosses(out.Backup)...)
 	return nil
 }
 
-// leftOut notes the directories with queues that the newest metadata have deleted. The cluster may have given those up with a removed node,
-// and the disks do not tell whether the last deletions in the log were ever committed.
+// leftOut returns a note for each directory with queues that are deleted in the newest metadata, and so are not backed up. The operator may
+// still want them: the cluster may have given them up with a removed node, and the disks do not show whether the last deletions in the log
+// were committed.
 func leftOut(nodes []*dataDir) (notes []string) {
-	if nodes[0].rescued.lost > 0 { // rescueOrphans takes them
+	if nodes[0].rescued.lost > 0 { // rescueOrphans backs those queues up
 		return nil
 	}
 	newest := nodes[0].metadata
@@ -221,8 +223,8 @@ func leftOut(nodes []*dataDir) (notes []string) {
 	return notes
 }
 
-// nameless are the queues that were declared after the newest metadata that can be read.
-func nameless(nodes []*dataDir) (missing []archive.Missing) {
+// queuesWithoutName lists the stored queues that were declared after the newest readable metadata, so that their names are unknown.
+func queuesWithoutName(nodes []*dataDir) (missing []archive.Missing) {
 	where := map[backingqueue.ID]string{}
 	for _, n := range nodes {
 		for id := range n.queues {
@@ -303,7 +305,7 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 	return lacks, nil
 }
 
-// getter reads from one copy, and takes a message that is damaged there from another.
+// getter returns a function that reads messages from one copy, and falls back on the other copies for a damaged message.
 func getter(from *queueCopy, copies []*queueCopy) snapshot.Getter {
 	return func(position uint64) (backingqueue.Entry, bool, error) {
 		e, ok, err := from.store.Get(position)

@@ -20,23 +20,24 @@ import (
 	"warren/metadata/state"
 )
 
-// dataDir is a node's data directory, opened as the node would open it, but through an overlay.
+// dataDir is a stopped node's data directory. It is opened as the node would open it, but through a copy-on-write overlay, so that it stays
+// unchanged.
 type dataDir struct {
 	path     string
 	identity datadir.Identity
-	// metadata is nil if they cannot be read, and metadataFault says why.
+	// metadata is nil if the metadata cannot be read, and metadataFault then says why.
 	metadata      *state.State
 	metadataFault error
 	rescued       rescued
-	term          uint64             // of the last entry in their log
-	members       []raftstore.Member // of their group
+	term          uint64             // the Raft term of the last log entry
+	members       []raftstore.Member // the members of the Raft group
 	store         *store.Store
 	queues        map[backingqueue.ID]bool
-	// doubt says why the directory may lack its newest messages; empty: it does not.
+	// doubt says why the directory may lack its newest messages. It is empty if there is no such doubt.
 	doubt string
-	// setBack: its messages are older than the rest of it.
+	// setBack is true if the message store is older than the rest of the directory.
 	setBack bool
-	// aside are the messages that its queues went on without, unless asideFault says why they are not known.
+	// aside lists the messages that the node has quarantined. asideFault is the error if they cannot be read.
 	aside      []store.AsideSet
 	asideFault error
 }
@@ -66,7 +67,7 @@ func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 	}
 	d.setBack = d.identity.StoreSetBack(store.LastBegun(vfs.OS{}, messages))
 	journals, _ := os.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
-	// Nothing is gained by moving messages that are read once.
+	// Open the store as passive: compacting it is pointless, because its messages are read only once.
 	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, Passive: true}); err != nil {
 		return nil, err
 	}
@@ -102,7 +103,7 @@ func (d *dataDir) readMetadata(raft string) (err error) {
 	return nil
 }
 
-// newestFirst orders directories as Raft orders logs: a leader that was cut off may have the longest one.
+// newestFirst orders directories as Raft orders logs, by term before index, because a leader that was cut off may have the longest log.
 func newestFirst(a, b *dataDir) int {
 	return cmp.Or(cmp.Compare(b.term, a.term), cmp.Compare(b.index(), a.index()))
 }
@@ -117,7 +118,7 @@ func running(path string) bool {
 	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
 }
 
-// index says how new the metadata are.
+// index returns the Raft index of the metadata, or 0 if they cannot be read.
 func (d *dataDir) index() uint64 {
 	if d.metadata == nil {
 		return 0

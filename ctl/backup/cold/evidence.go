@@ -11,7 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// A copy cannot know what its queue has confirmed after it dropped out. Only the metadata know which copies stayed.
+// This file decides whether the copies of a queue in the data directories have all its confirmed messages. A copy cannot know what its
+// queue confirmed after the copy dropped out, so the decision relies on the metadata, which record the copies that stayed in sync.
 
 const endUnknown = "it is not known whether later messages are missing: the journal of its best copy is damaged, " +
 	"was being written when its node died, or has no digests, like those of releases before 0.3"
@@ -22,7 +23,8 @@ type evidence struct {
 	queues map[uint64]*state.Queue
 	// lastDeclared is the ID of the newest queue.
 	lastDeclared uint64
-	// unheard are the voters whose metadata are lacking, if they are a majority: they may have gone on alone.
+	// unheard names the Raft voters whose metadata are in no directory, if they are a majority. Such a majority may have continued without
+	// the others.
 	unheard []string
 	// early are the directories that were copied while their nodes still ran.
 	early map[*dataDir]bool
@@ -57,8 +59,8 @@ func copiedEarly(d *dataDir, newest *state.State) bool {
 	})
 }
 
-// overtaken reports whether another copy has messages that came after the last of c, whose node was not stopped in
-// order. Then c may be an early snapshot, and says nothing about the queue's end.
+// overtaken reports whether another copy has messages beyond the end of c, whose node did not shut down cleanly. c may then be an early
+// snapshot, and proves nothing about where the queue ended.
 func overtaken(c *queueCopy, copies []*queueCopy) bool {
 	return !c.dir.identity.Closed && slices.ContainsFunc(copies, func(other *queueCopy) bool {
 		return other.Epochs.Newest() == c.Epochs.Newest() && len(other.Held.Without(snapshot.Between(0, c.Next))) > 0
@@ -83,21 +85,21 @@ func unheardMajority(dirs []*dataDir) (unheard []string) {
 	return unheard
 }
 
-func (e *evidence) wentOn() string {
+func (e *evidence) majorityMissingReason() string {
 	return fmt.Sprintf("no directory has the metadata of %s, which are a majority and may have gone on alone",
 		strings.Join(e.unheard, ", "))
 }
 
-// unheardOf returns an entry for the backup's Missing if a majority may have declared queues that no directory knows.
-func (e *evidence) unheardOf() []archive.Missing {
+// unknownQueues returns an entry for the backup's Missing if a majority may have declared queues that no directory knows.
+func (e *evidence) unknownQueues() []archive.Missing {
 	if len(e.unheard) == 0 {
 		return nil
 	}
 	name := archive.Name{Name: fmt.Sprintf("number %d or higher", newestID(e.dirs[0].metadata)+1)}
-	return []archive.Missing{{Name: name, Reason: "there may be newer queues: " + e.wentOn()}}
+	return []archive.Missing{{Name: name, Reason: "there may be newer queues: " + e.majorityMissingReason()}}
 }
 
-// doubt says why the copies may lack messages that the queue has confirmed; empty: one of them has all.
+// doubt says why the copies may lack messages that the queue has confirmed. It returns "" if one of them has all.
 func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 	if offline.PromotedWithLoss(q) {
 		return "a copy that was not synchronised became its master, so confirmed messages may be missing"
@@ -125,7 +127,7 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 		case e.early[c.dir] || e.outdated(q, c):
 			reason = fmt.Sprintf("%s is not the directory that %s had last, according to the newest metadata", c.dir.path, node)
 		case len(e.unheard) > 0 && !everyMemberHas(q, copies):
-			reason = "it is not known whether its copies here stayed in sync: " + e.wentOn()
+			reason = "it is not known whether its copies here stayed in sync: " + e.majorityMissingReason()
 		default:
 			return ""
 		}
@@ -133,7 +135,7 @@ func (e *evidence) doubt(q *state.Queue, copies []*queueCopy) string {
 	return reason
 }
 
-// outdated reports whether the metadata speak of a later state of the node's disk than the copy's, or of another disk.
+// outdated reports whether the newest metadata refer to a later state of the node's disk than the copy's, or to another disk.
 func (e *evidence) outdated(q *state.Queue, c *queueCopy) bool {
 	d := c.dir
 	m, _ := q.Member(d.identity.Node)
@@ -146,17 +148,17 @@ func (e *evidence) outdated(q *state.Queue, c *queueCopy) bool {
 	switch {
 	case d.identity.Up > 0 && d.identity.Up < incarnation, d.identity.Incarnation < incarnation:
 		return true
-	case c.Next <= 1 && d.identity.Up > incarnation && !d.store.CompleteSince(incarnation): // it may have begun anew
+	case c.Next <= 1 && d.identity.Up > incarnation && !d.store.CompleteSince(incarnation): // the empty copy may have been created anew
 		return true
 	case d.metadata == nil:
 		return false
 	}
-	// A node that was still a member has heard of its own entry into the view, and of the queues declared since.
+	// A node that was still a member would know of its own joining, and of the queues declared since.
 	return d.index() < m.JoinIndex || m.Synchronised && !d.identity.Closed && !d.metadata.HadQueue(e.lastDeclared)
 }
 
-// stoppedLast reports whether the nodes were stopped and copied one after the other, and the copy's node came last.
-// Its log ends with its own departure, and the backup is of that moment.
+// stoppedLast reports whether the nodes were stopped and copied one after the other, and the copy's node came last. Its log then ends with
+// its own shutdown, and the backup reflects that moment.
 func (e *evidence) stoppedLast(q *state.Queue, c *queueCopy, copies []*queueCopy) bool {
 	d := c.dir
 	m, _ := q.Member(d.identity.Node)
@@ -164,7 +166,7 @@ func (e *evidence) stoppedLast(q *state.Queue, c *queueCopy, copies []*queueCopy
 		m.State != state.MemberAway || m.Incarnation != d.identity.Incarnation || !everyMemberHas(q, copies) {
 		return false
 	}
-	// Each of the others was stopped, too, and has been started again since.
+	// Each other node must have been stopped cleanly too, and restarted since.
 	return !slices.ContainsFunc(e.dirs[1:], func(other *dataDir) bool {
 		record, _ := d.metadata.Node(other.identity.Node)
 		return !other.identity.Closed || record == nil || record.Incarnation <= other.identity.Incarnation

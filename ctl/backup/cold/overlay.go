@@ -47,11 +47,11 @@ func linkTree(from, to string) error {
 	return err
 }
 
-// overlay is the file system of such a tree. It is no vfs.Booted, so the store takes a torn end of its journal for a power failure: that
-// is what a snapshot of a running node looks like.
+// overlay is the file system of a tree made by linkTree. It does not implement vfs.Booted, so the store treats a torn end of its journal as
+// a power failure. A snapshot of a running node looks like that.
 type overlay struct{ vfs.FS }
 
-// Lock implements vfs.FS. Nobody else knows the tree.
+// Lock implements vfs.FS. It locks nothing, because the tree is private.
 func (overlay) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 // Open implements vfs.FS.
@@ -156,7 +156,7 @@ func (f *linkedFile) Allocate(end int64) error {
 	return f.change(func(c vfs.File) error { return c.Allocate(end) })
 }
 
-// Sync implements vfs.File. The copy is thrown away.
+// Sync implements vfs.File. It does nothing, because the copy is temporary.
 func (f *linkedFile) Sync() error { return nil }
 
 // Uncache implements vfs.File.

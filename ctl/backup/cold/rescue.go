@@ -17,13 +17,14 @@ import (
 	"warren/metadata/state"
 )
 
-// When no directory has whole metadata, the backup takes what is left of them (backup.md, Damaged metadata).
+// If the metadata of every data directory are damaged, the backup rebuilds them from the readable remains of the Raft files. Stored queues
+// that the rebuilt metadata do not know are called orphans (backup.md, Damaged metadata).
 
-// rescued is what a directory knows beside metadata that were put together from their remains.
+// rescued records what went wrong when a directory's metadata were rebuilt from their remains.
 type rescued struct {
 	// lost counts the entries of the log that could not be read.
 	lost uint64
-	// refused are the declarations that have failed for lack of those, by the ids that their queues had.
+	// refused holds the queue declarations that failed because of lost entries, by the IDs that their queues had.
 	refused map[uint64]*state.DeclareQueue
 }
 
@@ -50,8 +51,8 @@ func (d *dataDir) rescueMetadata() string {
 		"removed user or permission can be back: check them after the restore", d.path, d.rescued.lost)
 }
 
-// replay applies a command. After a gap it is prepared again, as its leader did: it names the versions of the policies and
-// objects that it has seen, and would be refused for others.
+// replay applies a command of the log. After a gap in the log, the command is first prepared again, as its leader did. It names the
+// versions of the policies and objects that the leader saw, and would be refused now that they differ.
 func (d *dataDir) replay(e raftstore.RemainingEntry) {
 	cmd, request, _, err := state.Decode(e.Data)
 	if err != nil {
@@ -59,7 +60,8 @@ func (d *dataDir) replay(e raftstore.RemainingEntry) {
 		return
 	}
 	declaration, declares := cmd.(*state.DeclareQueue)
-	// A declaration without a copy may be one that was refused and repeated. It must not take the name with another id.
+	// Do not prepare a declaration again if no queue with its ID is stored. It may have been refused and then repeated, and must not take
+	// the name with the wrong ID.
 	if e.AfterGap && (!declares || d.queues[backingqueue.ID(e.Index)]) {
 		if again, err := prepareAgain(cmd, request, d.metadata); err == nil {
 			e.Data = again
@@ -147,11 +149,12 @@ func (d *dataDir) declarationOf(id uint64, b *archive.Backup) (_ *state.DeclareQ
 			}, true
 		}
 	}
-	// Nobody knows whose messages they are, so they go where no user has rights and no policy drops them.
+	// The owner of the messages is unknown, so they go to a virtual host where no user has rights and no policy drops them.
 	return &state.DeclareQueue{Vhost: "rescued", Name: fmt.Sprintf("queue-%d", id), Durable: true}, false
 }
 
-// withoutExpiry is for the messages of an unknown queue. In a stream, that field has the time of their arrival.
+// withoutExpiry wraps a getter so that it clears each message's Expiry. It is for a queue of unknown type, which may be a stream, where
+// that field holds the time of arrival.
 func withoutExpiry(get snapshot.Getter) snapshot.Getter {
 	return func(position uint64) (backingqueue.Entry, bool, error) {
 		e, ok, err := get(position)

@@ -7,7 +7,8 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// clocksOf is the calendar of the newest metadata. If they have none, the nodes remember how far their clocks were from the cluster's time.
+// clocksOf returns the clocks for a backup from data directories, which relate the cluster's time to real time. It uses the calendar of the
+// newest metadata. If they have none, it uses the median of the offsets that the nodes have stored.
 func clocksOf(nodes []*dataDir) *archive.Clocks {
 	if calendar := nodes[0].metadata.Calendar(); len(calendar) > 0 {
 		return &archive.Clocks{Calendar: calendar}

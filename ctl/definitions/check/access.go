@@ -14,7 +14,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Users, virtual hosts and what users may do.
+// This file checks the definitions of users, virtual hosts and permissions.
 
 func (c *checker) user(d admin.Definition) error {
 	u, err := read[struct {
@@ -31,7 +31,7 @@ func (c *checker) user(d admin.Definition) error {
 	was, exists := c.s.User(u.Name)
 	now := state.User{Name: u.Name, Tags: u.Tags}
 	refused := func(err error) error {
-		if exists && c.o.Adopted { // operators lock a user out by spoiling his hash
+		if exists && c.o.Adopted { // operators lock a user out by spoiling the hash, so remove the old password
 			c.deny(&state.PutUser{User: now})
 		}
 		return err
@@ -69,7 +69,7 @@ func (c *checker) user(d admin.Definition) error {
 			strings.Join(differs, " and "))
 	}
 	limits.All = c.o.Adopted && c.hasOtherLimits(limits)
-	if limits.All { // the old cluster has lifted them
+	if limits.All { // the old cluster has removed limits
 		differs = append(differs, "limits")
 	}
 	if err := c.replace(&state.PutUser{User: now}, subject(d), exists, differs); err != nil || !limits.All && c.sameLimits(limits) {
@@ -106,7 +106,8 @@ func (c *checker) sameLimits(l *state.SetUserLimits) bool {
 	return true
 }
 
-// replace executes a command that creates an object, or gives one that exists what differs.
+// replace executes a command that creates or overwrites an object. differs names the properties in which an existing object differs; if
+// there are none, the command is skipped.
 func (c *checker) replace(cmd state.Command, subject string, exists bool, differs []string) error {
 	if exists && len(differs) == 0 {
 		c.unchanged()
@@ -121,7 +122,6 @@ func (c *checker) replace(cmd state.Command, subject string, exists bool, differ
 	return nil
 }
 
-// vhostJSON is a virtual host; RabbitMQ writes what describes it once, twice or not at all, depending on its version.
 // looseBool is true or false, also as a string, which is how rabbitmqadmin sends it.
 type looseBool bool
 
@@ -135,6 +135,8 @@ func (b *looseBool) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
+// vhostJSON is a virtual host in a definitions file. Depending on its version, RabbitMQ writes the description, tags and default queue type
+// at the top level, under "metadata", in both places or not at all.
 type vhostJSON struct {
 	Tracing     *looseBool `json:"tracing"`
 	Name        string     `json:"name"`
@@ -241,11 +243,11 @@ func orNothing(pattern string) string {
 	return pattern
 }
 
-// deny sets what is left of a refused user or permission if the import skips it. Otherwise skipping would grant more than the file: a user would keep
-// an older, wider permission, and one without a topic permission may use every topic.
+// deny sets a restricted version of a refused user or permission, if the import skips refused definitions. Otherwise skipping would grant
+// more than the file: a user would keep an older, wider permission, and a user without a topic permission may use every topic.
 func (c *checker) deny(rest state.Command) {
 	if c.o.Skip {
-		_ = c.do(rest, true) // it fails if the user or the virtual host is left out, and then nobody has the right
+		_ = c.do(rest, true) // this fails only if the user or the virtual host is left out, and then nobody has the right
 	}
 }
 
@@ -269,7 +271,7 @@ func Patterns(patterns ...string) error {
 	return nil
 }
 
-// patternReason words what Patterns says in lines for the tools.
+// patternReason turns the error text of Patterns, which has three lines for the tools to parse, into a sentence.
 func patternReason(text string) string {
 	parts := strings.Split(text, "\n")
 	if len(parts) < 3 {

@@ -16,18 +16,18 @@ import (
 	"warren/metadata/state"
 )
 
-// What default_limits, default_policies and default_users give a new virtual host. They are definitions, which are
-// imported with it as one change.
+// This file turns the settings default_limits, default_policies and default_users into definitions. They are imported together with a new
+// virtual host, as one change.
 
 type jsonObject = map[string]any
 
-// Definition makes one of its fields.
+// Definition builds a definition of a section from its JSON fields.
 func Definition(section string, fields jsonObject) admin.Definition {
-	text, _ := json.Marshal(fields) // it has only texts and numbers
+	text, _ := json.Marshal(fields) // the fields are only strings and numbers
 	return admin.Definition{Section: section, JSON: string(text)}
 }
 
-// Defaults is check.Options.Defaults.
+// Defaults returns the function for check.Options.Defaults, which gives the configured default definitions of a new virtual host.
 func Defaults(cfg *config.Config) func(vhost string) ([]admin.Definition, error) {
 	return func(vhost string) (all []admin.Definition, faults error) {
 		applies := func(pattern string) bool {
@@ -59,7 +59,7 @@ func Defaults(cfg *config.Config) func(vhost string) ([]admin.Definition, error)
 	}
 }
 
-// settingsWithDashes are all values but the patterns, under the names that policies and limits have for them.
+// settingsWithDashes returns a default's values, except the patterns and apply_to, under the names that policies and limits use.
 func settingsWithDashes(d config.VHostDefault) jsonObject {
 	all := jsonObject{}
 	for name, value := range d.Values {
@@ -99,7 +99,7 @@ func userDefinitions(d config.VHostDefault, vhost string) []admin.Definition {
 	})}
 }
 
-// checkDefaults finds at the start what would make the creation of a virtual host fail.
+// checkDefaults finds faulty defaults when the node starts, which would otherwise make the creation of a virtual host fail later.
 func checkDefaults(cfg *config.Config) (faults error) {
 	const vhost = "new"
 	try := func(key string, all ...admin.Definition) {
@@ -140,8 +140,8 @@ func defaultUser(cfg *config.Config) admin.Definition {
 	return Definition(admin.SectionUsers, jsonObject{"name": cfg.DefaultUser, "password": cfg.DefaultPassword, "tags": cfg.DefaultUserTags})
 }
 
-// Hasher returns what checks a new password, and salts and hashes it. An empty one is a password too, with which nobody
-// may log in.
+// Hasher returns a function that validates a new password, and salts and hashes it. An empty password is validated and hashed like any
+// other, although nobody may log in with it.
 func Hasher(cfg *config.Config) func(password string) ([]byte, error) {
 	return func(password string) ([]byte, error) {
 		if err := cfg.Passwords.Check(password); err != nil {

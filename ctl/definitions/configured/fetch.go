@@ -23,13 +23,13 @@ const (
 	maxRedirects = 10
 )
 
-// fetchDefinitions reads those of definitions.https.url, if that is set.
+// fetchDefinitions downloads the definitions from definitions.https.url, if that is set.
 func fetchDefinitions(ctx context.Context, from config.DefinitionsServer) ([]admin.Definition, error) {
 	if from.URL == "" {
 		return nil, nil
 	}
 	text, err := download(ctx, from)
-	if quoting := (*url.Error)(nil); errors.As(err, &quoting) { // its query may hold a token
+	if quoting := (*url.Error)(nil); errors.As(err, &quoting) { // leave out the URL, whose query may hold a token
 		err = quoting.Err
 	}
 	var all []admin.Definition

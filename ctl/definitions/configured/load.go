@@ -72,8 +72,8 @@ func readDefinitions(path string) (all []admin.Definition, err error) {
 	return all, nil
 }
 
-// checkDefinitions finds what is wrong with definitions whatever the cluster holds, so that a node with a bad file does
-// not even begin to serve clients.
+// checkDefinitions finds the faults in definitions that do not depend on the cluster's state, so that a node with a bad file never begins
+// to serve clients.
 func checkDefinitions(all []admin.Definition, cfg *config.Config) error {
 	if cfg.DefinitionsSkip {
 		return nil

@@ -17,14 +17,14 @@ type File struct {
 	all  []admin.Definition
 	cfg  *config.Config
 	node string
-	// hash covers all definitions, and rightsHash the users and permissions. Both are JSON.
+	// hash covers all definitions, and rightsHash the users and permissions. Both are encoded as JSON strings.
 	hash, rightsHash string
 }
 
 // NewFile takes the result of Load, and the name of the node.
 func NewFile(all []admin.Definition, cfg *config.Config, node string) File {
 	h := sha256.New()
-	_, _ = fmt.Fprintf(h, "%q", cfg.DefinitionsNodes) // hashes take everything
+	_, _ = fmt.Fprintf(h, "%q", cfg.DefinitionsNodes) // writing to a hash never fails
 	for _, d := range all {
 		_, _ = fmt.Fprintf(h, "%q%q", d.Section, d.JSON)
 	}
@@ -57,10 +57,11 @@ func canonical(text string) string {
 	return string(written)
 }
 
-// Pending is what a start has to do with a File.
+// Pending is the part of a File that a starting node has to import.
 type Pending struct {
 	Definitions []admin.Definition
-	// Marks record the import. They are executed in the same change.
+	// Marks are the commands that store the file's hashes in global parameters, by which a later start recognises the import. They are
+	// executed in the same change.
 	Marks []state.Command
 	// KeepsRights says that the file's users and permissions were imported before, so Definitions has none.
 	KeepsRights bool
@@ -68,7 +69,7 @@ type Pending struct {
 	Unchanged bool
 }
 
-// Outdated reports whether another node has imported a part of what p was going to import for the first time.
+// Outdated reports whether another node has meanwhile imported something that p would import for the first time.
 func (f File) Outdated(p Pending, s *state.State) bool {
 	return (!p.Unchanged && f.unchanged(s)) || (!p.KeepsRights && f.keepsRights(s))
 }
@@ -93,8 +94,8 @@ func (f File) isKnown(s *state.State, mark, hash string) bool {
 	return !f.cfg.DefinitionsAlways && (markOf(s, mark) == hash || markOf(s, f.ofNode(mark)) == hash)
 }
 
-// Pending leaves out what a start must not import again. While the file's users and permissions are unchanged, it must not bring back a
-// user or a password that an operator has removed since.
+// Pending returns the definitions to import at this start. While the file's users and permissions are unchanged, it leaves them out, so
+// that a start does not bring back a user or a password that an operator has removed since.
 func (f File) Pending(s *state.State) Pending {
 	p := Pending{Definitions: f.all, KeepsRights: f.keepsRights(s), Unchanged: f.unchanged(s)}
 	switch {
@@ -108,7 +109,8 @@ func (f File) Pending(s *state.State) Pending {
 			p.Marks = append(p.Marks, &state.SetGlobalParameter{Name: name, Value: hash, Once: once})
 		}
 	}
-	// Nodes that start together all import. The first one serves clients at once, whose changes the others must not undo.
+	// Nodes that start together all try to import. Only the first may succeed, because it serves clients at once, whose changes the others
+	// must not undo.
 	once := !f.cfg.DefinitionsAlways
 	if !p.Unchanged {
 		mark(admin.ImportedParameter, f.hash, once)

@@ -27,7 +27,7 @@ func sections() []string {
 	}
 }
 
-// SyntaxError means that a file is not JSON. Found is the first text that cannot stand where it does, if the parser names it.
+// SyntaxError means that a file is not JSON. Found is the first unexpected text, if the parser reports a position.
 type SyntaxError struct {
 	Found string
 	Err   error
@@ -66,9 +66,9 @@ func Parse(text []byte) ([]admin.Definition, error) {
 	return all, nil
 }
 
-// lists returns the entries of each section. A good file is decoded once; the slower ways find the words for what is wrong with others.
+// lists returns the entries of each section. A valid file is decoded only once; only a faulty one is parsed again, to explain the fault.
 func lists(text []byte) (file map[string][]json.RawMessage, _ error) {
-	var notList *json.UnmarshalTypeError // such as rabbit_version; the decoder goes on after it
+	var notList *json.UnmarshalTypeError // a value that is no list, such as rabbit_version; the decoder continues after it
 	if err := json.Unmarshal(text, &file); err != nil && (file == nil || !errors.As(err, &notList)) {
 		return nil, cmp.Or(checkSyntax(text), ErrNoObject)
 	}
@@ -104,7 +104,7 @@ func checkSyntax(text []byte) error {
 	return fault
 }
 
-// Write writes a file of the objects that each calls its argument with. version is Warren's.
+// Write writes a file of definitions. It calls each, which passes the definitions to add one by one. version is Warren's version.
 func Write(w io.Writer, version string, each func(add func(admin.Definition) error) error) error {
 	file := map[string]any{"rabbit_version": rabbitVersion, "rabbitmq_version": rabbitVersion, "product_name": "Warren", "product_version": version}
 	all := map[string][]json.RawMessage{}

@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/base/files/textfile"
 )
 
-// What an import takes of a node's memory, estimated from above: the text is copied as it is unpacked, split, encoded and replicated,
-// and each value becomes a field of an object.
+// An upper estimate of the memory that an import needs, for each byte of the file and for each JSON value. The text is copied as it is
+// unpacked, split, encoded and replicated, and each value becomes a field of an object.
 const (
 	memoryPerByte  = 8
 	memoryPerValue = 200
@@ -18,8 +18,8 @@ const (
 // LeastMemory is what an import may take however low a node's memory watermark is set.
 const LeastMemory = 128 << 20
 
-// CheckSize refuses a file that nests too deep, or whose import would take more memory than a node with this watermark has. It takes
-// hardly any memory itself, so call it before Parse.
+// CheckSize refuses a file that nests too deep, or whose import would need more memory than the node's memory watermark. It needs hardly
+// any memory itself, so call it before Parse.
 func CheckSize(text []byte, watermark uint64) error {
 	values, err := bounds.Values("the file", textfile.Decode(text))
 	if err != nil {

@@ -30,7 +30,7 @@ const (
 	shade = "#fff3c4"
 )
 
-// colours tell lines apart, also for those who do not see red or green.
+// colours distinguish the lines, also for readers with red-green colour blindness.
 var colours = []string{"#0b6bcb", "#d1480f", "#12806a", "#8250df", "#9a6700", "#57606a"}
 
 // Bar is one bar; Text is the value as it is written beside it.
@@ -81,7 +81,7 @@ type Plot struct {
 	LogX bool
 	// Least is where the vertical axis begins, above 0; smaller values are drawn there.
 	Least float64
-	// Shaded is the name of a span of the horizontal axis, From to To; "": none.
+	// Shaded labels the span of the horizontal axis from From to To, which is shaded. If it is empty, nothing is shaded.
 	Shaded   string
 	From, To float64
 }
@@ -146,7 +146,7 @@ func (a axis) step() float64 {
 	return 10 * unit
 }
 
-// canvas is a picture under way.
+// canvas accumulates the SVG text of a picture.
 type canvas struct{ b strings.Builder }
 
 func newCanvas(title string, high int) *canvas {
@@ -186,7 +186,7 @@ func (c *canvas) axes(p Plot, x, y axis) {
 	c.add(`<text transform="translate(16 %d) rotate(-90)" text-anchor="middle">%s</text>`, (top+height-bottom)/2, html.EscapeString(p.Y))
 }
 
-// number is v without the digits that only floating point knows.
+// number formats v, rounded to hide floating-point errors.
 func number(v float64) string { return strconv.FormatFloat(math.Round(v*1e6)/1e6, 'f', -1, 64) }
 
 func (c *canvas) line(l Line, colour string, at func(Point) (x, y float64)) {

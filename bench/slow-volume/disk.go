@@ -13,25 +13,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// largestRequest is how many bytes a provider counts as one request.
+// largestRequest is the largest transfer, in bytes, that a cloud provider counts as one request.
 const largestRequest = 256 << 10
 
-// credit is how much of their idle time the limits grant to a burst.
+// credit is how much unused time the rate limits save up for a burst.
 const credit = 50 * time.Millisecond
 
-// grade is the time of one request, and how many requests and bytes a volume takes in a second.
+// grade is a speed class of cloud volumes: the latency of one request, and the limits on requests and bytes per second.
 type grade struct {
 	latency         time.Duration
 	requests, bytes int64
 }
 
-// share is for how long a request uses up the tighter of the two limits.
+// share returns for how long a request of this size uses up the tighter of the two limits.
 func (g grade) share(bytes int64) time.Duration {
 	requests := (bytes + largestRequest - 1) / largestRequest
 	return max(time.Duration(requests)*time.Second/time.Duration(g.requests), time.Duration(bytes)*time.Second/time.Duration(g.bytes))
 }
 
-// disk is a file of FUSE that answers late.
+// disk is a FUSE file that imitates a cloud volume. It passes reads and writes on to image, and delays them according to its grade.
 type disk struct {
 	fs.Inode
 	image *os.File
@@ -41,7 +41,8 @@ type disk struct {
 	free time.Time // when the limits admit the next request
 }
 
-// answerAt is when a request that comes now is done. Requests begin in turn, and their latencies overlap.
+// answerAt returns when a request that arrives now completes. Requests start one after the other as the limits allow, and their latencies
+// overlap.
 func (d *disk) answerAt(now time.Time, bytes int) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -95,7 +96,7 @@ func offer(d *disk, dir string) (path string, unmount func() error, _ error) {
 		AttrTimeout: new(time.Hour),
 		MountOptions: fuse.MountOptions{
 			DirectMountStrict: true, DisableXAttrs: true, MaxWrite: 1 << 20, MaxBackground: 128, ExtraCapabilities: fuse.CAP_ASYNC_DIO,
-			DisableSplice: true, // the largest reads fit into no pipe, which the library would log each time
+			DisableSplice: true, // the largest reads do not fit into a pipe, which the library would log each time
 		},
 		OnAdd: func(ctx context.Context) {
 			root.AddChild("disk", root.NewPersistentInode(ctx, d, fs.StableAttr{}), false)

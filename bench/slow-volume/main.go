@@ -1,5 +1,5 @@
-// Command slow-volume mounts an empty file system that is as slow as a rented volume, and removes it at SIGINT or SIGTERM.
-// It needs Linux, root, FUSE and loop devices.
+// Command slow-volume mounts an empty file system that is as slow as a cloud provider's network volume, and removes it at SIGINT or
+// SIGTERM. It needs Linux, root, FUSE and loop devices.
 //
 //	slow-volume ordinary|cheap DIRECTORY [ext4|xfs]
 package main

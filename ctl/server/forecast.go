@@ -98,24 +98,24 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 		successor := ""
 		switch {
 		case f.Deleted():
-			fate(&out.Delete, f.Before, "")
+			addFate(&out.Delete, f.Before, "")
 			continue
 		case f.Stops(), f.Moves() && o.NoMajority:
-			fate(&out.Stop, f.Before, "")
+			addFate(&out.Stop, f.Before, "")
 		case f.Moves():
 			successor = f.After.Master
-			fate(&out.Move, f.Before, successor)
+			addFate(&out.Move, f.Before, successor)
 		case f.Loses && f.After.Status == state.QueueRunning: // the queue was down, and a copy is promoted
 			successor = f.After.Master
 		}
 		if f.Loses {
-			fate(&out.Lose, f.Before, successor)
+			addFate(&out.Lose, f.Before, successor)
 		}
 		if f.Refuses() || f.TooFewNodes {
-			fate(&out.Refuse, f.Before, "")
+			addFate(&out.Refuse, f.Before, "")
 		}
 		if f.Alone() || forecast.WithoutSpare(f.After) && slices.ContainsFunc(f.Before.Members, awaited) {
-			fate(&out.Alone, f.Before, "")
+			addFate(&out.Alone, f.Before, "")
 		}
 	}
 	return out

@@ -38,8 +38,8 @@ func (a policyAdmin) try(ctx context.Context, cmd state.Command) ([]state.Change
 	return changes, s, nil
 }
 
-// fate counts a queue in a list of affected queues, and names it unless the list is full. to is the node of its new master, if any.
-func fate(all *admin.Fates, q *state.Queue, to string) {
+// addFate counts a queue in a list of affected queues, and names it unless the list is full. to is the node of its new master, if any.
+func addFate(all *admin.Fates, q *state.Queue, to string) {
 	all.Count++
 	if all.Count <= namedFates {
 		all.Queues = append(all.Queues, admin.QueueFate{VHost: q.Vhost, Name: q.Name, To: to})
@@ -63,7 +63,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	out.PassedOver, out.Warnings = a.passedOver(&set.Policy), warningsOf(ctx, set, changes, after)
 	matches := withPolicy(after.VhostQueues(t.Policy.VHost), t)
 	for _, q := range matches {
-		fate(&out.Matches, q, "")
+		addFate(&out.Matches, q, "")
 	}
 	if out.SingleCopies, err = countSingleCopies(ctx, matches, a.n.Masters.Figures); err != nil {
 		return out, err

@@ -32,7 +32,7 @@ type RestartCheck struct {
 	n           *broker.Node
 	peer        func(name string) admin.Node
 	files       watchdog.Guard
-	definitions verdicts
+	definitions trialCache
 }
 
 // NewRestartCheck returns the check of a node, which reaches the other members through peer.

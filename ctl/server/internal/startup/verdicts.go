@@ -13,9 +13,9 @@ const (
 	lifeOfFault    = 5 * time.Second
 )
 
-// verdicts runs a slow check (a "trial"), such as the dry run of a node's definitions, and caches its last result. Only one trial runs at a
+// trialCache runs a slow check (a "trial"), such as the dry run of a node's definitions, and caches its last result. Only one trial runs at a
 // time, and it continues after its caller's timeout, so that a later call can get the result.
-type verdicts struct {
+type trialCache struct {
 	mu      sync.Mutex
 	closed  bool
 	running chan struct{} // closed at the end of the trial; nil if none runs
@@ -26,7 +26,7 @@ type verdicts struct {
 
 // of returns the result of try for the input that the key about identifies. known is false if ctx ends before there is a result. An earlier
 // fault is still returned then, until a trial has refuted it.
-func (v *verdicts) of(ctx context.Context, about string, try func() error) (known bool, fault error) {
+func (v *trialCache) of(ctx context.Context, about string, try func() error) (known bool, fault error) {
 	for {
 		running, fault := v.ask(about, try)
 		if running == nil {
@@ -42,7 +42,7 @@ func (v *verdicts) of(ctx context.Context, about string, try func() error) (know
 
 // ask returns the cached fault for the input. Unless that result is fresh, it starts a trial if none runs, and also returns a channel to
 // wait on.
-func (v *verdicts) ask(about string, try func() error) (running <-chan struct{}, fault error) {
+func (v *trialCache) ask(about string, try func() error) (running <-chan struct{}, fault error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if about == v.about {
@@ -61,7 +61,7 @@ func (v *verdicts) ask(about string, try func() error) (running <-chan struct{},
 	return v.running, fault
 }
 
-func (v *verdicts) run(about string, try func() error) {
+func (v *trialCache) run(about string, try func() error) {
 	fault := try()
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -71,7 +71,7 @@ func (v *verdicts) run(about string, try func() error) {
 }
 
 // close waits for the running trial, and prevents further ones.
-func (v *verdicts) close() {
+func (v *trialCache) close() {
 	v.mu.Lock()
 	v.closed = true
 	running := v.running

@@ -10,7 +10,7 @@ import (
 
 func TestSlowTrialIsUnknownUntilItEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var v verdicts
+		var v trialCache
 		defer v.close()
 		results, bad := make(chan error), errors.New("bad")
 		expect := func(when, about string, known bool, fault error) {

@@ -56,7 +56,7 @@ func (b *Backlog) Run(ctx context.Context, p Params) (*Result, error) {
 	}
 	var err error
 	if p.Strategy == StrategyDelta {
-		r.Sync, err = returnOf(ctx, g, t, p, name, deltaNode, both.cut)
+		r.Sync, err = measureReturn(ctx, g, t, p, name, deltaNode, both.cut)
 	} else if err = b.setPolicy(ctx, definition(p)); err == nil {
 		r.Sync, err = synchronise(ctx, g, t, p, name, both.cut)
 	}
@@ -110,7 +110,7 @@ func (b *Backlog) setPolicy(ctx context.Context, definition string) error {
 // Verify consumes the queue and checks that it had every confirmed message. With Params.Prove it first kills the master's node, so that the
 // messages come from a mirror. It returns their number, or ErrNotSynced or load.ErrLost.
 func (b *Backlog) Verify(ctx context.Context) (uint64, error) {
-	return holdToWord(ctx, b.group, b.target, b.params, b.queues)
+	return verifyMessages(ctx, b.group, b.target, b.params, b.queues)
 }
 
 // Close ends the clients, and deletes the queues and their policy.

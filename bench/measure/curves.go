@@ -17,7 +17,7 @@ type Curve struct {
 	About string // a sentence for the reader of the figures
 	Sizes []int  // ascending
 
-	add      func(s *scene, ctx context.Context, from, to int) error
+	add      func(s *growthRun, ctx context.Context, from, to int) error
 	failover bool // a node is killed at each size
 }
 
@@ -26,45 +26,45 @@ func Curves() []Curve {
 	sizes := []int{10, 100, 1000, 10_000}
 	return []Curve{
 		{"queues", "Queues", "The queues are durable and mirrored on all nodes. The measured messages pass one more queue.",
-			sizes, (*scene).addQueues, true},
+			sizes, (*growthRun).addQueues, true},
 		{"connections", "Connections", "Each connection has one channel and is idle.",
-			sizes, (*scene).addConnections, false},
+			sizes, (*growthRun).addConnections, false},
 		{"consumers", "Consumers", "All consumers read the same queue, with a prefetch of 10.",
-			sizes, (*scene).addConsumers, false},
+			sizes, (*growthRun).addConsumers, false},
 		{"bindings", "Bindings", "The bindings are patterns of one topic exchange, and one of them matches the messages.",
-			sizes, (*scene).addBindings, false},
+			sizes, (*growthRun).addBindings, false},
 		{"vhosts", "Virtual hosts", "The virtual hosts are empty, and one client imports them as definitions.",
-			sizes, (*scene).addVhosts, false},
+			sizes, (*growthRun).addVhosts, false},
 		{"priorities", "Priorities", "One queue has so many priorities, and the messages use all of them.",
-			[]int{1, 10, 100, 255}, (*scene).addPriorities, false},
+			[]int{1, 10, 100, 255}, (*growthRun).addPriorities, false},
 		{"messages", "Deep queues", "So many messages wait in the queue that the measured messages pass.",
-			append(sizes, 100_000, 1_000_000), (*scene).addMessages, false},
+			append(sizes, 100_000, 1_000_000), (*growthRun).addMessages, false},
 		{"mebibytes", "Large messages", "One message of this size goes to another mirrored queue, while small messages are published one at a time.",
-			[]int{1, 10, 30, 100}, (*scene).addLarge, false},
+			[]int{1, 10, 30, 100}, (*growthRun).addLarge, false},
 	}
 }
 
-func (s *scene) addQueues(ctx context.Context, from, to int) error {
+func (s *growthRun) addQueues(ctx context.Context, from, to int) error {
 	return s.each(ctx, from, to, func(ch *amqp.Channel, i int) error {
 		_, err := ch.QueueDeclare(fmt.Sprintf("%s.%d", s.queue, i), true, false, false, false, nil)
 		return err
 	})
 }
 
-func (s *scene) addConnections(ctx context.Context, from, to int) error {
+func (s *growthRun) addConnections(ctx context.Context, from, to int) error {
 	return s.each(ctx, from, to, func(_ *amqp.Channel, i int) error {
 		_, err := s.connect(i)
 		return err
 	})
 }
 
-func (s *scene) addConsumers(ctx context.Context, from, to int) error {
+func (s *growthRun) addConsumers(ctx context.Context, from, to int) error {
 	return s.each(ctx, from, to, func(ch *amqp.Channel, _ int) error {
 		return s.consume(ch, 10, func() bool { return true })
 	})
 }
 
-func (s *scene) addBindings(ctx context.Context, from, to int) error {
+func (s *growthRun) addBindings(ctx context.Context, from, to int) error {
 	s.exchange, s.key = "amq.topic", "orders.0.new"
 	return s.each(ctx, from, to, func(ch *amqp.Channel, i int) error {
 		return ch.QueueBind(s.queue, fmt.Sprintf("*.%d.#", i), s.exchange, false, nil)
@@ -72,7 +72,7 @@ func (s *scene) addBindings(ctx context.Context, from, to int) error {
 }
 
 // addPriorities declares the queue anew, since a queue's number of priorities cannot be changed.
-func (s *scene) addPriorities(_ context.Context, _, to int) error {
+func (s *growthRun) addPriorities(_ context.Context, _, to int) error {
 	_, err := s.channels[0].QueueDelete(s.queue, false, false, false)
 	if err == nil {
 		_, err = s.channels[0].QueueDeclare(s.queue, true, false, false, false, amqp.Table{"x-max-priority": int32(to)})
@@ -80,11 +80,11 @@ func (s *scene) addPriorities(_ context.Context, _, to int) error {
 	return err
 }
 
-func (s *scene) addMessages(ctx context.Context, from, to int) error {
+func (s *growthRun) addMessages(ctx context.Context, from, to int) error {
 	return s.publish(ctx, func(sent int) bool { return from+sent < to })
 }
 
-func (s *scene) addVhosts(ctx context.Context, from, to int) error {
+func (s *growthRun) addVhosts(ctx context.Context, from, to int) error {
 	var names []string
 	for i := from; i < to; i++ {
 		names = append(names, fmt.Sprint("growth-", i))
@@ -94,7 +94,7 @@ func (s *scene) addVhosts(ctx context.Context, from, to int) error {
 
 // addLarge publishes one message of the given size, and records the longest confirm time of the small messages that are published
 // meanwhile.
-func (s *scene) addLarge(ctx context.Context, _, mebibytes int) error {
+func (s *growthRun) addLarge(ctx context.Context, _, mebibytes int) error {
 	small, large := s.channels[0], s.channels[len(s.t.Cluster.Nodes())%growers] // two channels on the same node
 	q, err := large.QueueDeclare(s.queue+".large", true, false, false, false, nil)
 	if err = errors.Join(err, small.Confirm(false), large.Confirm(false)); err != nil {

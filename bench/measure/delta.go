@@ -13,9 +13,9 @@ import (
 // what it has missed.
 const deltaNode = 1
 
-// returnOf kills a mirror's node, lets the load go on for a moment, and starts the node again. It measures the time from that start until
+// measureReturn kills a mirror's node, lets the load go on for a moment, and starts the node again. It measures the time from that start until
 // the mirror is listed as synchronised. cut is called just before the start.
-func returnOf(ctx context.Context, g *load.Group, t Target, p Params, name string, node int, cut func()) (*Sync, error) {
+func measureReturn(ctx context.Context, g *load.Group, t Target, p Params, name string, node int, cut func()) (*Sync, error) {
 	if _, err := t.Cluster.Kill(ctx, node); err != nil {
 		return nil, err
 	}

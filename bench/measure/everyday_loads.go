@@ -14,10 +14,11 @@ var (
 // operation is what a worker repeats. It returns how many units of work it has done.
 type operation func() int
 
-// Load is something that applications do all day.
+// Load is a benchmark that imitates something which applications do all day, such as connecting or calling RPC servers. Its prepare
+// function sets up the queues and clients on a stage, and returns one operation for each concurrent worker.
 type Load struct {
 	Name string
-	// What says what one unit of its work is.
+	// What describes one unit of the load's work.
 	What    string
 	prepare func(*stage) []operation
 }
@@ -41,7 +42,7 @@ var Loads = []Load{
 	{"transient", "100 B through a queue without copies, confirms or acknowledgements", transientLoad},
 }
 
-// workers makes n workers, whose operations are one unit each.
+// workers makes n operations that each count as one unit of work. worker prepares the i-th, and returns the function to repeat.
 func workers(n int, worker func(i int) func()) (operations []operation) {
 	for i := range n {
 		work := worker(i)
@@ -53,14 +54,14 @@ func workers(n int, worker func(i int) func()) (operations []operation) {
 	return operations
 }
 
-// drained is a queue whose messages are taken as they come.
+// drained declares a queue with a consumer that acknowledges every message at once.
 func drained(s *stage) (name string) {
 	name = s.replicated("q", nil)
 	s.work(name, 1, 100, nil)
 	return name
 }
 
-// rounds publishes so many messages, waits for so many deliveries, and begins again.
+// rounds returns one operation, which publishes the given number of messages and then waits for cap(got) deliveries.
 func rounds(s *stage, exchange, key string, messages int, got chan amqp.Delivery) []operation {
 	c := s.connect(0).confirming()
 	return []operation{func() int {
@@ -206,7 +207,7 @@ func getLoad(s *stage) []operation {
 	}}
 }
 
-// tasks has workers with a prefetch of 1 take rounds of so many messages.
+// tasks returns a load in which consumers with a prefetch of 1 share batches of the given number of messages.
 func tasks(s *stage, workers, messages int) []operation {
 	q, got := s.replicated("q", nil), make(chan amqp.Delivery, messages)
 	for i := range workers {

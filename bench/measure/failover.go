@@ -10,12 +10,12 @@ import (
 	"warren/bench/peer"
 )
 
-// Failures.
+// The failures that a failover measurement can inject (Params.Failure).
 const (
 	FailKill = "kill" // SIGKILL
-	FailStop = "stop" // in good order
-	// FailPartition is a node that falls silent without a connection being closed: its process is stopped (SIGSTOP), as
-	// it would look to the others were its cable cut. It goes on after the measurement.
+	FailStop = "stop" // a clean shutdown
+	// FailPartition makes the master's node fall silent without closing its connections. Its process is stopped with SIGSTOP, which looks
+	// to the others like a cut cable, and is resumed after the measurement.
 	FailPartition = "partition"
 	// FailSilentMirror suspends the node of a mirror, which no client uses, for the duration of the measurement.
 	FailSilentMirror = "silent-mirror"
@@ -25,19 +25,19 @@ const (
 	FailLink = "broken-link"
 )
 
-// Victims: whether the node that fails leads the metadata's Raft group as well.
+// The values of Params.Victim, which say whether the failing node must be the leader of the metadata's Raft group or a follower.
 const (
 	VictimAny      = ""
 	VictimLeader   = "leader"
 	VictimFollower = "follower"
 )
 
-// leading is a cluster with a Raft group that decides about its queues.
+// leading is implemented by a cluster whose metadata are managed by one Raft group, as Warren's are.
 type leading interface {
 	Leader(ctx context.Context) (node int, err error)
 }
 
-// Leads tells whether the cluster can be asked for a victim.
+// Leads reports whether the cluster can name its Raft leader, so that a victim can be chosen by its role.
 func (t Target) Leads() bool {
 	_, ok := t.Cluster.(leading)
 	return ok
@@ -45,9 +45,9 @@ func (t Target) Leads() bool {
 
 const recoverLimit = 150 * time.Second // for a confirm and a delivery after the failure
 
-// FailoverRun lets a paced load run over clients of the surviving nodes, takes the node of the queue's master away in the
-// middle, and measures how long it takes until confirms and deliveries go on. Then it checks that nothing that was confirmed
-// is lost, and starts the node again. Error: load.ErrLost, load.ErrClaim, nothing was confirmed or delivered any more.
+// FailoverRun measures a failover. It runs a paced load whose clients use the surviving nodes, injects p.Failure, and measures how long it
+// takes until confirms and deliveries resume. Then it checks that no confirmed message is lost, and restores the node. It fails with
+// load.ErrLost or load.ErrClaim, or if the queue does not resume.
 func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error) {
 	if t.Kind == Plain {
 		return nil, fmt.Errorf("failover needs a replicated queue")
@@ -123,7 +123,7 @@ func suspend(ctx context.Context, t Target, g *load.Group, p Params, node int) e
 	return g.Run(ctx, p.tail())
 }
 
-// breakLink keeps a node from the next one for p.Duration, and lets the load go on for a moment afterwards.
+// breakLink cuts the link between a node and the next one for p.Duration, and lets the load go on for a moment afterwards.
 func breakLink(ctx context.Context, t Target, g *load.Group, p Params, node int) error {
 	pids, err := t.Cluster.PIDs()
 	if err != nil || len(pids) < 3 {
@@ -139,7 +139,8 @@ func breakLink(ctx context.Context, t Target, g *load.Group, p Params, node int)
 	return g.Run(ctx, p.tail())
 }
 
-// forgetDetour restarts Warren's nodes at the ends of a mended link. Otherwise the next run would find its detour in place.
+// forgetDetour restarts Warren's nodes at both ends of a repaired link. Warren routes a broken link through a third node, and the next run
+// would otherwise find that detour already in place.
 func forgetDetour(ctx context.Context, t Target, node int) error {
 	if !t.Leads() {
 		return nil
@@ -153,8 +154,8 @@ func forgetDetour(ctx context.Context, t Target, node int) error {
 	return nil
 }
 
-// interrupted lets a load run whose clients connect again elsewhere, and disturb take nodes away meanwhile. It writes into r and f what
-// that did to the clients and their messages. Lost is 0: a measurement that lost one gives no result, but load.ErrLost.
+// interrupted runs a load whose clients reconnect to other nodes, and calls disturb to take nodes away meanwhile. It records the effects on
+// the clients and their messages in r and f. f.Lost is always 0, because a lost message fails the measurement with load.ErrLost.
 func interrupted(ctx context.Context, t Target, queues []queue, p Params, r *Result, f *Failover, disturb func(*load.Group) error) error {
 	pl := plan(t, queues, p)
 	for i := range pl.Publishers {
@@ -190,7 +191,7 @@ func interrupted(ctx context.Context, t Target, queues []queue, p Params, r *Res
 	return g.Verify(after.Confirmed)
 }
 
-// masterOf finds the node of a queue's master among the cluster's nodes; if the broker does not say, it is where the queue was
+// masterOf returns the index of the node with a queue's master. If the broker does not say, it assumes the node on which the queue was
 // declared.
 func masterOf(ctx context.Context, t Target, q queue) (int, error) {
 	info, err := t.Cluster.Queue(ctx, q.name)
@@ -208,7 +209,7 @@ func masterOf(ctx context.Context, t Target, q queue) (int, error) {
 	return q.node, nil
 }
 
-// victim is the node on which the queue is to be declared.
+// victim returns the index of a node with the Raft role that which asks for. That node is going to fail.
 func victim(ctx context.Context, t Target, which string) (int, error) {
 	if which == VictimAny {
 		return 0, nil
@@ -224,7 +225,7 @@ func victim(ctx context.Context, t Target, which string) (int, error) {
 	return (leader + 1) % len(t.Cluster.Nodes()), nil
 }
 
-// leads tells whether a node leads, and fails if it does not do what it was chosen for.
+// leads reports whether a node is the Raft leader. It fails with ErrMoved if the node no longer has the role that it was chosen for.
 func leads(ctx context.Context, t Target, which string, node int) (bool, error) {
 	c, ok := t.Cluster.(leading)
 	if !ok {
@@ -240,7 +241,7 @@ func leads(ctx context.Context, t Target, which string, node int) (bool, error) 
 	return false, fmt.Errorf("node %d was chosen as the Raft group's %s, and node %d leads now: %w", node+1, which, leader+1, ErrMoved)
 }
 
-// ErrMoved: what was to be measured changed while it was prepared.
+// ErrMoved means that the Raft leader changed while the measurement was being prepared.
 var ErrMoved = errors.New("the leader has changed")
 
 // fail takes a node away as f.Failure says, and waits for a confirm and a delivery after that. restore brings the node back.
@@ -258,12 +259,12 @@ func fail(ctx context.Context, t Target, g *load.Group, f *Failover, node int) (
 	var at time.Time
 	switch f.Failure {
 	case FailKill, FailOnlyMirror:
-		// The mark may be set a moment after the kill: confirms of messages due after it take longer than that.
+		// Setting the mark just after the kill is safe, because messages that are due after the kill take longer than that to be confirmed.
 		if at, err = t.Cluster.Kill(ctx, node); err == nil {
 			mark(at)
 		}
 	case FailStop:
-		mark(time.Now()) // the stop takes its time; the stall falls somewhere into it
+		mark(time.Now()) // the stop takes a while, and the stall happens at some point during it
 		_, err = t.Cluster.StopNode(ctx, node)
 	case FailPartition:
 		if at, err = t.Cluster.Pause(ctx, node); err == nil {
@@ -283,6 +284,7 @@ func fail(ctx context.Context, t Target, g *load.Group, f *Failover, node int) (
 	return restore, err
 }
 
+// awaitMark waits for the first confirm and the first delivery after the clients' mark, and returns how long each took.
 func awaitMark(ctx context.Context, g *load.Group) (confirm, delivery time.Duration, err error) {
 	for {
 		confirm, c := g.Publishers[0].AfterMark()

@@ -12,35 +12,36 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// Step is what a cluster costs and does when it has Size things of a Curve.
+// Step is one point of a Curve: the resource use and performance of a cluster that has Size objects of the curve's kind.
 type Step struct {
 	Curve, Peer string
 	Version     string // of the peer
 	Size        int
-	Seconds     float64 // to make all of them
-	MB          float64 // resident, of the largest node
-	IdlePercent float64 // of one processor, all nodes together, while no message moves
+	Seconds     float64 // time to create all the objects
+	MB          float64 // resident memory of the largest node
+	IdlePercent float64 // percent of one processor that all nodes use together while no message moves
 	PerSecond   float64 // messages that are confirmed and delivered
 	FailoverMS  float64 // from the death of a master's node to the next confirm; 0: not measured
-	WaitMS      float64 // the longest for the confirm of a small message while they were made; 0: not measured
+	WaitMS      float64 // longest confirm of a small message while the objects were created; 0: not measured
 }
 
-// restSpan is how long resting nodes are watched. Both brokers sample their statistics every five seconds, and a shorter span would
-// see either all of that work or none.
+// restSpan is how long idle nodes are watched. Both brokers sample their statistics every five seconds, and a shorter span would see either
+// all of that work or none.
 const restSpan = 5 * time.Second
 
-// growers is how many clients make things at the same time.
+// growers is how many clients create objects concurrently.
 const growers = 15
 
-// scene is a cluster that grows, and the clients that it has meanwhile.
-type scene struct {
+// growthRun is the state of one growth measurement: the cluster to which more and more objects are added, and the clients that are connected to
+// it.
+type growthRun struct {
 	t        Target
 	p        Params
-	queue    string // the measured messages pass it
-	exchange string // and are published here,
-	key      string // with this routing key
+	queue    string // the queue that the measured messages pass through
+	exchange string // the exchange to which they are published
+	key      string // their routing key
 
-	channels  []*amqp.Channel // one for each grower, on all nodes
+	channels  []*amqp.Channel // one for each of the growers, spread over the nodes
 	consumers sync.WaitGroup
 	delivered atomic.Int64
 	waited    time.Duration // see Step.WaitMS
@@ -49,14 +50,14 @@ type scene struct {
 	conns []*amqp.Connection
 }
 
-// Grow takes a cluster through the sizes of a curve and measures it at each. It ends early once making the things has taken longer than
-// timeout. It leaves them behind, so the cluster should be thrown away. With an error, it returns the steps before it.
+// Grow adds objects to a cluster, and measures it at each size of a curve. It ends early once creating the objects has taken longer than
+// timeout. It does not remove them, so the cluster should be thrown away. With an error, it returns the steps that were completed.
 func Grow(ctx context.Context, t Target, c Curve, p Params, timeout time.Duration) (steps []Step, err error) {
 	queues, err := prepare(ctx, t, "growth", 1)
 	if err != nil {
 		return nil, err
 	}
-	s := &scene{t: t, p: p, queue: queues[0].name, key: queues[0].name}
+	s := &growthRun{t: t, p: p, queue: queues[0].name, key: queues[0].name}
 	defer s.close()
 	step := Step{Curve: c.Name, Peer: t.Cluster.Name(), Version: t.Cluster.Version()}
 	for _, size := range c.Sizes {
@@ -71,8 +72,8 @@ func Grow(ctx context.Context, t Target, c Curve, p Params, timeout time.Duratio
 	return steps, nil
 }
 
-// step grows from the step before to size, and measures.
-func (s *scene) step(ctx context.Context, c Curve, step *Step, size int) (err error) {
+// step adds objects until there are size of them, and writes the measurements into step.
+func (s *growthRun) step(ctx context.Context, c Curve, step *Step, size int) (err error) {
 	for i := len(s.channels); i < growers; i++ {
 		ch, err := s.connect(i)
 		if err != nil {
@@ -102,8 +103,8 @@ func (s *scene) step(ctx context.Context, c Curve, step *Step, size int) (err er
 	return err
 }
 
-// connect opens a connection that lasts until close. The nodes take turns by i.
-func (s *scene) connect(i int) (*amqp.Channel, error) {
+// connect opens a connection to node i, modulo the number of nodes. It stays open until close.
+func (s *growthRun) connect(i int) (*amqp.Channel, error) {
 	nodes := s.t.Cluster.Nodes()
 	conn, ch, err := dialFull(nodes[i%len(nodes)].URI)
 	if err == nil {
@@ -114,7 +115,7 @@ func (s *scene) connect(i int) (*amqp.Channel, error) {
 	return ch, err
 }
 
-func (s *scene) close() {
+func (s *growthRun) close() {
 	for _, c := range s.conns {
 		_ = c.CloseDeadline(time.Now().Add(time.Second)) // nothing is measured any more
 	}
@@ -122,8 +123,8 @@ func (s *scene) close() {
 	s.conns, s.channels = nil, nil
 }
 
-// each calls one for the numbers from from up to to, on all growers' channels.
-func (s *scene) each(ctx context.Context, from, to int, one func(ch *amqp.Channel, i int) error) error {
+// each calls one for every number in [from, to), spread concurrently over the growers' channels.
+func (s *growthRun) each(ctx context.Context, from, to int, one func(ch *amqp.Channel, i int) error) error {
 	errs := make([]error, growers)
 	var all sync.WaitGroup
 	for g, ch := range s.channels {
@@ -137,8 +138,8 @@ func (s *scene) each(ctx context.Context, from, to int, one func(ch *amqp.Channe
 	return errors.Join(errs...)
 }
 
-// rest measures the nodes while nobody asks anything of them, after a time in which they can finish what they began.
-func (s *scene) rest(ctx context.Context, step *Step) error {
+// rest measures the memory and processor use of the idle nodes, after giving them time to finish their background work.
+func (s *growthRun) rest(ctx context.Context, step *Step) error {
 	if err := pause(ctx, s.p.Warmup); err != nil {
 		return err
 	}
@@ -155,16 +156,16 @@ func (s *scene) rest(ctx context.Context, step *Step) error {
 	return errors.Join(err, paused)
 }
 
-// pass publishes through the master's node for Params.Duration, while a consumer on another node takes as many messages out, so that
-// the queue keeps its length. It returns how many per second.
-func (s *scene) pass(ctx context.Context) (float64, error) {
+// pass measures the throughput in messages per second. It publishes through the master's node for Params.Duration, while a consumer on
+// another node acknowledges only as many messages as were published, so that the queue keeps its length.
+func (s *growthRun) pass(ctx context.Context) (float64, error) {
 	ch, err := s.connect(1)
 	if err != nil {
 		return 0, err
 	}
 	defer ch.Close()
 	s.delivered.Store(0)
-	published := make(chan struct{}, math.MaxInt32) // an empty element takes no room
+	published := make(chan struct{}, math.MaxInt32) // empty elements take no memory
 	if err := s.consume(ch, s.p.Prefetch, func() bool { _, more := <-published; return more }); err != nil {
 		return 0, err
 	}
@@ -190,8 +191,8 @@ func (s *scene) pass(ctx context.Context) (float64, error) {
 	return float64(sent) / time.Since(began).Seconds(), nil
 }
 
-// publish publishes while more says so of the number that was sent, and waits for all confirms.
-func (s *scene) publish(ctx context.Context, more func(sent int) bool) error {
+// publish publishes as long as more returns true for the number of messages sent so far, and then waits for all confirms.
+func (s *growthRun) publish(ctx context.Context, more func(sent int) bool) error {
 	ch := s.channels[0]
 	if err := ch.Confirm(false); err != nil {
 		return fmt.Errorf("ask for confirms: %w", err)
@@ -220,8 +221,8 @@ func (s *scene) publish(ctx context.Context, more func(sent int) bool) error {
 	return await(0)
 }
 
-// consume starts a consumer that acknowledges each message for which may says so.
-func (s *scene) consume(ch *amqp.Channel, prefetch int, may func() bool) error {
+// consume starts a consumer that calls may for each delivery, and acknowledges it if may returns true.
+func (s *growthRun) consume(ch *amqp.Channel, prefetch int, may func() bool) error {
 	if err := ch.Qos(prefetch, 0, false); err != nil {
 		return fmt.Errorf("set the prefetch: %w", err)
 	}

@@ -40,7 +40,7 @@ func dialFull(uri string) (*amqp.Connection, *amqp.Channel, error) {
 	return conn, ch, nil
 }
 
-// declare makes an empty durable queue on a node, anew if it is there.
+// declare creates an empty durable queue through the node at uri, deleting any queue of that name first.
 func declare(uri, name string, kind Kind) error {
 	conn, ch, err := dialFull(uri)
 	if err != nil {
@@ -85,7 +85,7 @@ func prepare(ctx context.Context, t Target, what string, n int) ([]queue, error)
 	return prepareFrom(ctx, t, what, n, 0)
 }
 
-// prepareFrom is prepare with the first queue on that node.
+// prepareFrom is prepare with the first queue on the node with the index first.
 func prepareFrom(ctx context.Context, t Target, what string, n, first int) ([]queue, error) {
 	nodes := t.Cluster.Nodes()
 	if err := Mirror(ctx, t); err != nil {
@@ -126,7 +126,7 @@ func preparePair(ctx context.Context, t Target, master, mirror int) ([]queue, er
 	return queues, t.Cluster.SetPolicy(ctx, policyName, mirroredQueues, `{"ha-mode":"exactly","ha-params":2}`)
 }
 
-// awaitCopies waits until each queue has so many mirrors, all synchronised.
+// awaitCopies waits until each queue has the given number of mirrors, all synchronised.
 func awaitCopies(ctx context.Context, t Target, queues []queue, mirrors int) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
@@ -171,7 +171,7 @@ func cleanUp(t Target, queues []queue) error {
 	return err
 }
 
-// uris are the addresses for the clients of a queue: that which Connect says first, then the others.
+// uris returns the addresses for the clients of a queue: first the node that connect selects, and then the other nodes.
 func uris(t Target, q queue, connect string) []string {
 	nodes := t.Cluster.Nodes()
 	first := q.node
@@ -185,7 +185,7 @@ func uris(t Target, q queue, connect string) []string {
 	return out
 }
 
-// plan is the load that the parameters describe.
+// plan returns the publishers and consumers that the parameters describe for the queues.
 func plan(t Target, queues []queue, p Params) load.Plan {
 	var out load.Plan
 	for _, q := range queues {

@@ -10,7 +10,7 @@ import (
 	"warren/bench/proc"
 )
 
-// Kind is what sort of queue is measured.
+// Kind is the type of queue that is measured.
 type Kind string
 
 // Kinds of queues.
@@ -30,7 +30,7 @@ func (k Kind) hasMirrors() bool { return k == Mirrored || k == MirroredV1 }
 type Target struct {
 	Cluster peer.Cluster
 	Kind    Kind
-	// ListLimit is how long after a synchronisation the list of queues may take to show it; 0 is a default.
+	// ListLimit is how long the broker's list of queues may take to show a finished synchronisation. 0 means 10 minutes.
 	ListLimit time.Duration
 	// Dir is a directory on the disk that the nodes use; empty if that is not known.
 	Dir string
@@ -52,14 +52,15 @@ func (t Target) listLimit() time.Duration {
 	return t.ListLimit
 }
 
-// Where clients connect.
+// The values of Params.Connect, which say to which node clients connect.
 const (
 	ConnectMaster = "master" // to the node that the queue was declared on
 	ConnectOther  = "other"  // to the node after it
 	ConnectSplit  = "split"  // publishers as ConnectMaster, consumers as ConnectOther
 )
 
-// Params are a measurement's parameters. The names in JSON are the command line's.
+// Params are a measurement's parameters. The names in JSON follow the flags of the command line. A comment that begins with "sync" or
+// "failover" marks a field that only this measurement uses.
 type Params struct {
 	Publishers int           `json:"x"` // for each queue
 	Consumers  int           `json:"y"` // for each queue
@@ -74,22 +75,22 @@ type Params struct {
 	Library    load.Library  `json:"client,omitempty"`
 	Warmup     time.Duration `json:"warmup_ns"`
 	Duration   time.Duration `json:"duration_ns"`
-	// Idle is how long nothing may arrive before what is missing counts as lost.
+	// Idle is how long no new message may arrive before the missing ones count as lost.
 	Idle time.Duration `json:"-"`
 
-	Load string `json:"load,omitempty"` // everyday
+	Load string `json:"load,omitempty"` // name of the everyday load
 
 	Failure string `json:"failure,omitempty"` // failover: kill, stop, partition, silent-mirror, only-mirror or broken-link
 	Victim  string `json:"victim,omitempty"`  // failover: leader or follower of the metadata's Raft group; empty: any
 
-	Depth     int     `json:"depth,omitempty"`      // sync
-	BatchSize int     `json:"batch_size,omitempty"` // sync; 0: the broker's default
-	Strategy  string  `json:"strategy,omitempty"`   // sync
-	SideRate  float64 `json:"side_rate,omitempty"`  // sync: of each publisher and consumer beside it
+	Depth     int     `json:"depth,omitempty"`      // sync: messages in the queue
+	BatchSize int     `json:"batch_size,omitempty"` // sync: ha-sync-batch-size; 0 is the broker's default
+	Strategy  string  `json:"strategy,omitempty"`   // sync: one of the Strategy constants
+	SideRate  float64 `json:"side_rate,omitempty"`  // sync: rate of each publisher and consumer that runs meanwhile
 	Prove     bool    `json:"prove,omitempty"`      // sync: kill the master and count what the mirror has
 }
 
-// tail is how long a load goes on before and after what is measured takes place.
+// tail is how long the load keeps running before and after the measured event.
 func (p Params) tail() time.Duration { return min(time.Second, p.Duration) }
 
 // Latency is a distribution, in milliseconds.
@@ -140,7 +141,8 @@ type Result struct {
 	Confirm         Latency       `json:"confirm"`
 	EndToEnd        Latency       `json:"end_to_end"`
 
-	// GeneratorLate is the longest that a publisher was behind its own schedule; it is part of the latencies.
+	// GeneratorLate is the longest time by which a publisher fell behind its schedule through its own slowness. It is included in the
+	// latencies.
 	GeneratorLate float64 `json:"generator_late_ms,omitempty"`
 
 	NodeCPU   []float64 `json:"node_cpu_us_per_msg,omitempty"` // of each node, per confirmed message
@@ -149,7 +151,7 @@ type Result struct {
 	NodeMB    []float64 `json:"node_peak_mb,omitempty"`
 	MB        float64   `json:"peak_mb,omitempty"`
 
-	// The operations of the machine's disk per confirmed message and node, if it counts them.
+	// DiskWrites and DiskFlushes are the disk's operations per confirmed message and node. They are valid only if DiskCounted is set.
 	DiskCounted bool    `json:"disk_counted,omitempty"`
 	DiskWrites  float64 `json:"disk_writes_per_msg,omitempty"`
 	DiskFlushes float64 `json:"disk_flushes_per_msg,omitempty"`
@@ -164,23 +166,23 @@ type Result struct {
 	DeliverSeries []Point `json:"deliver_series,omitempty"`
 }
 
-// Activity is proc.Activity of all nodes, per confirmed message.
+// Activity counts the system calls and context switches of all nodes, per confirmed message.
 type Activity struct {
 	Writes   float64 `json:"writes"`
 	Reads    float64 `json:"reads"`
 	Switches float64 `json:"context_switches"`
 }
 
-// Ring is one benchmark of the ring by itself.
+// Ring is the result of one Go benchmark of the replication ring, without AMQP and storage.
 type Ring struct {
 	Name    string             `json:"name"`
 	Figures map[string]float64 `json:"figures"` // by unit
 }
 
-// Failover is what a failure cost.
+// Failover holds the effects of an injected failure on the clients.
 type Failover struct {
 	Failure       string  `json:"failure"`
-	Led           bool    `json:"led"`               // the node that went was the leader of the metadata's Raft group, too
+	Led           bool    `json:"led"`               // the failed node was also the leader of the metadata's Raft group
 	FirstConfirm  float64 `json:"first_confirm_ms"`  // from the failure to the first confirm of a message that was due after it
 	FirstDelivery float64 `json:"first_delivery_ms"` // the same for deliveries
 	Lost          uint64  `json:"lost"`
@@ -213,6 +215,7 @@ func (r *Result) countActivity(t Target) (end func(confirmed uint64)) {
 	}
 }
 
+// use records the CPU time per confirmed message and the peak memory.
 func (r *Result) use(u proc.Usage, client time.Duration, confirmed uint64) {
 	per := func(d time.Duration) float64 { return float64(d.Microseconds()) / float64(max(confirmed, 1)) }
 	for i, c := range u.CPU {

@@ -10,7 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-// closeLimit is how long a broker may take to answer the closing of a connection.
+// closeLimit is the timeout for closing a connection.
 const closeLimit = 10 * time.Second
 
 var (
@@ -18,8 +18,8 @@ var (
 	errNacked    = errors.New("a message was refused")
 )
 
-// stage holds the clients of an everyday load. The first error ends it, and all later steps do nothing, so that a
-// load reads like the application that it stands for.
+// stage holds the clients and queues of an everyday load, which is a benchmark that imitates a typical application. The first error ends
+// the stage and turns all later steps into no-ops, so that a load's code needs no error checks and reads like that application.
 type stage struct {
 	target Target
 	prefix string // of the names of its queues
@@ -36,7 +36,7 @@ func newStage(ctx context.Context, t Target, name string) *stage {
 	s := &stage{target: t, open: map[*amqp.Connection]bool{}}
 	s.prefix = fmt.Sprintf("%s%s.%s.%d", namePrefix, t.Kind, name, time.Now().UnixNano())
 	s.ctx, s.fail = context.WithCancelCause(ctx)
-	s.tasks.Go(func() { // this ends the calls that wait for a broker
+	s.tasks.Go(func() { // closing the connections ends the calls that wait for the broker
 		<-s.ctx.Done()
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -57,7 +57,7 @@ func (s *stage) do(step func() error) {
 	}
 }
 
-// within runs f, and ends the stage if that takes too long. It returns what has ended the stage.
+// within runs f, and ends the stage if f takes longer than limit. It returns the error that has ended the stage, if any.
 func (s *stage) within(limit time.Duration, f func()) error {
 	late := time.AfterFunc(limit, func() { s.fail(fmt.Errorf("the broker has not finished after %v", limit)) })
 	defer late.Stop()
@@ -78,7 +78,7 @@ type client struct {
 	ch   *amqp.Channel
 }
 
-// connect counts the nodes around, as a load balancer does.
+// connect opens a client on the node with the given index, modulo the number of nodes, which spreads clients as a load balancer does.
 func (s *stage) connect(node int) *client {
 	c, nodes := &client{stage: s}, s.target.Cluster.Nodes()
 	s.do(func() (err error) {
@@ -123,7 +123,7 @@ func (c *client) declare(name string, more amqp.Table) {
 	})
 }
 
-// replicated makes a queue on the first node that lasts as long as the stage.
+// replicated declares a queue of the target's kind on the first node. The queue is deleted when the stage is closed.
 func (s *stage) replicated(what string, more amqp.Table) (name string) {
 	name = s.prefix + "." + what
 	s.queues = append(s.queues, queue{name: name})
@@ -206,7 +206,7 @@ func (s *stage) next(deliveries <-chan amqp.Delivery) (d amqp.Delivery, ok bool)
 	return d, ok
 }
 
-// work acknowledges each message of a queue, and then passes it on unless to is nil.
+// work starts a consumer that acknowledges each message of a queue, and then sends it to the channel to, unless that is nil.
 func (s *stage) work(name string, node, prefetch int, to chan<- amqp.Delivery) {
 	c := s.connect(node)
 	c.do(func() error { return c.ch.Qos(prefetch, 0, false) })

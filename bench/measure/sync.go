@@ -10,12 +10,13 @@ import (
 	"warren/bench/load/hist"
 )
 
-// Strategies of synchronisation.
+// The values of Params.Strategy, which say how a queue's mirrors are synchronised in a measurement.
 const (
-	StrategyDefault  = ""         // whatever the broker does when it is told nothing
-	StrategyBlocking = "blocking" // of Warren's policies
+	StrategyDefault  = ""         // the broker's default
+	StrategyBlocking = "blocking" // this and the next are values of Warren's ha-sync-strategy
 	StrategyOnline   = "online"
-	// StrategyDelta is no policy: a mirror's node is killed and comes back with what it has, see returnOf.
+	// StrategyDelta is not a policy value. A mirror's node is killed and returns with its data, so that it needs only what it has missed;
+	// see measureReturn.
 	StrategyDelta = "delta"
 )
 
@@ -24,21 +25,22 @@ const (
 	fillWindow   = 2000
 	sidePrefetch = 50
 	fillLimit    = 10 * time.Minute
-	listedPoll   = 100 * time.Millisecond // it is part of how long a return takes; a tool that is run more often takes part itself
+	listedPoll   = 100 * time.Millisecond // adds to the measured time of a return, but polling more often would disturb it
 )
 
-// ErrNotSynced: the broker said that the queue is synchronised, and it is not.
+// ErrNotSynced means that the broker reported a queue as synchronised although it is not.
 var ErrNotSynced = errors.New("the queue is not synchronised though the broker said so")
 
-// ErrNothingToSync: the mirrors were synchronised before they were told to.
+// ErrNothingToSync means that the mirrors were synchronised before the measurement began.
 var ErrNothingToSync = errors.New("the mirrors were synchronised already")
 
-// Beside is what the clients of one queue saw before and during the synchronisation.
+// Beside holds the latencies and rates that the clients of one queue saw before and during a synchronisation.
 type Beside struct {
 	ConfirmBefore Latency `json:"confirm_before"`
 	ConfirmDuring Latency `json:"confirm_during"`
-	// Of the queue that is synchronised, which is never empty: from the credit to the delivery that it lets through. Of the
-	// neighbour, which is empty but for what is under way: from the moment that the message was due to its delivery.
+	// DeliverBefore and DeliverDuring depend on the queue. The queue that is synchronised is never empty, so they run from an
+	// acknowledgement to the delivery that it allows. The neighbour, a second queue, has no backlog, so they run from when a message was
+	// due to its delivery.
 	DeliverBefore   Latency `json:"deliver_before"`
 	DeliverDuring   Latency `json:"deliver_during"`
 	ConfirmedBefore float64 `json:"confirmed_per_s_before"`
@@ -47,15 +49,15 @@ type Beside struct {
 	DeliverSeries   []Point `json:"deliver_series,omitempty"`
 }
 
-// Sync is what a synchronisation cost.
+// Sync holds the duration and cost of one synchronisation of a queue's mirrors.
 type Sync struct {
 	Depth       int       `json:"depth"`
 	Mirrors     int       `json:"mirrors"`
 	Seconds     float64   `json:"seconds"`
-	Listed      float64   `json:"listed_s"`       // until the list of queues, too, said so
-	PerSec      float64   `json:"messages_per_s"` // of the queue's depth, to all mirrors at once
+	Listed      float64   `json:"listed_s"`       // seconds until the list of queues showed the result, too
+	PerSec      float64   `json:"messages_per_s"` // Depth divided by Seconds, to all mirrors at once
 	MBPerSec    float64   `json:"mb_per_s"`
-	BeganAt     float64   `json:"began_at_s"` // in the series
+	BeganAt     float64   `json:"began_at_s"` // on the time axis of the latency series
 	EndedAt     float64   `json:"ended_at_s"`
 	Queue       Beside    `json:"queue"`
 	Neighbour   Beside    `json:"neighbour"`
@@ -67,23 +69,22 @@ type Sync struct {
 	ProvedCount uint64    `json:"proved_count,omitempty"` // messages that the promoted mirror had
 }
 
-// side is the paced publisher and consumer of one queue.
+// side is the paced publisher and consumer that use one queue while a synchronisation is measured.
 type side struct {
 	p *load.Publisher
 	c *load.Consumer
 
 	endToEnd bool
 
-	confirms, waits *hist.Hist // before
+	confirms, waits *hist.Hist // latencies before the synchronisation
 	rate            float64
-	during          *hist.Hist // confirms
+	during          *hist.Hist // confirm latencies during it
 	since           time.Time
 	confirmed       uint64
 }
 
-// startSide starts them. Deliveries of a queue with a backlog are paced, and the wait for each is measured; of an empty one they
-// follow the publisher's pace, and it is measured from end to end: there a wait for credit's delivery would be a wait for the
-// publisher.
+// startSide starts the publisher and the consumer of a queue. If the queue has a backlog, the consumer is paced, and its wait for each
+// delivery is measured. Otherwise the latency is measured from end to end, because a consumer's wait would only show the publisher's pace.
 func startSide(g *load.Group, t Target, q queue, p Params, connect string, backlog bool) *side {
 	addresses := uris(t, q, connect)
 	s := &side{since: time.Now(), endToEnd: !backlog}
@@ -130,10 +131,10 @@ func (b *Beside) complete(s *side) {
 	b.ConfirmSeries, b.DeliverSeries = points(s.p.Series()), points(s.c.Series())
 }
 
-// sides are those of the queue that is synchronised and of its neighbour.
+// sides are the clients of the queue that is synchronised and of its neighbour, a second queue that shows the effect on other queues.
 type sides struct{ own, neighbour *side }
 
-// startSides starts them; the neighbour is the second of queues.
+// startSides starts the clients of queues[0] and of its neighbour queues[1].
 func startSides(g *load.Group, t Target, queues []queue, p Params, connect string) sides {
 	return sides{startSide(g, t, queues[0], p, connect, true), startSide(g, t, queues[1], p, connect, false)}
 }
@@ -172,8 +173,8 @@ func (b sides) end(ctx context.Context, g *load.Group, s *Sync) error {
 	return nil
 }
 
-// SyncRun measures one synchronisation of a new [Backlog], and then verifies its messages. After a delta the mirror that was away is not
-// promoted. Error: ErrNotSynced, ErrNothingToSync, load.ErrLost, peer.ErrUnsupported.
+// SyncRun measures one synchronisation of a new [Backlog], and then verifies its messages. With StrategyDelta, it does not kill the master
+// for that. It can fail with ErrNotSynced, ErrNothingToSync, load.ErrLost or peer.ErrUnsupported.
 func SyncRun(ctx context.Context, t Target, p Params) (_ *Result, err error) {
 	verified := p
 	verified.Prove = p.Prove && p.Strategy != StrategyDelta
@@ -207,7 +208,7 @@ func fillQueue(ctx context.Context, g *load.Group, t Target, p Params) ([]queue,
 	return append(queues, others...), err
 }
 
-// fill publishes as many messages as the queue is to have.
+// fill publishes p.Depth messages, and waits for their confirms.
 func fill(ctx context.Context, g *load.Group, t Target, q queue, p Params) error {
 	f := g.Publish(load.PublisherConfig{
 		URIs: uris(t, q, ConnectMaster), Queue: q.name, Size: p.Size, Persistent: p.Persistent, Window: fillWindow, Messages: uint64(p.Depth),
@@ -244,7 +245,7 @@ func synchronise(ctx context.Context, g *load.Group, t Target, p Params, name st
 	if err := errors.Join(syncErr, err); err != nil {
 		return nil, err
 	}
-	// Clients that were blocked during the synchronisation report it just afterwards.
+	// The latency of a client that was blocked during the synchronisation is recorded only just afterwards.
 	if err := g.Run(ctx, p.tail()); err != nil {
 		return nil, err
 	}
@@ -264,8 +265,8 @@ func synchronise(ctx context.Context, g *load.Group, t Target, p Params, name st
 	return s, nil
 }
 
-// awaitListed waits until all mirrors are listed as synchronised. RabbitMQ's take up to seconds for that after the master has
-// said that it is done. Error: ErrNotSynced.
+// awaitListed waits until all mirrors are listed as synchronised, or fails with ErrNotSynced. With RabbitMQ, that can take seconds after
+// the master has finished.
 func awaitListed(ctx context.Context, t Target, name string, want int) (time.Time, error) {
 	end := time.Now().Add(t.listLimit())
 	for {
@@ -301,7 +302,7 @@ func definition(p Params) string {
 	return def + "}"
 }
 
-// awaitMirrors waits until the queue has its mirrors. Error: ErrNothingToSync.
+// awaitMirrors waits until the queue has want mirrors. It fails with ErrNothingToSync if one is already synchronised.
 func awaitMirrors(ctx context.Context, t Target, name string, want int) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
@@ -324,9 +325,9 @@ func awaitMirrors(ctx context.Context, t Target, name string, want int) error {
 	}
 }
 
-// holdToWord consumes all messages of the queues, and returns how many the first one had. With Prove it first kills the node of its
-// master, so that a mirror's copy must have them all. Error: ErrNotSynced, load.ErrLost.
-func holdToWord(ctx context.Context, g *load.Group, t Target, p Params, queues []queue) (_ uint64, err error) {
+// verifyMessages checks that the queues have every confirmed message by consuming them, and returns how many the first queue had. With p.Prove
+// it first kills the node of that queue's master, so that a mirror must have them all. It can fail with ErrNotSynced or load.ErrLost.
+func verifyMessages(ctx context.Context, g *load.Group, t Target, p Params, queues []queue) (_ uint64, err error) {
 	if p.Prove {
 		if _, err := t.Cluster.Kill(ctx, queues[0].node); err != nil {
 			return 0, err

@@ -14,9 +14,9 @@ import (
 // settleLimit is how long the last confirms may take after the publishers were stopped.
 const settleLimit = 60 * time.Second
 
-// Throughput lets the load run and measures what was confirmed and delivered per second, latencies, CPU and memory. With a
-// Rate it is the measurement of latency at a fixed rate. Error: a message was lost (load.ErrLost), refused (load.ErrRefused),
-// or the books do not bear out the claim (load.ErrClaim); or the cluster failed.
+// Throughput runs the load of p, and measures confirms and deliveries per second, latencies, CPU time and memory. With a Rate, it measures
+// the latency at that rate. It fails if the cluster fails, if a message was lost (load.ErrLost) or refused (load.ErrRefused), or if the
+// recorded messages do not support the figures (load.ErrClaim).
 func Throughput(ctx context.Context, t Target, p Params) (_ *Result, err error) {
 	what := "throughput"
 	if p.Rate > 0 || p.Window == 1 {
@@ -83,14 +83,14 @@ func drainer(t Target, q queue, connect string) load.ConsumerConfig {
 	}
 }
 
-// span is a part of a load's time.
+// span is the measured period of a running load.
 type span struct {
 	g      *load.Group
 	began  time.Time
 	before ledger.Counts
 }
 
-// begin begins one, with figures of its own.
+// begin starts a span, and discards the latencies that were recorded before.
 func begin(g *load.Group) span {
 	g.Cut()
 	return span{g, time.Now(), g.Counts()}
@@ -106,7 +106,7 @@ func (s span) end(r *Result) (after ledger.Counts) {
 	return after
 }
 
-// finish stops the publishers and waits until all that was confirmed was delivered.
+// finish stops the publishers, and waits until all confirmed messages have been delivered.
 func finish(ctx context.Context, g *load.Group, p Params) error {
 	if err := g.StopPublishers(ctx, settleLimit); err != nil {
 		return err

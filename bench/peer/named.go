@@ -7,6 +7,7 @@ import (
 	"time"
 )
 
+// named is the Cluster that Named returns.
 type named struct {
 	ctl
 	name  string
@@ -14,8 +15,8 @@ type named struct {
 	pids  []int
 }
 
-// Named is a cluster that runs somewhere: its URIs, the command that is its rabbitmqctl (may be empty) and its processes if
-// they are on this machine (may be empty).
+// Named returns a Cluster that already runs, and that the benchmark does not start or stop. The caller gives its URIs and, optionally, its
+// rabbitmqctl command and the IDs of its processes on this machine.
 func Named(name string, uris, ctlCommand []string, pids []int) (Cluster, error) {
 	if len(uris) == 0 {
 		return nil, fmt.Errorf("cluster %q has no URI", name)

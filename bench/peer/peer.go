@@ -21,22 +21,22 @@ type Node struct {
 	URI  string
 }
 
-// Cluster is what is measured. Methods that take a node's index take it from 0, in the order of Nodes. They are for one
-// goroutine.
+// Cluster controls a broker cluster that is measured. A node is given by its index in Nodes, from 0. The methods are not safe for
+// concurrent use.
 type Cluster interface {
 	Name() string // warren, rabbitmq, or how the user calls it
 	Version() string
 	Nodes() []Node
-	// PIDs are the nodes' processes in order, nil if they are not known. Error: one does not run.
+	// PIDs returns the nodes' process IDs in order, or nil if they are not known. It fails if a node does not run.
 	PIDs() ([]int, error)
 	SetPolicy(ctx context.Context, name, pattern, definition string) error
 	ClearPolicy(ctx context.Context, name string) error
 	AddVhosts(ctx context.Context, names []string) error
 	Queue(ctx context.Context, name string) (Queue, error)
 	Queues(ctx context.Context, names []string) (map[string]Queue, error)
-	// Sync synchronises a queue's mirrors and returns when the broker says that it is done. Error: ErrUnsupported.
+	// Sync synchronises a queue's mirrors, and returns when the broker says that it is done. It can fail with ErrUnsupported.
 	Sync(ctx context.Context, queue string) (began, ended time.Time, err error)
-	// Kill is SIGKILL; at is the moment just before it.
+	// Kill sends SIGKILL to a node; at is the moment just before.
 	Kill(ctx context.Context, node int) (at time.Time, err error)
 	// Pause makes a node fall silent with its connections open (SIGSTOP); at is the moment just before it. Resume brings
 	// it back into the cluster.
@@ -57,10 +57,10 @@ type Queue struct {
 	State    string
 }
 
-// ErrUnsupported: the cluster cannot do that.
+// ErrUnsupported means that the cluster does not support an operation.
 var ErrUnsupported = errors.New("this cluster cannot do that")
 
-// ErrNoQueue: the broker does not list it.
+// ErrNoQueue means that the broker does not list the queue.
 var ErrNoQueue = errors.New("the broker lists no such queue")
 
 // commandLimit is how long one command may take, a synchronisation excepted.
@@ -73,7 +73,7 @@ const syncLimit = 30 * time.Minute
 type ctl struct {
 	argv []string // program and leading arguments
 	env  []string // added to the environment
-	// noMirrors: the tool refuses the columns of mirrored queues.
+	// noMirrors is set if the tool refuses the columns of mirrored queues.
 	noMirrors bool
 }
 
@@ -148,7 +148,7 @@ func (c ctl) Queue(ctx context.Context, name string) (Queue, error) {
 	return parseQueue(out, name)
 }
 
-// Queues is Queue for several, from one list. Those that the broker does not list are missing.
+// Queues is Queue for several queues, with a single listing. Queues that the broker does not list are missing from the result.
 func (c ctl) Queues(ctx context.Context, names []string) (map[string]Queue, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandLimit)
 	defer cancel()
@@ -215,7 +215,7 @@ func parseQueue(out []byte, name string) (Queue, error) {
 
 var pidPattern = regexp.MustCompile(`<([^<>]+?)\.\d+\.\d+\.\d+>`)
 
-// nodesOf gives the nodes of process ids as the tools print them.
+// nodesOf extracts the node names from Erlang process IDs as rabbitmqctl prints them.
 func nodesOf(s string) []string {
 	var out []string
 	for _, m := range pidPattern.FindAllStringSubmatch(s, -1) {
@@ -226,7 +226,7 @@ func nodesOf(s string) []string {
 
 func killProcess(pid int) (time.Time, error) { return signal(pid, syscall.SIGKILL) }
 
-// signal gives the moment just before it.
+// signal sends a signal to a process, and returns the moment just before.
 func signal(pid int, s syscall.Signal) (time.Time, error) {
 	at := time.Now()
 	if err := syscall.Kill(pid, s); err != nil {

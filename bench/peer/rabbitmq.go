@@ -14,10 +14,12 @@ import (
 	"time"
 )
 
-// epmdOffset is where Erlang's name server is, from the base port on; the script uses the hundred ports before.
+// epmdOffset is the port of Erlang's name server (epmd), relative to the base port. The script that starts RabbitMQ uses the hundred ports
+// below it.
 const epmdOffset = 100
 
-// shortPause is less than the 45 s after which Erlang's nodes may take a silent one for dead.
+// shortPause is the longest pause after which a node is simply resumed. It is less than the 45 s after which Erlang's nodes may take a
+// silent one for dead.
 const shortPause = 30 * time.Second
 
 // Release is a release of RabbitMQ that can be measured.
@@ -45,10 +47,11 @@ func ReleaseNamed(name string) (Release, bool) {
 	return Releases[i], true
 }
 
+// rabbitmq is a Cluster of RabbitMQ nodes on this machine, which a shell script starts and controls.
 type rabbitmq struct {
 	ctl
 	name     string
-	policies map[string]string // those that were set, by name: the tool takes a second to start
+	policies map[string]string // cache of the policies that were set, because the tool takes a second to start
 	pausedAt time.Time
 	script   string
 	version  string
@@ -61,7 +64,7 @@ type rabbitmq struct {
 // are its own, from basePort on.
 func RabbitMQ(ctx context.Context, release Release, script, dir string, nodes, basePort int) (Cluster, error) {
 	dir, basePort = filepath.Join(dir, release.Subdirectory), basePort+release.PortOffset
-	// Node names are the same in every such cluster, so that each needs a name server of its own.
+	// All these clusters use the same node names, so each needs a name server of its own.
 	env := []string{"DIR=" + dir, "BASE_PORT=" + strconv.Itoa(basePort), "ERL_EPMD_PORT=" + strconv.Itoa(basePort+epmdOffset)}
 	if release.Version != "" {
 		env = append(env, "PEER_VERSION="+release.Version)
@@ -82,7 +85,7 @@ func RabbitMQ(ctx context.Context, release Release, script, dir string, nodes, b
 	}
 	r.started = true
 	if err := r.start(ctx, nodes); err != nil {
-		// Those of its nodes that run are stopped, whatever ended the start.
+		// Stop the nodes that have started, even if ctx has ended.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandLimit)
 		defer cancel()
 		return nil, errors.Join(err, r.Shutdown(ctx))
@@ -90,7 +93,8 @@ func RabbitMQ(ctx context.Context, release Release, script, dir string, nodes, b
 	return r, nil
 }
 
-// portsAreFree keeps the nodes and their tools away from the cluster and the name server of somebody else.
+// portsAreFree returns an error if a port in the range is in use. That keeps the nodes and their tools away from somebody else's cluster
+// and name server.
 func portsAreFree(first, last int) error {
 	for port := first; port <= last; port++ {
 		ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
@@ -181,7 +185,7 @@ func (r *rabbitmq) ClearPolicy(ctx context.Context, name string) error {
 	return r.ctl.ClearPolicy(ctx, name)
 }
 
-// Sync asks the node itself for the moments, because its tool takes a second to start.
+// Sync implements Cluster. It takes the start and end times inside the node, because rabbitmqctl takes a second to start.
 func (r *rabbitmq) Sync(ctx context.Context, queue string) (began, ended time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, syncLimit)
 	defer cancel()
@@ -213,7 +217,7 @@ func parseSync(out string) (began, ended time.Time, err error) {
 	return time.UnixMicro(a), time.UnixMicro(b), nil
 }
 
-// decodeChars undoes the printing of an iolist: 32 is a space.
+// decodeChars turns a printed Erlang iolist back into text. In it, 32 stands for a space.
 func decodeChars(s string) string {
 	return strings.NewReplacer(",32,", " ", `"`, "", ",", "", "[", "", "]", "", "\n", "").Replace(s)
 }
@@ -238,8 +242,8 @@ func (r *rabbitmq) Pause(_ context.Context, node int) (time.Time, error) {
 	return signal(pids[node], syscall.SIGSTOP)
 }
 
-// Resume implements Cluster. After a long pause each side takes the other for dead, and neither heals
-// that by itself (cluster_partition_handling is ignore by default): what an operator does is to restart it.
+// Resume implements Cluster. After a long pause each side takes the other for dead, and neither recovers by itself
+// (cluster_partition_handling is ignore by default). Resume then restarts the node, as an operator would.
 func (r *rabbitmq) Resume(ctx context.Context, node int) error {
 	if time.Since(r.pausedAt) < shortPause {
 		_, err := signal(r.pids[node], syscall.SIGCONT)
@@ -251,7 +255,7 @@ func (r *rabbitmq) Resume(ctx context.Context, node int) error {
 	return r.StartNode(ctx, node)
 }
 
-// useOther makes ctl ask another node than the one that goes.
+// useOther points rabbitmqctl at a node other than the one that is about to go away.
 func (r *rabbitmq) useOther(node int) { r.argv[2] = strconv.Itoa((node+1)%len(r.nodes) + 1) }
 
 func (r *rabbitmq) StopNode(ctx context.Context, node int) (time.Time, error) {

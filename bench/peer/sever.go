@@ -15,7 +15,7 @@ import (
 // cgroupRoot is where nft looks for control groups.
 const cgroupRoot = "/sys/fs/cgroup"
 
-// CanSever says why Sever cannot work on this machine. Error: ErrUnsupported.
+// CanSever returns an ErrUnsupported with the reason if Sever cannot work on this machine.
 func CanSever() error {
 	_, noFilter := exec.LookPath("nft")
 	if _, noList := exec.LookPath("ss"); noFilter != nil || noList != nil || os.Geteuid() != 0 {
@@ -24,8 +24,9 @@ func CanSever() error {
 	return nil
 }
 
-// Sever drops all packets between two processes of this machine, until mend is called, which is also due after an error. The
-// two have the same address, so their open connections are known by their ports, and new ones by a control group for each.
+// Sever drops all packets between two processes of this machine until mend is called. The caller must call mend after an error, too. Both
+// processes have the same address, so the firewall rules match their open connections by port, and new connections by a control group for
+// each process.
 func Sever(ctx context.Context, pids [2]int) (mend func() error, _ error) {
 	var undo []func() error
 	mend = func() (err error) {
@@ -67,7 +68,8 @@ func filter(ctx context.Context, script string) error {
 	return nil
 }
 
-// ownGroup moves a process into a new control group below its present one, and returns how nft matches that.
+// ownGroup moves a process into a new control group below its present one. It returns the nft expression that matches the group, and a
+// function that undoes the move.
 func ownGroup(pid int) (match string, leave func() error, _ error) {
 	listed, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil {
@@ -88,7 +90,7 @@ func ownGroup(pid int) (match string, leave func() error, _ error) {
 	return fmt.Sprintf("socket cgroupv2 level %d %q", level, group[1:]), leave, join(dir)
 }
 
-// severingChains are the rules for two processes, by what ss lists.
+// severingChains returns the nftables chains that separate two processes. sockets is the output of ss.
 func severingChains(sockets string, pids [2]int, groups [2]string) (string, error) {
 	var opened, opening strings.Builder
 	for i, pid := range pids {

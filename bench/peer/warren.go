@@ -17,9 +17,10 @@ import (
 	"warren/ctl/command/localcluster"
 )
 
-// pollSync is how often a queue is looked at until it is synchronised, after the command has returned.
+// pollSync is how often a queue's state is polled after sync_queue has returned.
 const pollSync = 20 * time.Millisecond
 
+// warren is a Cluster of Warren nodes on this machine.
 type warren struct {
 	ctl
 	binary, version string
@@ -28,10 +29,10 @@ type warren struct {
 	paused          map[int]bool
 }
 
-// Warren starts (or, if it runs already, uses) the local cluster in dir, of three nodes with those ports' offset, with that
-// binary.
+// Warren starts a local Warren cluster in dir with the given binary, number of nodes and port offset. If the cluster runs already, it is
+// reused.
 func Warren(ctx context.Context, binary, dir string, nodes, portOffset int) (Cluster, error) {
-	out, err := runTool(ctx, nil, binary, "version") // rabbitmqctl would name the announced release of RabbitMQ
+	out, err := runTool(ctx, nil, binary, "version") // rabbitmqctl would print the RabbitMQ version that Warren announces
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +43,7 @@ func Warren(ctx context.Context, binary, dir string, nodes, portOffset int) (Clu
 	first := c.Nodes()[0]
 	version, _, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
 	w := &warren{paused: map[int]bool{}, binary: binary, version: version, cluster: c}
-	// A registry of its own, so that it stands beside a cluster of the user's whose nodes have the same names.
+	// The cluster gets its own registry of nodes, so that it does not clash with a cluster of the user's whose nodes have the same names.
 	runtime := filepath.Join(dir, "run")
 	if err := os.MkdirAll(runtime, 0o700); err != nil {
 		return nil, fmt.Errorf("start warren: %w", err)
@@ -101,7 +102,7 @@ func (w *warren) pid(node int) (int, error) {
 	return p.PID, nil
 }
 
-// use makes ctl ask a node that runs.
+// use points ctl at a node that is running and not paused.
 func (w *warren) use() {
 	for i, n := range w.cluster.Nodes() {
 		if _, err := w.pid(i); err == nil && !w.paused[i] {
@@ -171,8 +172,8 @@ func (w *warren) Pause(_ context.Context, node int) (time.Time, error) {
 	return signal(pid, syscall.SIGSTOP)
 }
 
-// Resume implements Cluster: the node finds out by itself that it was declared down, and comes back. Until the others say that it
-// has, the tool is not sent to it.
+// Resume implements Cluster. The node finds out by itself that it was declared down, and rejoins. Resume waits for that, and meanwhile
+// sends its commands to the other nodes.
 func (w *warren) Resume(ctx context.Context, node int) error {
 	pid, err := w.pid(node)
 	if err != nil {
@@ -201,7 +202,7 @@ func (w *warren) Resume(ctx context.Context, node int) error {
 // pollStatus is how often the cluster is asked whether a node is back.
 const pollStatus = 200 * time.Millisecond
 
-// clusterStatus is what is wanted of the cluster's status.
+// clusterStatus holds the fields of cluster_status that the benchmark needs.
 type clusterStatus struct {
 	Leader  string   `json:"metadata_leader"`
 	Running []string `json:"running_nodes"`
@@ -254,7 +255,7 @@ func (w *warren) Shutdown(ctx context.Context) error {
 	return w.clusterCommand(ctx, "stop")
 }
 
-// serves says whether a node takes clients, which it does a moment after it counts as running.
+// serves says whether a node accepts clients, which it does only a moment after it counts as running.
 func serves(ctx context.Context, uri string) bool {
 	conn, err := fastclient.Dial(ctx, uri)
 	return err == nil && conn.Close() == nil

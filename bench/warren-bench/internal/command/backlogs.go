@@ -9,7 +9,7 @@ import (
 	"warren/bench/measure"
 )
 
-// backlogs are the filled queues of `sync --fill-once`, one for each target.
+// backlogs holds one filled queue for each target. `sync --fill-once` reuses it for all runs, because filling a queue takes long.
 type backlogs []backlog
 
 type backlog struct {
@@ -18,7 +18,8 @@ type backlog struct {
 	depth, size int
 }
 
-// run measures one synchronisation on the target's queue. It fills a new one for another depth or size, and after a failure.
+// run measures one synchronisation on the target's queue. It fills a new queue if the depth or message size has changed, and after a
+// failure.
 func (all *backlogs) run(ctx context.Context, t measure.Target, p measure.Params) (*measure.Result, error) {
 	b := backlog{target: t, depth: p.Depth, size: p.Size}
 	if i := slices.IndexFunc(*all, func(b backlog) bool { return b.target == t }); i >= 0 {

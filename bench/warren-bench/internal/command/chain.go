@@ -13,10 +13,11 @@ import (
 	"warren/bench/report"
 )
 
-// chainNode is the name under which this program runs a node of the bare chain.
+// chainNode is the subcommand with which this program runs one node of the bare chain. That chain is a row of minimal replicating
+// processes, which serves as a baseline for the brokers.
 const chainNode = "chain-node"
 
-// runChain measures a bare chain with the same size and window as the queues beside which it is to stand.
+// runChain measures the bare chain by itself, with the message size and window from the command line, and prints the table.
 func (s *session) runChain(ctx context.Context) error {
 	for run := range s.o.runs {
 		if err := s.chainTurn(ctx, s.o.p, run+1); err != nil {
@@ -41,7 +42,7 @@ func (s *session) chainTurn(ctx context.Context, p measure.Params, run int) erro
 	return s.record(r, run)
 }
 
-// serveChain is a node of the chain. It writes its address to stdout.
+// serveChain runs one node of the chain. It writes the node's address to stdout.
 func serveChain(args []string, stdout, stderr io.Writer) error {
 	fs := flag.NewFlagSet("warren-bench "+chainNode, flag.ContinueOnError)
 	fs.SetOutput(stderr)

@@ -33,7 +33,8 @@ func everydayLoads(names []string) (loads []measure.Load, err error) {
 	return loads, nil
 }
 
-// everyday measures one load after the other. One that fails on a target does not stop the others.
+// everyday measures the everyday loads, which imitate typical applications, one after the other. A load that fails on one target does not
+// stop the others.
 func (s *session) everyday(ctx context.Context, targets []measure.Target) (failed error) {
 	for _, t := range targets {
 		if err := measure.Mirror(ctx, t); err != nil {
@@ -49,7 +50,8 @@ func (s *session) everyday(ctx context.Context, targets []measure.Target) (faile
 	return failed
 }
 
-// everydayTurns prepares a load once on each target, since that may take longer than its runs.
+// everydayTurns does all runs of one load, with the targets taking turns. It prepares the load only once on each target, since that may
+// take longer than the runs.
 func (s *session) everydayTurns(ctx context.Context, l measure.Load, targets []measure.Target) error {
 	prepared, errs := make([]*measure.Prepared, len(targets)), make([]error, len(targets))
 	s.progress.say("everyday %s", l.Name)
@@ -58,7 +60,7 @@ func (s *session) everydayTurns(ctx context.Context, l measure.Load, targets []m
 	}
 	for run := range s.o.runs {
 		for i, t := range targets {
-			if _, takesPart := s.workOf(t, s.o.p, run); errs[i] != nil || !takesPart {
+			if _, takesPart := s.variantFor(t, s.o.p, run); errs[i] != nil || !takesPart {
 				continue
 			}
 			var r *measure.Result

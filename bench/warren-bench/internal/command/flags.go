@@ -40,7 +40,7 @@ type options struct {
 	binary     string
 	dir        string
 	portOffset int
-	script     string // of the peer
+	script     string // starts the peer, which is the broker that Warren is compared with
 	peerDir    string
 	basePort   int
 	nodes      int

@@ -14,10 +14,12 @@ import (
 	"warren/bench/report"
 )
 
-// peerTimeout ends another broker's curve: its next size would take ten times as long.
+// peerTimeout ends another broker's curve once creating its objects has taken this long, because the next size would take ten times as
+// long.
 const peerTimeout = 4 * time.Second
 
-// growth measures the curves that are named, or all, and prints their page. If one fails, the others still run.
+// growth measures the named curves, or all, and prints their page. A curve measures a cluster as it gets more and more objects of one kind.
+// If one curve fails, the others still run.
 func (s *session) growth(ctx context.Context) (err error) {
 	curves := slices.DeleteFunc(measure.Curves(), func(c measure.Curve) bool {
 		return len(s.o.inputs) > 0 && !slices.Contains(s.o.inputs, c.Name)
@@ -49,7 +51,8 @@ func (s *session) growth(ctx context.Context) (err error) {
 	return errors.Join(err, report.Growth(s.stdout, s.o.pictures, s.command, machine(), steps))
 }
 
-// grow measures a curve on a new cluster, so that no memory of another curve counts. start reads dir.
+// grow measures a curve on a new cluster, so that memory from another curve does not count. dir points to the option from which start takes
+// the cluster's directory, and grow redirects it to a temporary subdirectory.
 func (s *session) grow(
 	ctx context.Context, c measure.Curve, dir *string, start func(context.Context) (peer.Cluster, error), timeout time.Duration,
 ) (_ []measure.Step, err error) {

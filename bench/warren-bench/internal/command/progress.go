@@ -34,7 +34,7 @@ const (
 	barEvery = 200 * time.Millisecond
 )
 
-// begin shows a measurement of that expected duration until the returned function is called.
+// begin shows the progress of a measurement, whose expected duration is about, until stop is called.
 func (p *progress) begin(what string, about time.Duration) (stop func()) {
 	if !p.terminal {
 		p.say("%s", what)

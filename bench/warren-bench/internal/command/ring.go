@@ -17,9 +17,9 @@ import (
 // ringPackage holds the ring's benchmarks.
 const ringPackage = "./dataplane/gm/driver"
 
-// runRing runs the ring's own Go benchmarks: a ring over loopback in one process, without AMQP and storage, and a bare chain
-// to compare it with. An argument is a pattern of benchmarks, without the word Benchmark. It is called in the module's directory
-// and needs Go.
+// runRing runs the Go benchmarks of Warren's replication ring: a ring over loopback in one process, without AMQP and storage, and a bare
+// chain to compare it with. An argument is a pattern of benchmarks, without the word Benchmark. It needs Go, and must be run in the
+// module's directory.
 func runRing(ctx context.Context, o *options, command string, stdout, stderr io.Writer) error {
 	pattern := "BenchmarkRing|BenchmarkChain"
 	if len(o.inputs) > 0 {
@@ -52,7 +52,7 @@ func runRing(ctx context.Context, o *options, command string, stdout, stderr io.
 	return runErr
 }
 
-// parseRing reads what Go's benchmarks print: a name, how often, and pairs of a value and its unit.
+// parseRing parses the output of Go's benchmarks. Each line has a name, the number of iterations, and pairs of a value and its unit.
 func parseRing(out string) (results []*measure.Result) {
 	for _, line := range strings.Split(out, "\n") {
 		f := strings.Fields(line)
@@ -61,7 +61,7 @@ func parseRing(out string) (results []*measure.Result) {
 		}
 		name := strings.TrimPrefix(f[0], "Benchmark")
 		if i := strings.LastIndexByte(name, '-'); i > 0 {
-			name = name[:i] // the number of processors
+			name = name[:i] // drop the suffix with the number of processors
 		}
 		figures := map[string]float64{}
 		for i := 2; i+1 < len(f); i += 2 {

@@ -95,7 +95,7 @@ func commandLine(measurement string, args []string) string {
 	return strings.Join(append([]string{"warren-bench", measurement}, args...), " ")
 }
 
-// session is one call of the program.
+// session is the state of one measurement command: its options, the function that does one run, and the results so far.
 type session struct {
 	o        *options
 	pool     *pool
@@ -221,7 +221,8 @@ func (o *options) peerPaths() (script, dir string, err error) {
 	return script, dir, nil
 }
 
-// targets are the kinds of queues of each cluster.
+// targets returns the combinations of cluster and kind of queue to measure. A kind that a broker lacks is replaced by the nearest one that
+// it has.
 func (s *session) targets(clusters []peer.Cluster) []measure.Target {
 	kinds := s.o.kinds
 	if len(kinds) == 0 {
@@ -265,7 +266,7 @@ func (s *session) turns(ctx context.Context, targets []measure.Target) error {
 		for run := range s.o.runs {
 			for _, t := range targets {
 				done++
-				w, ok := s.workOf(t, w, run)
+				w, ok := s.variantFor(t, w, run)
 				if !ok {
 					continue
 				}
@@ -286,9 +287,9 @@ func (s *session) turns(ctx context.Context, targets []measure.Target) error {
 	return failed
 }
 
-// workOf selects the works that a target can do. Strategies and victims exist for Warren only: another broker runs once what Warren runs
-// several times.
-func (s *session) workOf(t measure.Target, w measure.Params, run int) (measure.Params, bool) {
+// variantFor adapts the parameters w to a target, and returns false if the target skips this run. Only Warren has a choice of strategies and
+// victims, so another broker runs once with its defaults where Warren runs each variant.
+func (s *session) variantFor(t measure.Target, w measure.Params, run int) (measure.Params, bool) {
 	if t.Cluster.Name() == "warren" {
 		return w, true
 	}
@@ -310,7 +311,7 @@ func (s *session) workOf(t measure.Target, w measure.Params, run int) (measure.P
 	return w, true
 }
 
-// works returns the parameters of each work; most measurements have one.
+// works returns every combination of parameters that the lists in the flags ask for. Most measurements have only one.
 func (s *session) works() []measure.Params {
 	var out []measure.Params
 	if s.o.measurement != "sync" {

@@ -22,12 +22,12 @@ import (
 // ordinary are the flags of the short set: a public client library, and one kind of replicated queue on each broker.
 const ordinary = " --client amqp091 --kinds mirrored --runs 3 --warmup 1"
 
-// loads adds the place of the clients.
+// loads adds flags that connect publishers to the master's node, and consumers to another.
 const loads = ordinary + " --connect split"
 
-// shortSet is what `make bench` measures. Lines that need fewer clusters come later, since a cluster that is not needed is stopped.
-// The rates that the README quotes run for 20 s, since a few seconds show a broker's buffers rather than its pace.
-// `make bench-rates` selects them by that.
+// shortSet lists the command lines that `make bench` measures. Lines that need fewer clusters come later, since a cluster that is not
+// needed is stopped. The rates that the README quotes run for 20 s, since a few seconds show a broker's buffers rather than its pace. `make
+// bench-rates` selects those lines by their duration.
 var shortSet = []string{
 	"throughput -q 500 -z 20 --chain" + loads,
 	"throughput -c 100 -q 500 -z 20" + loads,
@@ -38,7 +38,8 @@ var shortSet = []string{
 	"throughput -s 1048576 -c 50 -q 50 -z 20 --chain" + loads,
 	"throughput -s 1048576 -c 5 -q 50 -z 20" + loads,
 	"latency -c 1 --rate 0 -q 500 -z 20 --chain" + loads,
-	// Without the bare chain: a virtual disk discards its large files a second later, and the next run would show that pause.
+	// These run without the bare chain, because a virtual disk discards the chain's large files a second later, and the next run would show
+	// that pause.
 	"latency --rate 100 -q 500 -z 5" + loads,
 	"latency --rate 500 -q 500 -z 3" + loads,
 	"latency --rate 1000 -q 500 -z 3" + loads,
@@ -48,7 +49,7 @@ var shortSet = []string{
 	"failover --victim follower,leader -z 1" + ordinary,
 	"failover --failure broken-link --victim follower --rate 100 -z 12" + ordinary,
 	"sync --depth 10k --strategy online,blocking,delta --fill-once" + ordinary,
-	"sync --depth 300k --strategy online,blocking,delta --fill-once --no-peer" + ordinary, // minutes for each run of RabbitMQ's
+	"sync --depth 300k --strategy online,blocking,delta --fill-once --no-peer" + ordinary, // RabbitMQ would need minutes for each run
 	"failover --failure partition -z 1 --no-peer" + ordinary,
 	"failover --failure only-mirror --victim follower,leader --rate 500 -z 1 --no-peer" + ordinary, // RabbitMQ confirms on one disk
 }
@@ -168,7 +169,7 @@ func (s *suite) run(ctx context.Context) error {
 	return errors.Join(failed, clusters.keep(ctx), s.write(failures))
 }
 
-// alone tells whether a measurement uses no cluster.
+// alone reports whether a measurement uses no cluster.
 func alone(measurement string) bool { return measurement == "ring" || measurement == "chain" }
 
 // needs returns the names of the clusters that a measurement uses.
@@ -198,7 +199,8 @@ func (s *suite) prepare() error {
 	return nil
 }
 
-// call adds the common flags to a line of a set; ok is false if it needs a peer and there is none.
+// call turns a line of a set into a measurement and its arguments, adding the common flags. ok is false if the line needs another broker
+// and none was asked for.
 func (s *suite) call(line string) (measurement string, args []string, ok bool) {
 	words := strings.Fields(line)
 	var flags, rest []string
@@ -224,8 +226,8 @@ func (s *suite) call(line string) (measurement string, args []string, ok bool) {
 	return words[0], append(flags, rest...), true
 }
 
-// write creates the page from the results in the file. It replaces the old page only when it is complete, and ends
-// with the figures that are much worse than the old page's.
+// write creates the page from the results in the file, and replaces the old page atomically. It then prints the figures that are much worse
+// than those of the old page.
 func (s *suite) write(failures []string) error {
 	f, err := os.Open(s.json)
 	if err != nil {
@@ -235,7 +237,7 @@ func (s *suite) write(failures []string) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("read the results: %w", err)
 	}
-	old, _ := os.ReadFile(s.page) // without one, no figure is compared, and the list says so
+	old, _ := os.ReadFile(s.page) // without an old page, no figure is compared, and the output says so
 	documented := string(old)
 	var measured strings.Builder
 	var page string

@@ -92,7 +92,7 @@ func TestWorkOfAPeer(t *testing.T) {
 	var got []string
 	for _, w := range s.works() {
 		for run := range o.runs {
-			if w, ok := s.workOf(peer, w, run); ok {
+			if w, ok := s.variantFor(peer, w, run); ok {
 				got = append(got, w.Strategy)
 			}
 		}

@@ -21,12 +21,12 @@ func (p *Prober) inService(ctx context.Context, _ admin.None) (admin.Service, er
 	if err != nil || len(own) == 0 || health.Unfit(own) {
 		return admin.Service{Refusals: own, InService: len(own) == 0}, err
 	}
-	return admin.Service{Refusals: own, InService: !p.outdone(ctx, own)}, nil
+	return admin.Service{Refusals: own, InService: !p.peerServesBetter(ctx, own)}, nil
 }
 
-// outdone says whether another node is known to serve clients better than this one, whose reasons for turning clients away are own. A node
+// peerServesBetter says whether another node is known to serve clients better than this one, whose reasons for turning clients away are own. A node
 // that does not answer does not count.
-func (p *Prober) outdone(ctx context.Context, own []admin.Refusal) bool {
+func (p *Prober) peerServesBetter(ctx context.Context, own []admin.Refusal) bool {
 	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)
 	defer cancel()
 	// Another node may just have noticed first that a login service is back, so this node tests the services again, at most once.
@@ -43,7 +43,7 @@ func (p *Prober) outdone(ctx context.Context, own []admin.Refusal) bool {
 				return
 			}
 			onlyByLogins := !health.ServesBetter(other.Refusals, health.WithoutLogins(own))
-			if !onlyByLogins || p.logsInAlone(ctx, n.Name, recovered) {
+			if !onlyByLogins || p.onlyPeerCanLogIn(ctx, n.Name, recovered) {
 				better.Store(true)
 			}
 		})
@@ -52,9 +52,9 @@ func (p *Prober) outdone(ctx context.Context, own []admin.Refusal) bool {
 	return better.Load()
 }
 
-// logsInAlone says whether a peer can use the login services now while this node cannot. Nodes notice the beginning and the end of an
+// onlyPeerCanLogIn says whether a peer can use the login services now while this node cannot. Nodes notice the beginning and the end of an
 // outage at different times, so both test the services again.
-func (p *Prober) logsInAlone(ctx context.Context, peer string, recovered func() bool) bool {
+func (p *Prober) onlyPeerCanLogIn(ctx context.Context, peer string, recovered func() bool) bool {
 	var here bool
 	var trying sync.WaitGroup
 	trying.Go(func() { here = recovered() })

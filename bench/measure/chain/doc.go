@@ -1,9 +1,9 @@
-// Package chain passes messages down a row of processes that do nothing else: each sends on what it reads, appends it to a log, syncs
-// the log in groups, and acknowledges what it and all after it have synced. That is the least work with which as many copies as there
-// are processes can be kept, and so a practical limit of what a mirrored queue can reach on this machine.
+// Package chain is a baseline for the benchmarks. It passes messages down a row of processes that do nothing else: each forwards the bytes
+// that it reads, appends them to a log, syncs the log in batches, and acknowledges the bytes that it and all later processes have synced.
+// That is the least work that keeps one copy for each process, and so a practical limit for a mirrored queue on this machine.
 //
-// Messages have no frames: all of a connection have one size. An acknowledgement is eight bytes, the number of bytes that are safe so
-// far, big endian.
+// Messages have no frames, and all messages of a connection have the same size. An acknowledgement is the number of bytes that are safe so
+// far, as eight bytes in big-endian order.
 //
 // Start at [Serve] and [Begin].
 package chain

@@ -15,13 +15,13 @@ import (
 	"warren/bench/load/hist"
 )
 
-// batch is how many messages are written at once at most, as a client does that finds room in its window.
+// batch is the largest number of messages in one write. A real client also batches when its window has room.
 const batch = 64
 
-// filler is every byte of a message. It is not zero, which a virtual disk may store for free.
+// filler is the value of every byte of a message. It is not zero, because a virtual disk may store zeros for free.
 const filler = 'm'
 
-// Load sends messages into a chain as fast as a window of unacknowledged ones allows, until Close.
+// Load sends messages into a chain until Close, with a limit on the number of unacknowledged messages (the window).
 type Load struct {
 	conn   net.Conn
 	size   int
@@ -31,14 +31,14 @@ type Load struct {
 
 	mu      sync.Mutex
 	room    sync.Cond
-	sent    []time.Time // of those that are not acknowledged, the oldest first
+	sent    []time.Time // send times of the unacknowledged messages, the oldest first
 	acked   uint64
 	latency *hist.Hist
 	err     error
 }
 
-// Begin connects to the first node and begins to send messages of size bytes, of which at most window are not acknowledged.
-// rate is how many per second; 0: as many as the window allows.
+// Begin connects to the first node and starts sending messages of size bytes, of which at most window are unacknowledged. rate is in
+// messages per second; 0 means as fast as the window allows.
 func Begin(addr string, size, window int, rate float64) (*Load, error) {
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -51,7 +51,8 @@ func Begin(addr string, size, window int, rate float64) (*Load, error) {
 	return l, nil
 }
 
-// Cut returns how many messages were acknowledged so far, and the latencies since the last Cut. Error: the chain has broken.
+// Cut returns how many messages were acknowledged so far, and the latencies since the last Cut. It returns an error if the chain has
+// broken.
 func (l *Load) Cut() (acked uint64, latency *hist.Hist, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,7 +106,7 @@ func (l *Load) send() error {
 	}
 }
 
-// sleepUntil asks the kernel itself: Go's timers wake an idle process up to a millisecond late.
+// sleepUntil sleeps with a system call, because Go's timers wake an idle process up to a millisecond late.
 func sleepUntil(t time.Time) {
 	for d := time.Until(t); d > 0; d = time.Until(t) {
 		ts := unix.NsecToTimespec(d.Nanoseconds())

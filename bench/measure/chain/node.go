@@ -18,7 +18,7 @@ const readSize = 1 << 20
 // LogSize is the size of a node's log in a measurement, in bytes.
 const LogSize = 128 << 20
 
-// Log is a node's file. It is written full of zeros first and then overwritten in turn, so that a sync has no metadata to write.
+// Log is a node's file. It is filled with zeros first and then overwritten cyclically, so that a sync has no file metadata to write.
 type Log struct {
 	file     *os.File
 	size, at int64
@@ -54,19 +54,19 @@ func (l *Log) append(b []byte) error {
 	return nil
 }
 
-// node is what the goroutines of a node know of its one connection. All numbers are bytes since its beginning.
+// node is the state that the goroutines of one chain node share. All numbers count bytes since the start of the connection.
 type node struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	written int64
 	synced  int64
-	safe    int64 // on all nodes behind this one
+	safe    int64 // synced on all later nodes
 	ended   bool
 	err     error
 }
 
-// Serve is one node of a chain: it serves the first connection of ln until that ends. next is the address of the node behind it, empty for
-// the last one.
+// Serve runs one node of a chain. It serves the first connection of ln until that ends. next is the address of the following node, and is
+// empty for the last one.
 func Serve(ln net.Listener, next string, log *Log) error {
 	up, err := ln.Accept()
 	if err != nil {
@@ -84,7 +84,7 @@ func Serve(ln net.Listener, next string, log *Log) error {
 			return fmt.Errorf("connect to the next node: %w", err)
 		}
 		defer down.Close()
-		work.Go(func() { n.end(n.hear(down)) })
+		work.Go(func() { n.end(n.readAcknowledgements(down)) })
 	}
 	work.Go(func() { n.end(n.sync(log.file)) })
 	work.Go(func() { n.end(n.acknowledge(up)) })
@@ -96,7 +96,7 @@ func Serve(ln net.Listener, next string, log *Log) error {
 	return n.err
 }
 
-// change changes the numbers and wakes who waits for them.
+// change runs f under the lock, and wakes the waiting goroutines.
 func (n *node) change(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -104,7 +104,7 @@ func (n *node) change(f func()) {
 	n.changed.Broadcast()
 }
 
-// end ends the node; errors that follow from that do not count.
+// end stops the node. Only the first error is kept, since later ones follow from it.
 func (n *node) end(err error) {
 	n.change(func() {
 		if !n.ended {
@@ -114,7 +114,7 @@ func (n *node) end(err error) {
 	})
 }
 
-// await waits until ready says so. False: the node has ended.
+// await waits, with mu held, until ready returns true. It returns false if the node has ended.
 func (n *node) await(ready func() bool) bool {
 	for !ready() && !n.ended {
 		n.changed.Wait()
@@ -122,12 +122,12 @@ func (n *node) await(ready func() bool) bool {
 	return !n.ended
 }
 
-// pass sends on and logs what arrives.
+// pass forwards the incoming bytes to the next node, and appends them to the log.
 func (n *node) pass(up io.Reader, down io.Writer, log *Log) error {
 	for b := make([]byte, readSize); ; {
 		size, err := up.Read(b)
 		if err != nil {
-			return nil // whoever sent has gone
+			return nil // the sender has gone
 		}
 		if down != nil {
 			if _, err := down.Write(b[:size]); err != nil {
@@ -141,7 +141,7 @@ func (n *node) pass(up io.Reader, down io.Writer, log *Log) error {
 	}
 }
 
-// sync makes durable what was written meanwhile, all at once.
+// sync keeps syncing the log. Each sync covers everything that was written since the last.
 func (n *node) sync(log *os.File) error {
 	for {
 		n.mu.Lock()
@@ -173,8 +173,8 @@ func (n *node) acknowledge(up io.Writer) error {
 	}
 }
 
-// hear reads the next node's acknowledgements.
-func (n *node) hear(down io.Reader) error {
+// readAcknowledgements reads the next node's acknowledgements.
+func (n *node) readAcknowledgements(down io.Reader) error {
 	for b := make([]byte, 8); ; {
 		if _, err := io.ReadFull(down, b); err != nil {
 			return fmt.Errorf("read the next node's acknowledgements: %w", err)

@@ -8,11 +8,11 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// Activity is how often processes have called the kernel to write and to read, and how often their threads have left a processor.
+// Activity counts the write and read system calls of processes, and the context switches of their threads.
 type Activity struct{ Writes, Reads, Switches uint64 }
 
-// ActivityOf adds up that of processes. Threads that have ended are missing from Switches. Error: a process is gone, or the kernel does
-// not count.
+// ActivityOf sums up the Activity of some processes. Threads that have ended are missing from Switches. It fails if a process is gone, or
+// if the kernel does not keep these counters.
 func ActivityOf(pids []int) (sum Activity, err error) {
 	for _, pid := range pids {
 		calls, err := read(pid, procfs.Proc.IO)

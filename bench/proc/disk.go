@@ -14,7 +14,7 @@ type DiskOperations struct{ Writes, Flushes uint64 }
 // fieldsWithFlushes is the number of fields in a line of /proc/diskstats, if the kernel counts flushes.
 const fieldsWithFlushes = 20
 
-// Disk returns the operations of the block device that holds path. Error: the file system has no such device.
+// Disk returns the operations of the block device that holds path. It fails if the file system has no such device.
 func Disk(path string) (DiskOperations, error) {
 	var file unix.Stat_t
 	if err := unix.Stat(path, &file); err != nil {
@@ -40,11 +40,11 @@ func operationsOf(system blockdevice.FS, device uint64) (DiskOperations, error) 
 	return DiskOperations{}, fmt.Errorf("the kernel counts no flushes for device %d:%d", unix.Major(device), unix.Minor(device))
 }
 
-// Settle has the file system that holds dir write what earlier runs have left in its cache, so that the next run does not pay for that.
+// Settle syncs the file system that holds dir, so that the next run does not pay for writing what earlier runs have left in the cache.
 // Without a directory it does nothing.
 func Settle(dir string) {
 	if d, err := os.Open(dir); err == nil {
-		_ = unix.Syncfs(int(d.Fd())) // a disk that fails shows in the run
+		_ = unix.Syncfs(int(d.Fd())) // a failing disk will show in the run itself
 		_ = d.Close()
 	}
 }

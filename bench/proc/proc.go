@@ -9,13 +9,13 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// CPU is the CPU time, user and system, that a process has used, in steps of 10 ms. Error: the process is gone.
+// CPU returns the CPU time, user and system, that a process has used, in steps of 10 ms. It fails if the process is gone.
 func CPU(pid int) (time.Duration, error) {
 	stat, err := read(pid, procfs.Proc.Stat)
 	return time.Duration(stat.CPUTime() * float64(time.Second)).Round(time.Millisecond), err
 }
 
-// RSS is a process' resident memory in bytes. Error: the process is gone.
+// RSS returns a process's resident memory in bytes. It fails if the process is gone.
 func RSS(pid int) (uint64, error) {
 	memory, err := read(pid, procfs.Proc.Statm)
 	return memory.ResidentBytes(), err
@@ -70,7 +70,7 @@ type Watcher struct {
 // sampleEvery is how often memory is looked at.
 const sampleEvery = 200 * time.Millisecond
 
-// Watch begins to watch. Error: a process is gone.
+// Watch starts measuring the CPU time and memory of some processes. It fails if a process is gone.
 func Watch(pids []int) (*Watcher, error) {
 	w := &Watcher{pids: pids, stop: make(chan struct{}), usage: Usage{PeakRSS: make([]uint64, len(pids))}}
 	for _, pid := range pids {
@@ -99,7 +99,7 @@ func Watch(pids []int) (*Watcher, error) {
 func (w *Watcher) sample() {
 	var sum uint64
 	for i, pid := range w.pids {
-		if m, err := RSS(pid); err == nil { // one that has just died shows at Stop
+		if m, err := RSS(pid); err == nil { // Stop reports a process that has died
 			w.usage.PeakRSS[i] = max(w.usage.PeakRSS[i], m)
 			sum += m
 		}
@@ -107,7 +107,7 @@ func (w *Watcher) sample() {
 	w.usage.SumPeak = max(w.usage.SumPeak, sum)
 }
 
-// Stop ends the watch and gives what was used in between. Error: a process is gone, so that its CPU time is not known.
+// Stop ends the measurement, and returns the usage since Watch. It fails if a process is gone, because its CPU time is then unknown.
 func (w *Watcher) Stop() (Usage, error) {
 	close(w.stop)
 	w.done.Wait()

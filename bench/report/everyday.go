@@ -24,7 +24,7 @@ func everydayColumns() []column {
 // inEveryday reports whether the table of everyday loads has a figure from r.
 func inEveryday(r *measure.Result) bool { return r.Everyday != nil && columnOf(r) >= 0 }
 
-// Everyday writes the table that compares the clusters under the everyday loads.
+// Everyday writes the table that compares the clusters under the everyday loads, which imitate typical applications.
 func Everyday(w io.Writer, results []*measure.Result) error {
 	if !slices.ContainsFunc(results, inEveryday) {
 		return nil
@@ -41,7 +41,7 @@ The ratios are Warren's median divided by that of each RabbitMQ. Processor time 
 	return nil
 }
 
-// everydayTable has a column for RabbitMQ's queue version 1 only if that was measured.
+// everydayTable returns the Markdown table of the everyday loads. It has a column for RabbitMQ's queue version 1 only if that was measured.
 func everydayTable(results []*measure.Result) string {
 	peers := []int{mirroredColumn, quorumColumn}
 	if slices.ContainsFunc(results, func(r *measure.Result) bool { return inEveryday(r) && columnOf(r) == versionOneColumn }) {
@@ -90,7 +90,7 @@ func everydayRuns(results []*measure.Result, l measure.Load, column int) []*meas
 	return slices.DeleteFunc(runs, func(r *measure.Result) bool { return r.Params.Duration < longest })
 }
 
-// ratio is infinite if either side was not measured.
+// ratio divides the median rate of own by that of other. It returns infinity if either was not measured.
 func ratio(own, other []*measure.Result) float64 {
 	if len(own) == 0 || len(other) == 0 {
 		return math.Inf(1)

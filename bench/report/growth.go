@@ -29,10 +29,10 @@ percentage of the same broker's throughput in its first row. **That column only 
 compares two single runs of a few seconds, which can differ by half by chance. A figure above 100 is such noise, and no gain.
 `
 
-// figure is a column of a curve's table.
+// figure is a column in the table of a curve. A curve measures a cluster as it gets more and more objects of one kind, such as queues.
 type figure struct {
 	name  string
-	file  string  // part of the name of its picture for queues, which shows how it grows; empty: it has none
+	file  string  // part of the file name of the figure's chart for the curve of queues; empty if it has no chart
 	least float64 // where the picture's axis begins
 	rare  bool    // only some curves measure it
 	of    func(measure.Step) float64
@@ -47,8 +47,8 @@ var figures = []figure{
 	{"ms that a small message waited at most", "", 0, true, func(s measure.Step) float64 { return s.WaitMS }},
 }
 
-// Growth writes the page of the curves that have steps. Their pictures go into the directory pictures, which is to stand beside the page;
-// empty: there are none.
+// Growth writes the Markdown page of the curves that were measured. It draws their charts into the directory pictures, which must be next
+// to the page, or draws none if pictures is empty.
 func Growth(w io.Writer, pictures, command, machine string, all []measure.Step) (err error) {
 	page := fmt.Sprintf(growthHead, command, brokersOf(all), machine)
 	for _, c := range measure.Curves() {
@@ -83,7 +83,8 @@ func brokersOf(steps []measure.Step) string {
 	return strings.Join(names, " and ")
 }
 
-// ratesToShares makes each rate a percentage of the broker's first, so that the manual has one figure for messages per second.
+// ratesToShares turns each throughput into a percentage of the same broker's first step, so that the manual states absolute message rates
+// in only one place.
 func ratesToShares(steps []measure.Step) {
 	var first float64
 	for i, s := range steps {
@@ -110,7 +111,7 @@ func growthTable(steps []measure.Step, columns []figure) string {
 	return out
 }
 
-// plot has a line for each broker, whose steps follow each other.
+// plot charts a figure with one line for each broker. A broker's steps must be adjacent in steps.
 func (f figure) plot(steps []measure.Step) chart.Plot {
 	first := steps[0]
 	p := chart.Plot{Title: first.Curve + ": " + f.name, X: first.Curve, Y: f.name, LogX: true, Start: float64(first.Size), Least: f.least}

@@ -11,7 +11,8 @@ import (
 	"warren/bench/measure"
 )
 
-// row is a line of the headline: what is measured, and from which results.
+// row is a line of the headline, which is the set of tables that compare the brokers at the top of the benchmark page. what is the line's
+// label, of selects its results, and value extracts the figure from each.
 type row struct {
 	what     string
 	decimals int
@@ -39,7 +40,7 @@ var headlineColumns = []struct{ label, title string }{
 
 const kib = 1024 // the size of the messages in the headline, unless a row names another
 
-// shape is what tells the loads of the headline apart.
+// shape holds the parameters that distinguish the loads of the headline.
 type shape struct {
 	queues, size, window, prefetch int
 	rate                           float64
@@ -67,7 +68,7 @@ var (
 	single     = shape{queues: 1, size: kib, window: 1, prefetch: 500}.selects
 )
 
-// paced selects the runs at so many messages a second.
+// paced selects the runs with a fixed rate of messages per second.
 func paced(rate float64) func(*measure.Result) bool {
 	return shape{queues: 1, size: kib, window: 10000, prefetch: 500, rate: rate}.selects
 }
@@ -75,7 +76,8 @@ func paced(rate float64) func(*measure.Result) bool {
 func diskCounted(r *measure.Result) bool     { return paced(100)(r) && r.DiskCounted }
 func activityCounted(r *measure.Result) bool { return paced(500)(r) && r.Activity != nil }
 
-// failing selects failures by the role of the node in Warren's Raft group. A peer has no such group, and stands beside a follower.
+// failing selects the failover runs by their failure, and by the role of the failing node in Warren's Raft group. Other brokers have no
+// such group, so their runs are shown in the row for a follower.
 func failing(failure, victim string) func(*measure.Result) bool {
 	return func(r *measure.Result) bool {
 		v := r.Params.Victim
@@ -84,7 +86,7 @@ func failing(failure, victim string) func(*measure.Result) bool {
 	}
 }
 
-// deep selects synchronisations of so many messages. A peer's own way blocks the queue.
+// deep selects the synchronisations of depth messages with a strategy. Another broker's default strategy counts as blocking.
 func deep(depth int, strategy string) func(*measure.Result) bool {
 	return func(r *measure.Result) bool {
 		p := r.Params
@@ -93,7 +95,7 @@ func deep(depth int, strategy string) func(*measure.Result) bool {
 	}
 }
 
-// passed is the rate of messages that were both confirmed and delivered: a broker gains nothing by letting a backlog grow.
+// passed returns the rate of messages that were both confirmed and delivered, so that a broker gains nothing by letting a backlog grow.
 func passed(r *measure.Result) float64 {
 	if r.Queue == measure.Bare {
 		return r.ConfirmedPerSec
@@ -145,7 +147,7 @@ var loadRows = []row{
 	{"link between two nodes broken for 12 s: longest wait for a confirm, ms", 0, failing(measure.FailLink, measure.VictimFollower), longestConfirm},
 }
 
-// pacedRows begins the rows of a fixed rate.
+// pacedRows returns the standard rows for a fixed rate, followed by more.
 func pacedRows(rate float64, more ...row) []row {
 	return append([]row{
 		{grouped(rate, 0) + " messages per second: processor time of all nodes per message, µs", 0, paced(rate), cpu},
@@ -180,7 +182,7 @@ const notMeasured = "–"
 
 func label(r *measure.Result) string { return fmt.Sprintf("%s %s", r.Peer, r.Queue) }
 
-// columnOf returns the headline's column for r, or -1. The headline has only what the public client measured.
+// columnOf returns the headline's column for r, or -1. The headline has only results that were measured with the public client amqp091-go.
 func columnOf(r *measure.Result) int {
 	if r.Params.Library != load.AMQP091 {
 		return -1
@@ -193,8 +195,8 @@ func inHeadline(r *measure.Result) bool {
 	return columnOf(r) >= 0 && columnOf(r) != versionOneColumn && slices.ContainsFunc(headlineRows, func(a row) bool { return a.of(r) })
 }
 
-// Headline writes the tables that compare the clusters: for each the median with the smallest and the largest run, and
-// the number of the row's command. Synchronisation comes first, with syncPictures, which is Markdown.
+// Headline writes the tables that compare the clusters. Each cell has the median with the smallest and the largest run, and each row has
+// the number of its command. Synchronisation comes first, with the Markdown in syncPictures.
 func Headline(w io.Writer, results []*measure.Result, syncPictures string) error {
 	withChain := []int{warrenColumn, mirroredColumn, quorumColumn, chainColumn}
 	out := comparison(aboutSync+syncPictures, allSyncRows, []int{warrenColumn, mirroredColumn}, results) +
@@ -245,8 +247,8 @@ func (a *row) line(results []*measure.Result, columns []int) string {
 	return out + " | " + strings.Join(numbers, ", ") + " |\n"
 }
 
-// atBestWindow keeps the runs of the window with which most messages passed. The note names it, if the row leaves
-// the window open.
+// atBestWindow keeps the runs with the confirm window that gave the highest throughput, for a row that does not fix the window. note names
+// that window.
 func atBestWindow(runs []*measure.Result) (best []*measure.Result, note string) {
 	if len(runs) == 0 || !streaming(runs[0]) && !medium(runs[0]) && !large(runs[0]) {
 		return runs, ""

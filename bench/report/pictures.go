@@ -17,7 +17,7 @@ import (
 // leastLatency is where the axes of latencies begin, in milliseconds.
 const leastLatency = 0.1
 
-// picture is a file's name, without the ending, and its content.
+// picture is an SVG chart with its file name, without the extension.
 type picture struct {
 	name string
 	svg  []byte
@@ -32,7 +32,8 @@ func allPictures(rows []Row) []picture {
 	return slices.Concat(bars(rows), overTime(rows), stalls(rows))
 }
 
-// summaryPictures show what no figure does: the waits of a queue's clients during a synchronisation, in each broker's default way.
+// summaryPictures returns the charts that show what no single figure can: the waits of a queue's clients during a synchronisation, with
+// each broker's default strategy.
 func summaryPictures(rows []Row) []picture {
 	rows = slices.DeleteFunc(rows, func(row Row) bool {
 		r := row.Runs[0]
@@ -62,7 +63,7 @@ func fileName(s string) string {
 	return strings.Trim(notInNames.ReplaceAllString(strings.ToLower(s), "-"), "-")
 }
 
-// bars are throughput and CPU time per message, a pair of pictures for each kind of work.
+// bars draws a pair of bar charts for each throughput measurement: its rate, and its CPU time per message.
 func bars(rows []Row) (out []picture) {
 	seen := map[string]bool{}
 	for _, r := range rows {
@@ -94,7 +95,7 @@ func barsOf(rows []Row, work string, value func(*measure.Result) float64) (out [
 	return out
 }
 
-// short formats v without more digits than it is worth.
+// short formats v with one decimal, or with none from 100 on.
 func short(v float64) string {
 	if v >= 100 {
 		return fmt.Sprintf("%.0f", v)
@@ -102,7 +103,7 @@ func short(v float64) string {
 	return fmt.Sprintf("%.1f", v)
 }
 
-// overTime is latency over time, with the synchronisation shaded or around a failure, from the first run of each row.
+// overTime draws the latency over time during each synchronisation or failure, from the first run of each row.
 func overTime(rows []Row) (out []picture) {
 	for _, row := range rows {
 		r := row.Runs[0]
@@ -145,7 +146,8 @@ func timeline(title string, confirms, deliveries []measure.Point) chart.Plot {
 	return p
 }
 
-// stalls is the longest wait for a confirm against the queue's depth, a line for each target, body, strategy and batch size.
+// stalls charts the longest wait for a confirm during a synchronisation against the queue's depth, with a line for each target, message
+// size, strategy and batch size.
 func stalls(rows []Row) []picture {
 	p := chart.Plot{
 		Title: "longest wait for a confirm while the queue is synchronised", X: "messages in the queue", Y: "ms", Least: leastLatency,
@@ -208,7 +210,7 @@ unconfirmed; where one is named, it is the best for that broker among those of t
 protocol, queue or consumer: they pass bytes on, sync them in groups and acknowledge them.
 `
 
-// resultsFile is the flag that changes nothing about a measurement.
+// resultsFile matches the flag --json, which is left out of printed commands because it does not affect a measurement.
 var resultsFile = regexp.MustCompile(` --json \S+`)
 
 // Document writes a page in Markdown: the headline, tables of all results, the commands, and the pictures, which it draws into dir.

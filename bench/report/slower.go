@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// muchWorse is the factor from which a ratio is listed. Smaller changes are within what runs of one build differ by.
+// muchWorse is the factor by which a ratio must have worsened to be listed. Runs of the same build can differ by less than that.
 const muchWorse = 1.5
 
-// pageRow is a row of a page: the medians of Warren and of the others, by their titles in headlineColumns.
+// pageRow is a table row that was parsed from a benchmark page. medians holds the figure of each cluster, by its title in headlineColumns.
 type pageRow struct {
 	name    string
 	rate    bool // more is better
@@ -51,8 +51,8 @@ func pageRows(page string) (all []pageRow) {
 	return all
 }
 
-// ratios are Warren's figure divided by that of the first other cluster that both rows have. Machines differ too much
-// for the figures themselves to be compared.
+// ratios returns Warren's figure divided by that of another cluster, in the old and in the new row. It uses the first other cluster that
+// both rows have. Absolute figures cannot be compared, because machines differ too much.
 func ratios(was, now pageRow) (before, after float64, other string) {
 	warren := headlineColumns[0].title
 	for _, c := range headlineColumns[1:] {
@@ -63,8 +63,8 @@ func ratios(was, now pageRow) (before, after float64, other string) {
 	return 0, 0, ""
 }
 
-// Slower lists the figures of a new page whose ratios are much worse than those of the documented page, and says how
-// many could not be compared.
+// Slower detects performance regressions between two benchmark pages in Markdown. It lists the rows in which Warren's ratio to another
+// broker is much worse than on the documented page, and says how many could not be compared.
 func Slower(documented, measured string) string {
 	old, list := pageRows(documented), ""
 	compared, worse, unknown := 0, 0, 0

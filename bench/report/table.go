@@ -36,10 +36,10 @@ func ReadJSON(r io.Reader) ([]*measure.Result, error) {
 	return out, nil
 }
 
-// Row is all runs of the same work on the same target.
+// Row holds all runs with the same parameters on the same cluster and kind of queue.
 type Row struct {
-	Label string // peer and queue
-	Work  string // what distinguishes it from other work of the same measurement
+	Label string // the broker and the kind of queue
+	Work  string // a short description of the parameters
 	Runs  []*measure.Result
 }
 
@@ -134,7 +134,7 @@ func failoverColumns() []column {
 	}
 }
 
-// one is 1 for true: the median of the runs is 1 if most were so.
+// one returns 1 for true and 0 for false, so that the median shows what held in most runs.
 func one(b bool) float64 {
 	if b {
 		return 1

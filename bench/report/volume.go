@@ -17,7 +17,8 @@ const aboutVolumes = "# Benchmarks on rented volumes\n\n" +
 	"The everyday loads count units of work per second, with clients spread over the nodes. Their ratios are Warren's median divided by that of each\n" +
 	"RabbitMQ, and their processor time is that of Warren's nodes together.\n"
 
-// volumeRows are the rows of a grade of volumes. One publisher sends, and the rows count messages that were both confirmed and delivered.
+// volumeRows are the rows of the table for one grade (speed class) of imitated cloud volumes. One publisher sends, and the rows count
+// messages that were both confirmed and delivered.
 var volumeRows = slices.Concat([]row{
 	{"1 KiB, one at a time: messages per second", 0, single, passed},
 	{"… p99 of the wait for a confirm, ms", 1, single, confirmP99},

@@ -10,7 +10,7 @@ import (
 )
 
 // clockTolerance is the deviation from the cluster's time at which a node's clock is reported. It is far more than the error that NTP
-// leaves, and more than the nodes' smoothed ("even") times can differ by.
+// leaves, and more than the nodes' readings of their shared time (clock.Even) can differ by.
 const clockTolerance = 2 * time.Second
 
 // clocks warns of each node whose clock deviates from the cluster's time by clockTolerance or more.

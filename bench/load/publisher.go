@@ -14,7 +14,7 @@ import (
 
 const (
 	sendBatch   = 64                     // most messages that are sent with one reading of the clock
-	redialEvery = 5 * time.Millisecond   // sleep
+	redialEvery = 5 * time.Millisecond   // pause between attempts to reconnect
 	redialLimit = 120 * time.Second      // time after which a client gives up reconnecting
 	seriesSlice = 10 * time.Millisecond  // resolution of the latency series
 	stallNever  = time.Duration(1 << 62) // stands for an answer that has not come yet

@@ -37,7 +37,8 @@ const (
 	SetUserLimits Action[Limits] = "set_user_limits"
 	// ClearUserLimits removes the limit that Definition names, or all of them for "all". Error: CodeNoSuchUser.
 	ClearUserLimits Action[Limits] = "clear_user_limits"
-	// ListVHostLimits and ListUserLimits list the virtual hosts and users that have limits. One user that was asked for is listed anyway.
+	// ListVHostLimits and ListUserLimits list the virtual hosts and users that have limits. A user who is asked for by name is listed even
+	// without limits.
 	ListVHostLimits List[AccessQuery, Limits] = "list_vhost_limits"
 	ListUserLimits  List[AccessQuery, Limits] = "list_user_limits"
 
@@ -49,27 +50,27 @@ const (
 
 	// SetParameter creates or replaces a runtime parameter of a virtual host. Errors: CodeNoSuchVHost, CodeBadJSON, CodeValidation.
 	SetParameter Action[ParameterChange] = "set_parameter"
-	// ClearParameter removes one. Errors: CodeNoSuchVHost, CodeNotFound.
+	// ClearParameter removes a runtime parameter. Errors: CodeNoSuchVHost, CodeNotFound.
 	ClearParameter Action[ParameterName] = "clear_parameter"
-	// ListParameters lists those of one virtual host, or of all; operator policies are not among them. Error: CodeNoSuchVHost.
+	// ListParameters lists the runtime parameters of one virtual host, or of all, without the operator policies. Error: CodeNoSuchVHost.
 	ListParameters List[AccessQuery, info.Parameter] = "list_parameters"
 
 	// ShovelsOfNode lists the shovels that this node runs.
 	ShovelsOfNode List[None, info.Shovel] = "shovels_of_node"
-	// DefinedShovels and DefinedLinks list those of the cluster as this node's metadata have them. Each has StateUnknown and
-	// the node that is to run it, and stands in for that node's own answer.
+	// DefinedShovels and DefinedLinks list the cluster's shovels and federation links from this node's metadata. Each has StateUnknown and
+	// the node that is to run it. They are used when that node does not answer.
 	DefinedShovels List[None, info.Shovel]         = "defined_shovels"
 	DefinedLinks   List[None, info.FederationLink] = "defined_federation_links"
-	// LinksOfNode lists the federation links that this node runs. RestartLink has one begin anew, by its ID. Error: CodeNotFound.
+	// LinksOfNode lists the federation links that this node runs. RestartLink restarts one of them, by its ID. Error: CodeNotFound.
 	LinksOfNode List[None, info.FederationLink] = "federation_links_of_node"
 	RestartLink Action[Named]                   = "restart_federation_link"
-	// RestartJob has a shovel begin anew at once, on whichever node it runs. Error: CodeNotFound.
+	// RestartJob restarts a shovel at once, on whichever node it runs. Error: CodeNotFound.
 	RestartJob Action[ParameterName] = "restart_job"
 
 	// ExportDefinitions lists everything in the cluster that outlives a restart, section by section.
 	ExportDefinitions List[None, Definition] = "export_definitions"
-	// ImportDefinitions makes what single objects say, all or nothing. Errors: those of the first that is refused. A file has
-	// ApplyDefinitions.
+	// ImportDefinitions creates single objects, all or none. It fails with the error of the first that is refused. Use ApplyDefinitions for
+	// a whole file.
 	ImportDefinitions Action[[]Definition] = "import_definitions"
 )
 
@@ -88,7 +89,7 @@ type Login struct {
 	Name     string `msgpack:"name"`
 	Password string `msgpack:"password"`
 	Address  string `msgpack:"address"`
-	// ForeignOrigin is the origin of the web page that logs in, if that page may belong to another site. It never leaves the node.
+	// ForeignOrigin is the origin of the web page that logs in, if that page may belong to another site. It is never sent to other nodes.
 	ForeignOrigin string `msgpack:"-"`
 }
 
@@ -135,7 +136,7 @@ type TopicPermissionsRemoval struct {
 	All      bool   `msgpack:"all"`
 }
 
-// Sections of a definitions file, in the order in which an import must go.
+// Sections of a definitions file.
 const (
 	SectionUsers            = "users"
 	SectionVHosts           = "vhosts"

@@ -13,11 +13,11 @@ import (
 type NodeActivity struct {
 	ClusterID   string        `json:"cluster_id"`
 	ClusterName string        `json:"cluster_name"`
-	Churn       info.Messages `json:"churn"`   // what came and went
+	Churn       info.Messages `json:"churn"`   // objects created and removed, such as connections and queues
 	Masters     uint64        `json:"masters"` // queues whose masters are here at present
 	// Events count what happened to the queues whose masters are here.
 	Events []EventCount `json:"events"`
-	// Traffic is what clients did with messages, by virtual host and by exchange.
+	// Traffic counts the clients' operations on messages, by virtual host and by exchange.
 	Traffic []info.Traffic `json:"traffic"`
 	Sizes   info.Sizes     `json:"sizes"`
 	Deaths  []info.Deaths  `json:"deaths"`
@@ -25,18 +25,18 @@ type NodeActivity struct {
 	AbandonedLetters uint64 `json:"abandoned_letters,omitempty"`
 	// ExpiredWithQueues is how many messages were deleted because their queues expired.
 	ExpiredWithQueues uint64 `json:"expired_with_queues,omitempty"`
-	// Defects is how often a queue or its ring has seen something that its protocol excludes.
+	// Defects counts the times that a queue or its ring has seen a violation of its protocol.
 	Defects uint64 `json:"defects,omitempty"`
 	// Protocols is Traffic by the protocols of the clients.
 	Protocols []info.ProtocolTraffic `json:"protocols,omitempty"`
-	// QueueTypes is what consumers did with each type of queue, and Streams what they read from each stream.
+	// QueueTypes counts the consumers' traffic by queue type, and Streams by stream.
 	QueueTypes []info.QueueTraffic `json:"queue_types,omitempty"`
 	Streams    []info.QueueTraffic `json:"streams,omitempty"`
 	// ConfiguredNodes is how many nodes the configuration lists.
 	ConfiguredNodes int `json:"configured_nodes,omitempty"`
 	// LastBackup is when the cluster's last complete backup was finished, in Unix seconds; 0: never.
 	LastBackup int64 `json:"last_backup"`
-	// Standbys follow the cluster. Sealed: it has a seal.
+	// Standbys are the standbys that follow the cluster. Sealed is true if the cluster is sealed, and so admits no clients.
 	Standbys []Standby `json:"standbys,omitempty"`
 	Sealed   bool      `json:"sealed,omitempty"`
 	// LastLoss is when the node last lost messages or may have, in Unix seconds; 0: its history has no loss.
@@ -57,7 +57,8 @@ type NodeClients struct {
 	Channels    []info.Channel    `json:"channels"`
 }
 
-// Kinds of objects that have a Series. Nodes and virtual hosts are named without a virtual host, channels and connections as in lists.
+// Kinds of objects that have a series of samples. Nodes and virtual hosts are named without a virtual host; channels and connections have
+// the names that their listings show.
 const (
 	SeriesQueue      = "queue"
 	SeriesExchange   = "exchange"
@@ -67,7 +68,7 @@ const (
 	SeriesChannel    = "channel"
 )
 
-// SeriesQuery chooses objects of a kind, and samples from now back to Age before, Step apart; Step is at least a second.
+// SeriesQuery asks for the samples of some objects of one kind, from now back to Age ago, at intervals of Step. Step is at least a second.
 type SeriesQuery struct {
 	Kind  string        `msgpack:"kind"`
 	VHost string        `msgpack:"vhost"`
@@ -76,7 +77,8 @@ type SeriesQuery struct {
 	Step  time.Duration `msgpack:"step"`
 }
 
-// FigureSeries has the newest samples first. Columns are the names of their figures in the HTTP API; figures absent at the end are zero.
+// FigureSeries holds an object's samples, newest first. Columns names the figures of a sample as the HTTP API does. Figures that are
+// missing at the end of a sample are zero.
 type FigureSeries struct {
 	Columns []string        `msgpack:"columns"`
 	Samples []series.Sample `msgpack:"samples"`
@@ -87,7 +89,7 @@ type FigureSeries struct {
 // OldestAge is the column of a queue with the age of its oldest message in seconds. It is negative if that is unknown.
 const OldestAge = "oldest_message_age"
 
-// UnknownQueues is the column of a virtual host that says how many queues its lengths lack.
+// UnknownQueues is the column of a virtual host that counts the queues whose lengths are unknown, and so missing from its totals.
 const UnknownQueues = "warren_unknown_queues"
 
 // Delayed is the column of a queue or a virtual host with the messages that wait for a retry.
@@ -102,13 +104,14 @@ var (
 	VitalLevels = []string{"elections", "store_live_bytes", "store_dead_bytes"}
 )
 
-// PastHeld says how much of the cluster's samples, and of the asked node's events, a node has.
+// PastHeld says which of the cluster's samples, and which of the asked node's events, the asking node has already. Nodes exchange these so
+// that each has the cluster's history.
 type PastHeld struct {
 	Series []series.Holding `msgpack:"series"`
 	Events history.Cursor   `msgpack:"events"`
 }
 
-// PastOffer is what a node has beyond a PastHeld.
+// PastOffer answers a PastHeld with the samples and events that the asking node lacks.
 type PastOffer struct {
 	Series []series.Offer `msgpack:"series"`
 	Events history.News   `msgpack:"events"`

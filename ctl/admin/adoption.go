@@ -2,23 +2,25 @@ package admin
 
 import "warren/dataplane/base/info"
 
-// Requests about virtual hosts that are taken over from another cluster. Each may be repeated. Error: CodeRefused, with what to do.
+// Requests of warren adopt, which migrates virtual hosts from an old cluster (RabbitMQ) to Warren. The mover is the node that moves a
+// virtual host's messages. Each request may be repeated. Error: CodeRefused, with advice.
 const (
 	// StartAdoption imports the definitions and has clients passed through to the old cluster, unless something is refused.
 	StartAdoption Query[AdoptionStart, AdoptionReport] = "start_adoption"
-	// MoveAdoption has a virtual host begin to move, and does not wait for the end.
+	// MoveAdoption starts moving a virtual host to the other cluster, and does not wait for the end.
 	MoveAdoption Query[AdoptionChange, ImportReport] = "move_adoption"
 	// FinishAdoption ends all contact with the old cluster.
 	FinishAdoption Action[AdoptionChange] = "finish_adoption"
-	// ListAdoptions lists them by virtual host.
+	// ListAdoptions lists the adoptions, one for each virtual host.
 	ListAdoptions List[AdoptionQuery, info.Adoption] = "list_adoptions"
-	// AdoptionAccount asks the mover of a virtual host for its account.
+	// AdoptionAccount asks the mover of a virtual host for its account: how many messages of each queue were found, moved and left.
 	AdoptionAccount Query[AdoptionQuery, NodeAdoption] = "adoption_account"
-	// Unadopted finds what the old clusters have beside the adoptions. Of the change, only IgnoreClients counts.
+	// Unadopted finds the virtual hosts and users of the old clusters that no adoption covers. Of its arguments, only IgnoreClients is
+	// used.
 	Unadopted Query[AdoptionChange, Remainder] = "adoption_remainder"
-	// AdoptionsSeen lists them as one node sees them, without asking others. Only the mover has figures and a problem.
+	// AdoptionsSeen lists the adoptions as one node sees them, without asking others. Only the mover reports figures and a problem.
 	AdoptionsSeen List[None, SeenAdoption] = "adoptions_seen"
-	// AdoptionOfNode is what nodes ask each other.
+	// AdoptionOfNode asks one node for its state in an adoption. Only nodes send it.
 	AdoptionOfNode Query[AdoptionVersion, NodeAdoption] = "adoption_of_node"
 )
 
@@ -32,14 +34,15 @@ type AdoptionStart struct {
 	MapNodes        map[string]string `msgpack:"map_nodes"`
 }
 
-// AdoptionReport is what the old cluster has, and what becomes of it.
+// AdoptionReport answers StartAdoption with the old cluster's virtual hosts, the outcome of the import, and warnings.
 type AdoptionReport struct {
 	VHosts []info.Adoption `msgpack:"vhosts" json:"vhosts"`
 	Import ImportReport    `msgpack:"import" json:"import"`
 	Notes  []string        `msgpack:"notes" json:"notes"`
 }
 
-// AdoptionChange is a move, or the end. Force does it at once and without checks; IgnoreClients, although clients are left on the old cluster.
+// AdoptionChange asks to move a virtual host (with Back, to the old cluster) or to finish its adoption. Force does so at once and without
+// checks. IgnoreClients does so although clients are left on the old cluster.
 type AdoptionChange struct {
 	VHost         string `msgpack:"vhost"`
 	Back          bool   `msgpack:"back"`
@@ -47,17 +50,17 @@ type AdoptionChange struct {
 	IgnoreClients bool   `msgpack:"ignore_clients"`
 	// Accept names the risks that the operator takes.
 	Accept []string `msgpack:"accept"`
-	// Earlier, for CheckAdoptionMove, are the virtual hosts that will have moved by then.
+	// Earlier, for CheckAdoptionMove, are the virtual hosts that will have moved before this one.
 	Earlier []string `msgpack:"earlier,omitempty"`
 }
 
-// AdoptionQuery selects a virtual host, or with "" all. Census: both clusters are asked for their figures.
+// AdoptionQuery selects a virtual host, or all if VHost is empty. With Census, both clusters are asked to count their clients and messages.
 type AdoptionQuery struct {
 	VHost  string `msgpack:"vhost"`
 	Census bool   `msgpack:"census"`
 }
 
-// Remainder is what no adoption covers. Faults name what would be lost with the old cluster, and Notes what may be.
+// Remainder lists what no adoption covers. Faults name what would be lost if the old cluster were switched off, and Notes what might be.
 type Remainder struct {
 	Faults []string `msgpack:"faults"`
 	Notes  []string `msgpack:"notes"`
@@ -66,17 +69,17 @@ type Remainder struct {
 // SeenAdoption is a row of AdoptionsSeen.
 type SeenAdoption struct {
 	Adoption info.Adoption `msgpack:"adoption"`
-	// Refusing: the node cannot pass clients through to the old cluster.
+	// Refusing is true if the node cannot pass clients through to the old cluster.
 	Refusing bool `msgpack:"refusing"`
-	// Mover: the node is the one that moves the messages.
+	// Mover is true if this node moves the messages.
 	Mover bool `msgpack:"mover"`
 }
 
-// AdoptionVersion names a version of a virtual host's record.
+// AdoptionVersion is the argument of AdoptionOfNode. It names a version of the record that holds the state of a virtual host's adoption.
 type AdoptionVersion struct {
 	VHost   string `msgpack:"vhost"`
 	Version uint64 `msgpack:"version"`
-	// Account and Connections ask for those parts of the answer. Retry has the queues that were given up tried again.
+	// Account and Connections ask for those parts of the answer. Retry makes the mover retry the queues that it has given up.
 	Account     bool `msgpack:"account"`
 	Connections bool `msgpack:"connections"`
 	Retry       bool `msgpack:"retry"`
@@ -84,18 +87,20 @@ type AdoptionVersion struct {
 	RiskDeliveries bool `msgpack:"risk_deliveries,omitempty"`
 }
 
-// NodeAdoption says whether all of a node's clients follow that version, and how the node fares if it moves the messages.
+// NodeAdoption is a node's state in an adoption. Obeys says that the node has closed all client connections that the requested version does
+// not allow. The figures are the node's progress, if it is the mover.
 type NodeAdoption struct {
 	Obeys   bool   `msgpack:"obeys"`
 	Moved   uint64 `msgpack:"moved"`
 	Problem string `msgpack:"problem"`
 	Left    uint64 `msgpack:"left"`
 
-	// Accounts is always true; 0.7.0 asks for it. Complete: under that version, every queue was found empty or was given up.
+	// Accounts is always true, because 0.7.0 requires it. Complete says that under the requested version every queue was found empty or was
+	// given up.
 	Accounts bool                `msgpack:"accounts"`
 	Complete bool                `msgpack:"complete"`
 	Queues   []info.QueueAccount `msgpack:"queues"`
-	// Risks name, by queue, the risk with which an operator gives up the messages that stay, or that the destination drops.
+	// Risks maps a queue to the risk that the operator must accept for its messages that stay behind, or that the destination drops.
 	Risks map[string]string `msgpack:"risks,omitempty"`
 	// Notes say what else was done, and Faults what could not be.
 	Notes  []string `msgpack:"notes"`
@@ -105,5 +110,5 @@ type NodeAdoption struct {
 	Connections map[string]string `msgpack:"connections"`
 }
 
-// CheckAdoptionMove fails with what MoveAdoption would be refused for, and changes nothing.
+// CheckAdoptionMove returns the error with which MoveAdoption would be refused, and changes nothing.
 const CheckAdoptionMove Action[AdoptionChange] = "check_adoption_move"

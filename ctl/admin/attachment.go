@@ -8,15 +8,16 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// Blocks of messages are the bulk of a backup, and MessagePack would copy each of them several times. So on a connection they follow their
-// frame as they are, and the frame says how many bytes follow. Only the requests of backups have attachments.
+// Blocks of messages are the bulk of a backup, and MessagePack would copy each of them several times. So they are sent as an attachment:
+// raw bytes that follow their frame, which states their length. Only the requests of backups have attachments.
 
-// detacher is arguments or a row with an attachment. Detach returns the value without it.
+// detacher is implemented by arguments and rows that have an attachment. Detach returns the value without the attachment, and the
+// attachment.
 type detacher interface {
 	Detach() (rest any, attachment []byte)
 }
 
-// attacher is a pointer to such a value.
+// attacher is a pointer to a value that takes its attachment back after decoding.
 type attacher interface{ Attach([]byte) }
 
 // attached is an encoded value with its attachment.
@@ -32,7 +33,7 @@ func detach(v any) (rest any, attachment []byte) {
 	return v, nil
 }
 
-// withAttachment is what the function as takes for an encoded value.
+// withAttachment combines an encoded value and its attachment, if it has one, into the form that the function as decodes.
 func withAttachment(value msgpack.RawMessage, attachment []byte) any {
 	if len(attachment) == 0 {
 		return value

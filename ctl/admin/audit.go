@@ -8,10 +8,10 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// An audit sees the actions of operators, which change something, with their outcome.
+// The audit records each action (an operator's request that changes something) with its outcome.
 
-// Audit is called after each action. what are the arguments that name what it was about, as key and value in turn; never a password.
-// err is why it was refused or failed; nil: it was done.
+// Audit is called after each action. by is the user or tool. what holds the arguments that name the action's object, as alternating keys
+// and values, and never a password. err is why the action was refused or failed, or nil.
 type Audit func(by, request string, what []any, err error)
 
 // AuditTo returns the Audit that writes to a node's log.
@@ -28,7 +28,7 @@ func AuditTo(log *slog.Logger, node string) Audit {
 
 type actorKey struct{}
 
-// WithActor returns a context in which actions are done by that user or tool.
+// WithActor returns a context whose actions the audit attributes to the user or tool by.
 func WithActor(ctx context.Context, by string) context.Context {
 	return context.WithValue(ctx, actorKey{}, by)
 }
@@ -39,13 +39,13 @@ func Actor(ctx context.Context) string {
 	return by
 }
 
-// Audited has audit called for the actions that h answers. It returns h, and is called before h answers anything.
+// Audited makes h call audit for each action that it answers, and returns h. It must be called before h answers anything.
 func (h *Handlers) Audited(audit Audit) *Handlers {
 	h.audit = audit
 	return h
 }
 
-// audited names the arguments that say what an action is about.
+// audited returns the fields of an action's arguments that name its object, as alternating keys and values.
 func audited(args any) (what []any) {
 	v := reflect.ValueOf(args)
 	if v.Kind() != reflect.Struct {

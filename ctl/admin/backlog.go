@@ -1,15 +1,15 @@
 package admin
 
-// Backlog says why a queue has the messages that it has.
+// Backlog is the diagnosis of why messages wait in a queue.
 type Backlog struct {
 	Cause string `msgpack:"cause" json:"cause"`
-	// Trouble: it has lasted for long enough that an operator should look.
+	// Trouble is true if the backlog has lasted long enough that an operator should look.
 	Trouble bool   `msgpack:"trouble" json:"trouble"`
 	Text    string `msgpack:"text" json:"text"`
-	// Stuck counts the consumers that are, as far as the master has named them.
+	// Stuck counts the stuck consumers that the queue's master has named.
 	Stuck int `msgpack:"stuck" json:"-"`
-	// HasRoom: the stuck consumers could take further messages, and none is ready. So they hold up only what they have,
-	// as do consumers that wait for a batch to fill, or for the time of a scheduled task.
+	// HasRoom is true if the stuck consumers could take further messages, and none is ready. They then delay only the messages that they
+	// hold, as do consumers that wait for a batch to fill or for a scheduled time.
 	HasRoom bool `msgpack:"has_room,omitempty" json:"-"`
 	// Waiting is for how many seconds messages have been ready without a break.
 	Waiting int64 `msgpack:"waiting" json:"-"`
@@ -28,7 +28,7 @@ const (
 	BacklogUnknown    = "unknown"
 )
 
-// Trouble is something about a queue that its length does not show.
+// Trouble is a problem of a queue that its length does not show, such as slow confirms or dropped messages.
 type Trouble struct {
 	Cause string `msgpack:"cause" json:"cause"`
 	Text  string `msgpack:"text" json:"text"`

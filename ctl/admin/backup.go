@@ -10,17 +10,17 @@ import (
 // The requests of warren backup (docs/design/backup.md). Those with a snapshot.Address may be sent to any node. They fail with
 // CodeUnavailable while the copy that they are about cannot answer.
 const (
-	// BackupCluster describes the cluster with every change that was answered before. Error: CodeUnavailable.
+	// BackupCluster describes the cluster, including every change that was acknowledged before the request. Error: CodeUnavailable.
 	BackupCluster Query[None, BackupClusterInfo] = "backup_cluster"
-	// BackupQueues lists the durable queues likewise.
+	// BackupQueues lists the durable queues, as up to date as BackupCluster.
 	BackupQueues List[None, BackupQueue] = "backup_queues"
-	// BackupExpired lists the IDs of the last durable queues that have ended by their own rule.
+	// BackupExpired lists the IDs of the durable queues that have most recently expired by their own rule, such as x-expires.
 	BackupExpired Query[None, []uint64] = "backup_expired"
-	// BackupObjects lists what the metadata hold for applications likewise, in the order of a restore.
+	// BackupObjects lists the applications' definitions in the order of a restore, as up to date as BackupCluster.
 	BackupObjects List[None, BackupObject] = "backup_objects"
 	// BackupDefine creates objects of a backup in one change. What the cluster refuses is left out, and is in the report.
 	BackupDefine Query[BackupDefinitions, BackupDefined] = "backup_define"
-	// BackupDefaults names what the first virtual host has unchanged from default_limits, default_policies and default_users,
+	// BackupDefaults lists the objects that the first virtual host has unchanged from default_limits, default_policies and default_users,
 	// as long as it has no queue.
 	BackupDefaults List[None, BackupObject] = "backup_defaults"
 	// BackupPutUser gives a user the password and the tags of a backup's object. The user keeps all permissions.
@@ -29,7 +29,7 @@ const (
 	BackupSurvey List[snapshot.SurveyRequest, snapshot.Survey] = "backup_survey"
 	BackupMark   List[snapshot.MarkRequest, snapshot.Mark]     = "backup_mark"
 	BackupRead   Query[snapshot.ReadRequest, snapshot.Block]   = "backup_read"
-	// BackupEnd frees what a session holds on a node.
+	// BackupEnd frees the resources of a backup's session on a node.
 	BackupEnd Query[snapshot.Address, None] = "backup_end"
 	// BackupRestore is one step of a restore. Error: CodeRefused if it can never succeed.
 	BackupRestore Query[snapshot.RestoreRequest, snapshot.Progress] = "backup_restore"
@@ -37,14 +37,14 @@ const (
 
 // Global parameters in which warren backup keeps its records. They are about one cluster, so exports of definitions leave them out.
 const (
-	// BackupParameters is how their names begin.
+	// BackupParameters is the prefix of their names.
 	BackupParameters = "warren_backup_"
 	// LastBackupParameter holds a LastBackup.
 	LastBackupParameter = BackupParameters + "last"
 	// PredecessorsParameter lists the IDs of the clusters whose backups were restored into this one as a whole, and
 	// those backups as CLUSTER/BACKUP.
 	PredecessorsParameter = BackupParameters + "predecessors"
-	// RestoreParameters is how the records of unfinished restores begin.
+	// RestoreParameters is the prefix of the records of unfinished restores.
 	RestoreParameters = parameter.RestoreRecords
 )
 
@@ -69,11 +69,11 @@ type BackupClusterInfo struct {
 	// Time and Calendar are the cluster's.
 	Time     clock.Even     `msgpack:"time,omitempty"`
 	Calendar clock.Calendar `msgpack:"calendar,omitempty"`
-	// Away are the virtual hosts whose messages an adoption has in the old cluster, or is moving.
+	// Away are the virtual hosts that are being adopted, and whose messages are in the old cluster or are moving.
 	Away []string `msgpack:"away,omitempty"`
-	// Restores, Counts, Sites, Seals and KeepsSurplus are always true. The tools of 0.7.0 ask for them.
+	// Restores, Counts, Sites, Seals and KeepsSurplus are always true, because the tools of 0.7.0 require them.
 	Restores bool `msgpack:"restores"`
-	// Adopting: an adoption is not finished, wherever its messages are.
+	// Adopting is true if any adoption is unfinished, whichever cluster has its messages.
 	Adopting bool `msgpack:"adopting,omitempty"`
 	// Unfinished are the backups whose restores into this cluster have begun and not ended.
 	Unfinished []string `msgpack:"unfinished,omitempty"`
@@ -112,16 +112,17 @@ type BackupDefinitions struct {
 	// DryRun and MapNodes are as in DefinitionsFile.
 	DryRun   bool              `msgpack:"dry_run"`
 	MapNodes map[string]string `msgpack:"map_nodes"`
-	// OverDefaults: the objects replace those that are as every new cluster has them. Others that exist stay as they are.
+	// OverDefaults makes the objects replace those that are still a new cluster's defaults. Other existing objects stay as they are.
 	OverDefaults bool `msgpack:"over_defaults"`
-	// With Survey the report also names the queues that will refuse publishes: those of VHosts, if there are any, and of
-	// the name Queue, if there is one.
+	// Survey asks for the queues' limits after the change, and makes the report name the queues that will refuse publishes. VHosts and
+	// Queue, if set, restrict the survey to those virtual hosts and that name.
 	Survey bool     `msgpack:"survey"`
 	VHosts []string `msgpack:"vhosts"`
 	Queue  string   `msgpack:"queue"`
-	// Origins, packed likewise, are queues that get messages, and objects that bring some. See BackupDefined.Reached.
+	// Origins, packed like Packed, are the queues that get restored messages, and the objects that publish by themselves. See
+	// BackupDefined.Reached.
 	Origins []byte `msgpack:"origins"`
-	// Senders are queues that get messages. See BackupDefined.Targets.
+	// Senders are the queues that get restored messages. See BackupDefined.Targets.
 	Senders []QueueName `msgpack:"senders"`
 	// Sizes say how many bytes each copy of the Senders gets. See BackupDefined.Disks.
 	Sizes []int64 `msgpack:"sizes,omitempty"`
@@ -130,9 +131,9 @@ type BackupDefinitions struct {
 // BackupDefined is the answer to BackupDefine.
 type BackupDefined struct {
 	Report ImportReport `msgpack:"report"`
-	// Refused are the subjects of all objects that are left out. The report may not have room for them.
+	// Refused names all objects that are left out. The report may not have room for all of them.
 	Refused []string `msgpack:"refused"`
-	// Kept are the subjects of the objects that the cluster has in another form. A dry run does not look for them.
+	// Kept names the objects that the cluster has in another form, which stay as they are. A dry run does not look for them.
 	Kept []string `msgpack:"kept"`
 	// Limited answers Survey: at most MaxImportLines queues that have a limit once the objects are created.
 	Limited []BackupQueue `msgpack:"limited"`
@@ -146,25 +147,26 @@ type BackupDefined struct {
 	Disks map[string]BackupDisk `msgpack:"disks,omitempty"`
 }
 
-// BackupDisk compares the bytes that a node Gets with the Room that it has above its disk_free_limit, if that is Known.
+// BackupDisk compares the bytes that a restore adds to a node (Gets) with the node's free space above its disk_free_limit (Room). Room is
+// valid only if Known.
 type BackupDisk struct {
 	Gets  int64 `msgpack:"gets"`
 	Room  int64 `msgpack:"room"`
 	Known bool  `msgpack:"known"`
 }
 
-// BackupReached is a queue of the cluster that has messages and a limit, and to which messages of origins can move on.
+// BackupReached is a queue of the cluster that has messages and a length limit, and that messages of BackupDefinitions.Origins can reach.
 type BackupReached struct {
 	Queue BackupQueue `msgpack:"queue"`
-	// Known: the queue has said how many Messages it has, and how many Bytes their bodies have.
+	// Known is true if the queue has reported how many Messages it has, and how many Bytes their bodies have.
 	Known    bool   `msgpack:"known"`
 	Messages uint64 `msgpack:"messages"`
 	Bytes    uint64 `msgpack:"bytes"`
-	// ByAll are the places of the origins from which every message can arrive. From those in ByLetters, only messages can
-	// that expire or exceed the origin's limit.
+	// ByAll holds the indexes of the origins whose every message can arrive here. ByLetters holds those from which only dead letters can:
+	// messages that expire or exceed the origin's limit.
 	ByAll     []int `msgpack:"by_all"`
 	ByLetters []int `msgpack:"by_letters"`
-	// Copies says, by the place of an origin, on how many ways one message can arrive, if there are several.
+	// Copies maps an origin's index to the number of routes by which one message can arrive, if there are several.
 	Copies map[int]int `msgpack:"copies"`
 }
 
@@ -175,7 +177,7 @@ type BackupQueue struct {
 	Name  string `msgpack:"name"`
 	Type  string `msgpack:"type"`
 	Down  bool   `msgpack:"down"`
-	// Moves: the queue has a dead letter exchange, holds delayed messages, or is the source of a shovel.
+	// Moves is true if the queue passes messages on: it has a dead letter exchange, holds delayed messages, or is the source of a shovel.
 	Moves bool `msgpack:"moves"`
 	// Beyond MaxLength messages or MaxBytes of bodies, the queue drops its oldest messages. nil: it has no such limit.
 	MaxLength *int64 `msgpack:"max_length"`
@@ -191,17 +193,17 @@ type BackupQueue struct {
 	// Term names the master's term. Unlike an epoch it is not used again when a cluster starts from old disks.
 	Term      string `msgpack:"term"`
 	LossEpoch uint64 `msgpack:"loss_epoch"`
-	// Master and Mirrors are the copies that hold the whole queue. Behind is how many others are up or joining.
+	// Master and Mirrors are the copies that hold the whole queue. Behind counts the other copies that are up or joining.
 	Master  BackupCopy   `msgpack:"master"`
 	Mirrors []BackupCopy `msgpack:"mirrors"`
 	Behind  int          `msgpack:"behind"`
 }
 
-// BackupCopy is a member of a queue's view.
+// BackupCopy identifies one copy of a queue: its node, and the metadata index at which it joined.
 type BackupCopy struct {
 	Node      string `msgpack:"node"`
 	JoinIndex uint64 `msgpack:"join_index"`
 }
 
-// CureTooFewCopies is the cure in the lines of a survey about queues that will refuse publishes.
+// CureTooFewCopies is the advice in a report's lines about queues that will refuse publishes.
 const CureTooFewCopies = "add nodes, or lower ha-min-in-sync with rabbitmqctl set_policy"

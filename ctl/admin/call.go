@@ -15,12 +15,13 @@ type callAnswer struct {
 	Text string               `msgpack:"text"`
 }
 
-// Over returns a Node that is reached by single messages: one for the request, one for the whole answer, of at most MaxAnswer bytes. It
-// is how nodes ask each other; the other side is AnswerCall.
+// Over returns a Node whose requests go through call: one message for the request, and one for the whole answer, of at most MaxAnswer
+// bytes. Nodes ask each other in this way; the receiving node runs AnswerCall.
 func Over(call func(ctx context.Context, request []byte) (answer []byte, err error)) Node {
 	return caller(call)
 }
 
+// caller is the Node that Over returns.
 type caller func(context.Context, []byte) ([]byte, error)
 
 // Call implements Node.

@@ -13,9 +13,8 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// Client asks one node over one connection, one request at a time: it is for one goroutine. After any error that is not an
-// *Error, and after a context that ended, the connection is of no more use. A request whose context has no deadline waits up
-// to MaxTimeout.
+// Client sends requests to one node over one connection, one at a time, and is for one goroutine. The connection is unusable after any
+// error that is not an *Error, and after a request's context has ended. A request whose context has no deadline waits up to MaxTimeout.
 type Client struct {
 	conn net.Conn
 	in   *bufio.Reader
@@ -48,7 +47,7 @@ func (c *Client) Call(ctx context.Context, command string, args any, row func(an
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, max(time.Until(deadline), time.Millisecond))
 	}
-	// The node is given its time limit; beyond it, a moment for its last frame to come through.
+	// Wait a little longer than the node's time limit, so that its last frame can arrive.
 	if err := c.conn.SetDeadline(time.Now().Add(limit + 500*time.Millisecond)); err != nil {
 		return fmt.Errorf("%s: %w", command, err)
 	}
@@ -89,7 +88,8 @@ func (c *Client) Call(ctx context.Context, command string, args any, row func(an
 	}
 }
 
-// failed names the cause of a broken connection: the context's end before what it led to.
+// failed closes the connection and returns the error of a request. If the context has ended, it reports that instead of the resulting
+// network error.
 func (c *Client) failed(ctx context.Context, command string, err error) error {
 	c.conn.Close()
 	switch {

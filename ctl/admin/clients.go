@@ -19,8 +19,8 @@ const (
 	CloseConnections Query[CloseQuery, uint64] = "close_connections"
 )
 
-// CloseQuery selects connections: the one PID, or those of a user, of a vhost (ByHost), or all. Here: only those of the node asked.
-// Delay is the pause between two; Limit, if not 0, how many at most.
+// CloseQuery selects the connections to close: the one with PID, those of a User, those of a VHost (with ByHost), or all. Here restricts
+// them to the node that is asked. Delay is the pause between two closes, and Limit, if not 0, the most to close.
 type CloseQuery struct {
 	PID    info.PID      `msgpack:"pid"`
 	User   string        `msgpack:"user"`

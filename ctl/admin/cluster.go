@@ -13,7 +13,8 @@ const (
 	Status Query[None, NodeStatus] = "status"
 	// ClusterStatus describes the cluster as this node knows it. It works without a Raft leader.
 	ClusterStatus Query[None, Cluster] = "cluster_status"
-	// ListListeners lists the open listeners of all nodes that run, sorted by node. Those for HTTP are missing of nodes that do not answer.
+	// ListListeners lists the open listeners of all running nodes, sorted by node. The HTTP listeners of nodes that do not answer are
+	// missing.
 	ListListeners List[None, info.Listener] = "list_listeners"
 
 	// Stop begins to stop the node in good order, handing its masters over, and returns at once.
@@ -29,25 +30,26 @@ const (
 	JoinCluster Action[Named] = "join_cluster"
 	// ForgetNode takes another node out of the cluster. Errors: CodeNotFound, CodeInUse while it is up, CodeUnsafe.
 	ForgetNode Action[Removal] = "forget_cluster_node"
-	// OnlyCopies lists the queues that have no copy but on the node named: they are deleted with it.
+	// OnlyCopies lists the queues whose only copy is on the named node, and that would be deleted with it.
 	OnlyCopies Query[Named, []QueueName] = "only_copies"
 	// Drain puts this node into maintenance and Revive takes it out again. Both return when it is done.
 	Drain  Action[None] = "drain"
 	Revive Action[None] = "revive"
 	// MarkRetiring keeps this node, which is drained, in maintenance over a restart.
 	MarkRetiring Action[None] = "mark_retiring"
-	// EnableFeature enables a feature flag, or for "all" all that every node supports. Error: CodeNotFound if this node does not know it.
+	// EnableFeature enables a feature flag. The name "all" enables all flags that every node supports. Error: CodeNotFound if this node
+	// does not know the flag.
 	EnableFeature Action[Named] = "enable_feature_flag"
 )
 
-// ResetQuery says how to reset a node. Force: without asking the other members.
+// ResetQuery says how to reset a node. Force resets it without asking the other members.
 type ResetQuery struct {
 	Force bool `msgpack:"force"`
 }
 
 // Cluster is the cluster as one node sees it. Nodes are sorted by name.
 type Cluster struct {
-	Node         string          `msgpack:"node"` // the one that answered
+	Node         string          `msgpack:"node"` // the node that answered
 	ClusterName  string          `msgpack:"cluster_name"`
 	Nodes        []info.Node     `msgpack:"nodes"`
 	Alarms       []info.Alarm    `msgpack:"alarms"`
@@ -56,13 +58,13 @@ type Cluster struct {
 	FeatureFlags []FeatureFlag   `msgpack:"feature_flags"`
 	HasLeader    bool            `msgpack:"has_leader"` // the metadata group has a leader that this node knows
 	Paused       string          `msgpack:"paused"`     // why this node serves no clients; empty: it serves
-	Waiting      string          `msgpack:"waiting"`    // what keeps a node that starts from being up, if it knows
+	Waiting      string          `msgpack:"waiting"`    // why a starting node is not up yet, if it knows
 	Sealed       string          `msgpack:"sealed"`     // why the whole cluster serves no clients; empty: it has no seal
 
 	Knowledge Knowledge `msgpack:"knowledge"`
 }
 
-// FeatureFlag is a capability that the whole cluster has or has not.
+// FeatureFlag is a capability that is enabled or disabled for the whole cluster.
 type FeatureFlag struct {
 	Name        string `msgpack:"name"`
 	State       string `msgpack:"state"` // enabled, disabled
@@ -70,11 +72,11 @@ type FeatureFlag struct {
 	Description string `msgpack:"description"`
 }
 
-// NodeStatus is one node's account of itself. Sizes are in bytes.
+// NodeStatus is a node's report about itself. Sizes are in bytes.
 type NodeStatus struct {
 	Name        string        `msgpack:"name"`
 	Version     string        `msgpack:"version"`
-	RabbitMQ    string        `msgpack:"rabbitmq_version"` // that AMQP clients are told
+	RabbitMQ    string        `msgpack:"rabbitmq_version"` // the version announced to AMQP clients
 	GoVersion   string        `msgpack:"go_version"`
 	OS          string        `msgpack:"os"`
 	PID         int           `msgpack:"pid"`
@@ -84,24 +86,24 @@ type NodeStatus struct {
 	Maintenance bool          `msgpack:"maintenance"`
 	Suspended   bool          `msgpack:"suspended"` // by SuspendListeners
 	Witness     bool          `msgpack:"witness"`
-	Waiting     string        `msgpack:"waiting"` // what keeps a node that starts from being up, if it knows
-	// Forming: the node began empty with a list of peers, and is still starting.
+	Waiting     string        `msgpack:"waiting"` // why a starting node is not up yet, if it knows
+	// Forming is true if the node started empty with a list of peers, and is still starting.
 	Forming bool `msgpack:"forming,omitempty"`
 
-	// Plugins are those of info.ProtocolPlugins that are on. ClosedPorts says of each of their ports that cannot be opened why.
+	// Plugins are the enabled ones of info.ProtocolPlugins. ClosedPorts gives the reason for each of their ports that cannot be opened.
 	Plugins     []string `msgpack:"plugins,omitempty"`
 	ClosedPorts []string `msgpack:"closed_ports,omitempty"`
 	// ClosedHTTPPorts says the same of the ports for the HTTP API and the metrics.
 	ClosedHTTPPorts []string `msgpack:"closed_http_ports,omitempty"`
 	// QueueLimit is the node's cluster_queue_limit; 0: none, or unknown.
 	QueueLimit int `msgpack:"queue_limit,omitempty"`
-	// MQTT is zero if the node's version has none.
+	// MQTT is zero if the node's version has no MQTT.
 	MQTT MQTTStatus `msgpack:"mqtt"`
 
 	Knowledge Knowledge `msgpack:"knowledge"`
 
 	Processors       int           `msgpack:"processors"`
-	UnreachableAfter time.Duration `msgpack:"unreachable_after"` // without a sign of life
+	UnreachableAfter time.Duration `msgpack:"unreachable_after"` // the silence after which another node counts as unreachable
 	AuthMechanisms   []string      `msgpack:"auth_mechanisms"`
 	GuardsKeyFiles   bool          `msgpack:"guards_key_files,omitempty"`
 	AlarmResources   []string      `msgpack:"alarm_resources"` // memory, disk
@@ -110,18 +112,18 @@ type NodeStatus struct {
 	RaftDir     string   `msgpack:"raft_dir"`
 	ConfigFiles []string `msgpack:"config_files"`
 	LogFiles    []string `msgpack:"log_files"`
-	LogFaults   []string `msgpack:"log_faults,omitempty"` // the log files that take no lines, with the cause
-	// These two are those of launch.Config.
+	LogFaults   []string `msgpack:"log_faults,omitempty"` // the log files that cannot be written, with the cause
+	// DataNotes and DataMisplaced are the fields of launch.Config about the data directory.
 	DataNotes     []string `msgpack:"data_notes,omitempty"`
 	DataMisplaced string   `msgpack:"data_misplaced,omitempty"`
 	Alarms        []string `msgpack:"alarms"`
 
 	MemoryTotal     uint64        `msgpack:"memory_total"`
 	MemoryBreakdown []MemoryShare `msgpack:"memory_breakdown"`
-	// MemoryPlan is nil if the node's version has none.
+	// MemoryPlan is nil if the node's version does not report one.
 	MemoryPlan *MemoryPlan `msgpack:"memory_plan,omitempty"`
-	// MemoryLimitSetting is the high watermark as configured ("0.4 of available memory", "2147483648"), MemoryLimit what
-	// it comes to; empty and 0: none is enforced.
+	// MemoryLimitSetting is the high watermark as configured ("0.4 of available memory", "2147483648"), and MemoryLimit its value in bytes.
+	// They are empty and 0 if no limit is enforced.
 	MemoryLimitSetting string `msgpack:"memory_limit_setting"`
 	MemoryLimit        uint64 `msgpack:"memory_limit"`
 	FilesUsed          uint64 `msgpack:"files_used"`
@@ -131,7 +133,7 @@ type NodeStatus struct {
 	DiskFree           uint64 `msgpack:"disk_free"`
 	DiskUnmeasured     string `msgpack:"disk_unmeasured"` // why DiskFree is unknown; "" if it is known
 	DiskFreeLimit      uint64 `msgpack:"disk_free_limit"`
-	// DiskReclaimable is how many bytes of removed messages have yet to come back during a disk alarm; 0 without one.
+	// DiskReclaimable is how many bytes of removed messages are still to be freed during a disk alarm. It is 0 without an alarm.
 	DiskReclaimable uint64 `msgpack:"disk_reclaimable,omitempty"`
 
 	DiskFilling *DiskFilling `msgpack:"disk_filling,omitempty"` // nil: no alarm is foreseen
@@ -145,11 +147,11 @@ type NodeStatus struct {
 
 	// LimitedConnections counts the node's connections to each virtual host that has max-connections.
 	LimitedConnections map[string]int64 `msgpack:"limited_connections,omitempty"`
-	// LimitedUsers is what each user who has limits has open on the node.
+	// LimitedUsers counts the connections and channels on the node of each user who has limits.
 	LimitedUsers map[string]Load `msgpack:"limited_users,omitempty"`
 }
 
-// Load is what somebody has open.
+// Load counts a user's open connections and channels.
 type Load struct {
 	Connections int64 `msgpack:"connections"`
 	Channels    int64 `msgpack:"channels"`
@@ -161,7 +163,7 @@ type MemoryShare struct {
 	Bytes uint64 `msgpack:"bytes"`
 }
 
-// KnownDiskFree is DiskFree for documents: nil if it is unknown.
+// KnownDiskFree returns DiskFree for output such as JSON, or nil if it is unknown.
 func (s NodeStatus) KnownDiskFree() any {
 	if s.DiskUnmeasured != "" {
 		return nil

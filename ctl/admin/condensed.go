@@ -16,32 +16,35 @@ import (
 	"warren/dataplane/link"
 )
 
-// A follower asks the same every few seconds, and gets nearly the same answers. So the rows of an answer are grouped into chunks, and
-// only those cross the line that its last answer did not have. The node remembers nothing.
+// A standby sends the same requests to its primary every few seconds, and gets nearly the same answers. To save bandwidth, such an answer
+// is condensed: its rows are grouped into chunks, and only the chunks that were not in the previous answer are sent. The standby sends the
+// checksums of the chunks that it has, so the node keeps no state.
 
 const (
-	// chunkRows is how many rows a chunk has on average. A row's content decides whether it ends one, so that a new row changes one chunk.
+	// chunkRows is how many rows a chunk has on average. A row's content decides whether it ends a chunk, so that a new row changes only
+	// one chunk.
 	chunkRows  = 128
 	chunkBytes = 256 << 10
 	sumBytes   = 16
 )
 
-// CondensedRequest wraps a request.
+// CondensedRequest wraps a request whose answer is to be condensed.
 type CondensedRequest struct {
 	Request string `msgpack:"r"`
 	Args    []byte `msgpack:"a"` // deflated
-	// Have are the sums of the last answer's chunks, one after the other, and Index is its Chunk.Index.
+	// Have holds the concatenated checksums of the previous answer's chunks, and Index that answer's Chunk.Index.
 	Have  []byte `msgpack:"h"`
 	Index uint64 `msgpack:"i"`
 }
 
-// Chunk is some rows of an answer. The first one has only Index and Same.
+// Chunk is a group of rows of a condensed answer. The first chunk is a header, with only Index and Same.
 type Chunk struct {
-	// Index is that of the metadata, if the answer depends on nothing else. Same: it has not changed, and no chunk follows.
+	// Index is the index of the metadata, if the answer depends on nothing else. Same means that the index has not changed, and no chunk
+	// follows.
 	Index uint64 `msgpack:"i,omitempty"`
 	Same  bool   `msgpack:"e,omitempty"`
 	Sum   []byte `msgpack:"s,omitempty"`
-	Rows  []byte `msgpack:"r,omitempty"` // deflated; empty: the tool has them
+	Rows  []byte `msgpack:"r,omitempty"` // deflated; empty if the client has these rows already
 }
 
 // Condensable reports whether BackupCondensed takes a request, and whether the answer depends on the metadata alone.
@@ -65,7 +68,7 @@ func deflate(plain []byte) []byte {
 	w := deflaters.Get().(*flate.Writer)
 	defer deflaters.Put(w)
 	w.Reset(&out)
-	_, _ = w.Write(plain) // a buffer takes everything
+	_, _ = w.Write(plain) // writing to a buffer cannot fail
 	_ = w.Close()
 	return out.Bytes()
 }
@@ -78,7 +81,8 @@ func inflate(packed []byte) ([]byte, error) {
 	return plain, err
 }
 
-// AnswerCondensed has a node answer the wrapped request. index was read before, or is 0.
+// AnswerCondensed runs the wrapped request on a node, and sends the answer in chunks. index is the index of the metadata, read before the
+// call, or 0 if the answer depends on more than the metadata.
 func AnswerCondensed(ctx context.Context, node Node, r CondensedRequest, index uint64, send func(Chunk) error) error {
 	args, err := inflate(r.Args)
 	if ok, _ := Condensable(r.Request); !ok || err != nil {
@@ -116,13 +120,13 @@ func AnswerCondensed(ctx context.Context, node Node, r CondensedRequest, index u
 	return flush()
 }
 
-// Condenser remembers the answers of one cluster. The zero value is ready for use by any goroutine.
+// Condenser is the client's cache of one cluster's condensed answers. The zero value is ready for use by any goroutine.
 type Condenser struct {
 	mu         sync.Mutex
 	young, old map[string]condensed
 }
 
-// condensed is an answer. It is never changed.
+// condensed is a cached answer. It is never changed.
 type condensed struct {
 	index uint64
 	sums  []byte
@@ -138,7 +142,8 @@ func (c *Condenser) Age() {
 	c.old, c.young = c.young, nil
 }
 
-// Call is Node.Call for a request that is Condensable. Answers to one request with the same topic are expected to be alike.
+// Call is Node.Call for a request that is Condensable. topic separates the cached answers to one request: those with the same topic are
+// expected to be alike.
 func (c *Condenser) Call(ctx context.Context, node Node, topic, request string, args any, row func(any) error) error {
 	c.mu.Lock()
 	last, ok := c.young[request+topic]
@@ -159,6 +164,7 @@ func (c *Condenser) Call(ctx context.Context, node Node, topic, request string, 
 	return now.replay(row)
 }
 
+// renew sends the request, and builds the new answer from the chunks received and those of last.
 func (last condensed) renew(ctx context.Context, node Node, request string, args any) (condensed, error) {
 	body, err := link.Marshal(args)
 	if err != nil {
@@ -184,6 +190,7 @@ func (last condensed) renew(ctx context.Context, node Node, request string, args
 	return now, nil
 }
 
+// replay calls row for each row of the answer.
 func (last condensed) replay(row func(any) error) error {
 	for sum := range slices.Chunk(last.sums, sumBytes) {
 		rows := bytes.NewReader(last.rows[string(sum)])

@@ -5,9 +5,9 @@ import (
 	"warren/dataplane/base/info"
 )
 
-// Requests about the copies of all queues, and about what became of them and would.
+// Requests about the copies of queues, the cluster's history, and the effects that a policy would have.
 const (
-	// ListCopies lists where the copies of a virtual host's queues are, or of all for "". The metadata answer it alone.
+	// ListCopies lists where the copies of a virtual host's queues are, or those of all virtual hosts for "". It reads only the metadata.
 	ListCopies List[Named, QueueCopies] = "list_copies"
 	// ListSynchronisations lists the queues with mirrors that are not synchronised, in all virtual hosts.
 	ListSynchronisations List[None, Synchronisation] = "list_synchronisations"
@@ -15,44 +15,44 @@ const (
 	History List[history.Query, history.Event] = "history"
 	// TryPolicy says what setting a policy would do. It changes nothing. Errors: those of SetPolicy.
 	TryPolicy Query[PolicyTrial, PolicyOutcome] = "try_policy"
-	// PolicyWarnings is PolicyOutcome.Warnings alone, for which no other node is asked.
+	// PolicyWarnings returns only PolicyOutcome.Warnings, and asks no other node.
 	PolicyWarnings Query[PolicyTrial, []string] = "policy_warnings"
-	// ClearingWarnings says what queues would lose without a policy, of which only the name and the virtual host count.
+	// ClearingWarnings says what queues would lose if a policy were cleared. Only the policy's name and virtual host are used.
 	ClearingWarnings Query[PolicyTrial, []string] = "policy_warnings_on_clear"
 	// PolicySingleCopies counts the messages that still have only one copy in the queues of a policy that is set. Only the name and the
 	// virtual host of the policy count.
 	PolicySingleCopies Query[PolicyTrial, SingleCopies] = "policy_single_copies"
 )
 
-// QueueCopies are the places of a queue. Wanted is how many its policy asks for, as far as the cluster has nodes.
+// QueueCopies lists the copies of a queue. Wanted is how many its policy asks for, limited by the number of nodes.
 type QueueCopies struct {
 	VHost     string `msgpack:"vhost"`
 	Name      string `msgpack:"name"`
 	Policy    string `msgpack:"policy"`
 	Status    string `msgpack:"status"` // running, down
-	Master    string `msgpack:"master"` // of a queue that is down, the last one
+	Master    string `msgpack:"master"` // the last master, if the queue is down
 	Mirrored  bool   `msgpack:"mirrored"`
 	Exclusive bool   `msgpack:"exclusive"`
 	Wanted    int    `msgpack:"wanted"`
 	Copies    []Copy `msgpack:"copies"`
 }
 
-// Copy is one place of a queue. State is that of a RingMember.
+// Copy is one copy of a queue. State has the values of a RingMember's state.
 type Copy struct {
 	Node         string `msgpack:"node"`
 	State        string `msgpack:"state"`
 	Synchronised bool   `msgpack:"synchronised"`
 }
 
-// Synchronisation is a queue with its mirrors that are not synchronised. Manual: an operator has to begin it, by the queue's policy. How
-// far it is stands in the queue's figures, if it is running.
+// Synchronisation is a queue with its mirrors that are not synchronised. Manual means that the queue's policy requires an operator to start
+// the synchronisation. The progress of a running one is in the queue's figures.
 type Synchronisation struct {
 	Queue   info.Queue `msgpack:"queue"`
 	Mirrors []string   `msgpack:"mirrors"`
 	Manual  bool       `msgpack:"manual"`
 }
 
-// Fates are queues that have something in common: how many, and the first of them.
+// Fates is a group of queues with the same outcome: their number, and the first few of them.
 type Fates struct {
 	Count  int         `msgpack:"count" json:"count"`
 	Queues []QueueFate `msgpack:"queues" json:"queues"`
@@ -65,24 +65,25 @@ type QueueFate struct {
 	To    string `msgpack:"to" json:"to,omitempty"`
 }
 
-// PolicyTrial is a policy that is not set.
+// PolicyTrial is a policy to evaluate without setting it. Operator marks an operator policy.
 type PolicyTrial struct {
 	Policy   info.Policy `msgpack:"policy"`
 	Operator bool        `msgpack:"operator"`
 }
 
-// PolicyOutcome is what setting a policy would do. Matches are all queues that would have it. Changes are those whose copies would be on
-// other nodes; Unmirrored, those that would lose their last mirror. Bytes and Messages would have to be copied to new mirrors, unless they may fill up with new messages alone.
+// PolicyOutcome describes what setting a policy would do. Matches are all queues that would get it. Changes counts the queues whose copies
+// would be on other nodes, and Unmirrored those that would lose their last mirror. Bytes and Messages would have to be copied to new
+// mirrors, unless those may wait for new messages instead.
 type PolicyOutcome struct {
 	Matches    Fates         `msgpack:"matches" json:"matches"`
 	Unmirrored int           `msgpack:"unmirrored" json:"unmirrored"`
 	Changes    int           `msgpack:"changes" json:"changes"`
-	Queues     []CopiesMoved `msgpack:"queues" json:"queues"` // the first of those that change
-	Added      int           `msgpack:"added" json:"added"`   // mirrors, of all queues
+	Queues     []CopiesMoved `msgpack:"queues" json:"queues"` // the first few of the queues that change
+	Added      int           `msgpack:"added" json:"added"`   // mirrors added, over all queues
 	Dropped    int           `msgpack:"dropped" json:"dropped"`
 	Messages   uint64        `msgpack:"messages" json:"messages"`
 	Bytes      uint64        `msgpack:"bytes" json:"bytes"`
-	// PassedOver says for which queues it would be passed over because of their type.
+	// PassedOver names the queues that the policy matches, but would not apply to because of their type.
 	PassedOver []string `msgpack:"passed_over" json:"passed_over,omitempty"`
 	// Warnings say which queues would have fewer copies or a weaker guarantee, and whose dead letters would have no route.
 	Warnings []string `msgpack:"warnings" json:"warnings,omitempty"`
@@ -102,7 +103,7 @@ type SingleCopies struct {
 	Names []string `msgpack:"names" json:"names"`
 }
 
-// CopiesMoved are the nodes that a queue would get copies on, and lose copies from.
+// CopiesMoved lists the nodes on which a queue would gain copies, and those on which it would lose them.
 type CopiesMoved struct {
 	VHost   string   `msgpack:"vhost" json:"vhost"`
 	Name    string   `msgpack:"name" json:"name"`

@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// ApplyDefinitions checks a whole file of definitions and, unless DryRun is set, makes it all so or nothing of it. What is refused is in the
-// report, not an error. Errors: CodeBadJSON for a file that cannot be read at all, CodeUnavailable, CodeRefused.
+// ApplyDefinitions checks a whole file of definitions and, unless DryRun is set, imports all of it or nothing. Refused entries are listed
+// in the report, and are not an error. Errors: CodeBadJSON for a file that cannot be read at all, CodeUnavailable, CodeRefused.
 const ApplyDefinitions Query[DefinitionsFile, ImportReport] = "apply_definitions"
 
 // DefinitionsFile is a file of definitions, and what is to be done with it.
 type DefinitionsFile struct {
 	// Packed is the text of the file, compressed by PackDefinitions.
 	Packed []byte `msgpack:"packed"`
-	// VHost is the virtual host of entries that name none, as in a file that was exported of a single one; "" is none.
+	// VHost is the virtual host for entries that name none, as in a file that was exported from a single virtual host. It may be empty.
 	VHost string `msgpack:"vhost"`
-	// DryRun: only the report is wanted.
+	// DryRun asks only for the report, and changes nothing.
 	DryRun bool `msgpack:"dry_run"`
 	// SkipUnsupported leaves out what is refused, and takes the rest.
 	SkipUnsupported bool `msgpack:"skip_unsupported"`
-	// MapNodes gives nodes that policies name their names in this cluster.
+	// MapNodes maps the node names in policies to the names in this cluster.
 	MapNodes map[string]string `msgpack:"map_nodes"`
 }
 
@@ -61,25 +61,25 @@ func (f *DefinitionsFile) Text() ([]byte, error) {
 	return text, nil
 }
 
-// ImportReport says what an import of definitions does, or has done: how many objects of each kind there are, and a line for each that is
-// not simply created or there already.
+// ImportReport says what an import of definitions does, or has done. It counts the objects by outcome, and has a line for each object that
+// is neither simply created nor unchanged.
 type ImportReport struct {
-	// Imported: the definitions are in force. It is false after a dry run, and if something is refused.
+	// Imported is true if the definitions are in force. It is false after a dry run, and if a refusal has stopped the import.
 	Imported  bool `msgpack:"imported" json:"imported"`
 	Created   int  `msgpack:"created" json:"created"`
 	Unchanged int  `msgpack:"unchanged" json:"unchanged"`
 	Changed   int  `msgpack:"changed" json:"changed"`
 	Ignored   int  `msgpack:"ignored" json:"ignored"`
 	Refused   int  `msgpack:"refused" json:"refused"`
-	// Lines are at most MaxImportLines, those of what is refused first; More is how many others there are.
+	// Lines has at most MaxImportLines lines, the refusals first. More counts the lines that were left out.
 	Lines []ImportLine `msgpack:"lines" json:"lines"`
 	More  int          `msgpack:"more" json:"more"`
 }
 
-// MaxImportLines is how many lines a report has.
+// MaxImportLines is the most lines that a report has.
 const MaxImportLines = 10_000
 
-// ImportLine is what becomes of one object of a file. Cure is what an operator can do about it; "" is nothing.
+// ImportLine reports the outcome for one object of a file. Cure is advice for the operator, and may be empty.
 type ImportLine struct {
 	Outcome string `msgpack:"outcome" json:"outcome"`
 	Subject string `msgpack:"subject" json:"subject"`
@@ -89,11 +89,11 @@ type ImportLine struct {
 
 // Outcomes of an ImportLine.
 const (
-	// ImportRefused: it cannot be imported, and nothing is, unless it is skipped.
+	// ImportRefused means that the object cannot be imported. Nothing is imported then, unless refused objects are skipped.
 	ImportRefused = "refused"
-	// ImportIgnored: the import skips it.
+	// ImportIgnored means that the import skips the object.
 	ImportIgnored = "ignored"
-	// ImportChanged: it is imported otherwise than the file says, or changes something that exists.
+	// ImportChanged means that the object is imported differently than the file says, or changes something that exists.
 	ImportChanged = "changed"
 )
 
@@ -106,7 +106,7 @@ func (l ImportLine) String() string {
 	return s
 }
 
-// Refusals are the lines of what is refused, the first few of them.
+// Refusals returns the first few refused lines as one text.
 func (r *ImportReport) Refusals() string {
 	const most = 20
 	var all []string
@@ -149,13 +149,13 @@ const ImportedParameter = "warren_imported_definitions"
 // ImportedRightsParameter is like ImportedParameter, but its hash covers only the users and permissions. It is set only with warren_0_8.
 const ImportedRightsParameter = ImportedParameter + ":rights"
 
-// IsImportMark says whether a global parameter is one of these two, for the cluster or for a node.
+// IsImportMark reports whether a global parameter is ImportedParameter or ImportedRightsParameter, for the cluster or for a node.
 func IsImportMark(name string) bool {
 	return name == ImportedParameter || strings.HasPrefix(name, ImportedParameter+":")
 }
 
-// OwnRecord says whether a global parameter is something that the cluster has noted about itself. No export has it,
-// and no import sets it. A node of 0.7.0 knows only some of these names.
+// OwnRecord reports whether a global parameter is one of the cluster's internal records. Exports leave those out, and imports do not set
+// them. A node of 0.7.0 knows only some of these names.
 func OwnRecord(name string) bool {
 	return IsImportMark(name) || strings.HasPrefix(name, BackupParameters)
 }

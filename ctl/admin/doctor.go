@@ -6,20 +6,20 @@ import "time"
 const (
 	// Examine lists what is wrong or risky in the cluster, worst first. It works without a majority.
 	Examine Query[Scope, Diagnosis] = "examine"
-	// ExamineQueues lists the findings that mark some queues. A queue without any has a row, too, unless it does not exist.
+	// ExamineQueues lists the findings about the given queues. Every queue that exists has a row, even without findings.
 	ExamineQueues List[[]QueueName, QueueDiagnosis] = "examine_queues"
 	// Certificates lists the certificates of this node's listeners.
 	Certificates List[None, Certificate] = "certificates"
-	// BundleFiles lists what a bug report needs of a node, which Name names: its status, configuration, log and profiles,
-	// without secrets. The node asked passes the request on. Error: CodeUnreachable.
+	// BundleFiles returns the files that a bug report needs from the named node: its status, configuration, log and profiles, without
+	// secrets. The node that is asked forwards the request. Error: CodeUnreachable.
 	BundleFiles List[Named, BundleFile] = "bundle_files"
 )
 
-// Scope is what somebody may see. If Limited, that is the nodes and the queues of VHosts.
+// Scope says what an examination covers. If Limited, the user may see only the nodes and the queues of VHosts.
 type Scope struct {
 	Limited bool     `msgpack:"limited"`
 	VHosts  []string `msgpack:"vhosts"`
-	// Production adds the items of the checklist for production. A node before 0.7.0 passes over it; see Diagnosis.
+	// Production adds the items of the checklist for production. A node before 0.7.0 ignores it; see Diagnosis.
 	Production bool `msgpack:"production,omitempty"`
 }
 
@@ -29,17 +29,18 @@ type Diagnosis struct {
 	Cluster  string    `msgpack:"cluster" json:"cluster_name"`
 	Healthy  bool      `msgpack:"healthy" json:"healthy"`
 	Findings []Finding `msgpack:"findings" json:"findings"`
-	// Production: the checklist for production was checked, too.
+	// Production is true if the checklist for production was checked too.
 	Production bool `msgpack:"production,omitempty" json:"production,omitempty"`
 }
 
-// QueueDiagnosis has the findings that mark a queue, worst first.
+// QueueDiagnosis has the findings about one queue, worst first.
 type QueueDiagnosis struct {
 	Queue    QueueName      `msgpack:"queue"`
 	Findings []QueueFinding `msgpack:"findings"`
 }
 
-// QueueFinding is a Finding as one of its queues shows it. Label is a few words for a list, and Detail is the Subject's.
+// QueueFinding is a Finding as it is shown for one of its queues. Label is a few words for a list, and Detail is the queue's
+// Subject.Detail.
 type QueueFinding struct {
 	Kind     string `msgpack:"kind" json:"kind"`
 	Severity string `msgpack:"severity" json:"severity"`
@@ -58,8 +59,8 @@ const (
 // Severities of findings.
 const (
 	SeverityCritical = "critical" // clients suffer now, or messages were lost
-	SeverityWarning  = "warning"  // one more fault, or time alone, makes them suffer
-	SeverityNote     = "note"     // a risk that may have been chosen
+	SeverityWarning  = "warning"  // one more fault, or just time, will make clients suffer
+	SeverityNote     = "note"     // a risk that may be deliberate
 )
 
 // Finding is one thing that is wrong or risky. Kind is a name for programs, and the heading in the manual.
@@ -71,12 +72,12 @@ type Finding struct {
 	Cause    string `msgpack:"cause" json:"cause"`
 	Cure     string `msgpack:"cure" json:"cure"`
 	Command  string `msgpack:"command" json:"command"`     // a line for the shell
-	Node     string `msgpack:"node" json:"node,omitempty"` // that it is about
-	// Count is how many queues, shovels or links it is about. Subjects are the first of them.
+	Node     string `msgpack:"node" json:"node,omitempty"` // the node that the finding is about
+	// Count is how many queues, shovels or links the finding is about. Subjects are the first few of them.
 	Count    int       `msgpack:"count" json:"count,omitempty"`
 	Subjects []Subject `msgpack:"subjects" json:"subjects,omitempty"`
-	// Follows is the kind of the finding whose cure is all that this one needs. It is shown under the first of that kind
-	// that follows none.
+	// Follows is the kind of another finding whose cure also cures this one. This finding is shown under the first finding of that kind
+	// that itself follows none.
 	Follows string `msgpack:"follows,omitempty" json:"follows,omitempty"`
 }
 
@@ -87,32 +88,32 @@ type Subject struct {
 	Detail string `msgpack:"detail" json:"detail,omitempty"`
 }
 
-// RevocationList is a list of revoked certificates, or, with a Fault, a place that should have one.
+// RevocationList describes a list of revoked certificates. With a Fault, it describes a file that should hold such a list.
 type RevocationList struct {
 	File   string    `msgpack:"file"`
 	Issuer string    `msgpack:"issuer"`
 	From   time.Time `msgpack:"from"`
 	Until  time.Time `msgpack:"until"` // zero: for ever
 	Fault  string    `msgpack:"fault"`
-	// Needed: a listener refuses the authority's clients without a current list, and downloads none.
+	// Needed is true if a listener refuses the authority's clients without a current list, and does not download one.
 	Needed bool `msgpack:"needed"`
 }
 
-// TLSFault is something that is wrong with a node's files of TLS.
+// TLSFault is a problem with a node's TLS files.
 type TLSFault struct {
 	Kind string `msgpack:"kind"`
 	Text string `msgpack:"text"`
-	// All is for TLSUnlisted: no authority of the listener has a list.
+	// All, for TLSUnlisted, means that no authority of the listener has a revocation list.
 	All bool `msgpack:"all,omitempty"`
 }
 
-// Kinds of TLSFault, with what their Text is.
+// Kinds of TLSFault. The comment of each says what its Text holds.
 const (
 	TLSStopsStart = "stops_start" // the error of the next start
 	TLSDistrusted = "distrusted"  // why other nodes would refuse this one after its next start
 	TLSUnserving  = "unserving"   // why it would turn all clients away after its next start
-	TLSUnchecked  = "unchecked"   // no fault: which peers did not say whether they would let it in
-	TLSUntried    = "untried"     // no fault: the definitions of its next start are still being tried
+	TLSUnchecked  = "unchecked"   // not a fault: the peers that did not say whether they would admit the node
+	TLSUntried    = "untried"     // not a fault: the definitions for the next start are still being checked
 	TLSUnlisted   = "unlisted"    // an authority whose clients are refused for want of a revocation list
 	TLSLeftOut    = "left_out"    // a file of the trust store that cannot be used
 )

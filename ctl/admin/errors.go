@@ -11,7 +11,7 @@ import (
 // Code is the class of a refusal. Codes travel by name; a tool that does not know one treats it as CodeInternal.
 type Code string
 
-// Codes. What exit status and what form of text each gives is ctl/command's matter.
+// The codes. Package ctl/command decides which exit status and which text each gives.
 const (
 	CodeInternal      Code = "internal"       // a defect of the node, or an error without a class
 	CodeUnsupported   Code = "unsupported"    // the node does not know this request
@@ -22,12 +22,12 @@ const (
 	CodeNoSuchUser    Code = "no_such_user"   // Text is the user's name
 	CodeNotFound      Code = "not_found"      // the queue, policy, … named does not exist
 	CodeNotEmpty      Code = "not_empty"      // a queue to be deleted only if empty has messages
-	CodeInUse         Code = "in_use"         // a queue to be deleted only if unused has consumers, or is another's
+	CodeInUse         Code = "in_use"         // a queue to be deleted only if unused has consumers, or belongs to another connection
 	CodeNotMirrored   Code = "not_mirrored"   // a queue to be synchronised has no mirrors
 	CodeNotSyncing    Code = "not_syncing"    // a synchronisation to be cancelled is not under way
 	CodeBadJSON       Code = "bad_json"       // a text that should be JSON is not
-	CodeValidation    Code = "validation"     // Text is the validator's, RabbitMQ's wording
-	CodeAlreadyExists Code = "already_exists" //
+	CodeValidation    Code = "validation"     // Text is the validator's message, in RabbitMQ's wording
+	CodeAlreadyExists Code = "already_exists" // the object to be created exists
 	CodeDenied        Code = "denied"         // a wrong password, or a user that may not log in
 	CodePattern       Code = "pattern"        // a regular expression that does not compile; Text is its fault, "TEXT",OFFSET
 	CodeUnreachable   Code = "unreachable"    // another node that the request needs; Text says why, one reason a line
@@ -85,7 +85,7 @@ func PlainJSON(err error) error {
 	return fmt.Errorf("it must be %s, not a value of the type %s", want, wrong.Value)
 }
 
-// TextOf is what an *Error says beside its code, and the whole text of any other error.
+// TextOf returns the Text of an *Error, without its code, and the whole text of any other error.
 func TextOf(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Text

@@ -2,17 +2,18 @@ package admin
 
 import "time"
 
-// DiskFilling is the forecast for a disk that will soon raise the alarm.
+// DiskFilling is the forecast for a disk that will soon raise the disk alarm. Left is the time until then.
 type DiskFilling struct {
 	Left   time.Duration `msgpack:"left"`
-	Period time.Duration `msgpack:"period"` // over which the rates were measured
-	// Rate is the bytes a second by which the free space falls, and OwnRate those by which the node's files grow.
+	Period time.Duration `msgpack:"period"` // the time over which the rates were measured
+	// Rate is how fast the free space shrinks, and OwnRate how fast the node's own files grow, in bytes per second. OwnRate is valid only
+	// if OwnKnown.
 	Rate     float64 `msgpack:"rate"`
 	OwnRate  float64 `msgpack:"own_rate"`
 	OwnKnown bool    `msgpack:"own_known"`
 }
 
-// Who fills a disk.
+// The results of FilledBy.
 const (
 	FilledByWarren  = "Warren"
 	FilledByOthers  = "another program"
@@ -20,7 +21,7 @@ const (
 	FilledByUnknown = "Warren or another program"
 )
 
-// FilledBy names who causes at least a fifth of the fall.
+// FilledBy names who fills the disk: whoever causes at least a fifth of the loss of free space.
 func (f DiskFilling) FilledBy() string {
 	switch {
 	case !f.OwnKnown:

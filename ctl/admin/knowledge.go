@@ -10,28 +10,28 @@ import (
 // Freshness says how current this node's knowledge of the cluster is.
 const Freshness Query[None, Knowledge] = "freshness"
 
-// StatusUnreachable is the status of a node that the metadata count as up, and that does not answer the node asked.
+// StatusUnreachable is the status of a node that the metadata count as up, but that does not answer the node that reports the status.
 const StatusUnreachable = "unreachable"
 
-// StateUnknown is the state of a queue whose master is unreachable, and of each that ran when the node asked lost its majority.
-// A shovel or federation link has it when no node reports on it.
+// StateUnknown is the state of a queue whose master is unreachable, and of every queue that was running when the reporting node lost its
+// majority. A shovel or federation link has this state when no node reports on it.
 const StateUnknown = "unknown"
 
-// Knowledge is how far what a node says about its cluster can be trusted. The zero value is current and complete.
+// Knowledge says how far a node's statements about its cluster can be trusted. The zero value means that they are current and complete.
 type Knowledge struct {
-	// Stale: the node is out of touch with a majority, so that others may have changed the metadata, or nobody can.
+	// Stale is true if the node is out of touch with a majority, so that others may have changed the metadata, or nobody can.
 	Stale bool `msgpack:"stale"`
-	// Age is for how long; it is negative if the node has not been in touch since it started.
+	// Age is how long the node has been Stale. It is negative if the node has not been in touch since it started.
 	Age time.Duration `msgpack:"age"`
-	// Cause is why the node is Stale although it hears a majority; "" if it does not.
+	// Cause says why the node is Stale although it can reach a majority. It is empty if the node cannot reach one.
 	Cause string `msgpack:"cause"`
 	// Unreachable are the nodes with StatusUnreachable.
 	Unreachable []Silence `msgpack:"unreachable"`
-	// Voters are those of the metadata, as far as the node's log goes.
+	// Voters are the voting members of the metadata's Raft group, according to this node's log.
 	Voters []string `msgpack:"voters,omitempty"`
 }
 
-// Silence is for how long a node has not answered, at most since the node asked has started.
+// Silence says how long a node has not answered, counted at most from the start of the reporting node.
 type Silence struct {
 	Node string        `msgpack:"node"`
 	For  time.Duration `msgpack:"for"`
@@ -46,7 +46,7 @@ func (k Knowledge) UnreachableNodes() []string {
 	return nodes
 }
 
-// Doubt says in sentences what the node does not know; "" if it knows all.
+// Doubt returns sentences for the operator about what the node does not know, or "" if its knowledge is current and complete.
 func (k Knowledge) Doubt() string {
 	var sentences []string
 	switch {
@@ -69,7 +69,7 @@ func (k Knowledge) Doubt() string {
 	return strings.Join(sentences, " ")
 }
 
-// Span is a duration in the one unit in which people would name it.
+// Span formats a duration for people, in a single unit.
 func Span(d time.Duration) string {
 	switch {
 	case d < 2*time.Minute:

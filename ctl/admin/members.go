@@ -1,7 +1,7 @@
 package admin
 
-// Requests about the members of quorum queues and streams. Those about one queue fail with CodeNotFound if it does not exist, and with
-// CodeQueueType if it is of another type than they name.
+// Requests about the members of quorum queues and streams. A request about one queue fails with CodeNotFound if the queue does not exist,
+// and with CodeQueueType if it has another type than the request names.
 const (
 	// MemberStatus lists the members of a queue, by name.
 	MemberStatus List[Membership, MemberState] = "member_status"
@@ -16,11 +16,11 @@ const (
 	Shrink List[Removal, Resized] = "shrink"
 	// QuorumCritical lists the queues that would be without a majority if this node stopped.
 	QuorumCritical Query[None, Critical] = "quorum_critical"
-	// PolicyPassedOver says in sentences for which queues a policy is passed over because of their type.
+	// PolicyPassedOver returns sentences about the queues that a policy matches, but does not apply to because of their type.
 	PolicyPassedOver Query[PolicyTrial, []string] = "policy_passed_over"
 )
 
-// CodeQueueType: the queue is not of the type that the request is for. The error's Text is its type.
+// CodeQueueType means that the queue is not of the type that the request is for. The error's Text is the queue's type.
 const CodeQueueType Code = "queue_type"
 
 // Membership names a queue that must be of a type, and a node if the request needs one.
@@ -29,7 +29,7 @@ type Membership struct {
 	Name  string `msgpack:"name"`
 	Type  string `msgpack:"type"`
 	Node  string `msgpack:"node"`
-	Force bool   `msgpack:"force"` // DeleteMember: also if that is unsafe
+	Force bool   `msgpack:"force"` // for DeleteMember: delete even if that is unsafe
 }
 
 // MemberState is one member in the terms of RabbitMQ's quorum_status. The indexes count the operations of the leader's present term.
@@ -45,7 +45,7 @@ type MemberState struct {
 	Committed  uint64 `msgpack:"committed"` // persisted by all members that answered
 	Term       uint64 `msgpack:"term"`
 
-	Stream *StreamCopy `msgpack:"stream,omitempty"` // of a stream's member that answered
+	Stream *StreamCopy `msgpack:"stream,omitempty"` // only for a stream's member that answered
 }
 
 // StreamCopy has the offsets of a copy's first message, its last one, and the last one that consumers may see; -1 if there is none.
@@ -95,7 +95,8 @@ func (m MemberState) StreamFields() []Field {
 	return fields
 }
 
-// Growth chooses the queues that get a member on Node: by regular expressions, and with Even only those with an even number of members.
+// Growth selects the queues that get a member on Node, by regular expressions. With Even, only queues with an even number of members are
+// selected.
 type Growth struct {
 	Node         string `msgpack:"node"`
 	VHostPattern string `msgpack:"vhost_pattern"`
@@ -103,7 +104,7 @@ type Growth struct {
 	Even         bool   `msgpack:"even"`
 }
 
-// Resized is what Grow or Shrink did to one queue: how many members it has now, and why nothing changed, if so.
+// Resized is the result of Grow or Shrink for one queue. Size is its number of members now, and Error says why nothing changed, if so.
 type Resized struct {
 	VHost string `msgpack:"vhost"`
 	Name  string `msgpack:"name"`
@@ -111,8 +112,8 @@ type Resized struct {
 	Error string `msgpack:"error"`
 }
 
-// CheckMembership says what is wrong with the membership that an operator asks for a new member; "" is nothing. A new member always counts
-// from the moment when it is synchronised.
+// CheckMembership checks the membership (voter status) that an operator asks for a new member. It returns what is wrong with it, or "". In
+// Warren, every new member votes as soon as it is synchronised.
 func CheckMembership(membership string) string {
 	switch membership {
 	case "", "promotable", "voter":

@@ -13,7 +13,7 @@ const (
 	SearchMessages List[selection.Search, FoundPart] = "search_messages"
 	// StartMessageTask begins to move or delete messages, and answers when that is done or after a second.
 	StartMessageTask Query[selection.Order, selection.Task] = "start_message_task"
-	// MoveMessages is the same while its caller waits. It begins nothing more after LongestMove.
+	// MoveMessages is like StartMessageTask, but runs only while its caller waits. It starts on no further messages after LongestMove.
 	MoveMessages Query[selection.Order, selection.Task] = "move_messages"
 	// MessageTasks lists the tasks of all nodes that answer, oldest first. CancelMessageTasks ends them.
 	MessageTasks       List[TaskQuery, selection.Task] = "message_tasks"
@@ -29,7 +29,7 @@ const (
 	BodyPiece = 2 << 20
 )
 
-// TaskQuery selects the tasks of a queue, or the one with an ID. Wait is how long their ends are awaited.
+// TaskQuery selects the message tasks of a queue, or the one with an ID. Wait is how long to wait for them to end.
 type TaskQuery struct {
 	VHost string        `msgpack:"vhost"`
 	Queue string        `msgpack:"queue"`
@@ -38,13 +38,15 @@ type TaskQuery struct {
 	Local bool          `msgpack:"local"` // only those of the node that is asked
 }
 
-// FoundPart is what a step has found or, in the rows after the first, more of its last message's body.
+// FoundPart is a row of SearchMessages. The first row has the step's result in Found. Later rows have, in More, the rest of the last found
+// message's body.
 type FoundPart struct {
 	Found selection.Found `msgpack:"found"`
 	More  []byte          `msgpack:"more"`
 }
 
-// EachStep searches up to the queue's end or the selection's limit. No request is open while each runs.
+// EachStep runs a search step by step, up to the queue's end or the selection's limit, and calls each with the result of every step. No
+// request is open while each runs.
 func EachStep(ctx context.Context, node Node, s selection.Search, each func(*selection.Found) error) error {
 	for {
 		var found *selection.Found

@@ -6,9 +6,10 @@ import "time"
 const (
 	// ListRetained lists the retained messages that a topic filter matches, by topic. Errors: CodeNoSuchVHost, CodeBadRequest.
 	ListRetained List[TopicFilter, RetainedMessage] = "list_retained"
-	// DeleteRetained deletes them, and returns how many. If it fails on the way, its error says how many.
+	// DeleteRetained deletes the retained messages that a topic filter matches, and returns their number. If it fails midway, its error
+	// says how many were deleted.
 	DeleteRetained Query[TopicFilter, uint64] = "delete_retained"
-	// StoredSession describes what the metadata have of the session of a client identifier.
+	// StoredSession describes the session of an MQTT client identifier, as the metadata have it.
 	StoredSession Query[Named, MQTTSession] = "mqtt_session"
 )
 
@@ -31,7 +32,7 @@ type MQTTSession struct {
 	Subscriptions []Subscription `msgpack:"subscriptions"`
 }
 
-// Subscription is one of an MQTT session.
+// Subscription is a subscription of an MQTT session.
 type Subscription struct {
 	Filter string `msgpack:"filter" json:"filter"`
 	QoS    int    `msgpack:"qos" json:"qos"`
@@ -39,10 +40,10 @@ type Subscription struct {
 
 // MQTTStatus are a node's limits for MQTT, and what it has counted.
 type MQTTStatus struct {
-	// SessionQueues are those of the whole cluster.
+	// SessionQueues counts the session queues of the whole cluster.
 	SessionQueues int `msgpack:"session_queues"`
 	SessionLimit  int `msgpack:"session_limit"`
-	// RetainedLimit and RetainedBytes hold for each virtual host whose table has its master on the node.
+	// RetainedLimit and RetainedBytes limit the retained messages of each virtual host whose table of them has its master on this node.
 	RetainedLimit int64 `msgpack:"retained_limit"`
 	RetainedBytes int64 `msgpack:"retained_bytes"`
 	// Dropped counts the messages with QoS 0 that the node's slow subscribers have lost, the last one SinceDropped ago.

@@ -2,8 +2,8 @@ package admin
 
 import "warren/dataplane/base/info"
 
-// PeekQuery asks for Count messages after the first Offset, with Truncate bytes of each body at most. In a stream, Offset is that of the
-// first message.
+// PeekQuery asks for Count messages of a queue without consuming them, skipping the first Offset. Each body is cut to Truncate bytes. For a
+// stream, Offset is the stream offset of the first message.
 type PeekQuery struct {
 	VHost    string `msgpack:"vhost"`
 	Name     string `msgpack:"name"`
@@ -16,11 +16,11 @@ type PeekQuery struct {
 type PeekedMessage struct {
 	Position       uint64    `msgpack:"position"`
 	Redelivered    bool      `msgpack:"redelivered"`
-	Unacknowledged bool      `msgpack:"unacknowledged"` // a client has it
+	Unacknowledged bool      `msgpack:"unacknowledged"` // a client holds the message
 	Exchange       string    `msgpack:"exchange"`
 	RoutingKey     string    `msgpack:"routing_key"`
 	Properties     info.JSON `msgpack:"properties"`
 	Body           []byte    `msgpack:"body"`
 	Size           int       `msgpack:"size"`
-	Returns        int       `msgpack:"returns"` // how often it was given back, in a quorum queue
+	Returns        int       `msgpack:"returns"` // how often it was requeued, in a quorum queue
 }

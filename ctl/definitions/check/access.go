@@ -262,7 +262,7 @@ func different(differs bool, what string) []string {
 func Patterns(patterns ...string) error {
 	for _, p := range patterns {
 		if err := bounds.Bytes("the pattern", p, bounds.Pattern); err != nil {
-			return sized(err)
+			return sizeError(err)
 		}
 		if text, offset, bad := policy.PatternFault(p); bad {
 			return admin.Errorf(admin.CodePattern, "%s\n%s\n%d", p, text, offset)

@@ -18,24 +18,26 @@ import (
 
 // Options of an import.
 type Options struct {
-	// Node is where queues are placed that say nothing about it, and which type they get.
+	// Node supplies the node and the type for queues that specify none.
 	Node declare.Node
-	// MapNodes gives nodes that policies name their names in this cluster.
+	// MapNodes maps the node names in policies to the names in this cluster.
 	MapNodes map[string]string
 	// Skip leaves out what is refused, and takes the rest.
 	Skip bool
-	// VHost is the virtual host of entries that name none, as in a file that was exported of a single one; "" is none.
+	// VHost is the virtual host for entries that name none, as in a file that was exported from a single virtual host. If it is empty, such
+	// entries are refused.
 	VHost string
-	// Single: the entries are declarations of single objects, not a file. Types of queues that Warren does not have are refused, and nothing
-	// is left out.
+	// Single means that the entries are declarations of single objects, not a file. Queue types that Warren does not have are refused, and
+	// nothing is left out.
 	Single bool
-	// Adopted: the entries are those of an adoption, whose shovels wait for the switch, and whose users have no other limits.
+	// Adopted means that the entries come from a RabbitMQ cluster that is being adopted. Its shovels do not run until the switch, and its
+	// users lose any limits that the entries do not list.
 	Adopted bool
 	// KeepProtected refuses changes to users with the tag protected, as the HTTP API must.
 	KeepProtected bool
-	// Alone: the metadata are not known yet. Only what is wrong whatever they hold is refused.
+	// Alone means that the cluster's metadata are not known yet, so only faults that do not depend on them are refused.
 	Alone bool
-	// Tolerated are the refusals by the metadata that do not count, since the cluster may differ from them in that respect.
+	// Tolerated lists the codes of refusals by the metadata that are ignored, because the real cluster may differ in that respect.
 	Tolerated []state.Code
 	// Memory is each node's memory watermark in bytes; 0: any number of objects may be created.
 	Memory uint64
@@ -43,7 +45,7 @@ type Options struct {
 	MaxQueues int
 	// Interrupted, if not nil, ends the check with Result.Fault when it returns an error.
 	Interrupted func() error
-	// Defaults, if not nil, are the entries that follow a virtual host which the import creates. Users that exist stay as they are.
+	// Defaults, if not nil, returns the entries to add for a virtual host that the import creates. Users that exist stay as they are.
 	Defaults func(vhost string) ([]admin.Definition, error)
 	// Hash salts and hashes a password.
 	Hash func(password string) ([]byte, error)
@@ -55,7 +57,7 @@ type Result struct {
 	Commands []state.Command
 	// Fault is why the first entry was refused or left out; nil: none was.
 	Fault error
-	// NoRoom: the file needs more than Options.Memory, and nothing of it may be imported.
+	// NoRoom means that the file needs more than Options.Memory, so that nothing of it may be imported.
 	NoRoom bool
 	// Differing names the exchanges and queues that exist with other properties.
 	Differing []string
@@ -88,17 +90,17 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 	return c.out
 }
 
-// checker goes through a file.
+// checker tries the entries of a definitions file one by one on a copy of the metadata, and collects the commands and the report.
 type checker struct {
 	o     Options
 	trial *state.Trial
-	s     *state.State // the trial's: with all that came before
+	s     *state.State // the trial's state, with all earlier entries applied
 	out   Result
-	left  map[object]int // what was left out, and how many bindings with it
+	left  map[object]int // the objects left out, each with the number of bindings left out with it
 	lines []line
-	// homeless is how many entries name no virtual host.
-	homeless int
-	memory   uint64 // that the new objects take on each node
+	// withoutVHost is how many entries name no virtual host.
+	withoutVHost int
+	memory       uint64 // the memory that the new objects take on each node
 }
 
 // object is an exchange or a queue.
@@ -108,24 +110,25 @@ type object struct {
 	name  string
 }
 
+// line is a line of the report while it is being built.
 type line struct {
 	admin.ImportLine
-	of object // that was left out; zero: none
+	of object // the object that was left out, or zero
 }
 
 // entry checks one entry, and notes what becomes of it.
 func (c *checker) entry(d admin.Definition) {
 	if err := bounds.JSON("the entry", d.JSON); err != nil {
-		c.refuse(fmt.Sprintf("an entry of %q", d.Section), sized(err))
+		c.refuse(fmt.Sprintf("an entry of %q", d.Section), sizeError(err))
 		return
 	}
-	d, err := c.housed(d)
+	d, err := c.withDefaultVHost(d)
 	if err == nil {
 		err = c.take(d)
 	}
-	if errors.Is(err, errHomeless) {
-		c.homeless++
-		if c.homeless > 1 {
+	if errors.Is(err, errNoVHost) {
+		c.withoutVHost++
+		if c.withoutVHost > 1 {
 			return
 		}
 	}
@@ -134,7 +137,7 @@ func (c *checker) entry(d admin.Definition) {
 	}
 }
 
-// take has the entry's section read it. The error refuses it.
+// take checks an entry according to its section. An error means that the entry is refused.
 func (c *checker) take(d admin.Definition) error {
 	switch d.Section {
 	case admin.SectionUsers:
@@ -158,12 +161,12 @@ func (c *checker) take(d admin.Definition) error {
 	case admin.SectionBindings:
 		return c.binding(d)
 	}
-	return nil // a section of another product's file, which RabbitMQ passes over too
+	return nil // a section from another product, which RabbitMQ ignores too
 }
 
 // defaults gives a new virtual host what Options.Defaults has for it.
 func (c *checker) defaults(vhost string) error {
-	if c.o.Defaults == nil || c.o.Adopted { // an adopted one has all that it is to have
+	if c.o.Defaults == nil || c.o.Adopted { // an adopted virtual host gets only the old cluster's definitions
 		return nil
 	}
 	all, err := c.o.Defaults(vhost)
@@ -176,7 +179,8 @@ func (c *checker) defaults(vhost string) error {
 	return err
 }
 
-// do tries a command, and counts what it does. was: there is such an object, and the command makes another one of it.
+// do tries a command on the copy of the metadata, adds it to the result and counts it. With was, the command changes an existing object,
+// and so does not count as a creation.
 func (c *checker) do(cmd state.Command, was bool) error {
 	if err := checkSizes(cmd); err != nil {
 		return err
@@ -198,6 +202,7 @@ func (c *checker) do(cmd state.Command, was bool) error {
 
 func (c *checker) unchanged() { c.out.Report.Unchanged++ }
 
+// refuse reports an entry as refused, unless Options.Alone or Options.Tolerated excuses the error.
 func (c *checker) refuse(subject string, err error) {
 	var refused *state.Error
 	if errors.As(err, &refused) && (c.o.Alone || slices.Contains(c.o.Tolerated, refused.Code)) {
@@ -211,7 +216,8 @@ func (c *checker) refuse(subject string, err error) {
 	c.note(admin.ImportRefused, subject, reason, cure)
 }
 
-// leaveOut notes an exchange or a queue that the import does without. err is why, for who declares just this one.
+// leaveOut reports an exchange or a queue that the import skips. err is the reason, and becomes Result.Fault for a caller that declares
+// only this object.
 func (c *checker) leaveOut(o object, err error, cure string) {
 	if c.out.Fault == nil {
 		c.out.Fault = err
@@ -237,7 +243,7 @@ func (c *checker) note(outcome, subject, reason, cure string) {
 	c.lines = append(c.lines, line{ImportLine: admin.ImportLine{Outcome: outcome, Subject: subject, Reason: reason, Cure: cure}})
 }
 
-// finish puts what is refused first, and bounds the report.
+// finish sorts the report's lines with the refusals first, and limits their number.
 func (c *checker) finish() {
 	order := []string{admin.ImportRefused, admin.ImportIgnored, admin.ImportChanged}
 	slices.SortStableFunc(c.lines, func(a, b line) int {
@@ -249,8 +255,8 @@ func (c *checker) finish() {
 		if n := c.left[l.of]; l.of != (object{}) && n > 0 {
 			l.Reason += fmt.Sprintf("; %s left out with it", counted(n, "binding is", "bindings are"))
 		}
-		if c.homeless > 1 && strings.HasPrefix(l.Reason, errHomeless.Error()) {
-			l.Reason += fmt.Sprintf(", nor do %s", counted(c.homeless-1, "other entry", "other entries"))
+		if c.withoutVHost > 1 && strings.HasPrefix(l.Reason, errNoVHost.Error()) {
+			l.Reason += fmt.Sprintf(", nor do %s", counted(c.withoutVHost-1, "other entry", "other entries"))
 		}
 		if len(report.Lines) == admin.MaxImportLines {
 			report.More++
@@ -270,11 +276,11 @@ func counted(n int, one, more string) string {
 // String names the object as errors do.
 func (o object) String() string { return fmt.Sprintf("%s '%s' in vhost '%s'", o.kind, o.name, o.vhost) }
 
-// errHomeless: an entry names no virtual host.
-var errHomeless = errors.New("it names no vhost")
+// errNoVHost refuses an entry that names no virtual host.
+var errNoVHost = errors.New("it names no vhost")
 
-// housed gives an entry that lies in a virtual host and names none the one that the import is for.
-func (c *checker) housed(d admin.Definition) (admin.Definition, error) {
+// withDefaultVHost fills in Options.VHost in an entry that needs a virtual host and names none.
+func (c *checker) withDefaultVHost(d admin.Definition) (admin.Definition, error) {
 	switch d.Section {
 	case admin.SectionPermissions, admin.SectionTopicPermissions, admin.SectionParameters, admin.SectionPolicies,
 		admin.SectionQueues, admin.SectionExchanges, admin.SectionBindings:
@@ -286,7 +292,7 @@ func (c *checker) housed(d admin.Definition) (admin.Definition, error) {
 		return d, err
 	}
 	if c.o.VHost == "" {
-		return d, errHomeless
+		return d, errNoVHost
 	}
 	fields, err := read[map[string]json.RawMessage](d)
 	if err != nil {
@@ -327,7 +333,7 @@ func requireKeys(d admin.Definition, keys ...string) error {
 	return err
 }
 
-// subject names an entry. The whole text may hold a password.
+// subject names an entry for the report. It never quotes the whole entry, which may hold a password.
 func subject(d admin.Definition) string {
 	var all map[string]any
 	if json.Unmarshal([]byte(d.JSON), &all) != nil || all == nil {
@@ -355,7 +361,7 @@ func subject(d admin.Definition) string {
 	return s
 }
 
-// explain words a refusal in one line, and says what to do about it.
+// explain turns a refusal into a reason of one line, and a cure that says what to do about it.
 func explain(err error) (reason, cure string) {
 	var own *admin.Error
 	var invalid *policy.ValidationError
@@ -363,7 +369,7 @@ func explain(err error) (reason, cure string) {
 	var exception *door.Error
 	reason, cure = err.Error(), "correct it in the file"
 	switch {
-	case errors.Is(err, errHomeless):
+	case errors.Is(err, errNoVHost):
 		return reason, "the file was exported from a single vhost: name it with --vhost NAME, or in the path definitions/NAME"
 	case errors.As(err, &own):
 		reason = own.Text

@@ -12,8 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// DeadEnds says where the dead letters of a policy, which is set in s, reach no queue or may reach the wrong one. It is silent
-// where that depends on each message's own key or headers.
+// DeadEnds returns warnings about a policy whose queues' dead letters reach no queue, or may reach the wrong one. The policy must already
+// be set in s. There is no warning where the route depends on each message's own key or headers.
 func DeadEnds(s *state.State, p *state.Policy) []string {
 	var own declare.DeadLetters
 	own.Exchange, own.On = p.Definition.String("dead-letter-exchange")
@@ -47,7 +47,7 @@ func DeadEnds(s *state.State, p *state.Policy) []string {
 	return found.sentences()
 }
 
-// deadEnd says why no dead letter reaches a queue; "" if one may.
+// deadEnd says why dead letters sent to an address cannot reach any queue. It returns "" if they can.
 func deadEnd(s *state.State, vhost string, to declare.DeadLetters) string {
 	reached := routing.Reach(s, loss.Address{VHost: vhost, Exchange: to.Exchange, Key: to.Key, HasKey: to.HasKey})
 	maps.DeleteFunc(reached, func(name string, _ bool) bool {

@@ -8,7 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// ForeignKey says why a policy is passed over for queues of a type; "" if it is not.
+// ForeignKey says why a policy is passed over (not applied) for queues of a type: it has a key that this type does not support. It returns
+// "" if the policy applies.
 func ForeignKey(p *state.Policy, t state.QueueType) string {
 	key := p.Definition.ForeignKey(t.PolicyKind())
 	if key == "" {
@@ -20,8 +21,8 @@ func ForeignKey(p *state.Policy, t state.QueueType) string {
 	return fmt.Sprintf("%s queues do not have the key '%s'", t, key)
 }
 
-// PassedOver says, in a sentence for each type, which of the queues a policy matches and does not apply to. Of a policy that can apply to no
-// queue at all it says so even if there is none yet.
+// PassedOver returns, for each queue type, a sentence about the queues that a policy matches but does not apply to. If the policy can apply
+// to no type at all, it says so even if no queue matches yet.
 func PassedOver(p *state.Policy, queues []*state.Queue) (sentences []string) {
 	types := slices.DeleteFunc([]state.QueueType{state.Classic, state.Quorum, state.Stream}, func(t state.QueueType) bool {
 		return !p.ApplyTo.Covers(t.PolicyKind())
@@ -29,7 +30,7 @@ func PassedOver(p *state.Policy, queues []*state.Queue) (sentences []string) {
 	useless := !slices.ContainsFunc(types, func(t state.QueueType) bool { return ForeignKey(p, t) == "" })
 	matcher, err := policy.NewMatcher(p.Pattern)
 	if err != nil {
-		return nil // such a policy is refused
+		return nil // a policy with an invalid pattern is refused elsewhere
 	}
 	for _, t := range types {
 		reason := ForeignKey(p, t)
@@ -39,7 +40,7 @@ func PassedOver(p *state.Policy, queues []*state.Queue) (sentences []string) {
 		var names []string
 		for _, q := range queues {
 			if q.DeclaredType() == t && !state.IsHoldingQueue(q.Name) {
-				if hit, _ := matcher.Match(q.Name); hit { // a pattern that takes too long is refused, too
+				if hit, _ := matcher.Match(q.Name); hit { // a pattern that takes too long is refused elsewhere
 					names = append(names, q.Name)
 				}
 			}
@@ -56,7 +57,8 @@ func PassedOver(p *state.Policy, queues []*state.Queue) (sentences []string) {
 	return sentences
 }
 
-// notePassedOver reports the policies that the import does not apply to queues which it brings or finds.
+// notePassedOver reports the policies that match queues but do not apply to them, in the virtual hosts where the import sets a policy or
+// declares a queue.
 func (c *checker) notePassedOver() {
 	if c.o.Single {
 		return

@@ -14,7 +14,8 @@ import (
 	"warren/metadata/state"
 )
 
-// The objects of a backup. They were valid in their cluster, so only what this one cannot hold is refused.
+// This file checks the objects of a backup for a restore. They were valid in their own cluster, so an object is refused only if this
+// cluster cannot hold it.
 
 // Restorable is an object of a backup: its name for operators, and the encoded commands that create it.
 type Restorable struct {
@@ -22,7 +23,7 @@ type Restorable struct {
 	Commands [][]byte
 }
 
-// obstacle is a refusal with its cure.
+// obstacle is an error that refuses an object, with advice for the operator (cure).
 type obstacle struct{ reason, cure string }
 
 func (o *obstacle) Error() string { return o.reason }
@@ -67,7 +68,7 @@ func (c *checker) restore(one Restorable, quotas state.Quotas) error {
 		}
 		_, err = c.trial.Do(cmd)
 		switch {
-		case errors.Is(err, state.ErrQueueDown): // an earlier attempt has declared it
+		case errors.Is(err, state.ErrQueueDown): // an earlier attempt has declared the queue
 		case err != nil:
 			return err
 		default:
@@ -78,7 +79,7 @@ func (c *checker) restore(one Restorable, quotas state.Quotas) error {
 	return nil
 }
 
-// restorable reports whether a backup may hold the command. None of these removes anything, or is about nodes.
+// restorable reports whether a backup may contain the command. None of the permitted commands removes anything or concerns nodes.
 func restorable(cmd state.Command) bool {
 	switch cmd.(type) {
 	case *state.PutUser, *state.SetUserLimits, *state.PutVhost, *state.SetVhostLimits, *state.SetPermission,
@@ -89,7 +90,7 @@ func restorable(cmd state.Command) bool {
 	return false
 }
 
-// fit fills in what a command needs to know of this cluster.
+// fit adapts a backup's command to this cluster, such as the nodes of a policy or a queue, and refuses a command that cannot work here.
 func (c *checker) fit(subject string, cmd state.Command) error {
 	switch cmd := cmd.(type) {
 	case *state.SetPolicy:
@@ -114,8 +115,8 @@ func (c *checker) fit(subject string, cmd state.Command) error {
 	return nil
 }
 
-// ShovelSource describes the queue that a shovel reads. name is empty if the parameter is no shovel from a queue.
-// local: the address means the shovel's own cluster.
+// ShovelSource describes the queue that a shovel reads. name is empty if the parameter is not a shovel from a queue. local is true if the
+// source's addresses name the shovel's own cluster.
 func ShovelSource(p *state.SetParameter) (vhost, name string, local bool) {
 	if p.Component != parameter.ComponentShovel {
 		return "", "", false
@@ -128,7 +129,7 @@ func ShovelSource(p *state.SetParameter) (vhost, name string, local bool) {
 	return s.Source.URIs[0].ShovelVHost(), *s.Source.Queue, local
 }
 
-// mapNodes is checker.nodes for a definition, which it changes.
+// mapNodes applies Options.MapNodes to a policy's definition, in place; see checker.nodes.
 func (c *checker) mapNodes(subject string, d policy.Definition) {
 	keys := map[string]json.RawMessage{}
 	for _, e := range d {
@@ -136,7 +137,7 @@ func (c *checker) mapNodes(subject string, d policy.Definition) {
 	}
 	noted := len(c.lines)
 	mapped := c.nodes(subject, keys)
-	if len(c.lines) > noted { // a restore leaves a policy that exists as it is
+	if len(c.lines) > noted { // repeating the restore would not change a policy that exists
 		c.lines[noted].Cure += "; once the policy is restored, change it with rabbitmqctl set_policy"
 	}
 	if !mapped {

@@ -18,9 +18,10 @@ import (
 	"warren/metadata/state"
 )
 
-// Parameters and policies.
+// This file checks the definitions of runtime parameters, global parameters and policies.
 
-// Components of runtime parameters that are something else here.
+// RabbitMQ stores the limits of virtual hosts and operator policies as runtime parameters of these components. Warren keeps them as objects
+// of their own.
 const (
 	ComponentLimits   = "vhost-limits"
 	ComponentOperator = "operator_policy"
@@ -101,7 +102,7 @@ func (c *checker) parameter(d admin.Definition) error {
 // Parameter checks a runtime parameter and returns the command that sets it. Errors: policy.ErrJSON, *policy.ValidationError.
 func Parameter(p info.Parameter) (*state.SetParameter, error) {
 	if err := bounds.JSON("the value", p.Value); err != nil {
-		return nil, sized(err)
+		return nil, sizeError(err)
 	}
 	value, err := parameter.Check(p.Component, p.Name, string(p.Value))
 	if err != nil {
@@ -110,7 +111,8 @@ func Parameter(p info.Parameter) (*state.SetParameter, error) {
 	return &state.SetParameter{Vhost: p.VHost, Component: p.Component, Name: p.Name, Value: value}, nil
 }
 
-// objectOf reads a definition that may be a list of pairs: so RabbitMQ 3.10 writes those of operator policies.
+// objectOf converts a definition that is a list of pairs into a JSON object, and returns any other text unchanged. RabbitMQ 3.10 writes the
+// definitions of operator policies as such lists.
 func objectOf(text json.RawMessage) json.RawMessage {
 	var pairs [][2]json.RawMessage
 	if json.Unmarshal(text, &pairs) != nil {
@@ -134,7 +136,7 @@ func objectOf(text json.RawMessage) json.RawMessage {
 // Limits reads a definition of limits. Errors: policy.ErrJSON, *policy.ValidationError.
 func Limits(text, what string, known ...string) ([]state.Limit, error) {
 	if err := bounds.JSON("the definition", text); err != nil {
-		return nil, sized(err)
+		return nil, sizeError(err)
 	}
 	values, err := policy.ParseLimits(text, what, known...)
 	if err != nil {
@@ -150,7 +152,7 @@ func Limits(text, what string, known ...string) ([]state.Limit, error) {
 func (c *checker) global(d admin.Definition) error {
 	p, err := read[info.Parameter](d)
 	if err != nil || p.Name == "internal_cluster_id" {
-		return err // this cluster has its own
+		return err // internal_cluster_id is skipped, because this cluster has its own
 	}
 	if admin.OwnRecord(p.Name) {
 		c.ignore(subject(d), "it is a record that a cluster keeps about itself", "remove it from the file")
@@ -169,11 +171,11 @@ func (c *checker) global(d admin.Definition) error {
 	return c.replace(set, subject(d), exists, different(!same, "value"))
 }
 
-// Global is the command that sets a global parameter. Errors: policy.ErrJSON, and an *admin.Error for a value
-// that does not fit a parameter with a meaning.
+// Global returns the command that sets a global parameter. Errors: policy.ErrJSON, and an *admin.Error for an invalid value of a parameter
+// that Warren interprets.
 func Global(name, value string) (*state.SetGlobalParameter, error) {
 	if err := bounds.JSON("the value", value); err != nil {
-		return nil, sized(err)
+		return nil, sizeError(err)
 	}
 	value, err := policy.CompactJSON(value)
 	if err != nil {
@@ -196,7 +198,8 @@ func Global(name, value string) (*state.SetGlobalParameter, error) {
 	return cmd, nil
 }
 
-// vhostMapping refuses what would send MQTT clients to the default virtual host without a word.
+// vhostMapping checks a mapping from ports or certificates to virtual hosts. A malformed one would silently send MQTT clients to the
+// default virtual host.
 func vhostMapping(name, value string) error {
 	var mapping map[string]any
 	if json.Unmarshal([]byte(value), &mapping) != nil || mapping == nil {
@@ -217,7 +220,7 @@ func vhostMapping(name, value string) error {
 func Policy(p info.Policy, operator bool) (*state.SetPolicy, error) {
 	if err := cmp.Or(bounds.Bytes("the pattern", p.Pattern, bounds.Pattern), bounds.Bytes("the definition", p.Definition, bounds.Text),
 		bounds.Shape("the definition", p.Definition)); err != nil {
-		return nil, sized(err)
+		return nil, sizeError(err)
 	}
 	definition, err := policy.Parse(string(p.Definition), operator)
 	if err != nil {
@@ -261,7 +264,7 @@ func (c *checker) setPolicy(subject string, p info.Policy, operator bool) error 
 	if p.Definition.Read(&keys) == nil && len(keys) > 0 {
 		fewer, mapped := c.knownKeys(subject, keys, operator), c.nodes(subject, keys)
 		if len(keys) == 0 {
-			return nil // all that it had is reported
+			return nil // all its keys were unknown, and have been reported
 		}
 		if fewer || mapped {
 			text, err := json.Marshal(keys)
@@ -283,10 +286,11 @@ func (c *checker) setPolicy(subject string, p info.Policy, operator bool) error 
 	return c.replace(set, subject, exists, different(!same, "pattern, priority and definition"))
 }
 
-// knownKeys refuses each key that no policy has here, and takes it out: with the others, the policy may go on.
+// knownKeys refuses each key that Warren does not know and removes it from keys, so that the policy can still be set with the others. It
+// reports whether it removed any.
 func (c *checker) knownKeys(subject string, keys map[string]json.RawMessage, operator bool) (fewer bool) {
 	if c.o.Single {
-		return false // one policy is refused with all its unknown keys at once, in RabbitMQ's words
+		return false // a single policy is refused later, with all its unknown keys and in RabbitMQ's words
 	}
 	for _, key := range sorted(keys) {
 		if policy.Knows(key, operator) {
@@ -299,13 +303,14 @@ func (c *checker) knownKeys(subject string, keys map[string]json.RawMessage, ope
 	return fewer
 }
 
-// nodes gives the nodes that a policy names their names in this cluster, and reports those that it does not have.
+// nodes applies Options.MapNodes to the nodes that a policy's keys name, and reports the nodes that this cluster lacks. It returns whether
+// any name was mapped.
 func (c *checker) nodes(subject string, keys map[string]json.RawMessage) (mapped bool) {
 	var names []string
 	if string(keys["ha-mode"]) != `"nodes"` || json.Unmarshal(keys["ha-params"], &names) != nil {
 		return false
 	}
-	var missing, unplaced []string // by their names here, and in the policy
+	var missing, unplaced []string // the absent nodes, by their mapped and their original names
 	for _, name := range names {
 		to, ok := c.o.MapNodes[name]
 		mapped = mapped || ok

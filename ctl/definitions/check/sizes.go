@@ -15,15 +15,16 @@ const (
 	memoryPerVhost = 4 << 10
 )
 
-// sized turns an error of package bounds into a refusal.
-func sized(err error) error {
+// sizeError turns an error of package bounds into a refusal.
+func sizeError(err error) error {
 	if err == nil {
 		return nil
 	}
 	return admin.Errorf(admin.CodeValidation, "%v", err)
 }
 
-// checkSizes applies to an imported object the limits that AMQP and the proposer apply to a declared one.
+// checkSizes applies to an imported object the size limits that a client's declaration is subject to, in AMQP and when it is proposed to
+// the metadata.
 func checkSizes(cmd state.Command) error {
 	var name string
 	var arguments []byte
@@ -31,7 +32,7 @@ func checkSizes(cmd state.Command) error {
 	case *state.DeclareQueue:
 		name, arguments = c.Name, c.Arguments
 		if state.IsHoldingQueue(name) {
-			name = "" // longer than the name of its exchange, and no client declares it
+			name = "" // a holding queue's name is longer than its exchange's, and no client declares it
 		}
 	case *state.DeclareExchange:
 		name, arguments = c.Name, c.Arguments
@@ -40,7 +41,7 @@ func checkSizes(cmd state.Command) error {
 	}
 	for _, err := range []error{bounds.Bytes("the name", name, bounds.ShortName), field.CheckArguments(arguments), state.CheckSizes(cmd)} {
 		if err != nil {
-			return sized(err)
+			return sizeError(err)
 		}
 	}
 	return nil
@@ -57,7 +58,8 @@ func (c *checker) memoryOf(cmd state.Command) uint64 {
 	return 0
 }
 
-// leastMemory is what a file needs even if it names all queues and virtual hosts that exist. It costs far less than trying the entries.
+// leastMemory returns a lower bound for the memory that a file's new objects need, assuming that the file also names all existing queues
+// and virtual hosts. It is far cheaper than trying the entries.
 func (c *checker) leastMemory(all []admin.Definition) uint64 {
 	queues, vhosts := -c.s.QueueCount(), -len(c.s.Vhosts())
 	for _, d := range all {

@@ -18,7 +18,7 @@ import (
 	"warren/metadata/state"
 )
 
-// Exchanges, queues and bindings. Those that exist stay as they are.
+// This file checks the definitions of exchanges, queues and bindings. An import never changes those that exist.
 
 // QueueJSON is a queue in a file.
 type QueueJSON struct {
@@ -41,7 +41,7 @@ func ReadExchange(d admin.Definition) (info.Exchange, error) {
 	return readWithDefaults(d, info.Exchange{Durable: true})
 }
 
-// federated says whether a link of federation created an object at its upstream: RabbitMQ calls these so.
+// federated reports whether a name is one that RabbitMQ gives to the objects that a federation link creates at its upstream.
 func federated(name string) bool { return strings.HasPrefix(name, "federation: ") }
 
 func (c *checker) exchange(d admin.Definition) error {
@@ -77,7 +77,7 @@ func (c *checker) exchange(d admin.Definition) error {
 			err = c.do(hold, true)
 		}
 	}
-	return c.lacking(o, err)
+	return c.noteIfRefused(o, err)
 }
 
 func (c *checker) noteIneffective(o object, notes []declare.Note) {
@@ -86,7 +86,7 @@ func (c *checker) noteIneffective(o object, notes []declare.Note) {
 	}
 }
 
-// stays notes that an object that exists is not changed. err is how the file's differs.
+// stays reports that an existing object is left unchanged. err says how the file's version differs, or is nil if it does not.
 func (c *checker) stays(o object, err error) {
 	if err == nil || errors.Is(err, state.ErrQueueDown) {
 		c.unchanged()
@@ -97,8 +97,8 @@ func (c *checker) stays(o object, err error) {
 	c.ignore(o.String(), "it exists with other properties, and stays as it is: "+reason, "delete it first if it should be as in the file")
 }
 
-// lacking notes that an object that is refused will be missing for its bindings.
-func (c *checker) lacking(o object, err error) error {
+// noteIfRefused records an object as left out if err is not nil, so that its bindings are skipped too. It returns err.
+func (c *checker) noteIfRefused(o object, err error) error {
 	if err != nil {
 		c.left[o] = 0
 	}
@@ -111,7 +111,7 @@ func (c *checker) queue(d admin.Definition) error {
 		return err
 	}
 	o := object{q.VHost, state.KindQueue, q.Name}
-	if !c.o.Single && (state.IsTable(q.Name) || strings.HasPrefix(q.Name, state.FanOutPrefix)) { // it would be in MQTT's way
+	if !c.o.Single && (state.IsTable(q.Name) || strings.HasPrefix(q.Name, state.FanOutPrefix)) { // it would collide with MQTT's own queues
 		c.leaveOut(o, errors.New("its name is reserved for MQTT"), "nothing: the broker declares it when a client needs it")
 		return nil
 	}
@@ -121,7 +121,7 @@ func (c *checker) queue(d admin.Definition) error {
 	switch {
 	case named || q.Type == "":
 	case !known:
-		return c.lacking(o, admin.Errorf(admin.CodeValidation, "unsupported queue type '%s'", q.Type))
+		return c.noteIfRefused(o, admin.Errorf(admin.CodeValidation, "unsupported queue type '%s'", q.Type))
 	case t != state.Classic || declare.DefaultType(c.s, q.VHost, c.o.Node.Types.Default) != state.Classic:
 		declaration = declare.WithType(declaration, t) // the queue keeps the type that it had where the file was made
 	}
@@ -147,7 +147,7 @@ func (c *checker) queue(d admin.Definition) error {
 	_, _ = seed.Write([]byte(o.String())) // it never fails
 	cmd, err := declare.Queue(q.VHost, declaration, state.Owner{}, node, seed.Sum64())
 	if err == nil {
-		if !c.o.Single && cmd.Locator != placement.Random { // a file has no client that its queues could stay with
+		if !c.o.Single && cmd.Locator != placement.Random { // an import has no client connection whose node the queues could be placed on
 			cmd.Locator = placement.MinMasters
 		}
 		err = c.do(cmd, false)
@@ -155,7 +155,7 @@ func (c *checker) queue(d admin.Definition) error {
 	if err == nil {
 		c.noteIneffective(o, declare.Ineffective(declaration.Arguments))
 	}
-	return c.lacking(o, err)
+	return c.noteIfRefused(o, err)
 }
 
 func (c *checker) binding(d admin.Definition) error {
@@ -167,7 +167,7 @@ func (c *checker) binding(d admin.Definition) error {
 		return &state.Error{Code: state.CodeNotFound, Kind: state.KindVhost, Name: b.VHost}
 	}
 	source, to := object{b.VHost, state.KindExchange, b.Source}, object{b.VHost, state.Kind(b.DestinationKind), b.Destination}
-	if b.Source == state.EventExchange && !c.o.Single && !c.has(source) && c.has(to) { // an export leaves out the exchange
+	if b.Source == state.EventExchange && !c.o.Single && !c.has(source) && c.has(to) { // exports leave out the event exchange
 		if err := c.do(state.DeclareEventExchange(b.VHost), false); err != nil {
 			return err
 		}
@@ -175,7 +175,7 @@ func (c *checker) binding(d admin.Definition) error {
 	for _, end := range []object{source, to} {
 		if n, left := c.left[end]; left {
 			c.left[end] = n + 1
-			return nil // its line says so
+			return nil // the line of the left-out object counts this binding
 		}
 		if !c.has(end) {
 			c.ignore(subject(d), "there is no "+end.String(), "add it to the file, or bind it again where it is declared")

@@ -9,8 +9,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Unmet says what a policy demands and these nodes cannot give, even when all of them are up; "" if there is nothing.
-// fatal: the policy's queues refuse every publish.
+// Unmet describes the mirroring that a policy demands and these nodes cannot provide, even when all of them are up. sentence is empty if
+// they can provide it. fatal means that the policy's queues refuse every publish.
 func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
 	var names []string
 	for _, n := range nodes {
@@ -23,7 +23,7 @@ func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
 	if len(names) == 1 {
 		limit = "the cluster has only one node for queues"
 	}
-	var strangers []string
+	var unknownNodes []string
 	switch ha.Mode {
 	case "":
 		return "", false
@@ -33,15 +33,15 @@ func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
 		}
 	case placement.ModeNodes:
 		listed := slices.Compact(slices.Sorted(slices.Values(ha.Nodes)))
-		strangers = slices.DeleteFunc(slices.Clone(listed), func(name string) bool { return slices.Contains(names, name) })
-		copies = len(listed) - len(strangers)
+		unknownNodes = slices.DeleteFunc(slices.Clone(listed), func(name string) bool { return slices.Contains(names, name) })
+		copies = len(listed) - len(unknownNodes)
 		limit = fmt.Sprintf("ha-params names only %d of the cluster's nodes for queues", copies)
 	}
 	switch {
 	case ha.MinInSync > max(copies, 1):
 		return fmt.Sprintf("its queues refuse every publish: ha-min-in-sync demands %d synchronised copies, and %s", ha.MinInSync, limit), true
-	case len(strangers) > 0:
-		return "its ha-params names " + strings.Join(strangers, " and ") + ", which the cluster does not have as nodes for queues", false
+	case len(unknownNodes) > 0:
+		return "its ha-params names " + strings.Join(unknownNodes, " and ") + ", which the cluster does not have as nodes for queues", false
 	case ha.Mode == placement.ModeExactly && ha.Count > copies:
 		return fmt.Sprintf("it asks for %d copies, and %s", ha.Count, limit), false
 	}

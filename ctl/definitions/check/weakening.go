@@ -10,8 +10,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Weakened says what queues have lost by the changes of a policy: copies, or a guarantee. The queues that fare alike share a sentence.
-// set is nil if the policy was cleared.
+// Weakened returns warnings about the queues that lose copies or a guarantee through the change of a policy. Queues with the same losses
+// share a sentence. set is nil if the policy was cleared.
 func Weakened(set *state.SetPolicy, changes []state.Change, nodes []*state.Node) []string {
 	var found queueFindings
 	for _, c := range changes {
@@ -37,6 +37,7 @@ func settingsOf(q *state.Queue) declare.Settings {
 	return declare.SettingsOf(q, args)
 }
 
+// lostCopies lists the ways in which a queue's replication is weaker now than it was.
 func lostCopies(was, now *state.Queue, nodes []*state.Node) (losses []string) {
 	if had, has := was.CopiesWanted(nodes), now.CopiesWanted(nodes); has < had {
 		losses = append(losses, fmt.Sprintf("the copies go from %d to %d", had, has))
@@ -60,6 +61,7 @@ func lostCopies(was, now *state.Queue, nodes []*state.Node) (losses []string) {
 	return losses
 }
 
+// lostSafeguards lists the changes of dead-lettering and overflow by which a queue can now lose messages.
 func lostSafeguards(had, has declare.Settings) (losses []string) {
 	if had.DeadLetter && !has.DeadLetter {
 		losses = append(losses, "dead letters are dropped for lack of a dead-letter-exchange")
@@ -81,6 +83,8 @@ type queueFindings struct {
 	others int
 }
 
+// queueFinding is a sentence about a queue: the text before and after its name, the name of the first such queue, and how many more there
+// are.
 type queueFinding struct {
 	before, first, after string
 	more                 int

@@ -29,9 +29,10 @@ const (
 	CodeValidation    Code = "validation"     // Text is the validator's message, in RabbitMQ's wording
 	CodeAlreadyExists Code = "already_exists" // the object to be created exists
 	CodeDenied        Code = "denied"         // a wrong password, or a user that may not log in
-	CodePattern       Code = "pattern"        // a regular expression that does not compile; Text is its fault, "TEXT",OFFSET
-	CodeUnreachable   Code = "unreachable"    // another node that the request needs; Text says why, one reason a line
-	CodeRefused       Code = "refused"        // not possible in the present state; Text says why
+	// a regular expression does not compile; Text is a message, or three lines: the pattern, the fault and its offset
+	CodePattern     Code = "pattern"
+	CodeUnreachable Code = "unreachable" // another node that the request needs; Text says why, one reason a line
+	CodeRefused     Code = "refused"     // not possible in the present state; Text says why
 )
 
 // Error is a refusal that is meant for the operator. Text is one or more lines without a final newline.

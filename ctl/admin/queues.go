@@ -7,9 +7,10 @@ const (
 	// ListQueues lists the queues that the query selects, from all nodes. A virtual host that does not exist has no queues. Queues whose
 	// master did not answer are listed without figures (Known is false); if it is up, the list ends with CodeTimeout.
 	ListQueues List[QueueQuery, info.Queue] = "list_queues"
-	// ListQueueNames names the queues of virtual hosts, in their order and then by name. The metadata answer it alone.
+	// ListQueueNames names the queues of the given virtual hosts, in the order of those and then by name. It reads only the metadata.
 	ListQueueNames List[[]string, QueueName] = "list_queue_names"
-	// DescribeQueues lists the queues named, with their figures; those that do not exist are left out. It ends as ListQueues.
+	// DescribeQueues lists the named queues with their figures, and leaves out those that do not exist. A master that does not answer is
+	// handled as in ListQueues.
 	DescribeQueues List[[]QueueName, info.Queue] = "describe_queues"
 	// DeleteQueue deletes a queue and returns how many ready messages it had. Errors: CodeNotEmpty (IfEmpty), CodeInUse (IfUnused).
 	DeleteQueue Query[QueueDeletion, uint64] = "delete_queue"
@@ -19,8 +20,8 @@ const (
 	// Peek lists messages of a queue, oldest first, and changes nothing. Errors: CodeRefused if the queue is down, CodeUnavailable.
 	Peek List[PeekQuery, PeekedMessage] = "peek"
 
-	// SyncQueue synchronises all mirrors of a queue. It returns when they are, or when the synchronisation was cancelled. Errors:
-	// CodeNotMirrored, CodeUnavailable.
+	// SyncQueue synchronises all mirrors of a queue. It returns when they are synchronised, or when the synchronisation was cancelled.
+	// Errors: CodeNotMirrored, CodeUnavailable.
 	SyncQueue Action[Named] = "sync_queue"
 	// CancelSyncQueue ends a synchronisation. Errors: CodeNotSyncing, CodeUnavailable.
 	CancelSyncQueue Action[Named] = "cancel_sync_queue"
@@ -31,10 +32,10 @@ const (
 	// PlanPromotion says what it would mean to promote a copy of a queue that is down; the node chooses the copy if Node is empty. It
 	// changes nothing. Error: CodeRefused.
 	PlanPromotion Query[QueueOnNode, PromotionPlan] = "plan_promotion"
-	// PromoteQueue carries out a plan. Error: CodeRefused if the plan no longer fits.
+	// PromoteQueue carries out a plan from PlanPromotion. Error: CodeRefused if the queue's state has changed since.
 	PromoteQueue Action[PromotionPlan] = "promote_queue"
-	// Rebalance spreads the masters of mirrored queues over the running nodes, and returns how many each node has then, by name; nothing
-	// if no queue is chosen. Errors: CodeValidation for a pattern, CodeRefused while another rebalancing is in progress.
+	// Rebalance spreads the masters of mirrored queues over the running nodes. It returns how many masters each node has then, sorted by
+	// node, or nothing if no queue is selected. Errors: CodeValidation for a pattern, CodeRefused while another rebalancing is in progress.
 	Rebalance List[Rebalancing, NodeMasters] = "rebalance"
 
 	// Ring describes the members of a queue's ring.
@@ -42,11 +43,11 @@ const (
 	// CriticalQueues lists the queues that would lose their last synchronised copy if this node stopped.
 	CriticalQueues Query[None, Critical] = "critical_queues"
 
-	// ListSalvage lists the sets of messages that copies on this node had to give up, oldest first.
+	// ListSalvage lists the sets of messages that this node has set aside (quarantined outside their queues), oldest first.
 	ListSalvage List[None, AsideSet] = "list_salvage"
-	// PublishSalvage publishes such a set again, in order, and returns when every message is confirmed. It may be repeated after an error,
-	// whose text says how far it came: what was published before is left out. Errors: CodeNotFound (the set or its target), CodeInUse
-	// (another call publishes it), CodeRefused, CodeUnavailable.
+	// PublishSalvage publishes a set of quarantined messages again, in order, and returns when every message is confirmed. After an error,
+	// whose text says how far it came, it may be repeated, and skips the messages already published. Errors: CodeNotFound (the set or its
+	// target), CodeInUse (another call publishes it), CodeRefused, CodeUnavailable.
 	PublishSalvage Query[Salvage, Salvaged] = "salvage"
 )
 
@@ -57,10 +58,10 @@ type QueueQuery struct {
 	Online  bool   `msgpack:"online"`  // only those whose master serves
 	Offline bool   `msgpack:"offline"` // only those that are down
 	Local   bool   `msgpack:"local"`   // only those whose master is on the node asked
-	// Figures: the caller wants what only the queue's process knows (messages, consumers, bytes …). Without it a node
-	// may answer from metadata alone, and leave the figures zero.
+	// Figures asks for the numbers that only the queue's process knows (messages, consumers, bytes …). Without it, a node may answer from
+	// the metadata alone, and leave the figures zero.
 	Figures bool `msgpack:"figures"`
-	// MoreVHosts are listed after VHost, and each master's node is waited for once.
+	// MoreVHosts are further virtual hosts to list after VHost. One request for all of them waits for each master's node only once.
 	MoreVHosts []string `msgpack:"more_vhosts"`
 }
 
@@ -74,7 +75,7 @@ type QueueDeletion struct {
 	TellUncounted bool `msgpack:"tell_uncounted,omitempty"`
 }
 
-// Uncounted stands for a number of messages that nobody knows.
+// Uncounted stands for an unknown number of messages.
 const Uncounted = ^uint64(0)
 
 // QueueName names a queue.
@@ -90,29 +91,29 @@ type QueueOnNode struct {
 	Node  string `msgpack:"node"`
 }
 
-// Critical are the queues that CriticalQueues found. Alone: the cluster has no other node, so none is safe.
+// Critical lists the queues that stopping a node would endanger. Alone means that the cluster has no other node, so no queue is safe.
 type Critical struct {
 	Alone  bool        `msgpack:"alone"`
 	Queues []QueueName `msgpack:"queues"`
 	// Types has the type of each queue.
 	Types []string `msgpack:"types,omitempty"`
-	// Refusing says of each queue whether it would run on below its ha-min-in-sync.
+	// Refusing says of each queue whether it would keep running with fewer copies than its ha-min-in-sync, and so refuse publishes.
 	Refusing []bool `msgpack:"refusing,omitempty"`
-	// Costs says in clauses what forbids the stop. Cluster is the part of it that concerns the cluster as a whole.
+	// Costs lists the reasons that forbid the stop, as clauses for a message. Cluster is the subset that concerns the cluster as a whole.
 	Costs   []string `msgpack:"costs,omitempty"`
 	Cluster []string `msgpack:"cluster,omitempty"`
-	// Unmirrored says what the stop costs the queues that are meant to have one copy. That does not forbid it.
+	// Unmirrored says what the stop costs the queues that are meant to have one copy. That does not forbid the stop.
 	Unmirrored []string `msgpack:"unmirrored,omitempty"`
 	// Unchecked says in clauses what could not be found out. That does not forbid the stop.
 	Unchecked []string `msgpack:"unchecked,omitempty"`
-	// Last: all other nodes have stopped in good order, so the whole cluster is being stopped.
+	// Last means that all other nodes have shut down cleanly, so the whole cluster is being stopped.
 	Last bool `msgpack:"last,omitempty"`
-	// Counted is always true. The tools of 0.7.0 ask for it.
+	// Counted is always true, because the tools of 0.7.0 require it.
 	Counted bool `msgpack:"counted,omitempty"`
 }
 
-// PromotionPlan is one possible promotion. Vouched: nothing that was confirmed is lost. Messages: how many the copy holds, -1
-// if that could not be found out. ID, Epoch and Incarnation tie it to the state in which it was made.
+// PromotionPlan describes the promotion of one copy of a queue that is down. Vouched means that no confirmed message would be lost.
+// Messages is how many the copy holds, or -1 if unknown. ID, Epoch and Incarnation tie the plan to the state in which it was made.
 type PromotionPlan struct {
 	VHost       string `msgpack:"vhost"`
 	Name        string `msgpack:"name"`
@@ -123,19 +124,19 @@ type PromotionPlan struct {
 	ID          uint64 `msgpack:"id"`
 	Epoch       uint64 `msgpack:"epoch"`
 	Incarnation uint64 `msgpack:"incarnation"`
-	// Returns: the messages that only other copies hold go back into the queue without an operator.
+	// Returns means that the messages which only other copies hold will return to the queue automatically.
 	Returns bool `msgpack:"returns,omitempty"`
 }
 
-// Rebalancing chooses queues by regular expressions; "" is every name.
+// Rebalancing selects queues by regular expressions. An empty one matches every name.
 type Rebalancing struct {
 	VHostPattern string `msgpack:"vhost_pattern"`
 	QueuePattern string `msgpack:"queue_pattern"`
-	// Type is that of the queues; "" and "all" are every type.
+	// Type selects a queue type; "" and "all" select every type.
 	Type string `msgpack:"type,omitempty"`
 }
 
-// NodeMasters is how many masters of replicated queues a node has. Quorum of them are those of quorum queues and streams.
+// NodeMasters counts the masters of replicated queues on a node. Quorum is how many of them belong to quorum queues and streams.
 type NodeMasters struct {
 	Node    string `msgpack:"node"`
 	Masters int    `msgpack:"masters"`
@@ -146,13 +147,13 @@ type NodeMasters struct {
 
 // RingInfo is a queue's ring: its members, and what the metadata would decide if its master's node went down now.
 type RingInfo struct {
-	// Backlog is nil if there is nothing to explain.
+	// Backlog explains why messages wait in the queue. It is nil if there is nothing to explain.
 	Backlog *Backlog `msgpack:"backlog,omitempty" json:"backlog,omitempty"`
-	// Troubles are slow confirms, and work that fails.
+	// Troubles are further problems, such as slow confirms or rejected messages.
 	Troubles []Trouble `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
-	// Findings are those of the doctor that mark the queue. A node before 0.7.0 sends none.
+	// Findings are the findings of warren doctor about the queue. A node before 0.7.0 sends none.
 	Findings []QueueFinding `msgpack:"findings,omitempty" json:"findings,omitzero"`
-	// Exclusive: the queue belongs to a connection, and is never mirrored.
+	// Exclusive is true if the queue belongs to a connection, and so is never mirrored.
 	Exclusive bool `msgpack:"exclusive,omitempty" json:"-"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
@@ -163,37 +164,37 @@ type RingInfo struct {
 	LastRetry int64        `msgpack:"last_retry,omitempty" json:"-"`
 	// SyncWaitsFor is as in info.Figures.
 	SyncWaitsFor string `msgpack:"sync_waits_for,omitempty" json:"sync_waits_for,omitempty"`
-	// OwnMode: Mode comes from the queue's arguments, although a policy may apply to it.
+	// OwnMode is true if Mode comes from the queue's arguments, even if a policy applies to the queue.
 	OwnMode bool `msgpack:"own_mode,omitempty" json:"-"`
 
 	Policy     string       `msgpack:"policy" json:"policy"`   // name; empty: none
 	Mode       string       `msgpack:"mode" json:"mode"`       // ha-mode; empty: not mirrored
-	Count      int          `msgpack:"count" json:"count"`     // exactly
-	Nodes      []string     `msgpack:"nodes" json:"nodes"`     // nodes
+	Count      int          `msgpack:"count" json:"count"`     // the number of copies, for ha-mode exactly
+	Nodes      []string     `msgpack:"nodes" json:"nodes"`     // the nodes, for ha-mode nodes
 	ByHand     bool         `msgpack:"by_hand" json:"by_hand"` // ha-sync-mode is manual
 	Status     string       `msgpack:"status" json:"status"`   // running, down
-	Master     string       `msgpack:"master" json:"master"`   // of a queue that is down, the last one
+	Master     string       `msgpack:"master" json:"master"`   // the last master, if the queue is down
 	Epoch      uint64       `msgpack:"epoch" json:"epoch"`
 	View       uint64       `msgpack:"view" json:"view"`
 	Members    []RingMember `msgpack:"members" json:"members"` // in the order of the ring, then those outside of it
 	OnFailure  Successor    `msgpack:"on_failure" json:"on_failure"`
 	OnShutdown Successor    `msgpack:"on_shutdown" json:"on_shutdown"`
-	// Recoverers are the nodes that may go on with a queue that is down.
+	// Recoverers are the nodes whose copies may restart a queue that is down.
 	Recoverers []string `msgpack:"recoverers" json:"recoverers"`
-	// Awaited are the nodes with copies that may be incomplete, for which a queue waits whose other copies are empty.
+	// Awaited are the nodes whose possibly incomplete copies the queue waits for, because its other copies are empty.
 	Awaited []string `msgpack:"awaited" json:"awaited,omitempty"`
-	// Recovered: the queue is older than a recovery of its cluster.
+	// Recovered is true if the queue was declared before a recovery of its cluster.
 	Recovered bool `msgpack:"recovered" json:"recovered,omitempty"`
-	// Late is how many of Lost have returned too late, and were quarantined.
+	// Late is how many of the Lost messages have returned too late, and were quarantined.
 	Late uint64 `msgpack:"late,omitempty" json:"late,omitempty"`
-	// Salvage is the command that publishes those again; "" if no node that answers has them.
+	// Salvage is the command that publishes the Late messages again. It is empty if no reachable node has them.
 	Salvage string `msgpack:"salvage,omitempty" json:"-"`
-	// Owing is a clause about the nodes that give those back without an operator; "" if no node that answers does.
+	// Owing is a clause about the nodes that will return the Late messages automatically. It is empty if no reachable node will.
 	Owing string `msgpack:"owing,omitempty" json:"-"`
-	// FreeNode is the node that gets a temporary stand-in as soon as a confirm waits for a second disk; "" if there is none.
+	// FreeNode is the node that gets a temporary mirror as soon as a confirm waits for a second disk. It is empty if there is none.
 	FreeNode string `msgpack:"free_node,omitempty" json:"-"`
-	// LossEpoch is the term that began with the last promotion that cost messages, 0: none did. Lost, LostMore and LostPositions as in
-	// info.Queue, if LossKnown: the master answered.
+	// LossEpoch is the epoch that began with the last promotion that cost messages, or 0. Lost, LostMore and LostPositions are as in
+	// info.Queue, and valid only if LossKnown says that the master answered.
 	LossEpoch uint64 `msgpack:"loss_epoch" json:"loss_epoch"`
 	LossKnown bool   `msgpack:"loss_known" json:"loss_known"`
 	Lost      uint64 `msgpack:"lost" json:"lost"`
@@ -201,7 +202,7 @@ type RingInfo struct {
 
 	LostPositions string `msgpack:"lost_positions" json:"lost_positions"`
 
-	// Type is that of the queue. A confirm needs MinCopies synchronised copies, which are a majority of Voters if that is not 0.
+	// Type is the queue's type. A confirm needs MinCopies synchronised copies. If Voters is not 0, MinCopies is a majority of that number.
 	Type      string `msgpack:"type" json:"type"`
 	MinCopies int    `msgpack:"min_copies" json:"min_copies"`
 	Voters    int    `msgpack:"voters" json:"voters"`
@@ -209,51 +210,52 @@ type RingInfo struct {
 	// Doubt says what the node that answers does not know; see Knowledge.
 	Doubt string `msgpack:"doubt" json:"doubt,omitempty"`
 
-	// Zones has an entry for each zone of the cluster. Misplaced: rebalancing would spread the copies over them better.
+	// Zones says for each zone of the cluster what its failure would do. Misplaced means that rebalancing would spread the copies over the
+	// zones better.
 	Zones     []ZoneFate `msgpack:"zones" json:"zones,omitempty"`
 	Misplaced bool       `msgpack:"misplaced" json:"misplaced,omitempty"`
 }
 
-// RingMember is one node's place in a queue. Received and Persisted count operations of the master's stream in its
-// present term, if it Answered.
+// RingMember describes the copy of a queue on one node. Received and Persisted count the operations that it has from the present master,
+// and are valid only if it Answered.
 type RingMember struct {
 	Node         string `msgpack:"node" json:"node"`
 	NodeStatus   string `msgpack:"node_status" json:"node_status"` // running, draining, stopped, down
 	State        string `msgpack:"state" json:"state"`             // up, away, joining
 	Synchronised bool   `msgpack:"synchronised" json:"synchronised"`
-	Age          uint64 `msgpack:"age" json:"age"`           // when it entered; lower is older
+	Age          uint64 `msgpack:"age" json:"age"`           // when it joined; lower is older
 	Replaces     string `msgpack:"replaces" json:"replaces"` // the node it stands in for
 	Answered     bool   `msgpack:"answered" json:"answered"`
 	Received     uint64 `msgpack:"received" json:"received"`
 	Persisted    uint64 `msgpack:"persisted" json:"persisted"`
-	// Missing is how many messages that are older than its joining a mirror lacks that is not synchronised, More that it may lack
-	// others.
+	// Missing is how many messages from before its joining an unsynchronised mirror lacks. More means that it may lack others too.
 	Missing     int   `msgpack:"missing" json:"missing"`
 	More        bool  `msgpack:"more" json:"more"`
-	Window      int64 `msgpack:"window" json:"window"` // bytes that it has in hand, of WindowLimit; see broker.Watermark
+	Window      int64 `msgpack:"window" json:"window"` // bytes in flight at this member, out of WindowLimit; see broker.Watermark
 	WindowLimit int64 `msgpack:"window_limit" json:"window_limit"`
 
 	Zone string `msgpack:"zone" json:"zone,omitempty"`
-	// Empty: the queue is down, and this member has returned without any message.
+	// Empty means that the queue is down, and this member has returned without any message.
 	Empty bool `msgpack:"empty" json:"empty,omitempty"`
-	// LeftOut says in a clause why the master has taken it out of the ring.
+	// LeftOut is a clause that says why the master has taken the member out of the ring.
 	LeftOut string `msgpack:"left_out,omitempty" json:"left_out,omitempty"`
-	// Temporary: the member is a temporary stand-in, which takes new messages and no backlog.
+	// Temporary means that the member is a temporary stand-in, which gets new messages and no backlog.
 	Temporary bool `msgpack:"temporary,omitempty" json:"temporary,omitempty"`
-	// Holder: the copy may have confirmed messages that the queue lacks.
+	// Holder means that the copy may have confirmed messages that the queue lacks.
 	Holder bool `msgpack:"holder,omitempty" json:"holder,omitempty"`
-	// Filled: the master synchronises the member without an operator.
+	// Filled means that the master synchronises the member automatically.
 	Filled bool `msgpack:"filled,omitempty" json:"-"`
 	// Cancelled says that an operator has cancelled the member's synchronisation.
 	Cancelled bool `msgpack:"cancelled,omitempty" json:"-"`
 }
 
-// Successor is who would be promoted: nobody if Node is empty. Loss: it is not synchronised. Refuse: the queue would have too few
-// copies to confirm a publish. NoMajority and NoService are as in StopOutcome.
+// Successor describes the copy that would be promoted if the master's node went away. Node is empty if there is none. Loss means that the
+// copy is not synchronised, and Refuse that the queue would have too few copies to confirm a publish. NoMajority and NoService are as in
+// StopOutcome.
 type Successor struct {
 	Node string `msgpack:"node" json:"node"`
 	Loss bool   `msgpack:"loss" json:"loss"`
-	// Returns: the messages that Node lacks come back with a complete copy.
+	// Returns means that the messages which Node lacks would come back with a complete copy.
 	Returns bool `msgpack:"returns,omitempty" json:"returns,omitempty"`
 
 	Refuse     bool `msgpack:"refuse" json:"refuse"`
@@ -262,8 +264,8 @@ type Successor struct {
 	NoService  bool `msgpack:"no_service" json:"no_service"`
 }
 
-// AsideSet is a set of messages of one queue that a copy of it had to give up. VHost and Queue are empty if the node does not know
-// them, Reason if the release that set it aside has stored none. Time is in Unix seconds.
+// AsideSet is a set of one queue's messages that a node has quarantined outside the queue. VHost and Queue are empty if the node does not
+// know them. Reason is empty if the release that set the messages aside stored none. Time is in Unix seconds.
 type AsideSet struct {
 	Name      string `msgpack:"name"`
 	VHost     string `msgpack:"vhost"`
@@ -275,12 +277,13 @@ type AsideSet struct {
 	Bytes     int64  `msgpack:"bytes"` // of bodies
 	Published int    `msgpack:"published"`
 	Path      string `msgpack:"path"`
-	// Owed: the node gives the set back to its queue without an operator, once the feature flag warren_0_8 is enabled.
+	// Owed means that the node returns the set to its queue automatically, once the feature flag warren_0_8 is enabled.
 	Owed bool `msgpack:"owed,omitempty"`
 }
 
-// Salvage says what to publish again, and where: Queue, or Exchange with RoutingKey ("": each message's own), or else the queue that
-// the set is of. VHost "" is the set's. Restart: from the first message. Keep: the set is not removed afterwards.
+// Salvage says which set of quarantined messages to publish again, and where: to Queue, or to Exchange with RoutingKey (if empty, each
+// message's own), or else to the queue that the set came from. An empty VHost means the set's own. Restart begins again with the first
+// message. Keep keeps the set afterwards.
 type Salvage struct {
 	Set        string `msgpack:"set"`
 	VHost      string `msgpack:"vhost"`
@@ -293,8 +296,8 @@ type Salvage struct {
 	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
 }
 
-// Salvaged says what came of it: Published now, Before by earlier calls. Kept: the set is still there. Damage: what of it could not
-// be read, one line each.
+// Salvaged is the result of PublishSalvage. Published counts the messages of this call, and Before those of earlier calls. Kept means that
+// the set still exists. Damage has a line for each part of the set that could not be read.
 type Salvaged struct {
 	Published int    `msgpack:"published"`
 	Before    int    `msgpack:"before"`

@@ -23,15 +23,15 @@ type ReportSection string
 const (
 	ReportStatus       ReportSection = "status"
 	ReportKnowledge    ReportSection = "knowledge"
-	ReportListeners    ReportSection = "listeners" // that are open
+	ReportListeners    ReportSection = "listeners" // the listeners that are open
 	ReportRefusals     ReportSection = "refusals"
-	ReportProtocols    ReportSection = "protocols" // that are configured, in service or not
+	ReportProtocols    ReportSection = "protocols" // the configured protocols, in service or not
 	ReportPorts        ReportSection = "ports"
 	ReportLogins       ReportSection = "login_services"
 	ReportDisk         ReportSection = "disk"      // makes a small synced write
-	ReportNewLinks     ReportSection = "new_links" // connects to each member that the node hears
+	ReportNewLinks     ReportSection = "new_links" // connects to each member that the node can hear
 	ReportRestart      ReportSection = "restart"   // rehearses the next start
-	ReportTLS          ReportSection = "tls"       // the faults of the files in use, and a brief rehearsal
+	ReportTLS          ReportSection = "tls"       // checks the TLS files in use, and briefly rehearses their use
 	ReportCertificates ReportSection = "certificates"
 	ReportRevocation   ReportSection = "revocation_lists"
 	ReportShovels      ReportSection = "shovels"
@@ -40,9 +40,9 @@ const (
 	ReportQuarantine   ReportSection = "quarantine"
 )
 
-// NodeReport is what a node says of itself. A field counts only if its section is Fine.
+// NodeReport is the result of a node's self-examination. A field is valid only if its section is Fine.
 type NodeReport struct {
-	Sections map[ReportSection]Outcome `msgpack:"sections"` // those that were asked for
+	Sections map[ReportSection]Outcome `msgpack:"sections"` // the outcomes of the sections that were asked for
 
 	Status        NodeStatus            `msgpack:"status"`
 	Knowledge     Knowledge             `msgpack:"knowledge"`
@@ -60,14 +60,14 @@ type NodeReport struct {
 	Shovels       []info.Shovel         `msgpack:"shovels"`
 	Links         []info.FederationLink `msgpack:"federation_links"`
 	Vitals        vitals.Readings       `msgpack:"vitals"`
-	Quarantine    []AsideSet            `msgpack:"quarantine"` // what queues went on without after an outage, and deleted queues
+	Quarantine    []AsideSet            `msgpack:"quarantine"` // messages set aside after an outage, or from deleted queues
 }
 
 // Outcome is how the probe of a section has ended.
 type Outcome struct {
 	State  string `msgpack:"state"`
 	Reason string `msgpack:"reason,omitempty"`
-	// Unsupported: it is unknown because the node's release has no such probe.
+	// Unsupported means that the outcome is unknown because the node's release has no such probe.
 	Unsupported bool `msgpack:"unsupported,omitempty"`
 }
 
@@ -81,7 +81,7 @@ const (
 // Fine says whether a section has a result.
 func (r NodeReport) Fine(s ReportSection) bool { return r.Sections[s].State == OutcomeFine }
 
-// Missing are the sections without a result, of those that were asked for and that the node's release has.
+// Missing returns the requested sections that have no result, except those that the node's release does not support.
 func (r NodeReport) Missing() (missing []ReportSection) {
 	for s, outcome := range r.Sections {
 		if outcome.State != OutcomeFine && !outcome.Unsupported {

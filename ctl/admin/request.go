@@ -13,8 +13,8 @@ import (
 
 // Node answers requests. It is a connection to a node (Client), or a node in its own process (Handlers).
 type Node interface {
-	// Call runs a request. args and what row is given are values of the request's types, or their msgpack encoding. Use the methods of
-	// Action, Query and List instead: they know the types. row is called for one answer at a time.
+	// Call runs a request. args and the rows passed to row are values of the request's types, or their msgpack encoding. row is called for
+	// one answer at a time. Prefer the methods of Action, Query and List, which are typed.
 	Call(ctx context.Context, request string, args any, row func(any) error) error
 }
 
@@ -28,10 +28,10 @@ type Query[A, R any] string
 // List is a request with any number of answers of type R, which arrive one by one.
 type List[A, R any] string
 
-// None are the arguments of a request without any.
+// None is the argument of a request that takes none.
 type None struct{}
 
-// Named are the arguments of requests about one thing in a virtual host, about a virtual host, or about a thing outside of them.
+// Named is the argument of a request about one object: by VHost and Name if it is in a virtual host, and otherwise by one of the two.
 type Named struct {
 	VHost string `msgpack:"vhost"`
 	Name  string `msgpack:"name"`
@@ -62,8 +62,10 @@ func (r List[A, R]) All(ctx context.Context, node Node, args A) (all []R, err er
 	return all, err
 }
 
-// The methods above are compiled for every request in every package that names it. So they leave their work to these functions,
-// which take pointers to the answers, and Each is not copied into its wrappers.
+// discard is the row function of a request without answers.
+//
+// The generic methods above are compiled for every request in every package that names it. To keep the binary small, they leave their work
+// to discard, ask, each and collect, which take pointers to the answers, and Each is not inlined.
 
 func discard(any) error { return nil }
 
@@ -97,7 +99,7 @@ func collect(ctx context.Context, node Node, request string, args, all any) erro
 	})
 }
 
-// assign replaces what to points at with v, which is or encodes a value of that type.
+// assign stores v in the variable that to points at. v is a value of that type, or its encoding.
 func assign(to, v any) error {
 	target := reflect.ValueOf(to).Elem()
 	if reflect.TypeOf(v) == target.Type() {
@@ -121,11 +123,11 @@ func assign(to, v any) error {
 	return fmt.Errorf("got %T, expected %v", v, target.Type())
 }
 
-// Handler answers one request of a node. HandleAction and its siblings make it. They are no methods of the requests,
-// because the compiler would instantiate those for every request, even in packages that only ask.
+// Handler answers one request of a node. The functions HandleAction, HandleQuery and so on make it. They are not methods of the requests,
+// because the compiler would instantiate those for every request, even in packages that only send it.
 type Handler struct {
 	request string
-	// what names what an action is about, for the audit; nil: the request changes nothing.
+	// what returns the arguments that name an action's object, for the audit. It is nil if the request changes nothing.
 	what func(args any) []any
 	run  func(ctx context.Context, args any, row func(any) error) error
 }
@@ -147,7 +149,7 @@ func HandleAction[A any](r Action[A], f func(context.Context, A) error) Handler 
 	return h
 }
 
-// about names what the arguments of a request are about, for the audit.
+// about decodes the arguments of a request, and returns those that name its object, for the audit.
 func about[A any](v any) []any {
 	var args A
 	if err := assign(&args, v); err != nil {
@@ -167,14 +169,14 @@ func HandleQuery[A, R any](r Query[A, R], f func(context.Context, A) (R, error))
 	})
 }
 
-// HandleChangingQuery is HandleQuery for a query that changes something: the audit sees it.
+// HandleChangingQuery is HandleQuery for a query that changes something, and is therefore audited.
 func HandleChangingQuery[A, R any](r Query[A, R], f func(context.Context, A) (R, error)) Handler {
 	h := HandleQuery(r, f)
 	h.what = about[A]
 	return h
 }
 
-// HandleRows answers the list with what f gives row. f stops when row returns an error, and returns it.
+// HandleRows answers a List with the rows that f passes to row. If row returns an error, f must stop and return it.
 func HandleRows[A, R any](r List[A, R], f func(ctx context.Context, args A, row func(R) error) error) Handler {
 	return handler(string(r), func(ctx context.Context, args A, row func(any) error) error {
 		return f(ctx, args, func(answer R) error { return row(answer) })
@@ -195,7 +197,7 @@ func HandleList[A, R any](r List[A, R], f func(context.Context, A) ([]R, error))
 	})
 }
 
-// HandleChangingList is HandleList for a list that changes something: the audit sees it.
+// HandleChangingList is HandleList for a List that changes something, and is therefore audited.
 func HandleChangingList[A, R any](r List[A, R], f func(context.Context, A) ([]R, error)) Handler {
 	h := HandleList(r, f)
 	h.what = about[A]
@@ -216,15 +218,15 @@ func Guarded(guard func() error, all ...[]Handler) []Handler {
 	return guarded
 }
 
-// Handlers is a Node in its own process. All methods may be called at the same time.
+// Handlers is a Node that answers requests within this process. All methods may be called at the same time.
 type Handlers struct {
 	byName  map[string]Handler
 	refusal *Error
 	audit   Audit // nil: none
 }
 
-// NewHandlers makes a Node of handlers, of which there is at most one for a request. refusal, if not nil, answers all other requests;
-// the answer is CodeUnsupported otherwise.
+// NewHandlers makes a Node from handlers, and panics if two are for the same request. A request without a handler is answered with refusal,
+// or with CodeUnsupported if refusal is nil.
 func NewHandlers(refusal *Error, all ...[]Handler) *Handlers {
 	h := &Handlers{byName: map[string]Handler{}, refusal: refusal}
 	for _, some := range all {

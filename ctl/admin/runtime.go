@@ -13,9 +13,9 @@ const (
 	// SetMemoryLimit sets the memory above which the node blocks publishers, SetDiskFreeLimit the free disk space below which it does.
 	SetMemoryLimit   Action[Threshold] = "set_memory_limit"
 	SetDiskFreeLimit Action[Threshold] = "set_disk_free_limit"
-	// SetDiskMonitoring says whether the node keeps to its limit of free disk space, until it restarts.
+	// SetDiskMonitoring switches the node's limit of free disk space on or off, until it restarts.
 	SetDiskMonitoring Action[Switch] = "set_disk_monitoring"
-	// SetLogLevel: debug, info, notice, warning, error, critical or none. Error: CodeValidation.
+	// SetLogLevel sets the level to debug, info, notice, warning, error, critical or none. Error: CodeValidation.
 	SetLogLevel Action[Named] = "set_log_level"
 	// RotateLogs begins a new log file. Error: CodeRefused if there is none.
 	RotateLogs Action[None] = "rotate_logs"
@@ -35,7 +35,7 @@ const (
 	Events List[EventQuery, Event] = "events"
 	// Activity is what a node has counted since it started.
 	Activity Query[None, NodeActivity] = "activity"
-	// Series returns how figures of objects on the node went: for each query the sums of the objects that it names.
+	// Series returns time series of the figures that this node has measured. For each query it adds up the objects that the query names.
 	Series List[[]SeriesQuery, FigureSeries] = "series"
 	// ClusterSeries is Series for the whole cluster, from the node's copy of what all nodes have measured. It leaves out
 	// the times for which figures are missing. Error: CodeUnsupported if the node keeps no such copy.
@@ -43,7 +43,7 @@ const (
 	// OfferPast and SeriesPage are how nodes copy samples and events from each other.
 	OfferPast  Query[PastHeld, PastOffer]             = "offer_past"
 	SeriesPage Query[series.PageQuery, []series.News] = "series_page"
-	// Logins counts the logins of clients: one row, or one for each address and user while sources are tracked.
+	// Logins counts the logins of clients, in one row, or in one for each address and user while TrackLoginSources is on.
 	Logins            List[Switch, LoginCount] = "logins"
 	ResetLogins       Action[None]             = "reset_logins"
 	TrackLoginSources Action[Switch]           = "track_login_sources"
@@ -71,7 +71,7 @@ type Switch struct {
 	On bool `msgpack:"on"`
 }
 
-// Threshold is an amount of bytes, or a fraction of the machine's memory. Both zero: nothing.
+// Threshold is a number of bytes, or a fraction of the machine's memory. If both are zero, it specifies nothing.
 type Threshold struct {
 	Absolute uint64  `msgpack:"absolute"`
 	Relative float64 `msgpack:"relative"`
@@ -86,16 +86,16 @@ type HostQuery struct {
 // ProcessInfo is a node's process and the machine as the process sees it.
 type ProcessInfo struct {
 	Arguments    []string           `msgpack:"arguments"`
-	Environment  []string           `msgpack:"environment"` // NAME=VALUE of those that a node looks at
+	Environment  []string           `msgpack:"environment"` // NAME=VALUE of the variables that a node reads
 	CookieHash   string             `msgpack:"cookie_hash"` // base64 of a hash that does not give the cookie away
 	Interfaces   []NetworkInterface `msgpack:"interfaces"`
-	Resolver     []info.NodeText    `msgpack:"resolver"` // what decides how names are resolved, and its value
+	Resolver     []info.NodeText    `msgpack:"resolver"` // the settings that decide how names are resolved, with their values
 	Certificates []Certificate      `msgpack:"certificates"`
 	CPU          []CPUTime          `msgpack:"cpu"`     // of each thread, since it started
 	Waiting      []Goroutines       `msgpack:"waiting"` // goroutines that seem stuck: for a minute or more they have waited for a lock or the like
 }
 
-// NetworkInterface is one of the machine.
+// NetworkInterface is a network interface of the node's machine.
 type NetworkInterface struct {
 	Name      string   `msgpack:"name"`
 	Hardware  string   `msgpack:"hardware"`
@@ -103,7 +103,7 @@ type NetworkInterface struct {
 	Flags     []string `msgpack:"flags"`
 }
 
-// Certificate is one that a listener shows, or an authority's that it trusts.
+// Certificate describes a certificate that a listener presents, or that of an authority which it trusts.
 type Certificate struct {
 	Protocol  string    `msgpack:"protocol"` // of the listener
 	Port      uint16    `msgpack:"port"`
@@ -116,11 +116,11 @@ type Certificate struct {
 	PEM       string    `msgpack:"pem"`
 	// Fault says why the file cannot be used with its key. The listener then goes on with the pair that it had before.
 	Fault string `msgpack:"fault,omitempty"`
-	// Part: this stands for a damaged part of File, whose other certificates can be read.
+	// Part means that this entry stands for a damaged part of File, whose other certificates can be read.
 	Part bool `msgpack:"part,omitempty"`
-	// Replaced: File no longer holds the certificate, but the listener still uses it.
+	// Replaced means that File no longer holds the certificate, but the listener still uses it.
 	Replaced bool `msgpack:"replaced,omitempty"`
-	// Unused: the authority's end would concern nobody, as far as the node can tell.
+	// Unused means that the authority's expiry would affect nobody, as far as the node can tell.
 	Unused bool `msgpack:"unused,omitempty"`
 }
 
@@ -137,7 +137,7 @@ type CPUTime struct {
 	System float64 `msgpack:"system"`
 }
 
-// Goroutines are some that wait in the same place.
+// Goroutines is a group of goroutines that wait at the same place.
 type Goroutines struct {
 	Count int      `msgpack:"count"`
 	Since string   `msgpack:"since"` // "12 minutes"
@@ -145,26 +145,29 @@ type Goroutines struct {
 	Stack []string `msgpack:"stack"`
 }
 
-// LogQuery: the last Lines, then with Follow what comes, for the duration For (0: until the client closes).
+// LogQuery asks for the last Lines of the log. With Follow, new lines are sent too, for the duration For or, if that is 0, until the client
+// closes.
 type LogQuery struct {
 	Lines  int           `msgpack:"lines"`
 	Follow bool          `msgpack:"follow"`
 	For    time.Duration `msgpack:"for"`
 }
 
-// LogLine is one line, without its newline. Missed: how many before it came too fast.
+// LogLine is one line of the log, without its newline. Missed counts the lines before it that were dropped because they came too fast.
 type LogLine struct {
 	Text   string `msgpack:"text"`
 	Missed int    `msgpack:"missed"`
 }
 
-// EventQuery: those whose name matches Pattern (empty: all), for the duration For (0: until the client closes).
+// EventQuery asks for the events whose names match Pattern, or all if it is empty. They are sent for the duration For or, if that is 0,
+// until the client closes.
 type EventQuery struct {
 	Pattern string        `msgpack:"pattern"`
 	For     time.Duration `msgpack:"for"`
 }
 
-// Event is something that happened. Fields is a JSON object with its properties. Missed: how many before it came too fast.
+// Event is something that happened on a node. Fields is a JSON object with its properties. Missed counts the events before it that were
+// dropped because they came too fast.
 type Event struct {
 	Name   string `msgpack:"name"`
 	At     int64  `msgpack:"at"` // ms since 1970

@@ -17,9 +17,9 @@ import (
 	"warren/dataplane/mirror/snapshot"
 )
 
-// Serve answers the requests of one client on conn, one after the other, until the client closes, ctx is done, or the
-// client breaks the protocol; then it closes conn and returns nil, nil and the fault. conn is authenticated already and
-// positioned after the handshake. Serve returns only when no goroutine of its own and no call of node is running.
+// Serve answers the requests of one client on conn, one after the other, and then closes conn. It returns nil when the client closes or ctx
+// is done, and an error when the client breaks the protocol. conn must be authenticated already and positioned after the handshake. Serve
+// returns only when its goroutines and all its calls of node have ended.
 func Serve(ctx context.Context, conn net.Conn, node Node) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -33,7 +33,7 @@ func Serve(ctx context.Context, conn net.Conn, node Node) error {
 	wg.Add(1)
 	go func() {
 		defer wg.Done()
-		defer cancel() // the client is gone: what it asked for is not wanted any more
+		defer cancel() // the client is gone, so its running request is cancelled
 		readErr <- s.readRequests(ctx, requests)
 	}()
 	for {
@@ -55,12 +55,12 @@ func Serve(ctx context.Context, conn net.Conn, node Node) error {
 	}
 }
 
-// server is one connection.
+// server is the node's end of one connection.
 type server struct {
 	conn net.Conn
 	node Node
 
-	pending  atomic.Int32              // requests that wait or run: the next one may be read before the last has ended
+	pending  atomic.Int32              // requests that wait or run; the next may be read before the last has ended
 	answered atomic.Pointer[time.Time] // when the last one ended
 
 	mu  sync.Mutex // guards out: rows are flushed by a timer too
@@ -79,11 +79,11 @@ func (s *server) readRequests(ctx context.Context, requests chan<- request) erro
 		}
 		var req request
 		err := readFrame(in, &req, MaxRequest)
-		if err == nil { // memory of its own: queues keep parts of it
+		if err == nil { // no pooled buffer, because queues keep parts of the attachment
 			req.attachment, err = readAttachment(in, req.Attached, MaxRequest, func(size int) []byte { return make([]byte, size) })
 		}
 		if errors.Is(err, errTooLarge) {
-			// The frame may cross one that is being written; the client closes on either.
+			// This error frame may be sent in the middle of another answer. The client closes the connection either way.
 			_ = s.send(answer{Kind: kindError, Code: CodeBadRequest, Text: err.Error()}, true)
 		}
 		if err != nil {
@@ -98,8 +98,8 @@ func (s *server) readRequests(ctx context.Context, requests chan<- request) erro
 	}
 }
 
-// waitForRequest waits for the first byte of a request: as long as one is running, and idleTimeout after it. It leaves the
-// deadline for the rest of the request set.
+// waitForRequest waits for the first byte of a request, for as long as another request is running and for idleTimeout after that. It then
+// sets the deadline for the rest of the request.
 func (s *server) waitForRequest(in *bufio.Reader) error {
 	for since := time.Now(); ; {
 		if err := s.conn.SetReadDeadline(since.Add(idleTimeout)); err != nil {
@@ -155,7 +155,7 @@ func (s *server) answer(ctx context.Context, req request) error {
 // errConnection marks an error of the connection, not of the request.
 var errConnection = errors.New("admin connection failed")
 
-// refusal is the frame that tells the client of err.
+// refusal returns the frame that reports err to the client.
 func refusal(ctx context.Context, err error) answer {
 	var e *Error
 	switch {
@@ -167,7 +167,7 @@ func refusal(ctx context.Context, err error) answer {
 	return answer{Kind: kindError, Code: CodeInternal, Text: err.Error()}
 }
 
-// run runs a request; a panic of the node is answered, and ends no other connection.
+// run runs a request. A panic in its handler becomes an error in the answer, and affects no other connection.
 func (s *server) run(ctx context.Context, req request) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -215,7 +215,7 @@ func (s *server) send(a answer, flush bool) error {
 	return nil
 }
 
-// flushPeriodically lets rows out while the next ones are waited for, until stop is called.
+// flushPeriodically flushes buffered rows every flushAfter, so that they do not wait for later ones, until stop is called.
 func (s *server) flushPeriodically() (stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup

@@ -1,34 +1,35 @@
 package admin
 
-// Refusals lists why a client that came to this node now would not be served; nothing if it would be. Every check, gate
-// and finding about that goes by it.
+// Refusals lists the reasons why this node would not serve a new client now. The list is empty if it would. All health checks, gates and
+// findings about serving clients rely on it.
 const Refusals List[None, Refusal] = "refusals"
 
 // InService says whether a load balancer should send clients to the node.
 const InService Query[None, Service] = "in_service"
 
-// AwaitedCopies lists the queues whose copies the node has yet to get since its start. Once the list has been empty, it
-// stays so. Error: CodeUnavailable while the node is not up.
+// AwaitedCopies lists the queues whose copies the node has yet to get since its start. Once the list has been empty, it stays empty. Error:
+// CodeUnavailable while the node is not up.
 const AwaitedCopies List[None, QueueName] = "awaited_copies"
 
-// AbsentPeers names the listed peers that do not run, if nothing else keeps an empty node from forming a new cluster.
+// AbsentPeers names the configured peers that do not run, if nothing else keeps an empty node from forming a new cluster.
 const AbsentPeers Query[None, []string] = "absent_peers"
 
 // Service is the answer to InService.
 type Service struct {
-	// Refusals are the node's. If it is in service, they are no worse than those of the other nodes.
+	// Refusals are the node's reasons to turn clients away. A node with refusals is still in service if they are no worse than those of the
+	// other nodes.
 	Refusals  []Refusal `msgpack:"refusals"`
 	InService bool      `msgpack:"in_service"`
 }
 
-// LoginsProven has the node try its login services now, and says whether somebody could log in.
+// LoginsProven makes the node try its login services now, and reports whether anybody could log in.
 const LoginsProven Query[None, bool] = "logins_proven"
 
-// Prospects lists the ports of a node that is in service, with what a client would meet at each. Refusals has their
-// refusals only if they leave the node without a port that counts.
+// Prospects lists the ports of a node that is in service, and whether a new client would be served at each. The refusal of a port is also
+// in Refusals only if it leaves the node without a relevant port.
 const Prospects List[None, Prospect] = "prospects"
 
-// TryCredentials asks a running node whether it would let another one in. It changes nothing.
+// TryCredentials asks a running node whether it would accept another node with these credentials. It changes nothing.
 const TryCredentials Query[NodeCredentials, Admission] = "try_credentials"
 
 // NodeCredentials are what a node would show to the others after its next start.
@@ -37,20 +38,20 @@ type NodeCredentials struct {
 	CookieHashes []string `msgpack:"cookie_hashes"`
 }
 
-// Admission is what a running node makes of NodeCredentials.
+// Admission is a running node's verdict on NodeCredentials.
 type Admission struct {
-	Refusal string   `msgpack:"refusal"` // a clause about the node that answers; "" if it accepts them
-	Chain   [][]byte `msgpack:"chain"`   // its own, which the other node has to accept in turn
+	Refusal string   `msgpack:"refusal"` // why the answering node refuses them, as a clause; "" if it accepts them
+	Chain   [][]byte `msgpack:"chain"`   // the answering node's own, which the other node has to accept in turn
 }
 
-// Prospect is what a client that came to a port now would meet.
+// Prospect says whether a new client would be served at a port.
 type Prospect struct {
 	Protocol string `msgpack:"protocol"`
 	Port     uint16 `msgpack:"port"`
 	AMQP     bool   `msgpack:"amqp,omitempty"`
 	// Refusal has no Kind if nothing is in the way.
 	Refusal Refusal `msgpack:"refusal"`
-	// Partly: the clients that choose another virtual host are served.
+	// Partly means that clients which choose another virtual host are served despite Refusal.
 	Partly bool `msgpack:"partly,omitempty"`
 }
 
@@ -60,23 +61,23 @@ func (p Prospect) Serves() bool { return p.Refusal.Kind == "" || p.Partly }
 // LoginFaults lists the services of auth_backends that the node cannot use.
 const LoginFaults List[None, LoginFault] = "login_faults"
 
-// LoginFault is why a service cannot be used.
+// LoginFault says why an external login service cannot be used.
 type LoginFault struct {
 	Service string `msgpack:"service"`
 	Text    string `msgpack:"text"`
-	// Refuses is false if its users still log in, as with the known keys of an issuer.
+	// Refuses is false if the service's users can still log in, for example with an issuer's cached keys.
 	Refuses bool `msgpack:"refuses,omitempty"`
 }
 
 // LinkFault is why no new connection to a node could be made.
 type LinkFault struct {
 	Node string `msgpack:"node"`
-	Via  string `msgpack:"via,omitempty"` // the nodes that carry the link meanwhile
+	Via  string `msgpack:"via,omitempty"` // the nodes through which the link is routed meanwhile
 	Text string `msgpack:"text"`
 }
 
-// ShortOfDescriptors lists the nodes that have used up their file descriptors for clients. It asks the node that Name
-// names, or for "" all that answer.
+// ShortOfDescriptors lists the nodes that have used up their file descriptors for clients. It asks the node in Name, or all nodes if Name
+// is empty.
 const ShortOfDescriptors List[Named, Shortage] = "short_of_descriptors"
 
 // Shortage names a node that is short of file descriptors, or one that was asked and did not answer.
@@ -88,7 +89,7 @@ type Shortage struct {
 // Refusal is one reason for which a node turns clients away.
 type Refusal struct {
 	Kind string `msgpack:"kind"`
-	// Text is a clause about the node, "it". It names nothing that needs a login.
+	// Text is a clause that refers to the node as "it". It reveals nothing that only a logged-in user may see.
 	Text string `msgpack:"text"`
 	// VHost is set if only the clients of that virtual host are turned away.
 	VHost string `msgpack:"vhost,omitempty"`
@@ -106,15 +107,16 @@ const (
 	RefusalMemory      = "memory"
 	RefusalChannels    = "channels"
 	RefusalCertificate = "certificate"
-	RefusalDisk        = "disk" // it takes clients, but stores nothing that they send
+	RefusalDisk        = "disk" // the node accepts clients, but stores nothing that they send
 	RefusalAdoption    = "adoption"
 	RefusalPortFull    = "port_full" // a protocol's own limit of connections
 	RefusalDefault     = "default"   // a protocol's default virtual host or exchange does not exist
-	// RefusalLoginService: each entry of auth_backends needs a service that is down.
+	// RefusalLoginService means that each entry of auth_backends needs a service that is down.
 	RefusalLoginService = "login_service"
 )
 
-// Trouble says whether the node is meant to serve the clients that it turns away. It goes on serving those that it has.
+// Trouble reports whether the refusal is a fault: the node is meant to serve the new clients that it turns away. It keeps serving those
+// that it has.
 func (r Refusal) Trouble() bool {
 	switch r.Kind {
 	case RefusalState, RefusalSealed, RefusalNoListener, RefusalClosed:

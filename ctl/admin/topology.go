@@ -12,8 +12,8 @@ const (
 	ListVHosts List[None, info.VHost] = "list_vhosts"
 	// PutVHost creates a virtual host. It changes nothing if there is one of that name. Error: CodeRefused for an unknown queue type.
 	PutVHost Action[info.VHost] = "put_vhost"
-	// Protect keeps a queue, or a virtual host, from being deleted, or no longer. Errors: CodeNoSuchVHost, CodeNotFound, CodeRefused for a
-	// queue that deletes itself.
+	// Protect switches the protection of a queue or a virtual host against deletion on or off. Errors: CodeNoSuchVHost, CodeNotFound,
+	// CodeRefused for a queue that deletes itself.
 	Protect Action[Protection] = "protect_from_deletion"
 	// PauseQueue stops a queue's deliveries until ResumeQueue. Errors: CodeNoSuchVHost, CodeNotFound, CodeRefused.
 	PauseQueue  Action[Named] = "pause_queue"
@@ -37,7 +37,7 @@ const (
 	// ListPolicies lists the policies of a virtual host by ascending priority, then by name. Error: CodeNoSuchVHost.
 	ListPolicies List[Named, info.Policy] = "list_policies"
 
-	// The same for operator policies.
+	// These three are SetPolicy, ClearPolicy and ListPolicies for operator policies.
 	SetOperatorPolicy    Action[info.Policy]      = "set_operator_policy"
 	ClearOperatorPolicy  Action[Named]            = "clear_operator_policy"
 	ListOperatorPolicies List[Named, info.Policy] = "list_operator_policies"

@@ -21,13 +21,13 @@ const Version = 1
 const (
 	MaxRequest = 16 << 20  // bytes of a request
 	MaxAnswer  = 16 << 20  // bytes of one frame of an answer (one row)
-	MaxTimeout = time.Hour // of one request; more is cut down to it
+	MaxTimeout = time.Hour // of one request; a longer timeout is reduced to this
 
 	// idleTimeout is how long a connection may be open between two requests, frameTimeout how long the peer may take to
 	// accept one frame or to finish one that it began.
 	idleTimeout  = 2 * time.Minute
 	frameTimeout = 30 * time.Second
-	flushAfter   = 50 * time.Millisecond // rows wait for company no longer than this
+	flushAfter   = 50 * time.Millisecond // the longest that a row is buffered
 )
 
 // request is what a client sends.

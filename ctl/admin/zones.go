@@ -1,16 +1,17 @@
 package admin
 
-// TryZone says what the cluster would decide if all nodes of a zone, which Name names, failed now. It changes nothing. Error: CodeNotFound.
+// TryZone predicts what the cluster would decide if all nodes of the zone in Name failed now. It changes nothing. Error: CodeNotFound.
 const TryZone Query[Named, ZoneOutcome] = "try_zone"
 
-// ZoneOutcome is a StopOutcome for the nodes of a zone that are up. Its queues move as if the majority held, whatever NoMajority says.
+// ZoneOutcome is the StopOutcome for the failure of a zone's running Nodes. It shows the queues moving as if the cluster kept its majority,
+// even if NoMajority is set.
 type ZoneOutcome struct {
 	StopOutcome `msgpack:",inline"`
 	Nodes       []string `msgpack:"nodes" json:"nodes"`
 }
 
-// ZoneFate is what would become of one queue if a zone failed. Master is empty if the queue would be down or Deleted. The other fields are as in
-// Successor.
+// ZoneFate predicts the state of one queue if a zone failed. Master is the node that would have its master, and is empty if the queue would
+// be down or Deleted. Loss means that an unsynchronised copy would be promoted; the other fields are as in Successor.
 type ZoneFate struct {
 	Zone       string `msgpack:"zone" json:"zone"`
 	Master     string `msgpack:"master" json:"master"`

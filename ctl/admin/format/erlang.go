@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The form called erlang: terms as Erlang's ~p writes them, broken at 80 columns.
+// erlangWidth is the column at which lines are broken in the output format "erlang", which writes terms as Erlang's ~p does.
 
 const erlangWidth = 80
 
@@ -26,7 +26,7 @@ func atomTerm(name string) term {
 	return term{leaf: name}
 }
 
-// binaryTerm is a string: as bytes if it has characters that Erlang would not print.
+// binaryTerm writes a string as an Erlang binary, and as a list of bytes if it has characters that Erlang would not print.
 func binaryTerm(s string) term {
 	if s == "" {
 		return term{leaf: "<<>>"}
@@ -118,7 +118,7 @@ func (t term) flat() string {
 	return t.open + strings.Join(parts, ",") + t.close
 }
 
-// layout writes t from column on; after is how many characters follow it on its last line.
+// layout formats t, starting at column. after is how many characters follow it on its last line.
 func (t term) layout(column, after int) string {
 	flat := t.flat()
 	if t.open == "" || column+len(flat)+after <= erlangWidth {

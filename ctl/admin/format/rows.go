@@ -30,10 +30,10 @@ func Lookup(name string) (Format, bool) {
 	return "", false
 }
 
-// Machine says whether the form is for programs: then no banner comes before it.
+// Machine reports whether the format is meant for programs, so that no banner is printed before it.
 func (f Format) Machine() bool { return f == FormatJSON || f == FormatCSV }
 
-// Bold is a title on a terminal.
+// Bold wraps a text in the terminal's codes for bold type.
 func Bold(s string) string { return "\x1b[1m" + s + "\x1b[0m" }
 
 // Rows writes a list of rows. It is used by one goroutine, and ended by Close.
@@ -44,12 +44,12 @@ type Rows struct {
 	headers bool
 	whole   bool
 	rows    int
-	kept    [][]string // pretty_table: widths are known at the end
-	terms   []term     // erlang: one term for all
+	kept    [][]string // for pretty_table, whose widths are known only at the end
+	terms   []term     // for erlang, which writes all rows as one term
 }
 
-// NewRows begins a list; headers: a table has a row of column names (csv always has one). whole: the command knows all rows
-// before it writes the first, which RabbitMQ's tools let show when there are none.
+// NewRows begins a list. With headers, a table gets a row of column names; csv always has one. whole says that the command knows all rows
+// before it writes the first. RabbitMQ's tools print an empty list differently in that case, and so does Rows.
 func NewRows(w io.Writer, f Format, columns []string, headers, whole bool) *Rows {
 	return &Rows{w: w, format: f, columns: columns, headers: headers, whole: whole}
 }
@@ -79,7 +79,7 @@ func (r *Rows) Row(values []any) error {
 		}
 		text += csvLine(texts(values, Text))
 	case FormatPretty:
-		r.kept = append(r.kept, harmless(texts(values, prettyText)))
+		r.kept = append(r.kept, escapeAll(texts(values, prettyText)))
 		return nil
 	case FormatErlang:
 		row := make(Map, len(r.columns))
@@ -92,7 +92,7 @@ func (r *Rows) Row(values []any) error {
 		if first && r.headers {
 			text = strings.Join(r.columns, "\t") + "\n"
 		}
-		text += strings.Join(harmless(texts(values, Text)), "\t") + "\n"
+		text += strings.Join(escapeAll(texts(values, Text)), "\t") + "\n"
 	}
 	return write(r.w, text)
 }
@@ -161,7 +161,8 @@ func texts(values []any, text func(any) string) []string {
 	return cells
 }
 
-func harmless(cells []string) []string {
+// escapeAll escapes the control characters in the cells, in place.
+func escapeAll(cells []string) []string {
 	for i, cell := range cells {
 		cells[i] = Escape(cell)
 	}

@@ -54,8 +54,8 @@ type Argument struct {
 	Value any
 }
 
-// PID is the name of a process: <node.creation.id.serial>. In json and pretty_table RabbitMQ puts a number in the node's
-// place; ours is the creation.
+// PID is the name of a process: <node.creation.id.serial>. In json and pretty_table, RabbitMQ puts a number in the node's place; Warren
+// uses Creation for that number.
 type PID struct {
 	Node                 string
 	Creation, ID, Serial uint64
@@ -123,7 +123,7 @@ func joined(values []any, separator string) string {
 	return strings.Join(parts, separator)
 }
 
-// floatText always shows a point, as Erlang does.
+// floatText formats a float so that a whole number has a decimal point too, as Erlang does.
 func floatText(f float64) string {
 	s := strconv.FormatFloat(f, 'g', -1, 64)
 	if !strings.ContainsAny(s, ".eN") {
@@ -204,7 +204,7 @@ func plain(v any) any {
 		return orderedObject(v)
 	case Definition:
 		if len(v) == 0 {
-			return []any{} // Erlang cannot tell an empty list of pairs from another
+			return []any{} // in Erlang, an empty list of pairs is just an empty list
 		}
 		return orderedObject(v)
 	case Table:

@@ -9,10 +9,10 @@ import (
 	"warren/metadata/state"
 )
 
-// single is how many events of a kind one command may have of its own; more are summed up.
-const single = 20
+// maxSingleEvents is how many events of one kind a command may cause before they are replaced by summaries.
+const maxSingleEvents = 20
 
-// Of returns what the changes of one command mean to operators. It is the same on every node.
+// Of turns the changes that one command has made to the metadata into events for operators. The result is the same on every node.
 func Of(index uint64, at int64, changes []state.Change) []Event {
 	w := writer{index: index, at: at}
 	for _, c := range changes {
@@ -39,6 +39,7 @@ func Of(index uint64, at int64, changes []state.Change) []Event {
 	return w.summed()
 }
 
+// writer collects the events of one command, which has the Raft index index and the time at.
 type writer struct {
 	index  uint64
 	at     int64
@@ -85,7 +86,8 @@ func (w *writer) policies(vhost string, changes []state.Change) {
 	w.add(PolicyChange, vhost, "", "", "the policies of virtual host '%s' changed; %s", vhost, count(concerned, "queue is", "queues are")+" concerned")
 }
 
-// concernsQueuesOf says whether a change of policies has reached a queue. Events of all versions have that in their text.
+// concernsQueuesOf reports whether a PolicyChange event has affected a queue of the virtual host. It reads the text, because that is the
+// only field in which events of all versions say so.
 func (e Event) concernsQueuesOf(vhost string) bool {
 	return e.VHost == vhost && !strings.HasSuffix(e.Text, "; 0 queues are concerned")
 }
@@ -143,7 +145,7 @@ func (w *writer) queue(old, now *state.Queue) {
 	}
 }
 
-// summed replaces events of a kind that are many by one for each virtual host and node.
+// summed returns the events. If there are more than single of one kind, it replaces them by one summary for each virtual host and node.
 func (w *writer) summed() []Event {
 	number := map[Kind]int{}
 	for _, e := range w.events {
@@ -156,7 +158,7 @@ func (w *writer) summed() []Event {
 	sums, last := map[group]int{}, map[group]Event{}
 	kept := w.events[:0]
 	for _, e := range w.events {
-		if e.Queue == "" || number[e.Kind] <= single {
+		if e.Queue == "" || number[e.Kind] <= maxSingleEvents {
 			kept = append(kept, e)
 			continue
 		}
@@ -183,7 +185,7 @@ func (w *writer) summed() []Event {
 	return append(kept, many...)
 }
 
-// excludesMaster says whether a queue's policy names nodes, and not that of its master. No other policy moves a master.
+// excludesMaster reports whether a queue's policy names nodes, and the master's node is not among them. No other policy moves a master.
 func excludesMaster(q *state.Queue) bool {
 	mode, _, nodes := q.Effective.Placement()
 	return mode == "nodes" && !slices.Contains(nodes, q.Master)

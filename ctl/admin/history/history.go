@@ -1,8 +1,8 @@
 // Package history keeps the log of what has happened to nodes, queues and policies, so that an operator can look it up later.
 //
-// Most of it follows from the metadata's changes (Of), so that every node has the same events, and a node that restarts finds those again
-// that are in its Raft log. What only one node knows, such as its alarms, is added by it (Log.Add) and copied by the others (Log.News).
-// Incidents puts together the events that have one cause.
+// Most events are derived from the changes of the metadata (Of), so every node has the same ones, and a restarted node derives those in its
+// Raft log again. Events that only one node knows, such as its alarms, are added by that node (Log.Add) and copied by the others
+// (Log.News). Incidents groups the events that have one cause.
 package history
 
 import (
@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Event is one thing that happened. Index is that of the metadata's command that it follows from; 0: of none.
+// Event is one thing that happened. Index is the Raft index of the command that caused it, or 0 if it does not come from the metadata.
 type Event struct {
 	Index uint64 `msgpack:"index"`
 	Time  int64  `msgpack:"time"` // Unix milliseconds
@@ -21,11 +21,11 @@ type Event struct {
 	Node  string `msgpack:"node"`
 	Text  string `msgpack:"text"`
 
-	// The events that the first releases have stored lack these.
+	// Events stored by the first releases lack the following fields.
 	Reason  Reason `msgpack:"reason,omitempty"`
 	From    string `msgpack:"from,omitempty"`    // the node that had the queue's master before
 	Subject string `msgpack:"subject,omitempty"` // tells conditions of one kind apart, such as the resource of an alarm
-	Queues  int    `msgpack:"queues,omitempty"`  // how many the event stands for, if it names none
+	Queues  int    `msgpack:"queues,omitempty"`  // how many queues a summary stands for; Queue is then empty
 }
 
 // Reason tells events of one kind apart.
@@ -38,15 +38,15 @@ const (
 	Stopped   Reason = "stopped"
 	Removed   Reason = "removed"
 	Joined    Reason = "joined"
-	Restarted Reason = "restarted" // the cluster had not recorded its end
-	// ByPolicy: a master has moved because its policy names other nodes.
+	Restarted Reason = "restarted" // the node came back before the cluster had recorded it as down
+	// ByPolicy means that a master has moved because its policy names other nodes.
 	ByPolicy Reason = "policy"
-	// Begins and Ends are of a condition: maintenance, an alarm, a pause, a failing shovel or link.
+	// Begins and Ends mark the start and the end of a condition: maintenance, an alarm, a pause, a failing shovel or link.
 	Begins Reason = "begins"
 	Ends   Reason = "ends"
 )
 
-// identity is the same for one event, whichever node of whichever version tells it.
+// identity returns the fields that are equal in all reports of one event, from any node and any version.
 func (e Event) identity() Event {
 	if e.Index > 0 {
 		e.Time = 0
@@ -64,7 +64,7 @@ type Kind string
 const (
 	NodeUp             Kind = "node_up"
 	NodeDown           Kind = "node_down"
-	Maintenance        Kind = "maintenance" // a node was put into it, or taken out of it
+	Maintenance        Kind = "maintenance" // a node entered or left maintenance
 	Promotion          Kind = "promotion"
 	Loss               Kind = "loss"
 	Doubt              Kind = "doubt" // a copy has brought back messages that were possibly confirmed
@@ -75,14 +75,14 @@ const (
 	MirrorDropped      Kind = "mirror_dropped"
 	PolicyChange       Kind = "policy"
 	Alarm              Kind = "alarm"
-	QueueDeleted       Kind = "queue_deleted" // with its node
+	QueueDeleted       Kind = "queue_deleted" // a queue was deleted with its node
 	Pause              Kind = "pause"         // a node has lost its majority, or has one again
 	Bridge             Kind = "bridge"        // a shovel or a federation link fails, or runs again
 	VHostDeleted       Kind = "vhost_deleted"
-	Certificate        Kind = "certificate" // one has expired, or was replaced then
-	Detour             Kind = "detour"      // a link between two nodes takes one, or is direct again
-	Messages           Kind = "messages"    // an operator has moved or deleted some
-	Heartbeats         Kind = "heartbeats"  // a client has missed them, and was closed
+	Certificate        Kind = "certificate" // a certificate has expired, or an expired one was replaced
+	Detour             Kind = "detour"      // a link between two nodes goes through a third, or is direct again
+	Messages           Kind = "messages"    // an operator has moved or deleted messages
+	Heartbeats         Kind = "heartbeats"  // a client has missed heartbeats, and was closed
 )
 
 // Kinds are all kinds.
@@ -93,16 +93,16 @@ func Kinds() []Kind {
 	}
 }
 
-// Query selects events: from Since until before Until, in Unix milliseconds (0: without end), of Kinds or of all, in VHosts or in none, the
-// newest Limit.
+// Query selects the newest Limit events from Since until before Until, in Unix milliseconds; an Until of 0 means no end. Kinds, if not
+// empty, restricts their kinds. An event about a virtual host is selected only if that is in VHosts.
 type Query struct {
 	Since  int64    `msgpack:"since"`
 	Until  int64    `msgpack:"until"`
 	Kinds  []Kind   `msgpack:"kinds"`
 	VHosts []string `msgpack:"vhosts"`
-	Queue  string   `msgpack:"queue"` // "": of all, and of none
+	Queue  string   `msgpack:"queue"` // if not empty, only this queue's events
 	Limit  int      `msgpack:"limit"`
-	// Everywhere adds the virtual hosts that were deleted.
+	// Everywhere selects the events of all virtual hosts, including deleted ones.
 	Everywhere bool `msgpack:"everywhere,omitempty"`
 }
 
@@ -111,7 +111,7 @@ func (q Query) selects(e Event) bool {
 		(e.VHost == "" || q.Everywhere || slices.Contains(q.VHosts, e.VHost)) && (q.Queue == "" || q.Queue == e.Queue)
 }
 
-// Merge puts together what several nodes have read: each event once, newest first, limit at most.
+// Merge combines the events that several nodes have read, without duplicates, newest first, and at most limit.
 func Merge(limit int, all ...[]Event) []Event {
 	seen := map[Event]int{}
 	var out []Event
@@ -120,7 +120,7 @@ func Merge(limit int, all ...[]Event) []Event {
 			if i, known := seen[e.identity()]; !known {
 				seen[e.identity()] = len(out)
 				out = append(out, e)
-			} else if e.Reason != "" || e.From != "" || e.Queues > 0 { // another node's copy may lack these
+			} else if e.Reason != "" || e.From != "" || e.Queues > 0 { // prefer a copy with these fields, which another node's may lack
 				out[i] = e
 			}
 		}

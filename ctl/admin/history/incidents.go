@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// Incident is the events that have one cause, such as the death of a node with all that it did to queues.
+// Incident is a group of events with one cause, such as the death of a node and its effects on queues.
 type Incident struct {
 	Time     int64 // Unix milliseconds
 	Ended    int64 // 0: no end was recorded, or it is of a kind that has none
-	Kind     Kind  // of the event that it began with
+	Kind     Kind  // the kind of its first event
 	Node     string
 	Severity Severity
 	Text     string
@@ -49,23 +49,23 @@ const (
 )
 
 const (
-	// nearby is how far apart events may be that belong together for no other reason than their times.
+	// nearby is how far apart events may be, in milliseconds, to be grouped by their times alone.
 	nearby = int64(time.Minute / time.Millisecond)
-	// settling is for how long after its end an incident goes on: mirrors are filled, or an alarm comes back.
+	// settling is how long after its end an incident still collects events, such as mirrors being filled or an alarm returning.
 	settling = 10 * nearby
 )
 
-// draft is an incident while it is put together.
+// draft is an incident while it is being assembled. Its events are divided into causes, and their effects on queues in Events.
 type draft struct {
 	Incident
-	causes []Event // of nodes, conditions or policies; none if only queues have events
-	// late: the node's end could be recorded only when a majority was back, so its time is not known.
+	causes []Event // events of nodes, conditions or policies; none if only queues have events
+	// late means that the node's failure could be recorded only when a majority was back, so its real time is unknown.
 	late bool
-	// scope qualifies what is said about losses.
+	// scope is appended to statements that nothing was lost, if only some virtual hosts are shown.
 	scope string
 }
 
-// nodes are those that the incident is about; several if their ends were recorded at once.
+// nodes returns the nodes that the incident is about. There are several if one command recorded them as down.
 func (d *draft) nodes() (names []string) {
 	for _, e := range d.causes {
 		names = append(names, e.Node)
@@ -74,7 +74,7 @@ func (d *draft) nodes() (names []string) {
 	return slices.Compact(names)
 }
 
-// away are the nodes whose last event does not end the incident.
+// away returns the incident's nodes that are not back in service, according to their last events.
 func (d *draft) away() []string {
 	return slices.DeleteFunc(d.nodes(), func(name string) bool {
 		for _, e := range slices.Backward(d.causes) {
@@ -90,7 +90,8 @@ func (e Event) endsAbsence() bool { return e.Reason == Ends || e.Kind == NodeUp 
 
 func (d *draft) ofNode() bool { return d.Kind == NodeDown || d.Kind == NodeUp || d.Kind == Maintenance }
 
-// lasts says whether the incident may have caused an event, by its time. A node hands its masters over before it stops.
+// lasts reports whether an event's time lies within the incident, so that the incident may have caused it. For an orderly stop, the period
+// begins earlier, because a node hands its masters over before it stops.
 func (d *draft) lasts(e Event) bool {
 	at, begin := e.Time, d.Time
 	if len(d.causes) > 0 && d.causes[0].Reason == Stopped && (e.Kind == Promotion || e.Kind == Loss && e.Index > 0) {
@@ -115,7 +116,7 @@ func incidents(events []Event, scope string) []Incident {
 	g.explained = map[Event]bool{}
 	var effects []Event
 	for _, e := range events {
-		// What operators do with messages is no incident, and neither is the end of a single client.
+		// An operator's work on messages is no incident, and neither is the closing of a single client.
 		if e.Kind != Messages && e.Kind != Heartbeats && !g.addCause(e) {
 			effects = append(effects, e)
 		}
@@ -139,22 +140,23 @@ func incidents(events []Event, scope string) []Incident {
 	return all
 }
 
-// cause is what the events of one incident agree in.
+// cause is the key that the causing events of one incident share.
 type cause struct {
 	kind                 Kind
 	node, vhost, subject string
 }
 
+// grouping is the state of sorting events into incidents: first the causes, and then their effects.
 type grouping struct {
 	drafts  []*draft
-	caused  []*draft // those of nodes and policies, oldest first
+	caused  []*draft // the drafts caused by nodes and policies, oldest first
 	newest  map[cause]*draft
 	byIndex map[uint64]*draft
-	loose   *draft // the newest one without a cause
+	loose   *draft // the newest draft without a cause
 	pauses  []*draft
 	// explained are the losses that belong to the incident of a node, and so cast no doubt on earlier ones.
 	explained map[Event]bool
-	byQueue   map[[2]string]queueEvent // the last one of each queue that was no routine
+	byQueue   map[[2]string]queueEvent // each queue's last event that was not routine
 }
 
 type queueEvent struct {
@@ -162,10 +164,10 @@ type queueEvent struct {
 	in   *draft
 }
 
-// recordLag is how long after a majority's return the ends of nodes are recorded, at most.
+// recordLag is the longest time from a majority's return until failed nodes are recorded as down.
 const recordLag = int64(5 * time.Second / time.Millisecond)
 
-// waitedForMajority says whether the end of a node was recorded as a pause ended, or when the whole cluster came back.
+// waitedForMajority reports whether a node was recorded as down only when a pause ended, or when the whole cluster came back.
 func (g *grouping) waitedForMajority(d *draft) bool {
 	alone := !slices.ContainsFunc(g.caused, func(other *draft) bool { return other.ofNode() && other.Node != d.Node })
 	if (len(d.nodes()) > 1 || alone) && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Kind == NodeUp && e.Time-d.Time < recordLag }) {
@@ -182,7 +184,7 @@ func (g *grouping) begin(e Event) *draft {
 	return d
 }
 
-// addCause takes an event that is not about queues.
+// addCause adds an event to an incident as a cause, and reports false for an event that is an effect on queues.
 func (g *grouping) addCause(e Event) (taken bool) {
 	key, ends, gap := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settling
 	switch e.Kind {
@@ -191,7 +193,7 @@ func (g *grouping) addCause(e Event) (taken bool) {
 		ends = e.endsAbsence()
 		g.endConditions(e)
 	case Bridge:
-		key.node = "" // it may run again on another node
+		key.node = "" // a shovel or link may run again on another node
 	case PolicyChange, VHostDeleted:
 		ends, gap = true, nearby
 	case Pause:
@@ -215,7 +217,7 @@ func (g *grouping) addCause(e Event) (taken bool) {
 	return true
 }
 
-// draftFor begins an incident, unless the event is one more end of a node that one command has recorded.
+// draftFor begins an incident for an event. If one command has recorded several nodes as down, they share an incident.
 func (g *grouping) draftFor(e Event) *draft {
 	if d := g.byIndex[e.Index]; d != nil && e.Kind == NodeDown && d.Kind == NodeDown && d.causes[0].Index == e.Index {
 		return d
@@ -230,7 +232,7 @@ func (g *grouping) draftFor(e Event) *draft {
 	return d
 }
 
-// endConditions ends the alarms and the pause of a node that is up anew: it could not record their ends itself.
+// endConditions ends the alarms and the pause of a node that has come up again, because the node could not record their ends itself.
 func (g *grouping) endConditions(e Event) {
 	if e.Kind != NodeUp {
 		return
@@ -242,6 +244,7 @@ func (g *grouping) endConditions(e Event) {
 	}
 }
 
+// addEffect adds an event about queues to the incident that caused it, or else to one without a cause.
 func (g *grouping) addEffect(e Event) {
 	queue := [2]string{e.VHost, e.Queue}
 	d := cmp.Or(g.byIndex[e.Index], g.causeOf(e))
@@ -267,18 +270,19 @@ func (g *grouping) addEffect(e Event) {
 	}
 }
 
-// counted says whether the event is a loss that a queue's master has counted. Its node is then not its cause, unless
-// that has just started and read its disk.
+// counted reports whether the event is a loss that a queue's master has counted itself. The master's node is then not the cause, unless it
+// has just started and read its disk.
 func (e Event) counted() bool { return e.missesMessages() && e.Index == 0 }
 
 // mostConsidered is how many of the incidents before an event may be its cause.
 const mostConsidered = 100
 
-// causeOf finds the incident of the node that an event is about, or else one that has just made mirrors come or go.
+// causeOf returns the incident of the node that an event is about, or else a recent incident that explains mirrors joining or leaving. It
+// returns nil if there is none.
 func (g *grouping) causeOf(e Event) (found *draft) {
 	end, _ := slices.BinarySearchFunc(g.caused, e.Time+nearby+1, func(d *draft, at int64) int { return cmp.Compare(d.Time, at) })
 	for _, d := range slices.Backward(g.caused[max(0, end-mostConsidered):end]) {
-		back := d.Ended != 0 && e.Time > d.Ended // a master that leaves the node then does so for another reason
+		back := d.Ended != 0 && e.Time > d.Ended // once the node is back, a master that leaves it does so for another reason
 		unrelated := back && (e.Kind == Promotion || e.Kind == QueueDown || e.counted() && e.Time > d.Ended+nearby)
 		if d.ofNode() && !unrelated && d.lasts(e) && slices.ContainsFunc(d.causes, func(c Event) bool { return c.Node == cmp.Or(e.From, e.Node) }) {
 			return d

@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// Log keeps the newest events, a limited number. Its methods may be called from any goroutine.
+// Log keeps a limited number of the newest events. Its methods may be called from any goroutine.
 type Log struct {
 	limit int
 	began int64
 	loss  chan struct{}
 
 	mu      sync.Mutex
-	entries []entry // as they came
+	entries []entry // in the order of their arrival
 	known   map[Event]bool
 	added   uint64
 }
@@ -23,7 +23,7 @@ type entry struct {
 	number uint64
 }
 
-// New makes a Log for limit events. began tells it from the node's earlier logs.
+// New makes a Log for limit events. began distinguishes it from the node's earlier logs.
 func New(limit int, began int64) *Log {
 	return &Log{limit: limit, began: began, loss: make(chan struct{}, 1), known: map[Event]bool{}}
 }
@@ -40,7 +40,7 @@ func (l *Log) Add(events ...Event) {
 			l.announce(e)
 		}
 	}
-	if len(l.entries) > l.limit+l.limit/4 { // not each time
+	if len(l.entries) > l.limit+l.limit/4 { // trim in batches, not at every call
 		l.trim()
 	}
 }
@@ -54,7 +54,7 @@ func (l *Log) announce(e Event) {
 	}
 }
 
-// LossAdded has a value whenever losses were added since the last one was taken.
+// LossAdded returns a channel that has a value if a Loss event was added since the last value was received.
 func (l *Log) LossAdded() <-chan struct{} { return l.loss }
 
 // LastLoss is when a node last lost messages or may have, in Unix milliseconds; 0: the log has no such event.
@@ -69,12 +69,12 @@ func (l *Log) LastLoss(node string) (at int64) {
 	return at
 }
 
-// routine events come by the thousand, and no incident is told by them.
+// routine reports whether an event is of a kind that occurs by the thousand, and does not characterise an incident.
 func (e Event) routine() bool {
 	return e.Kind == MirrorJoined || e.Kind == MirrorSynchronised || e.Kind == MirrorDropped || e.Kind == Messages || e.Kind == Heartbeats
 }
 
-// trim keeps the newest events. Routine ones get half of the room, or what the others leave.
+// trim reduces the log to its limit, keeping the newest events. Routine events get half of the room, or more if the others leave it.
 func (l *Log) trim() {
 	slices.SortStableFunc(l.entries, func(a, b entry) int { return newerFirst(a.Event, b.Event) })
 	routine := 0
@@ -123,7 +123,7 @@ func (l *Log) Lasts(about Event) bool {
 	return last.Reason == Begins
 }
 
-// Cursor says how much of a log a reader has. The zero value has nothing.
+// Cursor is a reader's position in a log. The zero value is the beginning.
 type Cursor struct {
 	Began  int64  `msgpack:"began"`
 	Number uint64 `msgpack:"number"`

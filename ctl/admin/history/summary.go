@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// describe writes what an incident was, in a few sentences. lossNearby says that messages were lost while it lasted,
-// whatever the cause.
+// describe sets the incident's Severity, and its Text to a summary of a few sentences. lossNearby says that messages were lost while the
+// incident lasted, whatever the cause.
 func (d *draft) describe(lossNearby bool) {
 	d.Severity = Note
 	var sentences []string
@@ -46,11 +46,12 @@ func (d *draft) raise(to Severity) {
 	}
 }
 
+// storyOfNode returns the sentences for an incident about nodes: what happened to them, the effects on queues, and how long they were away.
 func (d *draft) storyOfNode(lossNearby bool) []string {
-	var deeds []string
+	var happenings []string
 	several := len(d.nodes()) > 1
 	for i, e := range d.causes {
-		deed := map[Reason]string{Died: "died", Silent: "stopped answering", Restarted: "restarted", Joined: "joined the cluster"}[e.Reason]
+		happening := map[Reason]string{Died: "died", Silent: "stopped answering", Restarted: "restarted", Joined: "joined the cluster"}[e.Reason]
 		switch {
 		case e.Reason == Died, e.Reason == Silent:
 			d.raise(Critical)
@@ -58,29 +59,29 @@ func (d *draft) storyOfNode(lossNearby bool) []string {
 			d.raise(Warning)
 		case i > 0 && (e.Kind == NodeUp || e.Reason == Ends):
 			continue
-		case deed == "" && e.Kind == NodeUp:
-			deed = "started"
-		case deed == "":
-			deed = strings.TrimPrefix(e.Text, e.Node+" ")
+		case happening == "" && e.Kind == NodeUp:
+			happening = "started"
+		case happening == "":
+			happening = strings.TrimPrefix(e.Text, e.Node+" ")
 		}
-		if several && e.Index != d.causes[0].Index { // it is not about all of them
-			deed = e.Node + " " + deed
+		if several && e.Index != d.causes[0].Index { // this event concerns only one of the nodes, so name it
+			happening = e.Node + " " + happening
 		} else if several && i > 0 {
 			continue
 		}
-		deeds = append(deeds, deed)
+		happenings = append(happenings, happening)
 	}
 	effects := d.effects()
 	switch {
 	case lossNearby, d.queues(Loss) > 0, d.queues(Doubt) > 0, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
 	case d.queues(QueueDown) > 0 && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Reason == Removed }):
 		effects = append(effects, "what only the removed nodes had is lost")
-	case d.queues(QueueDown) > 0, d.queues(QueueUp) > 0: // the node's disk and its transient messages decide that
+	case d.queues(QueueDown) > 0, d.queues(QueueUp) > 0: // whether anything was lost depends on the node's disk and its transient messages
 		effects = append(effects, "no loss is known"+d.scope)
 	default:
 		effects = append(effects, "nothing was lost"+d.scope)
 	}
-	return []string{listed(d.nodes()) + " " + strings.Join(slices.Compact(deeds), ", then "), strings.Join(effects, ", "), d.absence()}
+	return []string{listed(d.nodes()) + " " + strings.Join(slices.Compact(happenings), ", then "), strings.Join(effects, ", "), d.absence()}
 }
 
 // absence says how long the nodes were away, where that is known.
@@ -110,6 +111,7 @@ func listed(names []string) string {
 	return strings.Join(names, "")
 }
 
+// storyOfCondition returns the sentences for a condition that begins and ends, such as an alarm.
 func (d *draft) storyOfCondition() []string {
 	first := d.causes[0]
 	if first.Reason != Ends {
@@ -146,7 +148,7 @@ func (d *draft) length() string {
 	}
 }
 
-// effects says what became of queues, and raises the severity by it.
+// effects returns clauses that count the affected queues, and raises the severity accordingly.
 func (d *draft) effects() (clauses []string) {
 	for _, effect := range []struct {
 		kind      Kind
@@ -174,7 +176,7 @@ func (d *draft) effects() (clauses []string) {
 	return clauses
 }
 
-// queues counts those that have an event of a kind.
+// queues counts the incident's queues that have an event of a kind.
 func (d *draft) queues(kind Kind) (n int) {
 	named := map[[2]string]bool{}
 	for _, e := range d.Events {

@@ -16,8 +16,8 @@ type Counter struct {
 // Counters of what happens to the queues whose masters are on a node.
 var (
 	promotedFailure    = Counter{"promotions", "failure"}  // the last master's node failed
-	promotedShutdown   = Counter{"promotions", "shutdown"} // it was stopped
-	promotedRequest    = Counter{"promotions", "request"}  // moved, recovered or promoted while nodes stayed as they were
+	promotedShutdown   = Counter{"promotions", "shutdown"} // the last master's node was stopped
+	promotedRequest    = Counter{"promotions", "request"}  // moved, recovered or promoted although no node went down
 	lossyPromotion     = Counter{"lossy_promotions", ""}
 	droppedSlow        = Counter{"mirrors_dropped", "slow"}
 	droppedNodeDown    = Counter{"mirrors_dropped", "node_down"}
@@ -27,7 +27,7 @@ var (
 	MessagesLost = Counter{"messages_lost", ""}
 )
 
-// Tally counts. Its methods may be called from any goroutine.
+// Tally holds a node's counters of promotions, dropped mirrors and losses, for monitoring. Its methods may be called from any goroutine.
 type Tally struct {
 	mu     sync.Mutex
 	counts map[Counter]uint64
@@ -58,7 +58,7 @@ func (t *Tally) Read() map[Counter]uint64 {
 	return maps.Clone(t.counts)
 }
 
-// Apply counts what the changes of one command mean for the queues whose masters are on a node then.
+// Apply counts the events in the changes of one command, for the queues whose masters are on node afterwards.
 func (t *Tally) Apply(node string, changes []state.Change) {
 	down := map[string]state.NodeStatus{}
 	for _, c := range changes {

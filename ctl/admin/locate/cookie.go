@@ -66,15 +66,15 @@ func ReadCookie(file string) ([]byte, error) {
 	return cookie, nil
 }
 
-// sharedWithVolume recognises what the fsGroup of a Kubernetes pod makes of a node's own cookie at every mount. The
-// group may then write the whole data directory, so it could replace the cookie whatever its mode.
+// sharedWithVolume recognises the mode that the fsGroup of a Kubernetes pod gives a node's own cookie at every mount. That mode is
+// tolerated: the group may write the whole data directory, so it could replace the cookie anyway.
 func sharedWithVolume(file string, perm os.FileMode) bool {
 	dir, err := os.Stat(filepath.Dir(file))
 	return err == nil && filepath.Base(file) == CookieName && perm == 0o660 && dir.Mode().Perm()&0o070 == 0o070
 }
 
-// SetCookie makes secret the cookie in file (mode 0400, its directory 0700), and returns it without white space around it. The file is
-// replaced at once, or left alone if it has that cookie already. Error: *CookieError.
+// SetCookie stores secret as the cookie in file (mode 0400, its directory 0700), and returns it without surrounding white space. The file
+// is replaced atomically, or left alone if it has that cookie already. Error: *CookieError.
 func SetCookie(file string, secret []byte) ([]byte, error) {
 	secret = bytes.TrimSpace(secret)
 	if now, err := ReadCookie(file); err == nil && bytes.Equal(now, secret) {
@@ -97,7 +97,7 @@ func CheckCookie(file string, secret []byte) error {
 	return nil
 }
 
-// withNewCookie writes secret to a new file beside file, and has place put it there.
+// withNewCookie writes secret to a temporary file beside file, and calls place to put that in place.
 func withNewCookie(file string, secret []byte, place func(*renameio.PendingFile) error) error {
 	dir := filepath.Dir(file)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -126,7 +126,7 @@ func EnsureCookie(file string) ([]byte, error) {
 		return nil, &CookieError{file, fmt.Errorf("generate random bytes: %w", err)}
 	}
 	secret := []byte(hex.EncodeToString(random))
-	// A link fails if somebody was faster, and never shows half a file.
+	// A hard link fails if another process was faster, and never exposes a half-written file.
 	err = withNewCookie(file, secret, func(temp *renameio.PendingFile) error {
 		if err := temp.Sync(); err != nil {
 			return err

@@ -9,10 +9,12 @@ import (
 	"sync"
 )
 
-// NextSuffix makes the name of the file with the next cookie, which a node accepts beside its cookie while that is being replaced.
+// NextSuffix, appended to the name of the cookie's file, names the file with the next cookie. A node accepts both cookies, so that they can
+// be rotated.
 const NextSuffix = ".next"
 
-// Cookies are the secrets that a running node accepts. They follow the cookie's file and the file with the next cookie.
+// Cookies are the shared secrets with which other nodes and tools authenticate to a running node. They are read again from the cookie's
+// file and the next cookie's file at each use.
 type Cookies struct {
 	file string
 	log  *slog.Logger
@@ -21,7 +23,7 @@ type Cookies struct {
 	cookie  []byte
 	next    []byte // from the file; nil: none
 	given   []byte // accepted whatever the files say; nil: none
-	problem string // that was logged last
+	problem string // the problem that was logged last
 }
 
 // FollowCookies begins with the cookie that a node has read from file. next, if not empty, is accepted too as long as the node runs.
@@ -32,7 +34,7 @@ func FollowCookies(file string, cookie, next []byte, log *slog.Logger) *Cookies 
 // Current reads the files and returns the accepted secrets, the cookie first. A file that cannot be used keeps its last good secret, so
 // that a mistake or a half-written file cuts no node off.
 func (c *Cookies) Current() [][]byte {
-	// The next cookie is read first: it is moved over the cookie, so in this order one of the two reads finds it.
+	// Read the next cookie first. A rotation renames it over the cookie, so in this order one of the two reads finds it.
 	next, nextErr := ReadCookie(c.file + NextSuffix)
 	cookie, err := ReadCookie(c.file)
 	if errors.Is(nextErr, os.ErrNotExist) {

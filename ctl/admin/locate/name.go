@@ -11,7 +11,7 @@ import (
 // InternodePort is where a node listens for nodes and tools if nothing else is said.
 const InternodePort = 25672
 
-// DefaultName is the part before the @ of a node that was given no name.
+// DefaultName is the part of a node's name before the @, if none is given.
 const DefaultName = "rabbit"
 
 // NodeNameError is a name that no node can have.
@@ -32,8 +32,8 @@ func ShortHostname() (string, error) {
 	return short, nil
 }
 
-// NodeName completes what the user typed: "x" and "x@" are nodes on host, "x@y" is taken as it is. host is asked for only when
-// it is needed. Error: *NodeNameError, or host's.
+// NodeName completes a node name that the user typed: "x" and "x@" are nodes on this machine, and "x@y" is taken as it is. host returns the
+// machine's name, and is called only if needed. Errors: *NodeNameError, or that of host.
 func NodeName(typed string, host func() (string, error)) (string, error) {
 	name, at, _ := strings.Cut(typed, "@")
 	if !validName(name) {

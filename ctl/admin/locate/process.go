@@ -9,21 +9,21 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// Process names one process: numbers are used again, the pair with the start time is not. Start is in clock ticks since the
-// machine's boot, 0 where the system does not tell it; then only the number counts.
+// Process identifies a process by its PID and its start time, because PIDs are reused. Start is in clock ticks since the machine's boot. It
+// is 0 if the system does not report it, and then only the PID counts.
 type Process struct {
 	PID   int    `json:"pid"`
 	Start uint64 `json:"start,omitempty"`
 }
 
-// Self is the process that asks.
+// Self returns the calling process.
 func Self() Process {
 	pid := os.Getpid()
 	start, _, _ := stat(pid)
 	return Process{PID: pid, Start: start}
 }
 
-// ProcessOf names the process that has the number now. Error: there is none.
+// ProcessOf returns the process that has the PID now. It fails with os.ErrProcessDone if there is none.
 func ProcessOf(pid int) (Process, error) {
 	start, _, err := stat(pid)
 	if err != nil && !exists(pid) {
@@ -32,13 +32,13 @@ func ProcessOf(pid int) (Process, error) {
 	return Process{PID: pid, Start: start}, nil
 }
 
-// Alive says whether the process runs (stopped counts as running; one that ended and is not yet waited for does not).
+// Alive reports whether the process runs. A stopped process counts as running, and a zombie does not.
 func (p Process) Alive() bool {
 	if p.PID <= 0 || !exists(p.PID) {
 		return false
 	}
 	start, ended, err := stat(p.PID)
-	if err != nil { // no /proc: the number is all there is
+	if err != nil { // without /proc, the PID alone must do
 		return !errors.Is(err, os.ErrNotExist) || !hasProc()
 	}
 	return !ended && (p.Start == 0 || p.Start == start)
@@ -68,8 +68,8 @@ func hasProc() bool {
 	return err == nil
 }
 
-// stat reads a process's start time, and whether it has ended (proc(5)). While a killed process still has other threads than its first,
-// which is a zombie by then, its files are open and its ports taken.
+// stat reads a process's start time, and whether it has ended (proc(5)). A killed process whose first thread is a zombie has not ended
+// while it has other threads, because its files and ports are still open.
 func stat(pid int) (start uint64, ended bool, err error) {
 	process, err := procfs.NewProc(pid)
 	if err != nil {

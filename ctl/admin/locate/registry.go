@@ -15,7 +15,7 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// TakenError: a node of that name runs already on this machine, for this user.
+// TakenError means that this user already runs a node of that name on this machine.
 type TakenError struct{ Running Entry }
 
 // Error implements error.
@@ -26,10 +26,10 @@ func (e *TakenError) Error() string {
 // maxEntry is the largest registry file that is read, in bytes.
 const maxEntry = 64 << 10
 
-// ErrNotRegistered: no running node of that name has left a file. The caller falls back to DefaultAddress.
+// ErrNotRegistered means that no running node of that name has an entry. The caller falls back to DefaultAddress.
 var ErrNotRegistered = errors.New("no running node of that name is registered on this machine")
 
-// Entry is what a running node says of itself to the tools of the same user on the same machine.
+// Entry is the file by which a running node tells the tools of the same user on the same machine how to reach it.
 type Entry struct {
 	Node       string  `json:"node"`
 	Address    string  `json:"address"` // inter-node, host:port, where a tool on this machine can dial it
@@ -60,9 +60,9 @@ type Registry struct {
 	service string // the packaged service's directory, which root reads too; "" for other users
 }
 
-// UserRegistry is the registry of the calling user: $XDG_RUNTIME_DIR/warren; for the packaged service's user the service's;
-// /run/user/UID/warren or, if none of the parents exists, warren-UID in the directory for temporary files. getenv is os.Getenv, or
-// a test's.
+// UserRegistry returns the registry of the calling user. Its directory is the first that applies of: $XDG_RUNTIME_DIR/warren; the packaged
+// service's directory, for the service's user; /run/user/UID/warren; and warren-UID in the directory for temporary files. getenv is
+// os.Getenv, or a test's.
 func UserRegistry(getenv func(string) string) Registry {
 	r := NewRegistry("")
 	if r.uid == 0 {
@@ -103,8 +103,9 @@ func (r Registry) file(node string) string { return fileIn(r.dir, node) }
 
 func fileIn(dir, node string) string { return filepath.Join(dir, url.PathEscape(node)+".json") }
 
-// Register writes e, replacing an entry of the same node whose process is gone; the function returned removes it again,
-// unless another process has replaced it meanwhile. Errors: *TakenError; the directory is not this user's alone.
+// Register writes e, and replaces an entry of the same node whose process is gone. unregister removes the entry again, unless another
+// process has replaced it meanwhile. Register fails with a *TakenError if the node is running, and also if other users have access to the
+// directory.
 func (r Registry) Register(e Entry) (unregister func() error, err error) {
 	if err := r.prepare(); err != nil {
 		return nil, err
@@ -202,7 +203,7 @@ func readEntry(file string) (Entry, error) {
 func (r Registry) Find(node string) (Entry, error) {
 	e, err := r.Last(node)
 	if err == nil && !e.Process.Alive() {
-		// The entry stays: a node that starts right now may be replacing it.
+		// Do not remove the stale entry, because a starting node may be replacing it right now.
 		return Entry{}, ErrNotRegistered
 	}
 	return e, err
@@ -247,7 +248,8 @@ func (r Registry) checkCookie(e Entry, author int) error {
 	return nil
 }
 
-// List returns the entries of all running nodes, by name. It is for messages; what cannot be read is left out.
+// List returns the entries of all running nodes, sorted by name. It is meant for messages to the user, and leaves out entries that cannot
+// be read.
 func (r Registry) List() []Entry {
 	all := r.list(r.dir)
 	if r.service != "" && r.service != r.dir {

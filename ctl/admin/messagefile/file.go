@@ -45,7 +45,7 @@ func appendBytes(b []byte, kind string, value []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(append(b, `{"`+kind+`":"`...), value), `"}`...)
 }
 
-// appendText writes a string, or {"base64":…} for what is no text.
+// appendText writes a JSON string, or {"base64":…} if the text is not valid UTF-8.
 func appendText(b []byte, text string) []byte {
 	if utf8.ValidString(text) {
 		return appendString(b, text)
@@ -53,7 +53,7 @@ func appendText(b []byte, text string) []byte {
 	return appendBytes(b, "base64", []byte(text))
 }
 
-// text reads what appendText has written.
+// text is a string that is read from either form that appendText writes.
 type text string
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -69,7 +69,7 @@ func (t *text) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Append adds the line of a message.
+// Append appends a message to b as one line of an export.
 func Append(b []byte, id selection.ID, c *selection.Content) []byte {
 	b = fmt.Appendf(b, `{"id":"%s","arrived":"%s","exchange":`, id, timeText(c.Arrived))
 	b = appendText(append(appendText(b, c.Exchange), `,"routing_key":`...), c.RoutingKey)
@@ -84,14 +84,14 @@ func Append(b []byte, id selection.ID, c *selection.Content) []byte {
 	return append(appendText(append(b, `,"body":`...), string(c.Body)), "}\n"...)
 }
 
-// appendProperties falls back to the bytes as they are where JSON has no form for a header.
+// appendProperties writes a message's properties as a JSON object. If JSON cannot represent them, it writes their encoded bytes in base64.
 func appendProperties(before, encoded []byte) []byte {
 	if len(encoded) == 0 {
 		return append(before, "{}"...)
 	}
 	p, err := property.Decode(encoded)
-	scanned, _ := property.Scan(encoded) // it fails with Decode
-	w, named := writer{out: append(before, '{'), odd: err != nil}, p.Named()
+	scanned, _ := property.Scan(encoded) // Scan fails only if Decode does
+	w, named := writer{out: append(before, '{'), unrepresentable: err != nil}, p.Named()
 	for i, name := range slices.Sorted(maps.Keys(named)) {
 		if i > 0 {
 			w.out = append(w.out, ',')
@@ -106,7 +106,7 @@ func appendProperties(before, encoded []byte) []byte {
 			w.number(v)
 		}
 	}
-	if w.odd {
+	if w.unrepresentable {
 		return appendBytes(before, "base64", encoded)
 	}
 	return append(w.out, '}')
@@ -115,7 +115,7 @@ func appendProperties(before, encoded []byte) []byte {
 // byteOrderMark is what some editors put at the beginning of a file.
 const byteOrderMark = "\uFEFF"
 
-// Parse reads a line. Only its body is required.
+// Parse reads a message from one line of an export. Only the body is required.
 func Parse(line []byte) (c selection.Content, err error) {
 	var l struct {
 		ID, Arrived string
@@ -150,8 +150,8 @@ func Parse(line []byte) (c selection.Content, err error) {
 	return c, err
 }
 
-// unedited returns the differences between a message's two forms that it had when it was exported. A file that a release before 0.6
-// has exported does not name them.
+// unedited names the differences between a message's AMQP 0-9-1 and AMQP 1.0 forms that existed already when it was exported, and so are
+// not the user's edits. A file exported by a release before 0.6 does not list them.
 func unedited(id string, named []text, properties []byte) (names []string) {
 	if headerless := convert.Headerless(properties); len(headerless) > 0 {
 		if parsed, err := selection.ParseID(id); err == nil && !parsed.Marked() {
@@ -164,7 +164,7 @@ func unedited(id string, named []text, properties []byte) (names []string) {
 	return names
 }
 
-// blankProperties have a value of each property's type.
+// blankProperties maps each property's name to a value of its type.
 var blankProperties = property.List{Present: math.MaxUint16}.Named()
 
 func parseProperties(given map[string]json.RawMessage) (encoded []byte, err error) {

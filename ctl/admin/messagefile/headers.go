@@ -14,11 +14,11 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// Headers are translated from and to their encoding, so that they keep their order and their exact types.
+// This file translates a message's headers directly between AMQP's encoding and JSON, so that they keep their order and their exact types.
 
 const (
-	deepest = 64
-	// exactDigits is how long a whole number may be for tools such as jq, which would round it. A longer one is quoted.
+	maxDepth = 64
+	// exactDigits is the most digits of a number that tools such as jq do not round. A longer number is written as a string.
 	exactDigits = 15
 )
 
@@ -35,14 +35,15 @@ var numerics = map[byte]numeric{
 	'T': {"timestamp", 64, false}, 'f': {"float", 32, true}, 'd': {"double", 64, true},
 }
 
+// writer turns encoded headers into JSON.
 type writer struct {
-	out []byte
-	odd bool // something has no form in JSON
+	out             []byte
+	unrepresentable bool // a value was found that JSON cannot represent
 }
 
 func (w *writer) number(v any) {
 	digits := fmt.Sprint(v)
-	w.odd = w.odd || strings.ContainsAny(digits, "NI") // NaN, Inf
+	w.unrepresentable = w.unrepresentable || strings.ContainsAny(digits, "NI") // NaN, Inf
 	if len(digits) > exactDigits {
 		digits = `"` + digits + `"`
 	}
@@ -55,14 +56,14 @@ func (w *writer) nested(outer *field.Decoder, named bool, depth int) {
 	if named {
 		brackets = "{}"
 	}
-	w.out, w.odd = append(w.out, brackets[0]), w.odd || depth > deepest
-	for first := true; len(d.Rest) > 0 && !w.odd; first = false {
+	w.out, w.unrepresentable = append(w.out, brackets[0]), w.unrepresentable || depth > maxDepth
+	for first := true; len(d.Rest) > 0 && !w.unrepresentable; first = false {
 		if !first {
 			w.out = append(w.out, ',')
 		}
 		if named {
 			name := string(d.Take(uint64(d.Octet())))
-			w.out, w.odd = append(appendString(w.out, name), ':'), !utf8.ValidString(name)
+			w.out, w.unrepresentable = append(appendString(w.out, name), ':'), !utf8.ValidString(name)
 		}
 		w.value(&d, depth)
 	}
@@ -105,7 +106,7 @@ func (w *writer) value(d *field.Decoder, depth int) {
 	}
 }
 
-// parser encodes what it reads. Its input is valid JSON.
+// parser turns headers in JSON into AMQP's encoding. Its input must be valid JSON.
 type parser struct {
 	*json.Decoder
 	out []byte
@@ -119,7 +120,7 @@ func parseTable(raw []byte) ([]byte, error) {
 }
 
 func (p *parser) token() json.Token {
-	t, _ := p.Token() // the line was decoded before
+	t, _ := p.Token() // cannot fail, because the line was decoded before
 	return t
 }
 
@@ -132,8 +133,8 @@ func (p *parser) table(depth int) error {
 
 // nested reads a table or an array after its opening bracket.
 func (p *parser) nested(named bool, depth int) error {
-	if depth > deepest {
-		return fmt.Errorf("it is nested more than %d times", deepest)
+	if depth > maxDepth {
+		return fmt.Errorf("it is nested more than %d times", maxDepth)
 	}
 	start := len(p.out)
 	for p.out = field.AppendLong(p.out, 0); p.More(); {

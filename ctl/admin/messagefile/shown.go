@@ -34,14 +34,15 @@ type Shown struct {
 	PayloadBytes int64     `json:"payload_bytes"`
 	Payload      string    `json:"payload"`
 	Encoding     string    `json:"payload_encoding"` // string or base64
-	// Value is the payload as text, if that is an encoded value of AMQP 1.0. AMQP10 is what else only its receivers see.
+	// Value is the payload as text, if the payload is an encoded value of AMQP 1.0. AMQP10 holds the properties that only receivers of AMQP
+	// 1.0 see.
 	Value  *string           `json:"amqp10_value,omitempty"`
 	AMQP10 map[string]string `json:"amqp10_properties,omitempty"`
-	// Cut: the payload is only the body's beginning.
+	// Cut is true if Payload is only the beginning of the body.
 	Cut bool `json:"-"`
 }
 
-// Show describes a hit that has its content.
+// Show describes a message that a search has found. hit.Content must be set.
 func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
 	c := hit.Content
 	s = Shown{
@@ -65,7 +66,7 @@ func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
 
 func timeText(at clock.Real) string { return at.Time().UTC().Format(time.RFC3339) }
 
-// Size is about how many bytes it has beside its payload.
+// Size estimates the bytes of the message without its payload.
 func (s *Shown) Size() int {
 	size := len(s.Properties)
 	if s.Value != nil {
@@ -77,7 +78,7 @@ func (s *Shown) Size() int {
 	return size
 }
 
-// WholeCharacters drops the last bytes of a body's beginning if that is text and was cut within a character.
+// WholeCharacters trims a partial UTF-8 character from the end of a truncated text body. size is the length of the whole body.
 func WholeCharacters(body []byte, size int64) []byte {
 	for n := len(body); int64(len(body)) < size && n > 0 && n > len(body)-utf8.UTFMax; n-- {
 		if utf8.Valid(body[:n]) {
@@ -104,7 +105,7 @@ func VisibleProperties(encoded []byte) (info.JSON, error) {
 	return info.JSON(text), err
 }
 
-// Groups describes a tally. Each group has its facets, messages, bytes and oldest_age.
+// Groups turns a count of messages by facets into rows. Each row has the group's facet values, messages, bytes and oldest_age.
 func Groups(t *selection.Tally, by []selection.Facet) []map[string]any {
 	t.Sort()
 	all := []map[string]any{}

@@ -10,7 +10,7 @@ import (
 // Tier says how far apart samples are and for how long they are kept.
 type Tier struct{ Step, Keep time.Duration }
 
-// Tiers returns those of every Store, the finest first.
+// Tiers returns the tiers that every Store uses, the finest first.
 func Tiers() []Tier {
 	return []Tier{{roundTime, 10 * time.Minute}, {time.Minute, time.Hour}, {5 * time.Minute, keepFor}}
 }
@@ -26,24 +26,25 @@ type round = int64
 func roundAt(millis int64) round     { return millis / roundTime.Milliseconds() }
 func roundsIn(d time.Duration) round { return int64(d / roundTime) }
 
-// course is the figures of one object in one part. Its log has an entry for each round in which they changed: the rounds
-// since the entry before, a bit for each figure that changed, and by how much; all are varints. The first figure is 1
-// while the part's node measures the object.
-type course struct {
+// timeline is the history of one object's figures, as one run of one node has measured them. Its log has an entry for each round in which
+// they changed. An entry consists of varints: the rounds since the previous entry, a bit mask of the figures that changed, and the
+// difference of each. The first figure is 1 while the node measures the object.
+type timeline struct {
 	log      []byte
 	last     []int64 // the figures of the newest entry
-	latest   round   // of the newest entry
-	previous round   // of the entry before it; 0: there is none
+	latest   round   // the round of the newest entry
+	previous round   // the round of the entry before it; 0 if there is none
 	thinned  round
 
-	// Only in the store's own part:
+	// added and offsets are used only in the store's own part. added is the last round in which the object was measured.
 	added   round
-	offsets []int64 // what counters had reached before they began anew
+	offsets []int64 // the values that the counters had reached before they restarted from zero
 }
 
-// mostFigures is how many bits an entry has for figures.
+// mostFigures is the most figures of an object: the width of an entry's bit mask.
 const mostFigures = 64
 
+// at returns the i-th figure, or 0 if there are fewer.
 func at(figures []int64, i int) int64 {
 	if i < len(figures) {
 		return figures[i]
@@ -51,8 +52,8 @@ func at(figures []int64, i int) int64 {
 	return 0
 }
 
-// note appends an entry, unless it is old or says nothing new.
-func (c *course) note(when round, figures []int64) {
+// note appends an entry, unless its round is not after the newest entry's or no figure has changed.
+func (c *timeline) note(when round, figures []int64) {
 	var changed uint64
 	length := min(max(len(c.last), len(figures)), mostFigures)
 	for i := range length {
@@ -130,7 +131,7 @@ func (r *reader) fail() bool {
 	return false
 }
 
-// advance reads up to the entry that holds in a round, and reports whether there is one.
+// advance reads up to the last entry at or before a round, and reports whether there is one.
 func (r *reader) advance(to round) bool {
 	for when, ok := r.peek(); ok && when <= to; when, ok = r.peek() {
 		r.next()
@@ -138,9 +139,9 @@ func (r *reader) advance(to round) bool {
 	return r.when != 0
 }
 
-// since is a log of the entries after a round.
-func (c *course) since(known round) []byte {
-	var news course
+// since returns a log with the entries after the round known.
+func (c *timeline) since(known round) []byte {
+	var news timeline
 	if c.previous <= known {
 		news.note(c.latest, c.last)
 		return news.log
@@ -153,10 +154,10 @@ func (c *course) since(known round) []byte {
 	return news.log
 }
 
-// thin keeps the last entry of each step of the tier that an entry's age puts it in. The figures at the multiples of
-// that step stay what they were.
-func (c *course) thin(now round) {
-	var kept course
+// thin reduces the resolution of older entries: it keeps only the last entry in each step of the tier that their age puts them in. The
+// figures at the multiples of that step do not change.
+func (c *timeline) thin(now round) {
+	var kept timeline
 	for r := (reader{log: c.log}); r.next(); {
 		if next, more := r.peek(); !more || next > endOfStep(r.when, now) {
 			kept.note(r.when, r.figures)
@@ -165,7 +166,7 @@ func (c *course) thin(now round) {
 	c.log, c.latest, c.previous, c.thinned = slices.Clone(kept.log), kept.latest, kept.previous, now
 }
 
-// endOfStep is the first round from when on that is read exactly.
+// endOfStep rounds when up to the step of the tier that its age puts it in. That is the next round whose figures thin preserves.
 func endOfStep(when, now round) round {
 	for _, t := range Tiers() {
 		if step := roundsIn(t.Step); now-when <= roundsIn(t.Keep)+step {
@@ -175,9 +176,9 @@ func endOfStep(when, now round) round {
 	return now - roundsIn(keepFor+Tiers()[len(Tiers())-1].Step)
 }
 
-// entryBytes is what a course takes beside its log, its figures and its name.
+// entryBytes is the memory that an object's timeline takes in addition to its log, its figures and its name.
 const entryBytes = 200
 
-func (c *course) size(k Key) int {
+func (c *timeline) size(k Key) int {
 	return entryBytes + len(k.VHost) + len(k.Name) + cap(c.log) + 8*(cap(c.last)+cap(c.offsets))
 }

@@ -16,23 +16,25 @@ type PartID struct {
 type Span struct {
 	From int64 `msgpack:"from"`
 	To   int64 `msgpack:"to"`
-	// Serving are the nodes that had queues and clients as far as this one knew, sorted. It is empty if this one had none.
+	// Serving lists the nodes that had queues and clients as far as this node knew, sorted. It is empty if this node was not serving.
 	Serving []string `msgpack:"serving"`
 }
 
 const (
-	// longestRound is how long a node may take for a round. After a longer silence its last figures do not count.
+	// longestRound is how long a node may take for a round of measurements. After a longer gap, a new Span begins, so the last figures do
+	// not count for the gap.
 	longestRound = 30 * time.Second
 	mostSpans    = 1000
 )
 
+// part holds the measurements of one run of one node: the figures of each object, and the spans in which the node measured.
 type part struct {
-	id      PartID
-	spans   []Span // ascending
-	courses map[Key]*course
-	lacking []string // the kinds of which objects were dropped for want of room
-	bytes   int
-	waited  int // sweeps in which it had pages, but no span yet
+	id        PartID
+	spans     []Span // ascending
+	timelines map[Key]*timeline
+	lacking   []string // the kinds of objects of which some were dropped for lack of room
+	bytes     int
+	waited    int // how many sweeps have found it with copied figures, but no span yet
 }
 
 // end is the last round that is complete.
@@ -43,7 +45,7 @@ func (p *part) end() round {
 	return p.spans[len(p.spans)-1].To
 }
 
-// spanAt is nil if the node did not measure then.
+// spanAt returns the span that contains a round, or nil if the node did not measure then.
 func (p *part) spanAt(when round) *Span {
 	i, _ := slices.BinarySearchFunc(p.spans, when, func(s Span, when round) int { return cmp.Compare(s.To, when) })
 	if i == len(p.spans) || p.spans[i].From > when {
@@ -52,7 +54,7 @@ func (p *part) spanAt(when round) *Span {
 	return &p.spans[i]
 }
 
-// extend adds a span, or what it has beyond the part's end.
+// extend appends the portion of a span that lies beyond the part's end.
 func (p *part) extend(s Span) {
 	if s.To <= p.end() || s.From > s.To {
 		return
@@ -68,12 +70,12 @@ func (p *part) extend(s Span) {
 	}
 }
 
-// change runs f on an object's course, which it makes if there is none.
-func (p *part) change(k Key, f func(*course)) {
-	c := p.courses[k]
+// change calls f with an object's timeline, which it creates if necessary, and updates the part's size.
+func (p *part) change(k Key, f func(*timeline)) {
+	c := p.timelines[k]
 	if c == nil {
-		c = &course{}
-		p.courses[k] = c
+		c = &timeline{}
+		p.timelines[k] = c
 	} else {
 		p.bytes -= c.size(k)
 	}
@@ -82,10 +84,11 @@ func (p *part) change(k Key, f func(*course)) {
 }
 
 func (p *part) drop(k Key) {
-	p.bytes -= p.courses[k].size(k)
-	delete(p.courses, k)
+	p.bytes -= p.timelines[k].size(k)
+	delete(p.timelines, k)
 }
 
+// lack records that objects of a kind were dropped for lack of room.
 func (p *part) lack(kind string) {
 	if !slices.Contains(p.lacking, kind) {
 		p.lacking = append(p.lacking, kind)

@@ -17,7 +17,8 @@ type Sample struct {
 type Range struct {
 	Now       int64
 	Age, Step time.Duration
-	// Calendar translates the even times that the Store was told. Now and the times of the samples are real.
+	// Calendar converts between real time, which Now and the returned samples use, and even time, the cluster's steady clock in which the
+	// Store was fed.
 	Calendar clock.Calendar
 	// Began is when the node's run began, for ReadOwn.
 	Began int64
@@ -26,16 +27,16 @@ type Range struct {
 // Newest is the time of the newest sample.
 func (r Range) Newest() int64 { return r.Now - r.Now%r.Step.Milliseconds() }
 
-// moment is a sample while it is added up.
+// moment is a sample while it is summed over the parts, each of which holds the measurements of one run of a node.
 type moment struct {
 	Sample
 	round    round
-	seen     bool // a part has had one of the objects by then
-	measured int  // by how many parts
+	seen     bool // a part has an entry for one of the objects by this time
+	measured int  // how many parts measured an object at this time
 	lacking  bool // a part may have dropped one of the objects
 }
 
-// moments are oldest first. Those that the clocks have stepped over are left out.
+// moments returns the range's empty samples, oldest first. It leaves out the real times that a step of the clocks has skipped.
 func (r Range) moments() []moment {
 	all := make([]moment, 0, r.Age/r.Step+1)
 	for back := int64(r.Age / r.Step); back >= 0; back-- {
@@ -73,7 +74,8 @@ func (s *Store) Read(r Range, kind string, keys []Key) []Sample {
 	})
 }
 
-// ReadOwn is Read for this node's share, which is zero where it has measured nothing. It begins with the node's run.
+// ReadOwn is like Read, but returns only this node's share, which is zero where it has measured nothing. The samples begin with the node's
+// present run.
 func (s *Store) ReadOwn(r Range, kind string, keys []Key) []Sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,12 +96,12 @@ func newestFirst(all []moment, known func(*moment) bool) []Sample {
 	return samples
 }
 
-// addTo adds an object's figures to each moment. Its levels are added only where the part counts, and what it has
-// counted stays for ever: sums of counters do not fall when a node dies.
+// addTo adds an object's figures to each moment. Gauges are added only in the rounds for which counts is true. Counters are always added,
+// so that their sums do not fall when a node dies.
 func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 	var r reader
 	lacks := slices.Contains(p.lacking, k.Kind)
-	if c := p.courses[k]; c != nil {
+	if c := p.timelines[k]; c != nil {
 		r.log = c.log
 	} else if !lacks {
 		return
@@ -124,7 +126,8 @@ func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 	}
 }
 
-// whole reports whether the nodes that served in a round agree on who did, and the Store has the figures of them all.
+// whole reports whether the sums of a round are complete: the nodes that served then agree on which nodes served, and the Store has the
+// figures of them all.
 func (s *Store) whole(when round) bool {
 	var serving, present []string
 	for _, p := range s.parts {

@@ -6,13 +6,17 @@ import (
 	"time"
 )
 
-// Holding says up to which round a Store has a part.
+// Holding says up to which round a Store has a part, which is the measurements of one run of a node.
+//
+// Nodes copy the parts from each other: a node sends its Holdings, gets Offers for what it lacks, fetches their pages, and finally takes
+// each Offer.
 type Holding struct {
 	Part PartID `msgpack:"part"`
 	End  int64  `msgpack:"end"`
 }
 
-// Offer is what a Store has of a part beyond another Store's Holding. The other one takes each page, and then the offer.
+// Offer describes the data that a Store has of a part beyond another Store's Holding. The other Store calls TakePage for each page, and
+// then Take.
 type Offer struct {
 	Holding `msgpack:"after"`
 	Pages   int      `msgpack:"pages"`
@@ -27,7 +31,7 @@ type PageQuery struct {
 	Pages   int `msgpack:"pages"`
 }
 
-// News is what has changed in the figures of one object.
+// News holds the new entries in the log of one object's figures.
 type News struct {
 	Key Key    `msgpack:"k"`
 	Log []byte `msgpack:"l"`
@@ -35,12 +39,13 @@ type News struct {
 
 const (
 	pageBytes = 1 << 20
-	// recent is how far a Store may be behind for the news of an object to be small: then a page has pageObjects.
+	// recent is how far a Store may be behind for each object's News to count as small. A page then holds pageObjects objects, and
+	// otherwise about pageBytes.
 	recent      = time.Minute
 	pageObjects = 5000
 )
 
-// Holdings says what the Store has.
+// Holdings returns how far the Store has each part.
 func (s *Store) Holdings() (all []Holding) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,7 +55,7 @@ func (s *Store) Holdings() (all []Holding) {
 	return all
 }
 
-// Offers says what the Store has beyond some holdings.
+// Offers returns an Offer for each part that the Store has beyond the given holdings.
 func (s *Store) Offers(beyond []Holding) (all []Offer) {
 	ends := map[PartID]round{}
 	for _, h := range beyond {
@@ -73,7 +78,7 @@ func (s *Store) Offers(beyond []Holding) (all []Offer) {
 }
 
 func (p *part) changedAfter(when round) (objects int) {
-	for _, c := range p.courses {
+	for _, c := range p.timelines {
 		if c.latest > when {
 			objects++
 		}
@@ -89,7 +94,7 @@ func (s *Store) Page(q PageQuery) (news []News, ok bool) {
 	if p == nil || q.Pages < 1 {
 		return nil, false
 	}
-	for k, c := range p.courses {
+	for k, c := range p.timelines {
 		if c.latest > q.End && (q.Pages == 1 || int(crc32.ChecksumIEEE([]byte(k.Name))>>1)%q.Pages == q.Page) {
 			news = append(news, News{k, c.since(q.End)})
 		}
@@ -107,7 +112,7 @@ func (s *Store) TakePage(id PartID, page []News) error {
 	defer s.shrink()
 	for _, news := range page {
 		r := reader{log: news.Log}
-		s.part(id).change(news.Key, func(c *course) {
+		s.part(id).change(news.Key, func(c *timeline) {
 			for r.next() {
 				c.note(r.when, r.figures)
 			}
@@ -119,7 +124,7 @@ func (s *Store) TakePage(id PartID, page []News) error {
 	return nil
 }
 
-// Take ends an Offer whose pages were taken: from now on its times have figures.
+// Take completes an Offer whose pages have been taken. From then on, the figures count for the offer's spans.
 func (s *Store) Take(o Offer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

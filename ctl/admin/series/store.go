@@ -18,31 +18,33 @@ type Key struct {
 // Home says which nodes measure an object.
 type Home int
 
-// All homes.
+// The values of Home.
 const (
-	// Everywhere: each node measures a share, such as what its clients publish.
+	// Everywhere means that each node measures a share, such as what its clients publish.
 	Everywhere Home = iota
-	// Moving: one node at a time measures it, as with a queue.
+	// Moving means that one node at a time measures the object, as with a queue.
 	Moving
-	// Fixed: one node measures it, also while it serves no clients.
+	// Fixed means that the same node always measures the object, even while it serves no clients.
 	Fixed
 )
 
 // Kind describes the objects of one kind.
 type Kind struct {
 	Home Home
-	// Levels is how many of the figures rise and fall, such as lengths. They come first, and the others count up.
+	// Levels is how many of the figures are gauges, such as lengths. They come first, and the others are counters.
 	Levels int
-	// LateLevel, if not 0, is the index from which on there are more levels. They follow the counters, whose places stored samples rely on.
+	// LateLevel, if not 0, is the index at which further gauges begin. They come after the counters, because stored samples rely on the
+	// counters' positions.
 	LateLevel int
 	// Vital objects are the last to be dropped for want of room.
 	Vital bool
 }
 
-// counts reports whether the i-th figure of a course counts up.
+// counts reports whether the i-th figure of an object's timeline is a counter.
 func (k Kind) counts(i int) bool { return i > k.Levels && (k.LateLevel == 0 || i <= k.LateLevel) }
 
-// Store keeps the figures of objects. Its methods may be called from any goroutine.
+// Store keeps the time series of objects' figures, in one part for each run of each node. A round is one measurement of all objects. Its
+// methods may be called from any goroutine.
 type Store struct {
 	kinds map[string]Kind
 	limit int // bytes, approximately
@@ -52,7 +54,7 @@ type Store struct {
 	parts map[PartID]*part // own is among them
 }
 
-// New makes a Store for a run of a node, which uses limit bytes or so.
+// New makes a Store for one run of a node. It uses about limit bytes at most.
 func New(self PartID, kinds map[string]Kind, limit int) *Store {
 	s := &Store{kinds: kinds, limit: limit, parts: map[PartID]*part{}}
 	s.own = s.part(self)
@@ -61,7 +63,7 @@ func New(self PartID, kinds map[string]Kind, limit int) *Store {
 
 func (s *Store) part(id PartID) *part {
 	if s.parts[id] == nil {
-		s.parts[id] = &part{id: id, courses: map[Key]*course{}}
+		s.parts[id] = &part{id: id, timelines: map[Key]*timeline{}}
 	}
 	return s.parts[id]
 }
@@ -73,32 +75,32 @@ func (s *Store) Add(now int64, k Key, figures []int64) {
 	if !slices.ContainsFunc(figures, func(n int64) bool { return n != 0 }) && !s.knows(k) {
 		return // most of a hundred thousand queues have never had a message
 	}
-	s.own.change(k, func(c *course) {
+	s.own.change(k, func(c *timeline) {
 		c.added = roundAt(now)
 		c.note(c.added, c.continued(append([]int64{1}, figures...), s.kinds[k.Kind]))
 	})
 }
 
-// Miss notes that an object exists and that nobody can measure it, so that it is not taken for one that is empty.
+// Miss records that an object exists but cannot be measured, so that it is not mistaken for an empty one.
 func (s *Store) Miss(now int64, k Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.own.courses[k] == nil {
-		s.own.change(k, func(c *course) { c.note(roundAt(now), nil) })
+	if s.own.timelines[k] == nil {
+		s.own.change(k, func(c *timeline) { c.note(roundAt(now), nil) })
 	}
 }
 
 func (s *Store) knows(k Key) bool {
 	for _, p := range s.parts {
-		if p.courses[k] != nil {
+		if p.timelines[k] != nil {
 			return true
 		}
 	}
 	return false
 }
 
-// continued keeps the counters from falling. Those of a queue begin anew when its master comes back.
-func (c *course) continued(figures []int64, kind Kind) []int64 {
+// continued adds offsets to the counters so that they never fall. A queue's counters restart from zero when its master comes back.
+func (c *timeline) continued(figures []int64, kind Kind) []int64 {
 	figures = append(figures, make([]int64, max(0, len(c.last)-len(figures)))...)
 	for i := range figures {
 		if kind.counts(i) && figures[i]+at(c.offsets, i) < at(c.last, i) {
@@ -114,14 +116,14 @@ func (c *course) continued(figures []int64, kind Kind) []int64 {
 	return figures
 }
 
-// EndRound is called after the objects of a round were added. serving is that of Span. If all is set, no object was
-// left out, so those that were not added are not measured here any more.
+// EndRound is called after the objects of a round were added. serving becomes Span.Serving. all says that the round left no object out, so
+// those that were not added are no longer measured on this node.
 func (s *Store) EndRound(now int64, serving []string, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	when, p := roundAt(now), s.own
 	if all {
-		for k, c := range p.courses {
+		for k, c := range p.timelines {
 			if c.added < when && at(c.last, 0) != 0 {
 				gone := slices.Clone(c.last)
 				for i := range gone {
@@ -129,7 +131,7 @@ func (s *Store) EndRound(now int64, serving []string, all bool) {
 						gone[i] = 0
 					}
 				}
-				p.change(k, func(c *course) { c.note(when, gone) })
+				p.change(k, func(c *timeline) { c.note(when, gone) })
 			}
 		}
 	}
@@ -142,9 +144,9 @@ func (s *Store) EndRound(now int64, serving []string, all bool) {
 }
 
 const (
-	// thinEvery is how often the log of an object is written anew.
+	// thinEvery is how often the log of an object is thinned out.
 	thinEvery = 5 * time.Minute
-	// deletedFor is how long an object that does not exist is kept: this node may not have heard of it yet.
+	// deletedFor is how long the figures of an unknown object are kept, because this node may not have heard of a new object yet.
 	deletedFor = time.Minute
 	mostParts  = 200
 	mostWaited = 60
@@ -157,7 +159,7 @@ func (s *Store) Sweep(now int64, exists func(Key) bool) {
 	when := roundAt(now)
 	oldest := when - roundsIn(keepFor+thinEvery)
 	for id, p := range s.parts {
-		if p.end() == 0 && p.waited < mostWaited { // its first copy is under way
+		if p.end() == 0 && p.waited < mostWaited { // the part is still being copied for the first time
 			p.waited++
 			continue
 		}
@@ -166,20 +168,20 @@ func (s *Store) Sweep(now int64, exists func(Key) bool) {
 			continue
 		}
 		p.spans = slices.DeleteFunc(p.spans, func(span Span) bool { return span.To < oldest })
-		for k, c := range p.courses {
+		for k, c := range p.timelines {
 			measured := p == s.own && at(c.last, 0) != 0
 			switch {
 			case !measured && when-c.latest >= roundsIn(deletedFor) && !exists(k):
 				p.drop(k)
 			case c.previous != 0 && when-c.thinned >= roundsIn(thinEvery):
-				p.change(k, func(c *course) { c.thin(when) })
+				p.change(k, func(c *timeline) { c.thin(when) })
 			}
 		}
 	}
 	s.dropShortParts(when)
 }
 
-// dropShortParts keeps a node that restarts again and again from pushing out what was before.
+// dropShortParts drops the shortest ended parts beyond mostParts, so that a node that keeps restarting does not push out the older history.
 func (s *Store) dropShortParts(now round) {
 	ended := slices.DeleteFunc(slices.Collect(maps.Values(s.parts)), func(p *part) bool {
 		return p == s.own || p.end() == 0 || now-p.end() <= roundsIn(longestRound)
@@ -210,7 +212,7 @@ func (s *Store) bytes() (n int) {
 	return n
 }
 
-// shrink drops the objects that have been unchanged for longest, while all together are too large.
+// shrink drops the objects that have been unchanged for longest, if the Store exceeds its limit.
 func (s *Store) shrink() {
 	size := s.bytes()
 	if size <= s.limit {
@@ -223,8 +225,8 @@ func (s *Store) shrink() {
 	}
 	var all []candidate
 	for _, p := range s.parts {
-		for k, c := range p.courses {
-			worth := c.previous // an object that was dropped comes back with one entry, which is no change
+		for k, c := range p.timelines {
+			worth := c.previous // not latest: a dropped object comes back with one entry, which must not count as a change
 			if s.kinds[k.Kind].Vital {
 				worth += 1 << 40
 			}
@@ -236,7 +238,7 @@ func (s *Store) shrink() {
 		if size <= s.limit*9/10 {
 			return
 		}
-		size -= c.part.courses[c.key].size(c.key)
+		size -= c.part.timelines[c.key].size(c.key)
 		c.part.drop(c.key)
 		c.part.lack(c.key.Kind)
 	}

@@ -78,8 +78,8 @@ func optionsIn(b binding, qos uint32) options {
 	return options{}
 }
 
-// searches caches the results of optionsIn, so that clients do not wait for the search during a cutover.
-type searches struct {
+// optionsCache caches the results of optionsIn, so that clients do not wait for the search during a cutover.
+type optionsCache struct {
 	mu    sync.Mutex
 	found map[search]options
 }
@@ -90,7 +90,7 @@ type search struct {
 }
 
 // optionsOf is optionsIn with a cache.
-func (s *searches) optionsOf(b binding) options {
+func (s *optionsCache) optionsOf(b binding) options {
 	asked := search{key: b.Key}
 	if strings.HasSuffix(b.Destination, "qos1") {
 		asked.qos = 1
@@ -112,7 +112,7 @@ func (s *searches) optionsOf(b binding) options {
 }
 
 // translate gives RabbitMQ's subscriptions of MQTT 5 the arguments that they have in Warren.
-func (s *searches) translate(ctx context.Context, all []binding) error {
+func (s *optionsCache) translate(ctx context.Context, all []binding) error {
 	for i, b := range all {
 		if !b.subscribes() || len(b.Arguments) != 1 || b.Arguments[0].Name != bindingKey {
 			continue

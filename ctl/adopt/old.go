@@ -42,11 +42,11 @@ const (
 // old is a virtual host in the old cluster, the RabbitMQ from which Warren adopts it. It is reached by AMQP and by the management plugin's
 // HTTP API.
 type old struct {
-	vhost    string
-	record   parameter.Adoption
-	dialer   bridge.Dialer
-	last     *lastWorking
-	searches *searches
+	vhost        string
+	record       parameter.Adoption
+	dialer       bridge.Dialer
+	last         *lastWorking
+	optionsCache *optionsCache
 	// outgoing returns the kinds of Warren's own connections by their local addresses.
 	outgoing func(context.Context) map[string]string
 	// takesLinks is true if a switch to Warren is still to clear the cluster's shovels and upstreams.
@@ -266,7 +266,7 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 		if err := o.get(asking, "bindings/"+url.PathEscape(o.vhost), &t.Bindings); err != nil {
 			return err
 		}
-		return o.searches.translate(asking, t.Bindings)
+		return o.optionsCache.translate(asking, t.Bindings)
 	})
 	if err = g.Wait(); err == nil {
 		err = o.checkListingComplete(ctx, t, unready)

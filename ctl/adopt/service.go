@@ -38,8 +38,8 @@ type Service struct {
 	// Import checks definitions and, unless one is refused, applies them together with the commands in more as one change.
 	Import func(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options, more ...state.Command) (check.Result, error)
 
-	last     lastWorking
-	searches searches
+	last         lastWorking
+	optionsCache optionsCache
 }
 
 // record is one version of the runtime parameter that holds the state of a virtual host's adoption.
@@ -94,7 +94,7 @@ func (s *Service) dialer() bridge.Dialer {
 
 func (s *Service) old(r record) old {
 	return old{
-		vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, searches: &s.searches, outgoing: s.outgoing,
+		vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, optionsCache: &s.optionsCache, outgoing: s.outgoing,
 		takesLinks: !r.Here,
 	}
 }

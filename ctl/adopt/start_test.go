@@ -38,7 +38,7 @@ func listing(t *testing.T, answers map[string]string) old {
 	t.Cleanup(web.Close)
 	return old{
 		vhost: "v", record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(lastWorking),
-		takesLinks: true, searches: new(searches),
+		takesLinks: true, optionsCache: new(optionsCache),
 		outgoing: func(context.Context) map[string]string {
 			return map[string]string{"w:1": "client", "w:2": door.ViaMover}
 		},

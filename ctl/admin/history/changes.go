@@ -145,7 +145,8 @@ func (w *writer) queue(old, now *state.Queue) {
 	}
 }
 
-// summed returns the events. If there are more than single of one kind, it replaces them by one summary for each virtual host and node.
+// summed returns the events. If there are more than maxSingleEvents of one kind, it replaces them by one summary for each virtual host and
+// node.
 func (w *writer) summed() []Event {
 	number := map[Kind]int{}
 	for _, e := range w.events {

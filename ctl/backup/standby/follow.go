@@ -107,8 +107,8 @@ type follower struct {
 	failures     int // in a row
 }
 
-// turn opens the directory and makes rounds until ctx ends, which it does when a take-over needs the directory. Once a
-// take-over has begun, it calls attend instead.
+// turn opens the directory and makes rounds until ctx ends, which it does when a take-over needs the directory. Once a take-over has begun,
+// it calls superviseTakeover instead.
 func (f *follower) turn(ctx context.Context, path string) (err error) {
 	f.options = f.o.CreateOptions
 	if f.dir, err = archive.OpenForWriting(path, true); err != nil {
@@ -158,7 +158,7 @@ func (f *follower) begin(ctx context.Context) (err error) {
 		return err
 	}
 	f.o.Say(fmt.Sprintf("Following the cluster of %s into %s", f.Primary.Node, f.dir.Path()))
-	_ = f.report(ctx) // report now, because the first round may be long; a failure is repeated then
+	_ = f.report(ctx) // the first round may be long, so report now; errors are ignored, because each round reports again
 	return nil
 }
 

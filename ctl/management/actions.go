@@ -18,7 +18,7 @@ const actionWait = 2 * time.Second
 func (r *request) begin(what string, f func(context.Context) error) error {
 	failed := make(chan error, 1)
 	r.api.inBackground(func(ctx context.Context) {
-		err := f(ctx)
+		err := f(admin.WithActor(ctx, admin.Actor(r.Context())))
 		failed <- err
 		if err != nil && ctx.Err() == nil {
 			r.api.log.Warn(what+" failed", "error", err)

@@ -40,3 +40,15 @@ func TestChangesOverAChannelAreAudited(t *testing.T) {
 		}
 	}
 }
+
+func TestActionsThatOutliveTheirRequestNameTheUser(t *testing.T) {
+	actors := make(chan string, 1)
+	a := newAPI(t, nil, append(queueHandlers(named("q", 1)), admin.HandleAction(admin.SyncQueue, func(ctx context.Context, _ admin.Named) error {
+		actors <- admin.Actor(ctx)
+		return nil
+	}))...)
+	ask(a, "POST", "/api/queues/%2F/q/actions", "administrator", `{"action":"sync"}`)
+	if actor := <-actors; actor != "user administrator at 192.0.2.1" {
+		t.Errorf("the audit would name %q", actor)
+	}
+}

@@ -129,7 +129,8 @@ func plain(object any) (v any, err error) {
 	}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.UseNumber()
-	return v, dec.Decode(&v)
+	err = dec.Decode(&v)
+	return v, err
 }
 
 func classOf(column string) string {

@@ -164,6 +164,9 @@ func (t *tool) declare(words []string) (string, error) {
 			if err := json.Unmarshal(given["arguments"], &args); err != nil {
 				return "", fmt.Errorf("*** arguments must be an object: %w", err)
 			}
+			if args == nil { // arguments=null
+				args = object{}
+			}
 			args["x-queue-type"] = kind
 			given["arguments"], _ = json.Marshal(args) // it was read from JSON
 		}

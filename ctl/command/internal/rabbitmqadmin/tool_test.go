@@ -75,7 +75,8 @@ func TestFailures(t *testing.T) {
 		"": "ERROR: Action not specified", "x": "ERROR: Action x not understood", "list": "Don't know how to list None", "list x": "Don't know how to list x",
 		"declare queue": `mandatory argument "name" is required`, "declare queue a": `Argument "a" not in the name=value format`,
 		"declare queue a=b": `Argument "a" is not recognised`, "declare queue name=a arguments={": "*** Could not parse JSON:\n  {",
-		"declare queue name=a arguments=1 queue_type=classic": "arguments must be an object", "declare queue name=bad": "*** it is bad", "--colour red": "unknown flag: --colour",
+		"declare queue name=a arguments=1 queue_type=classic": "arguments must be an object", "declare queue name=bad": "*** it is bad",
+		"declare queue name=bad arguments=null queue_type=classic": "*** it is bad", "--colour red": "unknown flag: --colour",
 		"-f xml list queues": "format must be one of", "-c /none list queues": "*** Could not read /none", "-t x list queues": "invalid argument",
 		"-U http://127.0.0.1:1 list queues": "*** Could not connect", "import /none": "no such file", "export": "export needs a file",
 	} {

@@ -153,6 +153,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 		return s.deleteVhost(c)
 	case *MendSession:
 		return s.mendSession(c)
+	case *AlterQueue:
+		return s.alterQueue(index, c)
 	case *SetArguments:
 		return s.setArguments(index, c)
 	case *SetTracing:

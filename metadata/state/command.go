@@ -257,6 +257,8 @@ type DeclareQueue struct {
 	GroupSize int `msgpack:"gs,omitempty"`
 	// Sources (FeatureRelease3) are Queue.Sources of a restored queue.
 	Sources []string `msgpack:"so,omitempty"`
+	// Former (FeatureRelease8) are Queue.Former of a restored queue.
+	Former []Declaration `msgpack:"fd,omitempty"`
 
 	Match         Match  `msgpack:"m"`
 	PolicyVersion uint64 `msgpack:"pv"`

@@ -42,7 +42,7 @@ func (*EnableFeature) number() uint16 { return numEnableFeature }
 func lifecycleCommands() []Command {
 	return []Command{
 		&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{},
-		&AddStandIn{}, &ReadmitCopy{}, &NotePurge{}, &GiveBack{}, &RaiseFloor{},
+		&AddStandIn{}, &ReadmitCopy{}, &NotePurge{}, &GiveBack{}, &RaiseFloor{}, &AlterQueue{},
 	}
 }
 

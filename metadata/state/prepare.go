@@ -38,6 +38,8 @@ func Rematches(cmd Command) bool {
 func Gather(cmd Command, s *State) *Preparation {
 	var vhost string
 	switch c := cmd.(type) {
+	case *AlterQueue:
+		vhost = c.Vhost
 	case *DeclareQueue:
 		vhost = c.Vhost
 	case *DeclareExchange:
@@ -111,6 +113,10 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 		out := *c
 		out.PolicyVersion = p.vhost.PolicyVersion
 		out.Match, err = m.match(declaredType(c.Compared).PolicyKind(), c.Name)
+		return &out, err
+	case *AlterQueue:
+		out := *c
+		out.Match, err = m.match(declaredType(c.To.Compared).PolicyKind(), c.Name)
 		return &out, err
 	case *DeclareExchange:
 		out := *c

@@ -35,6 +35,7 @@ func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
 	q.setEffective(effective)
 	s.restoreGroupSize(q, c.GroupSize)
 	s.restoreSources(q, c.Sources)
+	s.restoreFormer(index, q, c.Former)
 	q.setMatch(c.Match)
 	if c.Exclusive {
 		q.Owner = c.Owner
@@ -82,9 +83,19 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 	return nil
 }
 
-// Redeclare answers the declaration of a queue that already exists. It returns success if the declaration is equivalent, and otherwise the
-// first difference. The wording and the order of the checks are RabbitMQ's: access, state, flags, arguments. It changes nothing.
+// Redeclare answers the declaration of a queue that already exists. It returns success if the declaration is equivalent to the queue's
+// present declaration or to a former one, and otherwise the first difference from the present one. It changes nothing.
 func Redeclare(q *Queue, c *DeclareQueue) Result {
+	r := redeclare(q, c)
+	if r.Err != nil && slices.ContainsFunc(q.Former, func(d Declaration) bool { return redeclare(q.As(d), c).Err == nil }) {
+		return Result{Queue: q.ID}
+	}
+	return r
+}
+
+// redeclare compares a declaration with a queue's record. The wording and the order of the checks are RabbitMQ's: access, state, flags,
+// arguments.
+func redeclare(q *Queue, c *DeclareQueue) Result {
 	otherOwner := q.Exclusive && q.Owner != c.Owner
 	if q.Exclusive != c.Exclusive || otherOwner {
 		return refused(CodeLocked, KindQueue, c.Vhost, c.Name)

@@ -12,6 +12,8 @@ func CheckSizes(cmd Command) error {
 	switch c := cmd.(type) {
 	case *DeclareQueue:
 		return checkObject(KindQueue, c.Name, bounds.Bytes("the argument table", c.Arguments, bounds.Arguments))
+	case *AlterQueue:
+		return checkObject(KindQueue, c.Name, bounds.Bytes("the argument table", c.To.Arguments, bounds.Arguments))
 	case *DeclareExchange:
 		return checkObject(KindExchange, c.Name, bounds.Bytes("the argument table", c.Arguments, bounds.Arguments))
 	case *Bind:

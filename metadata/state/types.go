@@ -278,7 +278,7 @@ type Queue struct {
 	Master string `msgpack:"m"`
 	// Epoch is the master's term: raised whenever a master is named.
 	Epoch uint64 `msgpack:"ep"`
-	// ViewVersion is the Raft index of the entry that last changed which members are up.
+	// ViewVersion is the Raft index of the entry that last changed which members are up, or that made the queue durable.
 	ViewVersion uint64 `msgpack:"vv"`
 	// Members lists first the members that are up, oldest first (by JoinIndex, then in the order of orderByZone), and then the other
 	// members by node name.
@@ -329,6 +329,10 @@ type Queue struct {
 	// Sources (FeatureRelease3) lists the exchanges to which the queue of a shovel or a federation link was once bound. Their permissions
 	// also apply to the queue, which may still hold their messages.
 	Sources []string `msgpack:"so,omitempty"`
+	// Former (FeatureRelease8) lists the declarations that the queue had before it was altered, oldest first. A client may still declare
+	// the queue in any of these ways. Altered is the Raft index of the last AlterQueue, or 0.
+	Former  []Declaration `msgpack:"fd,omitempty"`
+	Altered uint64        `msgpack:"al,omitempty"`
 
 	// Type is set only once FeatureQueueTypes is enabled; see DeclaredType. The fields below it are for quorum queues and streams, which
 	// confirm by majority.

@@ -89,6 +89,9 @@ type Queue interface {
 	CloseOrigin(ref uint64) (LSN, error)
 	// SetMeta replaces the owner's small opaque state (epoch table, floor, baseline, marks), at most 64 KiB.
 	SetMeta(meta []byte) (LSN, error)
+	// MakeDurable turns a transient queue into a durable one, as if it had been opened with Options.Durable. The messages that it holds are
+	// not written, and count as transient from then on. It must not be called for a durable queue.
+	MakeDurable() (LSN, error)
 
 	// Get reads the entry at seq; ok is false if it is not held. Get returns ErrDamaged if the disk has lost the message. The position is
 	// then no longer held but listed in Lost, and Options.OnDamage has been called. The Get of a Cursor behaves in the same way.

@@ -322,6 +322,7 @@ func (q *memQueue) flushTo(l backingqueue.LSN) bool {
 	n := min(int(l-q.durable), len(q.pending))
 	for _, c := range q.pending[:n] {
 		q.dur.apply(c)
+		q.opts.Durable = q.opts.Durable || c.kind == changeDurable
 	}
 	q.pending = q.pending[n:]
 	q.durable += backingqueue.LSN(n)

@@ -67,6 +67,11 @@ func (h *memHandle) CloseOrigin(ref uint64) (backingqueue.LSN, error) {
 	return h.change("close origin of", change{kind: changeCloseOrigin, at: ref})
 }
 
+// MakeDurable implements backingqueue.Queue. A crash before the change is flushed leaves nothing of the queue.
+func (h *memHandle) MakeDurable() (backingqueue.LSN, error) {
+	return h.change("write the first state of", change{kind: changeDurable})
+}
+
 func (h *memHandle) SetMeta(meta []byte) (backingqueue.LSN, error) {
 	return h.change("set meta of", change{kind: changeMeta, meta: append([]byte(nil), meta...)})
 }

@@ -19,6 +19,7 @@ const (
 	changeOrigin
 	changeCloseOrigin
 	changeMeta
+	changeDurable
 )
 
 // change records one call of a Queue method that modifies the queue, so that it can be applied to the durable state later.
@@ -46,7 +47,9 @@ type memState struct {
 	meta    []byte
 	nextSeq uint64
 	lost    map[uint64]bool
-	total   backingqueue.Stats // Messages, Bytes, Stored, Persistent and PersistBytes, kept up to date
+	// unwritten has the positions of the messages that the queue held when it was made durable.
+	unwritten map[uint64]bool
+	total     backingqueue.Stats // Messages, Bytes, Stored, Persistent and PersistBytes, kept up to date
 }
 
 func newMemState() *memState {
@@ -57,6 +60,7 @@ func (s *memState) clone() *memState {
 	return &memState{
 		entries: maps.Clone(s.entries), seqs: slices.Clone(s.seqs),
 		origins: maps.Clone(s.origins), meta: s.meta, nextSeq: s.nextSeq, lost: maps.Clone(s.lost), total: s.total,
+		unwritten: maps.Clone(s.unwritten),
 	}
 }
 
@@ -121,7 +125,17 @@ func (s *memState) apply(c change) {
 		delete(s.origins, c.at)
 	case changeMeta:
 		s.meta = c.meta
+	case changeDurable:
+		s.total.Persistent, s.total.PersistBytes, s.unwritten = 0, 0, map[uint64]bool{}
+		for _, seq := range s.seqs {
+			s.unwritten[seq] = true
+		}
 	}
+}
+
+// survives reports whether a message outlives a restart of a durable queue.
+func (s *memState) survives(e backingqueue.Entry) bool {
+	return e.Message.Persistent && !s.unwritten[e.Seq]
 }
 
 // count adds an entry to the totals if sign is 1, and subtracts it if sign is -1.
@@ -130,7 +144,7 @@ func (s *memState) count(e backingqueue.Entry, sign int) {
 	s.total.Messages += sign
 	s.total.Bytes += n
 	s.total.Stored += int64(sign) * e.Size()
-	if e.Message.Persistent {
+	if s.survives(e) {
 		s.total.Persistent += sign
 		s.total.PersistBytes += n
 	}
@@ -161,6 +175,7 @@ func (s *memState) lostRanges() (rs []backingqueue.Range) {
 }
 
 func (s *memState) put(e backingqueue.Entry) {
+	delete(s.unwritten, e.Seq)
 	s.found(backingqueue.Range{First: e.Seq, Last: e.Seq})
 	s.count(e, 1)
 	s.entries[e.Seq] = e
@@ -196,7 +211,7 @@ func (s *memState) truncateEntries(seq uint64) {
 
 func (s *memState) dropTransient() {
 	for _, seq := range slices.Clone(s.seqs) {
-		if !s.entries[seq].Message.Persistent {
+		if !s.survives(s.entries[seq]) {
 			s.drop(backingqueue.Range{First: seq, Last: seq})
 		}
 	}

@@ -266,6 +266,25 @@ func (h *handle) CloseOrigin(ref uint64) (backingqueue.LSN, error) {
 	})
 }
 
+// MakeDurable implements backingqueue.Queue.
+func (h *handle) MakeDurable() (backingqueue.LSN, error) {
+	h.q.st.mu.Lock() // the store reads the flag durable under its own lock
+	defer h.q.st.mu.Unlock()
+	return h.do("write the first state of", func(q *queue) error {
+		if q.durable {
+			return backingqueue.ErrExists
+		}
+		// The present messages have no records, so a recovery must not look for them.
+		q.idx.clearPersistent()
+		q.persistent, q.persistBytes = 0, 0
+		q.durable, q.firstPack = true, q.st.packs.Next()
+		if err := q.putState(); err != nil {
+			return err
+		}
+		return q.touch()
+	})
+}
+
 // SetMeta implements backingqueue.Queue.
 func (h *handle) SetMeta(meta []byte) (backingqueue.LSN, error) {
 	return h.do("set meta of", func(q *queue) error {

@@ -410,6 +410,13 @@ func (x *index) free(from uint64) uint64 {
 	return from
 }
 
+// clearPersistent marks all messages as transient.
+func (x *index) clearPersistent() {
+	for _, r := range x.dir {
+		r.c.persistent = bitmap{}
+	}
+}
+
 // persistentRuns returns the positions of the persistent messages, as ranges. It returns false if there are more than most ranges.
 func (x *index) persistentRuns(most int) (rs []backingqueue.Range, ok bool) {
 	for _, r := range x.dir {

@@ -53,7 +53,7 @@ func rightsQueue(name string, args amqp.Table) func(*amqp.Channel) error {
 
 func rightsQueueOperations() []rightsOperation {
 	const put, letters = "PUT queues/{vhost}/{name}", `"arguments":{"x-dead-letter-exchange":"amq.fanout"}`
-	const elsewhere = `"node":"rabbit2@localhost"`
+	const alter, elsewhere = "POST queues/{vhost}/{name}/alter", `"node":"rabbit2@localhost"`
 	remove := func(ch *amqp.Channel) error { _, err := ch.QueueDelete("new", false, false, false); return err }
 	renew := func(ch *amqp.Channel) error { return errors.Join(remove(ch), rightsQueue("new", nil)(ch)) }
 	return []rightsOperation{
@@ -64,6 +64,10 @@ func rightsQueueOperations() []rightsOperation {
 			rightsQueue("new", amqp.Table{"x-dead-letter-exchange": "amq.fanout"}), []rightsRequest{
 				{put, "queues/v/new", "{" + letters + "}"}, {put, "queues/v/new", "{" + letters + "," + elsewhere + "}"},
 			}},
+		{"alter a queue", "configure", renew, "", nil, []rightsRequest{{alter, "queues/v/new/alter", `{"set":{"x-max-length":9}}`}}},
+		{"give a queue a dead letter exchange", "configure read write", renew, "", nil, []rightsRequest{
+			{alter, "queues/v/new/alter", `{"set":{"x-dead-letter-exchange":"amq.fanout"}}`},
+		}},
 		{"delete a queue", "configure", renew, "QueueDelete", remove, []rightsRequest{
 			{"DELETE queues/{vhost}/{name}", "queues/v/new", ""},
 		}},

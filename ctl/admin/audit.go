@@ -53,7 +53,7 @@ func audited(args any) (what []any) {
 	}
 	for _, f := range []struct{ field, key string }{
 		{"VHost", "vhost"}, {"Name", "name"}, {"User", "user"}, {"Queue", "queue"}, {"Node", "node"}, {"Exchange", "exchange"}, {"Key", "key"},
-		{"Set", "set"}, {"Filter", "filter"},
+		{"Set", "set"}, {"Filter", "filter"}, {"Matching", "pattern"},
 	} {
 		if s := v.FieldByName(f.field); s.IsValid() && s.Kind() == reflect.String && s.Len() > 0 {
 			what = append(what, f.key, bounds.Clip(s.String(), bounds.Name))

@@ -157,6 +157,10 @@ type RingInfo struct {
 	Exclusive bool `msgpack:"exclusive,omitempty" json:"-"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
+	// Declarations has sentences about the queue's former declarations, and about the clients whose declarations it refuses.
+	Declarations []string `msgpack:"declarations" json:"-"`
+	// Former is the number of former declarations that the queue admits.
+	Former int `msgpack:"former" json:"former_declarations"`
 	// Surplus, Delayed, NextRetry and LastRetry are as in info.Figures.
 	Surplus   info.Surplus `msgpack:"surplus" json:"-"`
 	Delayed   uint64       `msgpack:"delayed,omitempty" json:"-"`

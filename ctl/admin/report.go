@@ -38,29 +38,33 @@ const (
 	ReportFederation   ReportSection = "federation_links"
 	ReportVitals       ReportSection = "vitals"
 	ReportQuarantine   ReportSection = "quarantine"
+	ReportRefused      ReportSection = "refused_declarations"
+	ReportFormer       ReportSection = "former_declarations" // looks at every declaration of every connection
 )
 
 // NodeReport is the result of a node's self-examination. A field is valid only if its section is Fine.
 type NodeReport struct {
 	Sections map[ReportSection]Outcome `msgpack:"sections"` // the outcomes of the sections that were asked for
 
-	Status        NodeStatus            `msgpack:"status"`
-	Knowledge     Knowledge             `msgpack:"knowledge"`
-	Listeners     []info.Listener       `msgpack:"listeners"`
-	Refusals      []Refusal             `msgpack:"refusals"`
-	Protocols     []string              `msgpack:"protocols"`
-	Prospects     []Prospect            `msgpack:"ports"`
-	LoginFaults   []LoginFault          `msgpack:"login_services"`
-	DiskFault     string                `msgpack:"disk"`
-	LinkFaults    []LinkFault           `msgpack:"new_links"`
-	RestartFaults []TLSFault            `msgpack:"restart"`
-	TLSFaults     []TLSFault            `msgpack:"tls"`
-	Certificates  []Certificate         `msgpack:"certificates"`
-	Lists         []RevocationList      `msgpack:"revocation_lists"`
-	Shovels       []info.Shovel         `msgpack:"shovels"`
-	Links         []info.FederationLink `msgpack:"federation_links"`
-	Vitals        vitals.Readings       `msgpack:"vitals"`
-	Quarantine    []AsideSet            `msgpack:"quarantine"` // messages set aside after an outage, or from deleted queues
+	Status        NodeStatus                `msgpack:"status"`
+	Knowledge     Knowledge                 `msgpack:"knowledge"`
+	Listeners     []info.Listener           `msgpack:"listeners"`
+	Refusals      []Refusal                 `msgpack:"refusals"`
+	Protocols     []string                  `msgpack:"protocols"`
+	Prospects     []Prospect                `msgpack:"ports"`
+	LoginFaults   []LoginFault              `msgpack:"login_services"`
+	DiskFault     string                    `msgpack:"disk"`
+	LinkFaults    []LinkFault               `msgpack:"new_links"`
+	RestartFaults []TLSFault                `msgpack:"restart"`
+	TLSFaults     []TLSFault                `msgpack:"tls"`
+	Certificates  []Certificate             `msgpack:"certificates"`
+	Lists         []RevocationList          `msgpack:"revocation_lists"`
+	Shovels       []info.Shovel             `msgpack:"shovels"`
+	Links         []info.FederationLink     `msgpack:"federation_links"`
+	Vitals        vitals.Readings           `msgpack:"vitals"`
+	Quarantine    []AsideSet                `msgpack:"quarantine"` // messages set aside after an outage, or from deleted queues
+	Refused       []info.RefusedDeclaration `msgpack:"refused_declarations"`
+	Former        []info.FormerDeclarers    `msgpack:"former_declarations"`
 }
 
 // Outcome is how the probe of a section has ended.

@@ -183,6 +183,13 @@ func HandleRows[A, R any](r List[A, R], f func(ctx context.Context, args A, row 
 	})
 }
 
+// HandleChangingRows is HandleRows for a list that changes something: the audit sees it.
+func HandleChangingRows[A, R any](r List[A, R], f func(ctx context.Context, args A, row func(R) error) error) Handler {
+	h := HandleRows(r, f)
+	h.what = about[A]
+	return h
+}
+
 // HandleList answers the list with what f returns.
 func HandleList[A, R any](r List[A, R], f func(context.Context, A) ([]R, error)) Handler {
 	return HandleRows(r, func(ctx context.Context, args A, row func(R) error) error {

@@ -44,7 +44,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 		one := queue{
 			Name: q.Name, VHost: q.VHost, Type: textOf(q.Arguments, "x-queue-type"), Durable: q.Durable, AutoDelete: q.AutoDelete,
 			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
-			paused: q.Paused, delayed: q.MessagesDelayed > 0,
+			paused: q.Paused, delayed: q.MessagesDelayed > 0, altered: q.Former > 0,
 		}
 		if q.ReturnLoss != nil {
 			for _, messages := range q.ReturnLoss.Expired {

@@ -35,6 +35,7 @@ type queue struct {
 	letters        bool   // dead letters wait in the queue
 	paused         bool   // only Warren pauses queues
 	delayed        bool   // messages wait for a retry; known only for Warren
+	altered        bool   // it admits former declarations, which only Warren can do
 	absent         bool   // in a prediction for the destination: the queue does not exist there yet
 }
 

@@ -12,6 +12,7 @@ const (
 	flagBool flagKind = iota + 1
 	flagText
 	flagInteger
+	flagList // takes text, and may be given more than once
 )
 
 // flag is one option of a tool. Its long form is --NAME, with _ and - alike; short is its letter or 0.
@@ -47,8 +48,9 @@ func generalFlags() []flag {
 
 // parsed is a parsed command line. Flags may stand anywhere before "--".
 type parsed struct {
-	text    map[string]string // values of flagText and flagInteger flags
-	set     map[string]bool   // values of flagBool flags
+	text    map[string]string   // values of flagText and flagInteger flags
+	set     map[string]bool     // values of flagBool flags
+	lists   map[string][]string // all values of each flagList
 	args    []string
 	invalid []badFlag
 }
@@ -59,7 +61,7 @@ type badFlag struct{ name, value string }
 // parse parses argv by the rules of RabbitMQ's tools (Elixir's OptionParser): --flag value, --flag=value, -f value, and --no-flag for a
 // boolean flag. A value cannot begin with "-" unless it is a negative number.
 func parse(argv []string, flags []flag) parsed {
-	p := parsed{text: map[string]string{}, set: map[string]bool{}}
+	p := parsed{text: map[string]string{}, set: map[string]bool{}, lists: map[string][]string{}}
 	for i := 0; i < len(argv); i++ {
 		arg := argv[i]
 		if arg == "--" {
@@ -87,6 +89,9 @@ func parse(argv []string, flags []flag) parsed {
 				continue
 			}
 			p.text[f.name] = value
+			if f.kind == flagList {
+				p.lists[f.name] = append(p.lists[f.name], value)
+			}
 		}
 	}
 	return p

@@ -21,6 +21,7 @@ func vhostCommands() []command {
 		protectVHostCommand("enable_vhost_protection_from_deletion", true), protectVHostCommand("disable_vhost_protection_from_deletion", false),
 		protectQueueCommand("protect_queue", "Protects a queue from deletion by anybody", true),
 		protectQueueCommand("unprotect_queue", "Lets a queue be deleted again", false),
+		alterQueueCommand(),
 		pauseCommand(admin.PauseQueue, "Pausing", "Stops a queue's deliveries; it still takes publishes and acknowledgements"),
 		pauseCommand(admin.ResumeQueue, "Resuming", "Lets a paused queue deliver again"),
 	}

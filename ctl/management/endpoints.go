@@ -182,6 +182,7 @@ func queueEndpoints() []endpoint {
 		{"queues/{vhost}/{name}/messages/tasks/{task}", []method{
 			get(inVHost, "one of them", (*request).getTasks), remove(inVHost, "cancel it", (*request).cancelTask),
 		}},
+		{"queues/{vhost}/{name}/alter", []method{post(inVHost, "change its arguments, type or durability in place", (*request).alterQueue)}},
 		{"queues/{vhost}/{name}/bindings", []method{get(inVHost, "its bindings", (*request).listQueueBindings)}},
 		{"queues/{vhost}/{name}/actions", []method{post(admins, "pause, resume, sync, cancel_sync, transfer or promote", (*request).actOnQueue)}},
 		{"queues/{vhost}/{name}/deletion/protection", []method{

@@ -46,7 +46,8 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 
 	replicas, parameters := replicaAdmin{a}, parameterAdmin{a}
 	ofMetadata := admin.Guarded(a.caughtUp,
-		queueAdmin{a}.handlers(), replicas.handlers(), replicas.memberHandlers(), replicas.copyHandlers(),
+		queueAdmin{a}.handlers(), alterationAdmin{a}.handlers(),
+		replicas.handlers(), replicas.memberHandlers(), replicas.copyHandlers(),
 		app.topology.handlers(), policyAdmin{a}.handlers(), app.access.handlers(), parameters.handlers(),
 		parameters.limitHandlers(), definitions.handlers(), backupAdmin{a}.handlers(), forecasts.handlers(),
 		messageAdmin{a, rec}.handlers(), mqttAdmin{a}.handlers(), standbyAdmin{a}.handlers())

@@ -43,7 +43,7 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	out := info.Queue{
 		Name: q.Name, VHost: q.Vhost, Node: q.Master, Durable: q.Durable, AutoDelete: q.AutoDelete, Exclusive: q.Exclusive,
 		Arguments: d.arguments, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Mirrored: q.Mirrored(), State: q.Status.String(), Figures: f,
-		Protected: q.Protected, Paused: q.Paused, Replicas: q.Replicas(),
+		Protected: q.Protected, Paused: q.Paused, Former: len(q.Former), Replicas: q.Replicas(),
 		Type: q.DeclaredType().String(), SynchronisedCopies: q.SynchronisedCopies(), MinCopies: q.MinCopies(), Confirms: confirmsOf(q),
 	}
 	if q.HasPolicy || q.HasOperator {

@@ -46,7 +46,7 @@ func (a examiner) handlers() []admin.Handler {
 func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.NodeReport {
 	all := a.prober.Gather(ctx, nodes, admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
 		admin.ReportDisk, admin.ReportNewLinks, admin.ReportTLS, admin.ReportCertificates, admin.ReportRevocation,
-		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine)
+		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine, admin.ReportRefused)
 	for node, r := range all {
 		if !r.Status.Running { // the doctor reports the node's state instead of its effects
 			r.Refusals, r.Prospects, r.LoginFaults = nil, nil, nil
@@ -166,7 +166,10 @@ func (a *adapter) markQueues(ctx context.Context, f doctor.Facts) (_ []admin.Que
 // reportsAbout gathers the report sections that explain the state of some queues. It asks all nodes, since any node may have their
 // publishers, or their messages in quarantine.
 func (a *adapter) reportsAbout(ctx context.Context, queues ...*state.Queue) map[string]admin.NodeReport {
-	sections := []admin.ReportSection{admin.ReportStatus, admin.ReportVitals}
+	sections := []admin.ReportSection{admin.ReportStatus, admin.ReportVitals, admin.ReportRefused}
+	if len(queues) == 1 && len(queues[0].Former) > 0 { // only the explanation of a single queue names its former declarers
+		sections = append(sections, admin.ReportFormer)
+	}
 	if slices.ContainsFunc(queues, func(q *state.Queue) bool { return q.LateMessages() > 0 }) {
 		sections = append(sections, admin.ReportQuarantine) // only when needed, since it reads the disk
 	}

@@ -110,6 +110,7 @@ func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *
 	}
 	vitals := why.VitalsOf(f.Reports)
 	ring.Backlog, ring.Troubles, ring.Salvage = f.Backlogs[q.ID], why.Troubles(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
+	ring.Former, ring.Declarations = len(q.Former), why.Declarations(q, f.Reports, a.prober.Members())
 	ring.Owing = why.Owing(q, f.Reports, f.Outlook.Features)
 	marked, err := a.markQueues(ctx, f)
 	if err != nil {

@@ -53,6 +53,8 @@ type Door struct {
 	crowdedOut atomic.Int64 // silent connections that were closed since the last log line about them
 	crowdedLog atomic.Int64 // when that line was logged, in ns since 1970
 
+	refusals refusalLog
+
 	// logTurn lets one connection at a time log its end. Waiting inside the logger would double each goroutine's stack, which the node
 	// cannot afford when very many clients leave at once.
 	logTurn sync.Mutex

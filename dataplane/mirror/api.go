@@ -108,6 +108,10 @@ type Assignment struct {
 	Repaired, Temporary []string
 	// With TwoDisks, a persistent message is confirmed only when a mirror has it too, unless Replica.ConfirmAlone says otherwise.
 	TwoDisks bool
+	// Durable makes a copy durable that was opened as transient, because its queue has been altered. View has a new version then.
+	Durable bool
+	// StoreAll makes the master publish every message as persistent, whatever its delivery mode.
+	StoreAll bool
 }
 
 // Term describes one master's period in office.
@@ -241,8 +245,6 @@ type Config struct {
 	Incarnation uint64
 	// Durable is set if the queue survives a restart. Persistent messages are then confirmed when they are on disk.
 	Durable bool
-	// StoreAll makes every message count as persistent, whatever its delivery mode.
-	StoreAll bool
 	// Log is set if the queue is a stream, whose readers expect no gaps.
 	Log bool
 	// Store is this node's open store of the queue, which the Replica closes. Recovery is what opening the store has found.

@@ -36,6 +36,9 @@ func (r *Replica) Assign(a Assignment) error {
 		}
 	}
 	r.a, r.self = a, self
+	if err := r.becomeDurable(); err != nil {
+		return err
+	}
 	if err := r.connect(); err != nil {
 		return err
 	}
@@ -54,6 +57,21 @@ func (r *Replica) Assign(a Assignment) error {
 		r.reviewSecondCopies()
 	}
 	return r.settle()
+}
+
+// becomeDurable switches a transient copy's store if the queue has been made durable. That must precede the installation of the view, in
+// which the master's persistent messages arrive.
+func (r *Replica) becomeDurable() error {
+	if !r.a.Durable || r.cfg.Durable {
+		return nil
+	}
+	lsn, err := r.q.MakeDurable()
+	if err != nil {
+		return r.failed("make the copy durable", err)
+	}
+	r.cfg.Durable, r.arrivals.changed = true, true
+	r.persist.want(lsn, needNow)
+	return nil
 }
 
 // connect joins the ring if the queue has become mirrored, and leaves it if the queue no longer is. It then installs a new view in

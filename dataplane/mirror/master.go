@@ -191,7 +191,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	if taken, seq := r.known(s, e.Number); taken != queue.TakenNew {
 		return taken, seq, nil
 	}
-	e = r.stored(e)
+	e.Message.Persistent = e.Message.Persistent || r.a.StoreAll
 	e.Seq, e.Ref = r.next, s.Ref
 	switch err := r.q.Admit(e); {
 	case errors.Is(err, backingqueue.ErrFull):

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"warren/dataplane/mirror/internal/standing"
-	"warren/dataplane/storage/backingqueue"
 )
 
 // Intact reports whether this copy has everything that it ever stored and was not told to remove.
@@ -39,10 +38,4 @@ func (r *Replica) cutAtGap() error {
 	}
 	r.next = end
 	return nil
-}
-
-// stored returns the entry as this copy stores it: persistent, if the queue stores all messages.
-func (r *Replica) stored(e backingqueue.Entry) backingqueue.Entry {
-	e.Message.Persistent = e.Message.Persistent || r.cfg.StoreAll
-	return e
 }

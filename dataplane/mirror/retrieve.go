@@ -172,7 +172,7 @@ func (r *Replica) takeFound(v *retrieval, e *backingqueue.Entry) error {
 	if v.paused || !r.meta.lost.wants(e.Seq) {
 		return nil
 	}
-	_, err := r.q.Insert(r.stored(*e))
+	_, err := r.q.Insert(*e)
 	switch {
 	case errors.Is(err, backingqueue.ErrExists):
 	case errors.Is(err, backingqueue.ErrFull):

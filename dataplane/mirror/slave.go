@@ -146,7 +146,7 @@ func (r *Replica) applyPublish(p *op) error {
 	if p.seq != r.next || unknownOrigin {
 		return r.defect(fmt.Sprintf("publish at %d by origin %d, this copy is at %d", p.seq, p.ref, r.next))
 	}
-	e := r.stored(backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg})
+	e := backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg}
 	if err := r.noteArrival(&e); err != nil {
 		return err
 	}

@@ -194,7 +194,7 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 
 // insert stores a message below the baseline that the master has sent. It fails with errNoRoom if the disk is full.
 func (r *Replica) insert(e *backingqueue.Entry) error {
-	if _, err := r.q.Insert(r.stored(*e)); errors.Is(err, backingqueue.ErrExists) {
+	if _, err := r.q.Insert(*e); errors.Is(err, backingqueue.ErrExists) {
 		return nil
 	} else if errors.Is(err, backingqueue.ErrFull) {
 		return errNoRoom

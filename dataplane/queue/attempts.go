@@ -64,10 +64,11 @@ func (t *term) counter() Attempts {
 	return t.set.Retry.Attempts
 }
 
-// beginCounting moves the doubt line behind all present messages when a classic queue starts to count attempts. Such a
-// queue does not know which of its marks were made in doubt, so none of them costs an attempt.
+// beginCounting moves the doubt line behind all present messages when a queue starts to count attempts that has not always done so: a
+// classic queue, or an altered one. Such a queue does not know which of its marks were made in doubt, so none of them costs an attempt.
 func (t *term) beginCounting() {
-	if t.active() && t.opt.Attempts == nil && t.counter() != nil {
+	alwaysCounted := t.opt.Attempts != nil && !t.opt.Altered
+	if t.active() && t.counter() != nil && !alwaysCounted {
 		t.b.SetReturns(DoubtLine, max(int(t.b.Stats().NextSeq), t.b.Returns(DoubtLine), 1))
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"warren/metadata/base/clock"
 )
 
-// Options are the properties of a queue that never change, and the services that its Process uses.
+// Options are the properties of a queue that stay the same for a whole term (see Process.Alter), and the services that its Process uses.
 type Options struct {
 	Limits
 	// With AutoDelete the process outputs LastConsumerGone when its last consumer leaves. HadConsumers says that the
@@ -35,6 +35,8 @@ type Options struct {
 	Log Log
 	// Attempts is not nil if the queue counts how often a message was given back (attempts.go).
 	Attempts Attempts
+	// Altered says that the queue may have had other options before.
+	Altered bool
 	// Deaths, if not nil, counts the messages that are dropped or dead-lettered.
 	Deaths *traffic.Deaths
 }
@@ -129,6 +131,8 @@ type Process struct {
 	// in which consumers work off those publishes (catchup.go).
 	handingOver  bool
 	catchUpUntil clock.Even
+	// altered holds the options for the next term, or nil if they stay the same (alter.go).
+	altered *alterable
 }
 
 // unacked is the record of a delivered message that has not been settled. consumer is nil for a get or a consumer that has ended.
@@ -212,6 +216,7 @@ func (p *Process) SetNodes(up []protocol.NodeID) error {
 // that nobody can have been given a message of this queue. Otherwise nothing becomes ready until every node that is up
 // has attached or has gone down.
 func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
+	beginsCounting := p.adoptAltered()
 	p.reset()
 	p.b, p.epoch, p.state = b, epoch, gathering
 	p.originTable, _ = b.(OriginTable)
@@ -226,7 +231,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.letters.loadMarked()
 	p.loadRetries()
 	p.loadConsumerStats()
-	if b.Returns(DoubtLine) == 0 {
+	if beginsCounting || b.Returns(DoubtLine) == 0 {
 		p.beginCounting()
 	}
 	if !fresh { // a mirror may lack the previous term's last removals, so they count as stable only after this barrier

@@ -19,7 +19,7 @@ var (
 	// pureCores do no I/O, read no clock and start no goroutine.
 	pureCores = []string{
 		"dataplane/gm", "dataplane/exchange", "dataplane/exchange/loss", "dataplane/broker/declare", "dataplane/broker/bridge/transfer",
-		"metadata/state", "metadata/policy", "metadata/placement", "metadata/forecast",
+		"dataplane/broker/queues/harm", "metadata/state", "metadata/policy", "metadata/placement", "metadata/forecast",
 	}
 	// timedCores are pure too, but may name the types of package time; see TestClocksAreArguments.
 	timedCores = []string{"dataplane/broker/queues/mastership"}

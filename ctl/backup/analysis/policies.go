@@ -11,6 +11,7 @@ import (
 	"warren/ctl/backup/catalog"
 	"warren/ctl/definitions/check"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/queues/harm"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -107,10 +108,10 @@ func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result
 	t.findLostAlternates(waiting)
 	_, err = c.Figures(ctx, changed, func(was *state.Queue, figures info.Figures) error {
 		q, _ := t.after.QueueByID(was.ID)
-		if harm := harmOf(t.before, was, q, figures); harm != "" {
-			t.blame(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", harm, q.Name))
-		} else if harm := harmOf(t.before, was, q, info.Figures{}); harm != "" && waiting[q.Vhost] != "" {
-			t.blame(was, q, fmt.Sprintf("%s of queue %q, %s", harm, q.Name, mayReach(waiting[q.Vhost])))
+		if how := harm.OfPolicy(t.before, was, q, figures); how != "" {
+			t.blame(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", how, q.Name))
+		} else if how := harm.OfPolicy(t.before, was, q, info.Figures{}); how != "" && waiting[q.Vhost] != "" {
+			t.blame(was, q, fmt.Sprintf("%s of queue %q, %s", how, q.Name, mayReach(waiting[q.Vhost])))
 		}
 		return nil
 	})
@@ -127,19 +128,19 @@ func (t *policyTrial) findUncovered() {
 		if !exists {
 			continue
 		}
-		if harm := dropsOf(meant, q, info.Figures{}); harm != "" {
-			t.blame(meant, q, fmt.Sprintf("%s of queue %q, in place of a policy that is held back", harm, q.Name))
+		if how := harm.Drops(meant, q, info.Figures{}); how != "" {
+			t.blame(meant, q, fmt.Sprintf("%s of queue %q, in place of a policy that is held back", how, q.Name))
 		}
 	}
 }
 
 // blame records a harm for each new policy or operator policy that applies to q and did not apply to was.
-func (t *policyTrial) blame(was, q *state.Queue, harm string) {
+func (t *policyTrial) blame(was, q *state.Queue, how string) {
 	for kind, names := range map[string][2]string{
 		catalog.Policy: {was.Policy, q.Policy}, catalog.OperatorPolicy: {was.OperatorPolicy, q.OperatorPolicy},
 	} {
 		if i, isNew := t.policies[[3]string{kind, q.Vhost, names[1]}]; isNew && names[0] != names[1] {
-			t.harms[i] = harm
+			t.harms[i] = how
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/queue"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -40,7 +41,7 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(),
 		Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch,
 	}
-	settings := settingsOf(q)
+	settings := declare.SettingsFromRecord(q)
 	b.Moves, b.RetryMax = settings.DeadLetter, settings.Retry.Max
 	b.TTL, b.MaxAge = settings.TTL.OrNil(), settings.Retention.MaxAge.OrNil()
 	switch {
@@ -85,7 +86,7 @@ func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 // movingQueues names the queues that pass messages on by themselves, as dead letters.
 func movingQueues(queues []*state.Queue) (names []admin.QueueName) {
 	for _, q := range queues {
-		if settingsOf(q).DeadLetter {
+		if declare.SettingsFromRecord(q).DeadLetter {
 			names = append(names, admin.QueueName{VHost: q.Vhost, Name: q.Name})
 		}
 	}

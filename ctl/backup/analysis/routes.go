@@ -13,6 +13,7 @@ import (
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/base/info"
 	"warren/dataplane/broker/bridge/shovel"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/deadletter"
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/exchange/loss"
@@ -142,7 +143,7 @@ func (r *routes) predict(origin loss.Name, first []loss.Address) map[loss.Name]i
 		} else if !exists {
 			return nil
 		}
-		set := settingsOf(q)
+		set := declare.SettingsFromRecord(q)
 		passes := set.TTL.Set || set.MaxLength.Set || set.MaxBytes.Set
 		return &loss.Queue{Shovels: r.shovels[name], DeadLetters: deadletter.Facts(q.Vhost, set).DeadLetters, Expires: passes}
 	}}
@@ -230,7 +231,7 @@ func (r *routes) from(o catalog.Object) (every, letters map[loss.Name]int) {
 		if !exists {
 			return nil, nil
 		}
-		self, settings := queueNode(o.VHost, o.Name), settingsOf(q)
+		self, settings := queueNode(o.VHost, o.Name), declare.SettingsFromRecord(q)
 		if settings.DeadLetters.Due || settings.TTL.Set {
 			return r.copies(self, slices.Concat(r.shovels[self], deadLetterAddresses(q))...), nil
 		}
@@ -270,7 +271,7 @@ func (r *routes) targets(senders []admin.QueueName) (targets []admin.BackupQueue
 
 // deadLetterAddresses returns the address to which a queue sends its dead letters, if it has one.
 func deadLetterAddresses(q *state.Queue) []loss.Address {
-	to := deadletter.Facts(q.Vhost, settingsOf(q)).DeadLetters
+	to := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q)).DeadLetters
 	if to == nil || q.Name == state.RetainedTable { // unlike a will, a retained message is never published again
 		return nil
 	}

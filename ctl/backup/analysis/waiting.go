@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/declare"
 	"warren/metadata/state"
 )
 
@@ -18,11 +19,11 @@ import (
 func (c Cluster) waitingMessages(ctx context.Context, s *state.State) (map[string]string, error) {
 	delays := func(q *state.Queue) bool { _, holds := q.HoldsFor(); return holds }
 	senders := slices.DeleteFunc(slices.Clone(s.Queues()), func(q *state.Queue) bool {
-		return state.IsHistoryQueue(q.Name) || !delays(q) && !settingsOf(q).DeadLetter
+		return state.IsHistoryQueue(q.Name) || !delays(q) && !declare.SettingsFromRecord(q).DeadLetter
 	})
 	waiting := map[string]string{}
 	_, err := c.Figures(ctx, senders, func(q *state.Queue, f info.Figures) error {
-		if !f.Known || f.MessagesDLX > 0 || f.Messages > 0 && (delays(q) || settingsOf(q).TTL.Set) {
+		if !f.Known || f.MessagesDLX > 0 || f.Messages > 0 && (delays(q) || declare.SettingsFromRecord(q).TTL.Set) {
 			waiting[q.Vhost] = q.Name
 		}
 		return nil

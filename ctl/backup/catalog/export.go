@@ -136,7 +136,7 @@ func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
 		Compared: orNil(q.Compared),
 	}
 	if !e.fromJSON {
-		cmd.GroupSize = q.GroupSize
+		cmd.GroupSize, cmd.Former = q.GroupSize, orNil(q.Former)
 	}
 	if state.IsBuffer(q.Name) { // include the current source exchanges, because a restore may give the bindings to a queue of another name
 		cmd.Sources = e.s.SourcesOf(q.Vhost, q.Name)

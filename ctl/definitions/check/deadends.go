@@ -30,7 +30,7 @@ func DeadEnds(s *state.State, p *state.Policy) []string {
 	var found queueFindings
 	ends := map[declare.DeadLetters]string{}
 	for _, q := range queues {
-		to := settingsOf(q).DeadLetters
+		to := declare.SettingsFromRecord(q).DeadLetters
 		if _, known := ends[to]; !known {
 			ends[to] = deadEnd(s, p.Vhost, to)
 		}

@@ -19,7 +19,7 @@ func Weakened(set *state.SetPolicy, changes []state.Change, nodes []*state.Node)
 			continue
 		}
 		was, now := c.OldQueue, c.Queue
-		losses := slices.Concat(lostCopies(was, now, nodes), lostSafeguards(settingsOf(was), settingsOf(now)))
+		losses := slices.Concat(lostCopies(was, now, nodes), lostSafeguards(declare.SettingsFromRecord(was), declare.SettingsFromRecord(now)))
 		if len(losses) == 0 {
 			continue
 		}
@@ -30,11 +30,6 @@ func Weakened(set *state.SetPolicy, changes []state.Change, nodes []*state.Node)
 		found.add("it weakens ", now, text)
 	}
 	return found.sentences()
-}
-
-func settingsOf(q *state.Queue) declare.Settings {
-	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-	return declare.SettingsOf(q, args)
 }
 
 // lostCopies lists the ways in which a queue's replication is weaker now than it was.

@@ -80,13 +80,13 @@ type Facts struct {
 // Kinds lists all kinds of findings. Findings of equal severity are shown in this order, which puts causes before their effects.
 var Kinds = []string{
 	"node_unavailable", "no_majority", "sealed", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
-	"two_clusters", "alarm", "disk_filling", "deliveries_waiting", "vhost_quota",
+	"link_detour", "two_clusters", "alarm", "disk_filling", "deliveries_waiting", "vhost_quota",
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
 	"queue_limit", "majority_endangered", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"processor_throttled", "disk_slow", "link_slow", "clock_wrong",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",
-	"consumers_failing", "dead_letters_dropped", "dead_letters_multiply",
+	"declarations_refused", "consumers_failing", "dead_letters_dropped", "dead_letters_multiply",
 	"queues_unknown", "sync_stalled",
 	"queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
@@ -130,6 +130,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.unconfirmedEnds()
 	e.clocks()
 	e.unroutable()
+	e.refusedDeclarations()
 	e.letterCycles()
 	e.mqtt()
 	if !f.Limited {

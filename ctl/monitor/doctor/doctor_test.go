@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -237,6 +238,11 @@ func TestEveryKindIsInTheManual(t *testing.T) {
 	for _, kind := range Kinds {
 		if !strings.Contains(string(page), "\n### "+kind+"\n") {
 			t.Errorf("the manual has no section on %s", kind)
+		}
+	}
+	for _, heading := range regexp.MustCompile(`(?m)^### ([a-z_]+)$`).FindAllStringSubmatch(string(page), -1) {
+		if !slices.Contains(Kinds, heading[1]) {
+			t.Errorf("the manual has a section on %s, which Kinds lacks", heading[1])
 		}
 	}
 }

@@ -46,7 +46,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	if r.Status == admin.StateUnknown {
 		all = slices.Insert(all, 0, Reason{Kind: Bad, Cure: &Cure{Examine, "warren doctor"}, Text: "The queue's state is unknown. " + r.Doubt})
 	}
-	for _, text := range r.Ineffective {
+	for _, text := range slices.Concat(r.Ineffective, r.Declarations) {
 		all = append(all, Reason{Kind: Warn, Text: text})
 	}
 	all = append(all, retries(r)...)

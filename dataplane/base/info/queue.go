@@ -28,10 +28,12 @@ type Queue struct {
 	SynchronisedCopies int `json:"synchronised_copies"`
 	MinCopies          int `json:"min_copies"`
 	// Confirms says how publishes are confirmed at present; see the Confirms constants.
-	Confirms     string `json:"confirms"`
-	Protected    bool   `json:"protected_from_deletion"`
-	Paused       bool   `json:"paused" msgpack:"paused,omitempty"`
-	CopiesWanted int    `json:"copies_wanted"` // by the policy, including the master, and at most one per node; 0: not requested
+	Confirms  string `json:"confirms"`
+	Protected bool   `json:"protected_from_deletion"`
+	Paused    bool   `json:"paused" msgpack:"paused,omitempty"`
+	// Former is the number of former declarations that an altered queue still admits.
+	Former       int `json:"-" msgpack:"former_declarations,omitempty"`
+	CopiesWanted int `json:"copies_wanted"` // by the policy, including the master, and at most one per node; 0: not requested
 
 	Figures
 }
@@ -145,6 +147,8 @@ type Figures struct {
 	EndsWithMove bool `json:"-" msgpack:"ends_with_move,omitempty"`
 	// MoveAbandoned says why the master gave up its last planned move and continues in the same epoch.
 	MoveAbandoned string `json:"-" msgpack:"move_abandoned,omitempty"`
+	// Altered is the Raft index of the last alteration by which the master serves, or 0 while it has yet to start serving by it.
+	Altered uint64 `json:"-" msgpack:"altered,omitempty"`
 
 	// Lost counts the messages that the queue is known to have lost through disk failures and promotions of unsynchronised mirrors.
 	// LostMore means that an unknown number of further messages were lost.

@@ -94,9 +94,22 @@ func comparedArguments(args door.Table) []state.Argument {
 	return out
 }
 
-// SameQueue checks that a declaration is equivalent to the existing queue q. It returns nil, or a *state.Error that names the difference.
-// RabbitMQ reports a difference before it checks whether the arguments are valid.
+// SameQueue compares a declaration with the existing queue. It returns nil if the declaration is equivalent to the queue's present
+// declaration or to a former one, and otherwise a *state.Error with the difference from the present one. As in RabbitMQ, a difference is
+// reported before the arguments are checked for validity.
 func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
+	if len(q.Former) == 0 {
+		return sameAsPresent(q, d, owner)
+	}
+	err := sameAsPresent(q.As(q.Declaration()), d, owner)
+	if err != nil && slices.ContainsFunc(q.Former, func(f state.Declaration) bool { return sameAsPresent(q.As(f), d, owner) == nil }) {
+		return nil
+	}
+	return err
+}
+
+// sameAsPresent is SameQueue for a record without former declarations.
+func sameAsPresent(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	r := state.Redeclare(q, queueCommand(q.Vhost, withGroupSize(d, configuredSize(q)), owner))
 	if r.Err != nil && r.Err.Key != queueType {
 		return r.Err

@@ -50,7 +50,7 @@ func OptionsOf(q *state.Queue, args door.Table) queue.Options {
 	if _, ok := q.HoldsFor(); ok && !state.IsHistoryQueue(q.Name) {
 		return queue.Options{Delays: headerDelay{}}
 	}
-	o := queue.Options{AutoDelete: q.AutoDelete, HadConsumers: q.HadConsumers}
+	o := queue.Options{AutoDelete: q.AutoDelete, HadConsumers: q.HadConsumers, Altered: q.Altered != 0}
 	if q.Type == state.Stream {
 		o.Log = offsetHeader{}
 	}
@@ -73,4 +73,10 @@ func SingleActive(q *state.Queue) bool {
 		}
 	}
 	return false
+}
+
+// SettingsFromRecord is SettingsOf for a caller that has not decoded the queue's arguments. Arguments that cannot be read have no effect.
+func SettingsFromRecord(q *state.Queue) Settings {
+	args, _ := Arguments(q.Arguments)
+	return SettingsOf(q, args)
 }

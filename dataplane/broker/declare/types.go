@@ -55,6 +55,21 @@ type TypeSettings struct {
 // queue calls it before Queue and SameQueue. The error is a *state.Error.
 func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.QueueDeclare, Node, error) {
 	existing, _ := s.Queue(vhost, d.Name)
+	resolved, node, err := resolveFor(s, vhost, existing, d, at)
+	if existing == nil || len(existing.Former) == 0 || (err == nil && fits(existing, resolved)) {
+		return resolved, node, err
+	}
+	// A default type and the idle arguments depend on the queue, so an old client's declaration is resolved as it was before the change.
+	for _, f := range existing.Former {
+		if old, node, err := resolveFor(s, vhost, existing.As(f), d, at); err == nil && fits(existing.As(f), old) {
+			return old, node, nil
+		}
+	}
+	return resolved, node, err
+}
+
+// resolveFor is Resolve for one declaration of the existing queue, which is nil if there is no such queue.
+func resolveFor(s *state.State, vhost string, existing *state.Queue, d door.QueueDeclare, at Node) (door.QueueDeclare, Node, error) {
 	if existing != nil {
 		at.Types.GroupSize = configuredSize(existing)
 	}

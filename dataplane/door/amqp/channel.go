@@ -133,7 +133,7 @@ func (ch *channel) exception(err error) {
 		ch.conn.Fail(e)
 		return
 	}
-	ch.log(slog.LevelDebug, "channel closed by the server", "reason", e.Error())
+	ch.conn.client.NoteChannelError(ch.info.Number, e)
 	ch.out.sendClose(&codec.ChannelClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)})
 }
 

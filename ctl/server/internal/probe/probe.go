@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/base/info"
 	"warren/dataplane/base/watchdog"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/clients/session"
 	"warren/dataplane/broker/host/alarms"
 )
 
@@ -91,9 +92,22 @@ func (p *Prober) ownProbes(r *admin.NodeReport) probes {
 		admin.ReportFederation:   into(&r.Links, p.jobs.Links),
 		admin.ReportVitals:       into(&r.Vitals, infallible(p.n.Readings)),
 		admin.ReportQuarantine:   into(&r.Quarantine, p.quarantine),
+		admin.ReportRefused:      into(&r.Refused, ofSessions(p.n, (*session.Service).RefusedDeclarations)),
+		admin.ReportFormer:       into(&r.Former, ofSessions(p.n, (*session.Service).FormerDeclarers)),
 	}
 }
 
 func (p *Prober) restartFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault, error) {
 	return p.restart.Faults(ctx, fullRehearsal), nil
+}
+
+// ofSessions makes a probe of a list about the node's clients. The list is empty while the node is not up, since it has no clients then.
+func ofSessions[T any](n *broker.Node, list func(*session.Service) []T) func(context.Context, admin.None) ([]T, error) {
+	return infallible(func() []T {
+		sessions, err := n.Sessions()
+		if err != nil {
+			return nil
+		}
+		return list(sessions)
+	})
 }

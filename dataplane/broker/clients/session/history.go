@@ -100,7 +100,7 @@ func (c *topology) history(ctx context.Context, name string) ([]message.Message,
 		q = now
 	}
 	// The depth cannot serve as the count: it omits messages that are being fetched from another copy after damage.
-	all, err := c.service.cfg.Peek(ctx, q, int(settingsOf(q).MaxLength.Value))
+	all, err := c.service.cfg.Peek(ctx, q, int(declare.SettingsFromRecord(q).MaxLength.Value))
 	if err != nil {
 		return nil, door.Errorf(door.NotFound, "the history of exchange '%s' cannot be read at present; bind again: %v", name, err)
 	}
@@ -162,7 +162,7 @@ func (c *topology) shortfall(queues map[string]bool, refused bool) string {
 		case refused && !q.HasMinCopies():
 			return "queue '" + name + "' has too few synchronised copies"
 		default:
-			s := settingsOf(q)
+			s := declare.SettingsFromRecord(q)
 			refusesWhenFull := s.Overflow != queue.DropHead && (s.MaxLength.Set || s.MaxBytes.Set)
 			unexplained = unexplained && !refusesWhenFull
 		}
@@ -171,12 +171,6 @@ func (c *topology) shortfall(queues map[string]bool, refused bool) string {
 		return "a queue has refused it"
 	}
 	return ""
-}
-
-// settingsOf returns the settings that a queue's arguments and policy give it.
-func settingsOf(q *state.Queue) declare.Settings {
-	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-	return declare.SettingsOf(q, args)
 }
 
 // replayFailed is the refusal of a bind whose history could not be replayed.

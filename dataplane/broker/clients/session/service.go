@@ -89,6 +89,7 @@ type Service struct {
 	connections atomic.Uint64 // the last Session.Number that was given out
 	replies     replies
 	owners      owners
+	declarers   declarers
 	noted       sync.Map // see firstOccurrence
 	// retaining is read-locked from the routing of a retained message until the table's proxy has that message.
 	retaining sync.RWMutex
@@ -99,7 +100,10 @@ func New(cfg Config) *Service {
 	if cfg.Pager == nil {
 		cfg.Pager = outgoing.NewPager(outgoing.Config{})
 	}
-	return &Service{cfg: cfg, replies: replies{byName: map[string]*replyConsumer{}}, owners: owners{open: map[uint64]bool{}}}
+	return &Service{
+		cfg: cfg, replies: replies{byName: map[string]*replyConsumer{}}, owners: owners{open: map[uint64]bool{}},
+		declarers: declarers{accepted: map[*Session]*acceptedDeclarations{}, refused: map[refusedClient]*refusedDeclaration{}},
+	}
 }
 
 // firstOccurrence reports whether this is the first warning with the note's reason. Clients may declare a queue without a name for

@@ -108,6 +108,7 @@ func (s *Session) UpdateSecret(context.Context, string, string) error { return n
 // Service.DeleteOrphans.
 func (s *Session) Close(ctx context.Context) {
 	defer s.service.owners.remove(s.number)
+	defer s.service.declarers.forget(s)
 	s.mu.Lock()
 	queues := s.exclusive
 	s.exclusive = nil

@@ -334,6 +334,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 			return false, err
 		}
 		if err := c.mayDeclare(d); err != nil {
+			c.sess.noteRefused(d)
 			return false, err
 		}
 	}
@@ -353,6 +354,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 	if err != nil {
 		return false, refusal(err)
 	}
+	c.sess.noteDeclared(r.Queue, cmd)
 	if r.Created {
 		for _, note := range declare.Ineffective(d.Arguments) {
 			if d.ServerNamed && !c.service.firstOccurrence(note) {

@@ -50,6 +50,8 @@ func (s *Stream) Executed(cmd state.Command) {
 		s.Publish("parameter.set", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
 	case *state.ClearParameter:
 		s.Publish("parameter.cleared", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
+	case *state.AlterQueue:
+		s.Publish("queue.altered", "name", c.Name, "vhost", c.Vhost, "durable", c.To.Durable)
 	case *state.PauseQueue:
 		name := "queue.resumed"
 		if c.On {

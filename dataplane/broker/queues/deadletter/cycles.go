@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/exchange/loss"
 	"warren/metadata/state"
@@ -25,7 +26,7 @@ func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]
 	var queues []*state.Queue
 	view(func(s *state.State) { queues = s.VhostQueues(vhost) })
 	for _, q := range queues {
-		if set := settingsOf(q); forwardsByItself(set) {
+		if set := declare.SettingsFromRecord(q); forwardsByItself(set) {
 			// A full queue passes on one message for each that arrives, as if that one had expired.
 			c.passing[q.Name] = &loss.Queue{Expires: true, DeadLetters: Facts(vhost, set).DeadLetters}
 		}

@@ -22,12 +22,6 @@ func Facts(vhost string, set declare.Settings) *loss.Queue {
 	return q
 }
 
-// settingsOf returns the settings that follow from a queue's arguments and policies.
-func settingsOf(q *state.Queue) declare.Settings {
-	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-	return declare.SettingsOf(q, args)
-}
-
 // forwardsByItself reports whether a queue passes on the dead letters that it gets, without a consumer: by its time to live or its
 // length limit. A dead letter has no expiration of its own.
 func forwardsByItself(set declare.Settings) bool {
@@ -38,28 +32,46 @@ func forwardsByItself(set declare.Settings) bool {
 // Prospect reports whether the dead letters of a queue may reach another queue, and names the targets that have a
 // length limit.
 func Prospect(s *state.State, source *state.Queue) (routed bool, bounded []string) {
-	t := loss.Topology{Reach: func(to loss.Address) map[string]bool { return routing.Reach(s, to) }}
-	t.Queue = func(name loss.Name) *loss.Queue {
-		q, exists := s.Queue(name.VHost, name.Name)
-		if !exists || state.IsHistoryQueue(q.Name) {
-			return nil
+	t := TopologyOf(func(look func(*state.State)) { look(s) }, func(q *state.Queue) *loss.Queue {
+		facts := Facts(q.Vhost, declare.SettingsFromRecord(q))
+		if q.ID == source.ID {
+			return facts
 		}
-		facts := Facts(q.Vhost, settingsOf(q))
-		if q.ID != source.ID {
-			if facts.Limits != (loss.Limits{}) {
-				bounded = append(bounded, q.Name)
-			}
-			return &loss.Queue{} // modelled as unlimited, since only the operator's tools know whether it has room
+		if facts.Limits != (loss.Limits{}) {
+			bounded = append(bounded, q.Name)
 		}
-		facts.Keys = []string{q.Name}
-		for _, b := range s.BindingsTo(q.Vhost, state.KindQueue, q.Name) {
-			if x, exists := s.Exchange(q.Vhost, b.Source); exists {
-				facts.BoundBy(x.Type, b.RoutingKey)
-			}
-		}
-		return facts
-	}
+		return &loss.Queue{} // modelled as unlimited, since only the operator's tools know whether it has room
+	})
 	letter := loss.Arrival{Queue: loss.Name{VHost: source.Vhost, Name: source.Name}, Amount: loss.Amount{Messages: 1}, Dying: true}
 	routed = len(t.Predict(letter).Risks()) == 0
 	return routed, bounded
+}
+
+// TopologyOf returns the topology of the metadata that view shows. describe gives the facts about each queue that a prediction reaches,
+// and is called outside view. The routing keys that a queue's messages can have are added from its bindings.
+func TopologyOf(view func(func(*state.State)), describe func(*state.Queue) *loss.Queue) loss.Topology {
+	reach := func(to loss.Address) (reached map[string]bool) {
+		view(func(s *state.State) { reached = routing.Reach(s, to) })
+		return reached
+	}
+	return loss.Topology{Reach: reach, Queue: func(name loss.Name) *loss.Queue {
+		var q *state.Queue
+		view(func(s *state.State) { q, _ = s.Queue(name.VHost, name.Name) })
+		if q == nil || state.IsHistoryQueue(q.Name) {
+			return nil
+		}
+		facts := describe(q)
+		if facts.DeadLetters == nil {
+			return facts
+		}
+		facts.Keys = []string{q.Name}
+		view(func(s *state.State) {
+			for _, b := range s.BindingsTo(q.Vhost, state.KindQueue, q.Name) {
+				if x, exists := s.Exchange(q.Vhost, b.Source); exists {
+					facts.BoundBy(x.Type, b.RoutingKey)
+				}
+			}
+		})
+		return facts
+	}}
 }

@@ -111,7 +111,7 @@ func (o *Outbox) forwardingOf(q *state.Queue) declare.DeadLetters {
 		o.forwardings = map[uint64]forwarding{}
 	}
 	found := forwarding{version: q}
-	if set := settingsOf(q); forwardsByItself(set) {
+	if set := declare.SettingsFromRecord(q); forwardsByItself(set) {
 		found.to = set.DeadLetters
 	}
 	o.forwardings[q.ID] = found

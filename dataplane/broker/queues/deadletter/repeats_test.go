@@ -62,7 +62,7 @@ func (w *topology) Publish(target backingqueue.ID, _ backingqueue.OriginID, m me
 	q := w.meta.Queue(uint64(target))
 	w.got[q.Name]++
 	w.total++
-	if settingsOf(q).TTL.Set {
+	if declare.SettingsFromRecord(q).TTL.Set {
 		at := protocol.Position{Epoch: 1, Seq: uint64(w.total)}
 		w.waiting = append(w.waiting, queued{q, queue.Letter{Position: at, Reason: queue.ReasonExpired, Message: m, Arrived: w.table.Now()}})
 	}
@@ -122,7 +122,7 @@ func (w *topology) expireOnce() {
 	w.waiting = nil
 	for _, s := range due {
 		o := NewOutbox(backingqueue.ID(s.queue.ID), w, w, slog.New(slog.DiscardHandler))
-		o.Send(s.queue, settingsOf(s.queue).DeadLetters, &s.letter, clock.Exact(w.now))
+		o.Send(s.queue, declare.SettingsFromRecord(s.queue).DeadLetters, &s.letter, clock.Exact(w.now))
 	}
 }
 

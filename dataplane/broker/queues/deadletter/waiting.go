@@ -116,7 +116,7 @@ func (o *Outbox) again(l *letter, target backingqueue.ID, refused bool) {
 // goes to the present end of the line, unless it is a message of MQTT, which promises the order of messages.
 func (o *Outbox) placeAfterRefusal(l *letter, target backingqueue.ID) uint64 {
 	if q, exists := o.targets.QueueByID(target); exists {
-		if limit := settingsOf(q).MaxBytes; limit.Set && l.size > limit.Value {
+		if limit := declare.SettingsFromRecord(q).MaxBytes; limit.Set && l.size > limit.Value {
 			return behindAll + o.nextOrder()
 		}
 	}

@@ -31,6 +31,7 @@ func RingMember(m state.Member) gm.Member {
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
 		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
+		Durable: q.Durable, StoreAll: q.StoresAll(),
 		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion},
 	}
 	if q.Status == state.QueueDown {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/base/info"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queues/deadletter"
 	"warren/dataplane/broker/queues/routing"
 	"warren/dataplane/exchange/loss"
@@ -68,7 +69,7 @@ func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*sta
 		return st, nil
 	}
 	all[q.ID] = nil // ends cycles: a message that returns to the queue has made room there
-	set := settingsOf(q)
+	set := declare.SettingsFromRecord(q)
 	if !set.MaxLength.Set && !set.MaxBytes.Set && !set.TTL.Set || q.Type == state.Stream {
 		return nil, nil
 	}
@@ -92,7 +93,7 @@ func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*sta
 }
 
 func lifeOf(q *state.Queue) time.Duration {
-	return time.Duration(min(settingsOf(q).TTL.Value, math.MaxUint32)) * time.Millisecond
+	return time.Duration(min(declare.SettingsFromRecord(q).TTL.Value, math.MaxUint32)) * time.Millisecond
 }
 
 func below(limit queue.Limit, used uint64) (room, reserved int64) {
@@ -121,13 +122,13 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 		s.cfg.View(func(st *state.State) { reached = routing.Reach(st, to) })
 		return reached
 	}}
-	direct, _ := t.Targets(deadletter.Facts(source.Vhost, settingsOf(source)))
+	direct, _ := t.Targets(deadletter.Facts(source.Vhost, declare.SettingsFromRecord(source)))
 	t.Queue = func(name loss.Name) *loss.Queue {
 		q, missing := s.queue(name.VHost, name.Name)
 		if missing != nil || state.IsHistoryQueue(q.Name) {
 			return nil
 		}
-		facts := deadletter.Facts(q.Vhost, settingsOf(q))
+		facts := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q))
 		queues[name], facts.Limits = q, loss.Limits{} // the stages keep count of the room
 		_, isDirect := direct[q.Name]
 		if neededSoon := isDirect && lifeOf(source) <= briefLife; err == nil && (neededSoon || q.Status != state.QueueDown) {
@@ -147,7 +148,7 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 	for _, v := range outcome.Visits {
 		from, next := queues[v.From], all[queues[v.Queue].ID]
 		delays[v.Queue] = delays[v.From] + lifeOf(from)
-		if next != nil && limited(&next.own) && !(next.own.Refuses && settingsOf(from).KeepLetters) {
+		if next != nil && limited(&next.own) && !(next.own.Refuses && declare.SettingsFromRecord(from).KeepLetters) {
 			add(exit{&next.own, delays[v.Queue], fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", from.Name, v.Queue.Name)})
 		}
 	}
@@ -159,7 +160,7 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 			why = "its consumers do not keep up"
 		}
 		if hasConsumers || lifeOf(q) <= briefLife {
-			add(exit{&selection.Room{Bytes: unlimited}, delays[l.Queue], fmt.Sprintf(dropping, q.Name, settingsOf(q).TTL.Value, why)})
+			add(exit{&selection.Room{Bytes: unlimited}, delays[l.Queue], fmt.Sprintf(dropping, q.Name, declare.SettingsFromRecord(q).TTL.Value, why)})
 		}
 	}
 	return exits, err

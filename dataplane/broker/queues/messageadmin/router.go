@@ -15,7 +15,6 @@ import (
 	"warren/dataplane/broker/queues/mastership"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
-	"warren/dataplane/message/field"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/selection"
 	"warren/metadata/state"
@@ -96,7 +95,7 @@ func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue
 	cached, known := r.routes[hit.Death]
 	if !known {
 		cached.to, cached.obstacle = r.find(hit.Death)
-		cached.overflows = cached.to != nil && r.order.AllowOverflow && settingsOf(cached.to).Overflow == queue.DropHead
+		cached.overflows = cached.to != nil && r.order.AllowOverflow && declare.SettingsFromRecord(cached.to).Overflow == queue.DropHead
 		r.routes[hit.Death] = cached
 	}
 	if cached.obstacle != "" {
@@ -159,13 +158,8 @@ func (r *router) mayPublish(queue string, d selection.Death) error {
 	return err
 }
 
-func settingsOf(q *state.Queue) declare.Settings {
-	args, _ := field.DecodeTable(q.Arguments) // arguments that cannot be read have no effect
-	return declare.SettingsOf(q, args)
-}
-
 func dropsHead(q *state.Queue) bool {
-	s := settingsOf(q)
+	s := declare.SettingsFromRecord(q)
 	return (s.MaxLength.Set || s.MaxBytes.Set) && s.Overflow == queue.DropHead
 }
 
@@ -220,7 +214,7 @@ func (r *router) batch(all []chosen) *selection.Batch {
 		return b
 	}
 	b.Destination, b.Spare = new(*r.order.Destination), !r.order.AllowOverflow
-	b.CutDeaths = r.asPublish() && settingsOf(all[0].to).DeadLetter
+	b.CutDeaths = r.asPublish() && declare.SettingsFromRecord(all[0].to).DeadLetter
 	if p := r.principal; p != nil && !p.User().MayImpersonate() {
 		b.Destination.User = p.User().Name
 	}

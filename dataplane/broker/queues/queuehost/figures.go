@@ -172,6 +172,9 @@ func (c *queueCopy) figures() info.Figures {
 	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(c.routeOfLetters), c.process.Surplus()
 	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
 	f.EndsWithMove, f.MoveAbandoned = c.endsWithMove(), c.moves.whyAbandoned()
+	if c.process.Serving() && !c.process.AwaitsRestart() {
+		f.Altered = c.q.Altered
+	}
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))
 	}

@@ -18,7 +18,7 @@ const receiptTimeout = 30 * time.Second
 // handover is the first part of a planned move of a queue's master to another node. The master stops the queue, and waits for a receipt
 // from each node, which confirms that the node has received all deliveries so far (see queue.Process.BeginHandover).
 type handover struct {
-	to    string // the node that is to get the master, or ""
+	to    string // the node that is to get the master, or ""; this node itself for a restart
 	final bool   // The node is stopping, so the queue does not serve here again, whether its master moves or not.
 	epoch uint64 // the master's term that the move ends
 	began time.Time
@@ -37,7 +37,7 @@ func (h *handover) underWay() bool { return h.to != "" || h.final }
 // failed at once.
 func (m *moves) begin(to string) error {
 	c, h := m.c, &m.handover
-	if c.endsWithMove() {
+	if to != c.host.cfg.Self.Name && c.endsWithMove() {
 		c.log.Warn("the move cancels all consumers of this auto-delete queue, so the queue will be deleted with its messages",
 			"peer", to, "messages", c.store.Stats().Messages)
 	}
@@ -114,6 +114,10 @@ func (m *moves) wakeAfter(wait time.Duration) {
 // given up.
 func (m *moves) complete() error {
 	c := m.c
+	if m.handover.to == c.host.cfg.Self.Name {
+		m.restart()
+		return nil
+	}
 	target, err := mastership.MoveTarget(c.q, m.handover.to)
 	if err == nil {
 		err = c.process.CompleteHandover()
@@ -127,6 +131,15 @@ func (m *moves) complete() error {
 	m.handover.end()
 	m.timeout = time.AfterFunc(c.host.moveTimeout(), func() { c.do(m.timedOut) })
 	return nil
+}
+
+// restart completes the handover of a master to itself, with which an altered queue changes the options of its process.
+func (m *moves) restart() {
+	c := m.c
+	m.handover.end()
+	_ = c.process.Restart() // the next Flush returns the error, too
+	c.letters.forget()
+	m.reviewLater(0)
 }
 
 // abandon gives the move up, lets the master go on in its term, and keeps the cause for operators. It returns the cause.

@@ -31,9 +31,14 @@ type moves struct {
 
 // review starts a move if the policy wants the master on another node that has a synchronised mirror. During the back-off after an earlier
 // attempt, it checks again later. A queue that the move would delete stays.
+// A master whose queue has been altered first hands the queue over to itself.
 func (m *moves) review() {
 	c := m.c
 	if !c.acting() || m.handover.to != "" {
+		return
+	}
+	if c.process.AwaitsRestart() {
+		_ = m.begin(c.host.cfg.Self.Name) // a restart that is given up is logged, and tried again
 		return
 	}
 	to, wait := m.pace.Due(time.Now(), c.q, c.host.takesMasters)

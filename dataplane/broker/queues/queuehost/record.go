@@ -56,6 +56,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	}
 	if !bytes.Equal(c.q.Arguments, q.Arguments) {
 		c.readArguments(q)
+		c.process.Alter(declare.OptionsOf(q, c.args))
 	}
 	if q.Epoch == c.q.Epoch+1 {
 		c.predecessor = mirror.Predecessor{Node: c.q.Master, LastLossEpoch: c.q.LastLossEpoch}
@@ -230,7 +231,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 	return mirror.New(mirror.Config{
 		Calendar: env{c},
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
-		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
+		Durable: c.q.Durable, Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c}, Gate: &c.transfers, MayFill: c.transfers.mayFill,
 		Release8: c.host.release8.Load, Limits: &c.host.cfg.MirrorLimits,
 	})

@@ -1,4 +1,4 @@
-package analysis
+package harm
 
 import (
 	"slices"
@@ -10,29 +10,19 @@ import (
 	"warren/metadata/state"
 )
 
-// settingsOf returns a queue's effective settings.
-//
-// This file judges whether a change of policy would drop or endanger a queue's existing messages. A queue that does not answer is assumed
-// to have any number of messages, and unacknowledged messages may be requeued.
-
-func settingsOf(q *state.Queue) declare.Settings {
-	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-	return declare.SettingsOf(q, args)
-}
-
 // holdsNothing reports whether a queue is known to be empty. That includes waiting dead letters, which a classic queue does not count among
 // its messages.
 func holdsNothing(f info.Figures) bool { return f.Known && f.Messages+f.MessagesDLX == 0 }
 
-// harmOf says how the change from was to q would drop or endanger messages; "" if it would not.
-func harmOf(s *state.State, was, q *state.Queue, f info.Figures) string {
-	if harm := dropsOf(was, q, f); harm != "" || holdsNothing(f) && f.Consumers == 0 {
+// OfPolicy says how a change of policy, which turns the record was into q, would drop or endanger messages. It returns the empty string
+// if the change is harmless. f are the figures of the queue's master.
+func OfPolicy(s *state.State, was, q *state.Queue, f info.Figures) string {
+	if harm := Drops(was, q, f); harm != "" || (holdsNothing(f) && f.Consumers == 0) {
 		return harm
 	}
-	letters := settingsOf(was).DeadLetters
-	switch now := settingsOf(q).DeadLetters; {
-	case letters.On && (!now.On || letters.Exchange != now.Exchange || letters.Key != now.Key || letters.Keep &&
-		!now.Keep):
+	letters := declare.SettingsFromRecord(was).DeadLetters
+	switch now := declare.SettingsFromRecord(q).DeadLetters; {
+	case changesDeadLetters(letters, now):
 		return "it would change the dead-lettering"
 	case q.Type.ByMajority() && q.WantedMembers(s) < was.WantedMembers(s):
 		return "it would remove members"
@@ -50,17 +40,21 @@ func asSafe(before, now policy.HA, nodes int) bool {
 	leftOut := func(node string) bool { return !slices.Contains(now.Nodes, node) }
 	asMany := now.Mode == "exactly" && now.Count >= copies
 	sameNodes := now.Mode == "nodes" && before.Mode == "nodes" && !slices.ContainsFunc(before.Nodes, leftOut)
-	keepsCopies := now.Mode == "all" || asMany || sameNodes
+	return (now.Mode == "all" || asMany || sameNodes) && keepsRules(before, now)
+}
+
+// keepsRules reports whether the rules for confirms, synchronisation and promotion are now at least as strict as before.
+func keepsRules(before, now policy.HA) bool {
 	keeps := func(was, is, safe string) bool { return was != safe || is == safe }
-	return keepsCopies && now.MinInSync >= before.MinInSync && keeps(before.SyncMode, now.SyncMode, "automatic") &&
+	return now.MinInSync >= before.MinInSync && keeps(before.SyncMode, now.SyncMode, "automatic") &&
 		keeps(before.PromoteOnFailure, now.PromoteOnFailure, "when-synced") &&
 		keeps(before.PromoteOnShutdown, now.PromoteOnShutdown, "when-synced")
 }
 
-// dropsOf says by which rule a queue would drop messages with the settings of q that it keeps with those of was. It returns "" if there is
-// none.
-func dropsOf(was, q *state.Queue, f info.Figures) string {
-	before, after := settingsOf(was), settingsOf(q)
+// Drops names the setting by which the record q would drop messages that the record was keeps, or returns the empty string. A queue whose
+// figures are not known may hold any number of messages, and the messages that consumers hold may come back.
+func Drops(was, q *state.Queue, f info.Figures) string {
+	before, after := declare.SettingsFromRecord(was), declare.SettingsFromRecord(q)
 	drops := after.Overflow == queue.DropHead
 	exceeds := func(was, now queue.Limit, amount uint64) bool {
 		return tighter(was, now) && (!f.Known || amount > uint64(now.Value))
@@ -92,3 +86,8 @@ func dropsOf(was, q *state.Queue, f info.Figures) string {
 
 // tighter reports whether the limit now is new, or lower than was.
 func tighter(was, now queue.Limit) bool { return now.Set && (!was.Set || now.Value < was.Value) }
+
+// changesDeadLetters reports whether dead letters lose the route or the guarantee that they had.
+func changesDeadLetters(was, now declare.DeadLetters) bool {
+	return was.On && (!now.On || was.Exchange != now.Exchange || was.Key != now.Key || (was.Keep && !now.Keep))
+}

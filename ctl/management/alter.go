@@ -1,0 +1,85 @@
+package management
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/auth/rights"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/metadata/state"
+)
+
+// alterQueue changes a queue's declaration, for a user who could delete the queue and declare it again in the new way. A dry run answers
+// with the plan even if that has refusals. A real run answers with the plan that it has carried out.
+func (r *request) alterQueue() (any, error) {
+	a, dryRun, err := r.alteration()
+	if err == nil {
+		err = r.may(rights.Configure, a.Name)
+	}
+	if err == nil {
+		err = r.needQueue()
+	}
+	if err != nil {
+		return nil, err
+	}
+	var plan info.AlterationPlan
+	err = admin.PlanAlterations.Each(r.Context(), r.node(), a, func(only info.AlterationPlan) error {
+		plan = only
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := r.mayDeadLetterTo(plan.DeadLetterExchange); err != nil || dryRun {
+		return plan, err
+	}
+	if len(plan.Refusals) > 0 {
+		return nil, badRequest("queue '%s' was not altered: %s", a.Name, strings.Join(plan.Refusals, ". "))
+	}
+	_, err = admin.AlterQueues.All(r.Context(), r.node(), a) // the node checks the queue again
+	return plan, err
+}
+
+// alteration reads the request's body.
+func (r *request) alteration() (a admin.Alteration, dryRun bool, _ error) {
+	b, err := r.body()
+	if err != nil {
+		return a, false, err
+	}
+	a.VHost, a.Name = r.path["vhost"], r.path["name"]
+	var set info.Arguments
+	queueType, err := b.text("type")
+	err = cmp.Or(err, b.read("set", &set), b.read("unset", &a.Unset))
+	for _, flag := range []struct {
+		key string
+		to  *bool
+	}{{"durable", &a.Durable}, {"finish", &a.Finish}, {"force", &a.Force}, {"allow_overflow", &a.AllowOverflow}, {"dry_run", &dryRun}} {
+		if err == nil {
+			*flag.to, err = b.flag(flag.key)
+		}
+	}
+	arguments := door.Table{}
+	maps.Copy(arguments, field.TableOf(set))
+	if queueType != "" {
+		arguments[state.ArgQueueType] = queueType
+	}
+	a.Set = arguments.Describe()
+	return a, dryRun, err
+}
+
+// mayDeadLetterTo checks the permissions that a declaration with a dead letter exchange needs: to read the queue, and to write to the
+// exchange. exchange is nil for a declaration without one.
+func (r *request) mayDeadLetterTo(exchange *string) error {
+	if exchange == nil {
+		return nil
+	}
+	write := door.Question{Kind: door.KindExchange, VHost: r.path["vhost"], Permission: rights.Write, Name: *exchange}
+	if r.principal.Check(write) != nil {
+		return unauthorised("Access refused.")
+	}
+	return r.may(rights.Read, r.path["name"])
+}

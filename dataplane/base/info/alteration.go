@@ -1,0 +1,44 @@
+package info
+
+// AlterationPlan says what alter_queue would do to one queue, or has done.
+type AlterationPlan struct {
+	Queue string `json:"queue" msgpack:"queue"`
+	// Changes is false if the queue is already as it was asked to be.
+	Changes  bool            `json:"changes" msgpack:"changes"`
+	Settings []SettingChange `json:"settings" msgpack:"settings"`
+	// Refusals are the reasons why the change is not made, each with its remedy.
+	Refusals []string `json:"refusals" msgpack:"refusals"`
+	Warnings []string `json:"warnings" msgpack:"warnings"`
+	// Former is the number of former declarations that the queue admits afterwards.
+	Former int `json:"former_declarations" msgpack:"former"`
+	// DeadLetterExchange is the argument x-dead-letter-exchange of the new declaration, or nil. Declaring it needs permissions.
+	DeadLetterExchange *string `json:"-" msgpack:"dead_letter_exchange"`
+}
+
+// SettingChange is one effective setting of a queue before and after an alteration. An empty value means that it is not set.
+type SettingChange struct {
+	Name   string `json:"name" msgpack:"name"`
+	Before string `json:"before" msgpack:"before"`
+	After  string `json:"after" msgpack:"after"`
+}
+
+// FormerDeclarers describes the open connections of one node that have declared an altered queue in a former way.
+type FormerDeclarers struct {
+	Queue uint64 `msgpack:"queue"` // its ID
+	Count int    `msgpack:"count"`
+	// Clients names some of the connections.
+	Clients []string `msgpack:"clients"`
+}
+
+// RefusedDeclaration describes a client whose declaration of an existing queue was refused again and again.
+type RefusedDeclaration struct {
+	VHost string `msgpack:"vhost"`
+	Queue string `msgpack:"queue"`
+	// Client is the name of the client's connections, or else its host.
+	Client string `msgpack:"client"`
+	Count  int    `msgpack:"count"`
+	// Difference is the text of the refusal.
+	Difference string `msgpack:"difference"`
+	// Options are those of alter_queue that would admit the client, or nil if none would.
+	Options []string `msgpack:"options"`
+}

@@ -1,0 +1,163 @@
+package harm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/dataplane/base/info"
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/exchange/loss"
+	"warren/dataplane/queue"
+	"warren/metadata/state"
+)
+
+// Alteration has the facts about a change of one queue's declaration.
+type Alteration struct {
+	Before, After *state.Queue
+	Nodes         []*state.Node
+	// Figures are those of the queue's master, and must be known.
+	Figures info.Figures
+	// Overflow predicts what becomes of the ready messages under the new length limits.
+	Overflow loss.Outcome
+	// Force and AllowOverflow are the operator's consent to the risks whose refusals name those options.
+	Force, AllowOverflow bool
+}
+
+// Judge returns the reasons to refuse the alteration, each with its remedy, and the consequences that the operator should know.
+// A risk to which the operator has consented is a warning.
+func (a Alteration) Judge() (refusals, warnings []string) {
+	weigh := func(risks []risk, consent bool, option string) {
+		for _, r := range risks {
+			if consent {
+				warnings = append(warnings, r.what)
+			} else {
+				refusals = append(refusals, fmt.Sprintf("%s; %s, or add %s", r.what, r.remedy, option))
+			}
+		}
+	}
+	if declare.SingleActive(a.After) && a.Figures.ExclusiveConsumerTag != "" {
+		refusals = append(refusals, "it has an exclusive consumer, which a queue with a single active consumer forbids; stop that consumer first")
+	}
+	weigh(a.losses(), a.AllowOverflow, "--allow-overflow")
+	weigh(a.weakenings(), a.Force, "--force")
+	return refusals, append(warnings, a.consequences()...)
+}
+
+// risk is a harm that the operator can avoid by the remedy.
+type risk struct{ what, remedy string }
+
+// losses lists the messages that the new limits would drop at once.
+func (a Alteration) losses() (risks []risk) {
+	if a.After.Type == state.Stream {
+		if rule := Drops(a.Before, a.After, a.Figures); rule != "" {
+			risks = append(risks, risk{rule, "choose a longer retention"})
+		}
+		return risks
+	}
+	for _, l := range a.Overflow.Risks() {
+		what := fmt.Sprintf("its length limit would drop up to %d of its %d ready messages", l.Messages, a.Figures.MessagesReady)
+		if l.Queue.Name != a.After.Name {
+			what = fmt.Sprintf("up to %d messages beyond its length limit would be lost as dead letters at queue '%s'", l.Messages, l.Queue.Name)
+		}
+		risks = append(risks, risk{what, "let the consumers work the backlog off, choose a higher limit, set x-overflow=reject-publish"})
+	}
+	return risks
+}
+
+// weakenings lists the protections that the queue would lose.
+func (a Alteration) weakenings() (risks []risk) {
+	before, after := declare.SettingsFromRecord(a.Before), declare.SettingsFromRecord(a.After)
+	if had, gets := a.Before.CopiesWanted(a.Nodes), a.After.CopiesWanted(a.Nodes); gets < had {
+		risks = append(risks, risk{
+			fmt.Sprintf("its copies would go from %d to %d", had, gets),
+			fmt.Sprintf("set a policy with ha-mode for it first, add --set %s=%d", state.ArgCopies, had),
+		})
+	}
+	if keys := a.lostPolicyKeys(); len(keys) > 0 {
+		risks = append(risks, risk{
+			fmt.Sprintf("it would lose %s, because its policies are different for a %s queue", strings.Join(keys, ", "), a.After.Type),
+			fmt.Sprintf("set a policy with these keys and --apply-to %s first", a.After.Type.PolicyKind()),
+		})
+	}
+	if before.KeepLetters && a.Figures.MessagesDLX > 0 && changesDeadLetters(before.DeadLetters, after.DeadLetters) {
+		risks = append(risks, risk{
+			fmt.Sprintf("%d dead letters that wait for their target would lose their route or their guarantee", a.Figures.MessagesDLX),
+			"let their target take them first",
+		})
+	}
+	if tighter(before.Expires, after.Expires) && a.Figures.Consumers == 0 && !holdsNothing(a.Figures) {
+		risks = append(risks, risk{
+			fmt.Sprintf("it has no consumer, so it would expire with its %d messages after %d ms", a.Figures.Messages, after.Expires.Value),
+			"start a consumer first",
+		})
+	}
+	return risks
+}
+
+// idlePolicyKeys have no effect on a running queue, so it is no loss if they go.
+var idlePolicyKeys = []string{"queue-mode", "queue-version", "queue-master-locator", "queue-leader-locator", "target-group-size"}
+
+// lostPolicyKeys lists the settings that the queue has from a policy, and would get neither from a policy nor from an argument. Mirroring
+// is judged by the number of copies instead.
+func (a Alteration) lostPolicyKeys() (keys []string) {
+	args, _ := declare.Arguments(a.After.Arguments) // declare.Alter has encoded them
+	for _, entry := range a.Before.Effective {
+		_, byArgument := args["x-"+entry.Key]
+		value, _ := a.After.Effective.Raw(entry.Key)
+		if !strings.HasPrefix(entry.Key, "ha-") && !slices.Contains(idlePolicyKeys, entry.Key) && !byArgument && value != entry.Value {
+			keys = append(keys, entry.Key+" "+entry.Value)
+		}
+	}
+	return keys
+}
+
+// consequences lists the effects of the alteration that an operator may not expect.
+func (a Alteration) consequences() (notes []string) {
+	note := func(applies bool, format string, args ...any) {
+		if applies {
+			notes = append(notes, fmt.Sprintf(format, args...))
+		}
+	}
+	f, before, after := a.Figures, declare.SettingsFromRecord(a.Before), declare.SettingsFromRecord(a.After)
+	inMemory := f.Messages - min(f.Messages, f.MessagesPersistent)
+	note(!a.Before.Durable && a.After.Durable && f.Messages > 0,
+		"the %d messages that it holds are not written to disk, and would not survive a restart of all its nodes", f.Messages)
+	note(a.Before.Durable && !a.Before.StoresAll() && a.After.StoresAll() && inMemory > 0,
+		"the %d transient messages that it holds are not written to disk, and would not survive a restart of all its nodes", inMemory)
+	note(a.Before.StoresAll() && !a.After.StoresAll(), "transient messages will no longer be written to disk")
+	note(a.Before.Type != a.After.Type && !keepsRules(a.Before.Effective.HA(), a.After.Effective.HA()),
+		"its rules for synchronisation and promotion become those of a %s queue with its policy, which are less strict", a.After.Type)
+	note(before.TTL != after.TTL && f.Messages > 0, "the %d messages that it holds keep the time to live that they have", f.Messages)
+	note(priorityLevels(a.Before) != priorityLevels(a.After) && f.MessagesReady > 0,
+		"its %d ready messages are put into their new order before the next delivery", f.MessagesReady)
+	note(tighter(before.DeliveryLimit, after.DeliveryLimit) && !after.DeadLetter,
+		"a message that exceeds the delivery limit is dropped, because the queue has no dead letter exchange")
+	note(after.Expires.Set || a.After.AutoDelete, "if the queue is deleted automatically, the next client declares it again in its own way")
+	for _, v := range a.Overflow.Visits {
+		note(v.From.Name == a.After.Name, "up to %d messages beyond its length limit go to queue '%s' as dead letters", v.Messages, v.Queue.Name)
+	}
+	note(after.Overflow != queue.DropHead && a.isFull(after), "it is full under its new limit, and refuses publishes until it is shorter")
+	return append(notes, a.withoutEffect()...)
+}
+
+// isFull reports whether the ready messages reach a length limit.
+func (a Alteration) isFull(s declare.Settings) bool {
+	limits := loss.Limits{MaxLength: s.MaxLength.OrNil(), MaxBytes: s.MaxBytes.OrNil()}
+	return limits.Exceeded(loss.Amount{Messages: int64(a.Figures.MessagesReady) + 1, Bytes: int64(a.Figures.MessageBytesReady)})
+}
+
+// withoutEffect describes the arguments and policy keys that the altered queue would ignore.
+func (a Alteration) withoutEffect() (notes []string) {
+	args, _ := declare.Arguments(a.After.Arguments) // declare.Alter has encoded them
+	for _, n := range append(declare.Ineffective(args), declare.SettingsWithoutEffect(a.After)...) {
+		notes = append(notes, fmt.Sprintf("%s has no effect: %s", n.Argument, n.Reason))
+	}
+	for _, s := range a.Settings() {
+		value, given := args["x-"+s.Name]
+		if _, byPolicy := a.After.Effective.Raw(s.Name); given && byPolicy && s.After != fmt.Sprint(value) {
+			notes = append(notes, fmt.Sprintf("a policy's %s %s wins over the argument x-%[1]s", s.Name, s.After))
+		}
+	}
+	return notes
+}

@@ -11,6 +11,7 @@ import { isBrokersOwn } from '../lib/mqtt.js';
 import { button, command, ctl, empty, facts, head, inside, link, mark, meter, panel, tabs } from '../lib/parts.js';
 import '../lib/ring.js';
 import { View, to } from '../lib/view.js';
+import { alterButtons } from './alter.js';
 import { consumers, explanations, pauseButton } from './backlog.js';
 import { bindingsTo } from './bindings.js';
 import { discards } from './discards.js';
@@ -172,7 +173,7 @@ function about(view, { queue: q, ring, at }) {
   const protect = (on) => () => view.act(() => (on ? api.post : api.remove)(at + '/deletion/protection', on ? {} : undefined), on ? 'Nobody can delete the queue now' : 'The queue can be deleted');
   const may = api.may(view.where.user, 'administrator') && !q.auto_delete && !q.exclusive;
   return panel('Settings', {
-    actions: may && button(q.protected_from_deletion ? 'Let it be deleted' : 'Protect it from deletion', protect(!q.protected_from_deletion)),
+    actions: [!isBrokersOwn(q) && alterButtons(view, { queue: q, ring, at }), may && button(q.protected_from_deletion ? 'Let it be deleted' : 'Protect it from deletion', protect(!q.protected_from_deletion))],
   }, inside(facts([
     ['Protected', q.protected_from_deletion && 'nobody can delete it'], ['Durable', yes(q.durable)], ['Deletes itself', yes(q.auto_delete)], ['Exclusive', yes(q.exclusive)], ['Arguments', json(q.arguments)],
     ['Policy', q.policy], ['Operator policy', q.operator_policy], ['In effect', json(q.effective_policy_definition)],

@@ -244,6 +244,9 @@ func (e *errand) removeAll(prefix string) {
 	})
 	_ = sleep(e.ctx, time.Second) // the next steps end with the context
 	for _, c := range []*Cluster{e.c, e.c.far} {
+		if c == nil { // only errands with bridges have a far cluster
+			continue
+		}
 		e.on(c, "the queues are deleted", func(_ context.Context, ch *rabbit.Channel) error {
 			names, err := e.queues(c, prefix)
 			for _, name := range names {

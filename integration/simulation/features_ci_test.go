@@ -23,6 +23,11 @@ func TestErrandHistories(t *testing.T) {
 	playSeeds(t, plot{kind: queuesKind, nodes: 3, faults: 12, only: "single", errands: true}, 3)
 }
 
+// TestAlterationHistories plays an operator who alters a queue's arguments, type and durability while clients use the queue.
+func TestAlterationHistories(t *testing.T) {
+	playSeeds(t, plot{kind: queuesKind, faults: 8, only: "single", altering: true}, 3)
+}
+
 // TestDeviceHistories plays devices with all three QoS, wills and retained messages under all faults.
 func TestDeviceHistories(t *testing.T) {
 	playSeeds(t, plot{kind: devicesKind, nodes: 3, faults: 8, only: importsRoute}, 3)

@@ -130,6 +130,9 @@ func play(t *testing.T, sc *Scenario) {
 	if sc.Sorting {
 		sorted = s.startSorting(seeded(sc.Seed+3), &s.errands)
 	}
+	if sc.Altering {
+		s.errands.Go(func() { s.runAlterations(seeded(sc.Seed + 5)) })
+	}
 	var flooding *tenant
 	if sc.Tenant {
 		flooding = s.startTenant(seeded(sc.Seed+4), &s.errands)
@@ -149,7 +152,7 @@ func play(t *testing.T, sc *Scenario) {
 	stop()
 	s.finish(&s.senders)
 	s.errands.Wait()
-	if sc.Errands {
+	if sc.Errands || sc.Altering {
 		s.tidyErrands(s.rng)
 	}
 	if sc.Sorting {

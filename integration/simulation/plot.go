@@ -15,6 +15,7 @@ type plot struct {
 	span          time.Duration // the history lasts at least as long, with calm times between its faults
 	errands       bool          // for certain; otherwise every eighth seed has them
 	sorting       bool          // the same, for every fourth
+	altering      bool          // for certain; otherwise every eighth seed has alterations
 	tenant        bool          // for certain; otherwise every fourth seed has one
 	limits        int           // how many limits are small; 0: the seed chooses a few
 	only          string        // the label of its only route; "": the seed chooses several
@@ -96,6 +97,7 @@ func (a *author) chooseClients(p plot) {
 	if p.kind == queuesKind {
 		a.Bystanders, a.Errands = allBystanders(), p.errands || p.only == "" && p.seed%8 == 7
 		a.Tenant = p.tenant || p.only == "" && p.seed%4 == 1
+		a.Altering = !a.Older && (p.altering || (p.only == "" && p.seed%8 == 3))
 		a.Sorting = p.sorting || p.only == "" && p.seed%4 == 2
 	}
 	if a.needsFar() {

@@ -53,6 +53,7 @@ type Scenario struct {
 	Errands    bool     `json:",omitempty"` // an operator sets up shovels and links, changes them, and removes them
 	Tenant     bool     `json:",omitempty"` // floods up to its quota, and has its queue paused
 	Sorting    bool     `json:",omitempty"` // an operator moves and deletes messages by selection
+	Altering   bool     `json:",omitempty"` // an operator alters a queue while clients use it
 	Storms     []Storm  `json:",omitempty"`
 }
 
@@ -235,6 +236,9 @@ func (sc *Scenario) cast() string {
 	}
 	if sc.Tenant {
 		b.WriteString(" A tenant floods up to its quota, and has its queue paused.")
+	}
+	if sc.Altering {
+		b.WriteString(" An operator alters a queue.")
 	}
 	if sc.Sorting {
 		b.WriteString(" An operator moves and deletes messages.")

@@ -122,6 +122,7 @@ func (v *variants) withFewerClients() {
 	v.add(func(c *Scenario) { c.Errands = false })
 	v.add(func(c *Scenario) { c.Tenant = false })
 	v.add(func(c *Scenario) { c.Sorting = false })
+	v.add(func(c *Scenario) { c.Altering = false })
 	for i := range v.of.Routes {
 		v.add(func(c *Scenario) { c.Routes = c.Routes[i : i+1] })
 	}

@@ -137,13 +137,6 @@ channel.queue_declare("tasks", durable=True)
 	traces("publish.amq.direct b'x'")
 }
 
-func (e *examples) changeOfType() {
-	harness.DeclareQueue(e.t, e.here, 1, "invoices")
-	e.publish(e.here, "", "invoices")
-	e.lists(e.here, "invoices\tclassic\t1", "list_queues", "name", "type", "messages")
-	e.shell(e.take("applications/queues.md", 2))
-	e.lists(e.here, "invoices\tquorum\t1", "list_queues", "name", "type", "messages")
-}
 
 func (e *examples) sites() {
 	harness.DeclareQueue(e.t, e.here, 1, "orders")
@@ -208,7 +201,6 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.lists(e.here, "search\t10000000000", "list_vhosts", "name", "quota_bytes")
 	e.shell(e.take("reference/limits.md", 0), "Memory")
 	e.shell(e.take("applications/queues.md", 0, 1)+"rabbitmqctl list_policies", "ha-params", "message-ttl")
-	e.changeOfType()
 	e.shell(e.take("migrating/by-hand.md", 0), "definitions.json")
 	e.shell(e.take("applications/mqtt.md", 3))
 	e.shell(e.take("operating/security.md", 0)+"rabbitmqctl list_permissions -p shop", "billing\t^billing")

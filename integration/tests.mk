@@ -7,6 +7,7 @@ ci-test: build ## run the slower tests, of real processes and of the simulation 
 	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
 	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
 	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules
+	/usr/bin/python3 -c "import celery" 2>/dev/null || .ci/need celery-module=python3-celery
 	.ci/need node=nodejs npm
 	$(GO) test -vet=off -run 'TestSimulation$$' ./dataplane/gm/gmtest ./dataplane/mirror ./dataplane/queue
 	.ci/tagged ci -vet=off -timeout 45m

@@ -116,7 +116,7 @@ func checkFlags(ctx context.Context, r *localcluster.Runner, env Env) error {
 	return nil
 }
 
-// upgradeCluster follows the procedure of design/upgrades.md, node by node. It stops at the first node that fails, and the remaining nodes
+// upgradeCluster upgrades node by node (design/upgrades.md). It stops at the first node that fails, and the remaining nodes
 // run as before.
 func upgradeCluster(ctx context.Context, r *localcluster.Runner, env Env) error {
 	for _, n := range r.Nodes() {

@@ -14,6 +14,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/base/info"
+	"warren/dataplane/door"
 )
 
 // application is what the clients of one virtual host declare and publish. It can do so again in another cluster.
@@ -205,6 +206,13 @@ func operate(t *testing.T, rng *rand.Rand, c *Cluster, a *application) {
 	publish(t, ch, "log", 0, 3)
 	c.await(mending, "a member leaves the quorum queue", func() error {
 		return order(n, admin.DeleteMember, admin.Membership{VHost: vhost, Name: "resized", Type: "quorum", Node: oneOf(rng, c.Nodes...).Name()})
+	})
+	c.await(mending, "a queue is altered", func() error {
+		return n.Ask(func(ctx context.Context, node admin.Node) error {
+			limit := door.Table{"x-max-length": int64(1_000_000)}
+			_, err := admin.AlterQueues.All(ctx, node, admin.Alteration{VHost: vhost, Name: observerQueue, Set: limit.Describe()})
+			return err
+		})
 	})
 	if vhost == "/" {
 		must(t, ch.QueueBind(observerQueue, "#", "amq.rabbitmq.event", false, nil))

@@ -25,7 +25,7 @@ var ofOneCluster = strings.Fields(`
 	Queue.ID Queue.Exclusive Queue.Owner Queue.HadConsumers Queue.Status Queue.Master Queue.Epoch Queue.ViewVersion
 	Queue.Members Queue.LastSynchronised Queue.Unwritten Queue.Written Queue.LastLossEpoch Queue.Voters Queue.Reserve
 	Queue.Late Queue.LateEnds Queue.LateSalvaged Queue.Missed Queue.GivenBack Queue.Giver Queue.Purge Queue.Vacancies
-	Queue.Empty Queue.Recovered Queue.Sources Queue.Torn Queue.Fallbacks Queue.MasterForgotten
+	Queue.Empty Queue.Recovered Queue.Sources Queue.Torn Queue.Fallbacks Queue.MasterForgotten Queue.Altered
 	Parameter.Version Parameter.Runner Parameter.Term Parameter.Doubt Parameter.Crashes Parameter.OnTrial
 	Parameter.Sources Queue.Incomplete Parameter.Site Position.Source snapshot.Expired`)
 

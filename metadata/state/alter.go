@@ -69,7 +69,7 @@ func (s *State) alterQueue(index uint64, c *AlterQueue) Result {
 		s.objectCreated(index, v)
 	}
 	if q.Durable != was.Durable {
-		// A mirror takes no frame of a view before it has that view (gm.md, R5). So the master's first persistent message reaches only
+		// A mirror takes no frame of a view before it has that view (R5 in design/gm.md). So the master's first persistent message reaches only
 		// copies that have become durable.
 		q.ViewVersion = index
 	}

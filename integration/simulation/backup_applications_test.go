@@ -199,9 +199,8 @@ func operate(t *testing.T, rng *rand.Rand, c *Cluster, a *application) {
 	_, err := ch.QueueDeclare("exclusive", true, false, true, false, nil)
 	must(t, err)
 	must(t, ch.QueueBind("exclusive", "", "amq.direct", false, nil))
-	for _, name := range []string{observerQueue, "copied"} {
-		declareQueue(t, ch, name, nil)
-	}
+	declareQueue(t, ch, observerQueue, rabbit.Table{"x-max-length": int64(2_000_000)})
+	declareQueue(t, ch, "copied", nil)
 	declareQueue(t, ch, "log", rabbit.Table{"x-queue-type": "stream"})
 	publish(t, ch, "log", 0, 3)
 	c.await(mending, "a member leaves the quorum queue", func() error {

@@ -26,7 +26,7 @@ const (
 func (cfg *Config) Attach(client *door.Client) door.Conn {
 	c := &conn{cfg: cfg, client: client, ctx: client.Context, version: packet.V311}
 	c.out.conn, c.out.changed, c.out.paused = c, make(chan struct{}, 1), true
-	client.Held.OnStall(c.out.park)
+	client.Held.OnStall(c.out.parkWaitingMessages)
 	return c
 }
 
@@ -48,20 +48,20 @@ type conn struct {
 	settings door.Table // the details of the login that operators see
 
 	// Only the reader uses these fields.
-	in      *bufio.Reader
-	session session
-	will    *will
-	silence time.Duration // the client counts as gone after this time without input; 0: never
-	aliases map[uint16]string
+	in          *bufio.Reader
+	session     session
+	will        *will
+	idleTimeout time.Duration // the client counts as gone after this time without input; 0: never
+	aliases     map[uint16]string
 	// received holds the checksum of each QoS 2 message whose PUBREL has not arrived, by packet identifier.
 	received map[uint16]uint32
 
-	// Only the writer uses ownAliases, the topic aliases that it has assigned.
-	ownAliases map[string]uint16
+	// Only the writer uses outgoingAliases, the topic aliases that it has assigned.
+	outgoingAliases map[string]uint16
 
 	// calls serialises the calls of channel. It guards released, which is set when the channel is closed.
-	calls    sync.Mutex
-	released bool
+	calls         sync.Mutex
+	channelClosed bool
 
 	mu        sync.Mutex
 	open      bool // the CONNECT was accepted
@@ -69,7 +69,7 @@ type conn struct {
 	failure   *packet.Error
 	timer     *time.Timer // limits a takeover, or the wait for the client to close its socket
 
-	cancelLimit context.CancelFunc // stops the login timeout; only the reader uses it
+	cancelLoginTimeout context.CancelFunc // stops the login timeout; only the reader uses it
 }
 
 // Serve implements door.Conn.
@@ -78,12 +78,12 @@ func (c *conn) Serve() {
 		c.logRefusal(err)
 		return
 	}
-	c.limitLogin()
-	defer c.endLoginLimit()
+	c.startLoginTimeout()
+	defer c.stopLoginTimeout()
 	c.finish(c.read())
 }
 
-// read carries out packets until the connection ends.
+// read reads and dispatches packets until the connection ends.
 func (c *conn) read() error {
 	c.in = bufio.NewReaderSize(c, readSize)
 	for c.ctx.Err() == nil {
@@ -95,28 +95,28 @@ func (c *conn) read() error {
 		if err != nil {
 			return err
 		}
-		if err := c.take(head, body); err != nil {
+		if err := c.dispatchPacket(head, body); err != nil {
 			return err
 		}
 	}
 	return door.ErrGone
 }
 
-// take handles one packet. CONNECT and SUBSCRIBE need a deep stack, so they run through onFreshStack: a client may send nothing else for
-// days.
-func (c *conn) take(head packet.Head, body []byte) error {
+// dispatchPacket dispatches one undecoded packet. CONNECT and SUBSCRIBE need a deep stack, so they run through onFreshStack: a client may send
+// nothing else for days.
+func (c *conn) dispatchPacket(head packet.Head, body []byte) error {
 	switch head.Type {
 	case packet.Connect:
-		return onFreshStack(func() error { return c.carryOut(head, body) })
+		return onFreshStack(func() error { return c.decodeAndHandle(head, body) })
 	case packet.Subscribe:
 		p, err := packet.Decode(head, body, c.version)
 		if err != nil {
 			return err
 		}
-		defer c.announce(p.Filters)()
-		return onFreshStack(func() error { return c.handle(&p) })
+		defer c.blockMatchingPublishes(p.Filters)()
+		return onFreshStack(func() error { return c.handlePacket(&p) })
 	}
-	return c.carryOut(head, body)
+	return c.decodeAndHandle(head, body)
 }
 
 // onFreshStack runs f on another goroutine, and waits for it. Otherwise the reader would keep the largest stack that it has ever needed.
@@ -127,7 +127,8 @@ func onFreshStack(f func() error) (err error) {
 	return err
 }
 
-func (c *conn) carryOut(head packet.Head, body []byte) error {
+// decodeAndHandle decodes a packet, and passes a CONNECT to connect and any other packet to handle.
+func (c *conn) decodeAndHandle(head packet.Head, body []byte) error {
 	p, err := packet.Decode(head, body, c.version)
 	switch {
 	case head.Type == packet.Connect:
@@ -135,10 +136,10 @@ func (c *conn) carryOut(head packet.Head, body []byte) error {
 	case err != nil:
 		return err
 	}
-	if err := c.handle(&p); err != nil {
+	if err := c.handlePacket(&p); err != nil {
 		return err
 	}
-	c.unmarkIfPaid()
+	c.clearOwedMarksIfAcked()
 	return nil
 }
 
@@ -165,6 +166,7 @@ func (c *conn) maxPacket() int {
 	return int(min(int64(c.cfg.MaxPacket), c.client.Limits().MaxMessageSize+around))
 }
 
+// readBody reads the rest of a packet. For a PUBLISH it first waits until no resource alarm blocks publishers.
 func (c *conn) readBody(in io.Reader, h packet.Head) (body []byte, err error) {
 	if err := c.checkHead(h); err != nil {
 		return nil, err
@@ -191,12 +193,12 @@ func (c *conn) readBody(in io.Reader, h packet.Head) (body []byte, err error) {
 func (c *conn) Read(b []byte) (int, error) {
 	c.flush()
 	c.mu.Lock()
-	silence := c.silence
+	idleTimeout := c.idleTimeout
 	if c.takenOver {
-		silence = takeoverReadGap
+		idleTimeout = takeoverReadGap
 	}
-	if silence > 0 {
-		_ = c.client.Socket.SetReadDeadline(time.Now().Add(silence)) // on a closed socket the read fails too
+	if idleTimeout > 0 {
+		_ = c.client.Socket.SetReadDeadline(time.Now().Add(idleTimeout)) // on a closed socket the read fails too
 	}
 	c.mu.Unlock()
 	if c.ctx.Err() != nil {
@@ -205,26 +207,28 @@ func (c *conn) Read(b []byte) (int, error) {
 	return c.client.Read(b)
 }
 
-func (c *conn) handle(p *packet.Packet) error {
+// handlePacket executes a decoded packet of a client that has logged in. It first waits for room in the outbox, which slows down a client that
+// does not read its replies.
+func (c *conn) handlePacket(p *packet.Packet) error {
 	if err := c.await((*outbox).hasRoom); err != nil {
 		return err
 	}
-	if err := c.completeClaim(p); err != nil {
+	if err := c.finishPendingTakeover(p); err != nil {
 		return err
 	}
 	switch p.Type {
 	case packet.Publish:
 		return c.publish(p)
 	case packet.PubRel:
-		c.release(p.ID)
+		c.handlePubRel(p.ID)
 	case packet.PubAck, packet.PubRec, packet.PubComp:
-		c.settle(c.out.answered(p))
+		c.settle(c.out.handleAck(p))
 	case packet.Subscribe:
 		return c.subscribe(p)
 	case packet.Unsubscribe:
 		return c.unsubscribe(p)
 	case packet.PingReq:
-		c.rememberSession()
+		c.storeQueuelessSession()
 		c.out.send(&packet.Packet{Type: packet.PingResp})
 	case packet.Disconnect:
 		return c.disconnect(p)
@@ -234,24 +238,25 @@ func (c *conn) handle(p *packet.Packet) error {
 	return nil
 }
 
-// call runs f with exclusive use of the channel. It returns door.ErrGone if the channel is closed.
-func (c *conn) call(f func(*door.Channel) error) error {
+// withChannel runs f with exclusive use of the channel. It returns door.ErrGone if the channel is closed.
+func (c *conn) withChannel(f func(*door.Channel) error) error {
 	c.calls.Lock()
 	defer c.calls.Unlock()
-	if c.released || c.channel == nil {
+	if c.channelClosed || c.channel == nil {
 		return door.ErrGone
 	}
 	return f(c.channel)
 }
 
-// ask is like call, for a request that waits for the broker. It first flushes the batched work.
-func (c *conn) ask(f func(*door.Channel) error) error {
+// flushAndCall is like call, for a request that waits for the broker. It first flushes the batched work.
+func (c *conn) flushAndCall(f func(*door.Channel) error) error {
 	c.flush()
-	return c.call(f)
+	return c.withChannel(f)
 }
 
+// flush passes the channel's batched publishes and acknowledgements on to the broker.
 func (c *conn) flush() {
-	_ = c.call(func(ch *door.Channel) error { // a closed channel has nothing to flush
+	_ = c.withChannel(func(ch *door.Channel) error { // a closed channel has nothing to flush
 		ch.Flush()
 		return nil
 	})
@@ -259,7 +264,7 @@ func (c *conn) flush() {
 
 // await blocks the reader until ok returns true. ok is called under the outbox's lock whenever the outbox has changed.
 func (c *conn) await(ok func(*outbox) bool) error {
-	for !c.out.is(ok) {
+	for !c.out.check(ok) {
 		c.flush()
 		select {
 		case <-c.out.changed:

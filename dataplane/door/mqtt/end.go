@@ -25,6 +25,7 @@ var errDisconnect = errors.New("closed by the client")
 
 var errTakenOver = packet.Errorf(packet.TakenOver, "another connection has this client identifier now")
 
+// disconnect handles a DISCONNECT, which may change the session's expiry. Only a normal disconnection withdraws the will.
 func (c *conn) disconnect(p *packet.Packet) error {
 	if asked, changes := p.Properties.Find(packet.SessionExpiry); changes {
 		if err := c.changeExpiry(min(asked.Number, c.cfg.MaxSessionExpiry)); err != nil {
@@ -37,8 +38,8 @@ func (c *conn) disconnect(p *packet.Packet) error {
 	return errDisconnect
 }
 
-// after schedules f, in place of the connection's current timer. The caller holds mu.
-func (c *conn) after(wait time.Duration, f func()) {
+// resetTimer schedules f, in place of the connection's current timer. The caller holds mu.
+func (c *conn) resetTimer(wait time.Duration, f func()) {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
@@ -51,7 +52,7 @@ func (c *conn) takeOver() {
 	open, begun := c.open, c.takenOver || c.failure != nil
 	c.takenOver = true
 	if open && !begun {
-		c.after(takeoverReadLimit, func() { c.end(errTakenOver) })
+		c.resetTimer(takeoverReadLimit, func() { c.end(errTakenOver) })
 		_ = c.client.Socket.SetReadDeadline(time.Now().Add(takeoverReadGap)) // on a closed socket the read fails too
 	}
 	c.mu.Unlock()
@@ -61,7 +62,7 @@ func (c *conn) takeOver() {
 }
 
 // Fail implements door.Conn.
-func (c *conn) Fail(e *door.Error) { c.end(c.reasonOf(e)) }
+func (c *conn) Fail(e *door.Error) { c.end(c.toMQTTError(e)) }
 
 // Closing implements door.Conn.
 func (c *conn) Closing() bool { return c.failed() != nil }
@@ -72,8 +73,8 @@ func (c *conn) failed() *packet.Error {
 	return c.failure
 }
 
-// reasonOf translates an error of the broker into an MQTT reason code.
-func (c *conn) reasonOf(err error) *packet.Error {
+// toMQTTError translates an error of the broker into an MQTT reason code.
+func (c *conn) toMQTTError(err error) *packet.Error {
 	if own := (*packet.Error)(nil); errors.As(err, &own) {
 		return own
 	}
@@ -112,13 +113,13 @@ func (c *conn) end(failure *packet.Error) {
 		return
 	}
 	c.failure = failure
-	c.after(linger, c.client.Cut)
+	c.resetTimer(linger, c.client.Cut)
 	c.client.Cancel()
 	c.out.close(failure)
 }
 
-// hungUp is the pseudo-failure of a connection that the client itself has ended.
-var hungUp = packet.Errorf(packet.Success, "the client has ended the connection")
+// errHungUp is the pseudo-failure of a connection that the client itself has ended.
+var errHungUp = packet.Errorf(packet.Success, "the client has ended the connection")
 
 // failureOf translates the error that has ended the reader into the connection's failure.
 func (c *conn) failureOf(err error) *packet.Error {
@@ -132,17 +133,17 @@ func (c *conn) failureOf(err error) *packet.Error {
 	c.mu.Unlock()
 	switch {
 	case errors.As(err, &own) || errors.As(err, &broker):
-		return c.reasonOf(err)
+		return c.toMQTTError(err)
 	case errors.Is(err, errDisconnect):
-		return hungUp
+		return errHungUp
 	case takenOver:
 		return errTakenOver
 	case !open && c.client.Session != nil:
 		return packet.Errorf(packet.Unavailable, "the session cannot be opened at present: %v", err)
-	case errors.As(err, &timeout) && timeout.Timeout() && c.silence > 0:
-		return packet.Errorf(packet.KeepAliveTimeout, "the client has sent nothing for %v", c.silence)
+	case errors.As(err, &timeout) && timeout.Timeout() && c.idleTimeout > 0:
+		return packet.Errorf(packet.KeepAliveTimeout, "the client has sent nothing for %v", c.idleTimeout)
 	}
-	return hungUp
+	return errHungUp
 }
 
 // finish ends the connection after the reader's error.
@@ -156,7 +157,7 @@ func (c *conn) finish(err error) {
 	c.out.writing.Wait()
 	c.out.discard()
 	// Closing a socket with unread input would reset the connection, which could destroy the last packets sent.
-	if c.failed() != hungUp && c.client.Socket.SetReadDeadline(time.Time{}) == nil {
+	if c.failed() != errHungUp && c.client.Socket.SetReadDeadline(time.Time{}) == nil {
 		_, _ = io.Copy(io.Discard, c.client.Socket) // how it ends does not matter
 	}
 	c.mu.Lock()
@@ -164,17 +165,18 @@ func (c *conn) finish(err error) {
 	c.timer.Stop()
 }
 
+// logEnd logs why the connection has ended. err is the reader's error.
 func (c *conn) logEnd(err error) {
 	failure := c.failed()
 	forced := failure.Reason == packet.TakenOver || failure.Reason == packet.ShuttingDown || failure.Reason == packet.AdministrativeAction
 	switch {
-	case !c.open && failure == hungUp:
+	case !c.open && failure == errHungUp:
 		c.logRefusal(err)
 	case !c.open:
 		c.logRefusal(failure)
 	case errors.Is(err, errDisconnect):
 		c.client.LogEnd(nil, nil)
-	case failure == hungUp:
+	case failure == errHungUp:
 		c.client.LogEnd(nil, cmp.Or(err, door.ErrGone))
 	case forced:
 		c.client.Note("connection closed by the server", "client_id", c.id, "reason", failure.Text)
@@ -193,6 +195,6 @@ func (c *conn) logRefusal(err error) {
 
 // abandon ends a connection that cannot be written to.
 func (c *conn) abandon() {
-	c.end(hungUp)
+	c.end(errHungUp)
 	c.client.Cut()
 }

@@ -13,31 +13,31 @@ import (
 // lasting (persistent) session, the progress of a QoS 2 delivery is stored through door.Device, so that a later connection can resume it.
 // The caller of an outbox method holds the outbox's lock, unless the method locks it itself.
 
-// maxLeftOver is how many unfinished deliveries of earlier connections may wait for their messages to be redelivered. If there are more,
+// maxUnresumed is how many unfinished deliveries of earlier connections may wait for their messages to be redelivered. If there are more,
 // all are given up.
-const maxLeftOver = 4096
+const maxUnresumed = 4096
 
 // flight is the acknowledgement handshake of one delivery. Its packet identifier is not reused before the handshake is over.
 type flight struct {
 	door.Sent
-	qos      byte
-	delivery uint64 // its tag in outbox.unsettled; 0: the connection does not hold the message
-	resumed  bool   // an earlier connection started the handshake
-	counted  bool   // it counts towards the client's window
-	noting   bool   // its PUBLISH waits until the handshake's state is stored
-	complete bool   // the client has sent its final acknowledgement
-	settled  bool   // the queue can no longer redeliver the message
+	qos         byte
+	delivery    uint64 // its tag in outbox.unsettled; 0: the connection does not hold the message
+	resumed     bool   // an earlier connection started the handshake
+	inWindow    bool   // it counts towards the client's window
+	awaitsStore bool   // its PUBLISH waits until the handshake's state is stored
+	complete    bool   // the client has sent its final acknowledgement
+	settled     bool   // the queue can no longer redeliver the message
 }
 
 // flights holds a connection's unfinished handshakes. settling counts those whose acknowledgement to the queue is not yet safe.
 type flights struct {
-	byID    map[uint16]*flight
-	counted int
-	lastID  uint16
-	lasting bool // the state of QoS 2 handshakes is stored
-	// leftOver holds the handshakes of earlier connections whose messages the queue may redeliver.
-	leftOver []*flight
-	settling int
+	byID     map[uint16]*flight
+	inWindow int
+	lastID   uint16
+	lasting  bool // the state of QoS 2 handshakes is stored
+	// unresumed holds the handshakes of earlier connections whose messages the queue may redeliver.
+	unresumed []*flight
+	settling  int
 	// retained has the subscription's key for each retained message that the client has not acknowledged.
 	retained map[*flight]string
 }
@@ -54,13 +54,13 @@ func (o *outbox) allSettled() bool { return o.flights.settling == 0 }
 
 // resume restores the handshakes that earlier connections have left. It locks the outbox.
 func (o *outbox) resume(lasting bool, left []door.Sent) {
-	o.change(func() {
+	o.update(func() {
 		o.flights.lasting = lasting
 		for _, sent := range left {
 			f := &flight{Sent: sent, qos: 2, resumed: true, settled: sent.Message == ""}
 			o.flights.add(f)
 			if !f.settled {
-				o.flights.leftOver = append(o.flights.leftOver, f)
+				o.flights.unresumed = append(o.flights.unresumed, f)
 			}
 		}
 	})
@@ -80,21 +80,21 @@ func (all *flights) noteRetained(f *flight, key string) {
 	all.retained[f] = key
 }
 
-// releaseAgain repeats the PUBRELs of earlier connections.
-func (o *outbox) releaseAgain() {
+// resendPubRels repeats the PUBRELs of earlier connections.
+func (o *outbox) resendPubRels() {
 	for _, id := range slices.Sorted(maps.Keys(o.flights.byID)) {
 		if f := o.flights.byID[id]; f.Received || f.settled {
-			o.releaseFlight(f)
+			o.sendPubRel(f)
 		}
 	}
-	if len(o.flights.leftOver) > maxLeftOver {
-		o.giveUpLeftOver()
+	if len(o.flights.unresumed) > maxUnresumed {
+		o.giveUpUnresumed()
 	}
 }
 
-// note stores the progress of a QoS 2 handshake, and then runs the next step. State from an earlier connection is stored again too, because
+// storeFlight stores the progress of a QoS 2 handshake, and then runs the next step. State from an earlier connection is stored again too, because
 // it may have been read before all copies had it.
-func (o *outbox) note(f *flight, then func()) {
+func (o *outbox) storeFlight(f *flight, then func()) {
 	if !o.flights.lasting || f.qos < 2 {
 		then()
 		return
@@ -102,41 +102,41 @@ func (o *outbox) note(f *flight, then func()) {
 	o.conn.device.NoteSent(f.Sent, o.whenStored(then))
 }
 
-// releaseFlight sends the PUBREL. After that, the client would treat a resent message as a new one.
-func (o *outbox) releaseFlight(f *flight) {
+// sendPubRel sends the PUBREL. After that, the client would treat a resent message as a new one.
+func (o *outbox) sendPubRel(f *flight) {
 	f.Received = true
-	o.note(f, func() { o.push(&packet.Packet{Type: packet.PubRel, ID: f.ID}) })
+	o.storeFlight(f, func() { o.pushControl(&packet.Packet{Type: packet.PubRel, ID: f.ID}) })
 }
 
-// takeLeftOver removes and returns the handshake that an earlier connection has started for a message, if any. A stored handshake may name
+// takeUnresumed removes and returns the handshake that an earlier connection has started for a message, if any. A stored handshake may name
 // the message by its identity alone, instead of its fingerprint.
-func (o *outbox) takeLeftOver(fingerprint, identity string) *flight {
+func (o *outbox) takeUnresumed(fingerprint, identity string) *flight {
 	all := &o.flights
-	at := slices.IndexFunc(all.leftOver, func(f *flight) bool { return f.Message == fingerprint || f.Message == identity })
+	at := slices.IndexFunc(all.unresumed, func(f *flight) bool { return f.Message == fingerprint || f.Message == identity })
 	if at < 0 {
 		return nil
 	}
-	f := all.leftOver[at]
-	all.leftOver = slices.Delete(all.leftOver, at, at+1)
+	f := all.unresumed[at]
+	all.unresumed = slices.Delete(all.unresumed, at, at+1)
 	return f
 }
 
-// giveUpLeftOver ends the handshakes whose messages will not be redelivered, so that the client frees their identifiers.
-func (o *outbox) giveUpLeftOver() {
-	for _, f := range o.flights.leftOver {
+// giveUpUnresumed ends the handshakes whose messages will not be redelivered, so that the client frees their identifiers.
+func (o *outbox) giveUpUnresumed() {
+	for _, f := range o.flights.unresumed {
 		f.settled = true
 		if !f.Received {
-			o.releaseFlight(f)
+			o.sendPubRel(f)
 		}
-		o.removeIfOver(f)
+		o.removeIfFinished(f)
 	}
-	o.flights.leftOver = nil
+	o.flights.unresumed = nil
 }
 
 // hasWindow reports whether another handshake may start. Handshakes that only wait for their queue are outside the window, but still occupy
 // their identifiers.
 func (o *outbox) hasWindow() bool {
-	return o.flights.counted < o.window && len(o.flights.byID) < positionalIDs
+	return o.flights.inWindow < o.window && len(o.flights.byID) < positionalIDs
 }
 
 // positionalIDs is the number of packet identifiers that are derived from queue positions. A client may acknowledge a message in a later
@@ -174,18 +174,18 @@ func (all *flights) nextID() uint16 {
 	}
 }
 
-// launch counts a handshake in the window, and allows its PUBLISH once its state is stored.
-func (o *outbox) launch(f *flight, delivery uint64) {
-	f.delivery, f.settled, f.counted, f.noting = delivery, delivery == 0, true, true
-	o.flights.counted++
-	o.note(f, func() { f.noting = false })
+// startFlight counts a handshake in the window, and allows its PUBLISH once its state is stored.
+func (o *outbox) startFlight(f *flight, delivery uint64) {
+	f.delivery, f.settled, f.inWindow, f.awaitsStore = delivery, delivery == 0, true, true
+	o.flights.inWindow++
+	o.storeFlight(f, func() { f.awaitsStore = false })
 }
 
-// answered handles a PUBACK, PUBREC or PUBCOMP, and locks the outbox. As in RabbitMQ, an answer that matches no handshake has no effect.
-func (o *outbox) answered(p *packet.Packet) (s settlement) {
+// handleAck handles a PUBACK, PUBREC or PUBCOMP, and locks the outbox. As in RabbitMQ, an answer that matches no handshake has no effect.
+func (o *outbox) handleAck(p *packet.Packet) (s settlement) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	defer o.wake()
+	defer o.wakeWriter()
 	f := o.flights.byID[p.ID]
 	outcome := door.Acked
 	if p.Reason.Failed() {
@@ -193,8 +193,8 @@ func (o *outbox) answered(p *packet.Packet) (s settlement) {
 	}
 	switch {
 	case f == nil && p.Type == packet.PubRec && !p.Reason.Failed():
-		o.push(&packet.Packet{Type: packet.PubRel, ID: p.ID, Reason: packet.UnknownID})
-	case f == nil || f.noting || f.complete || (p.Type == packet.PubAck) != (f.qos == 1):
+		o.pushControl(&packet.Packet{Type: packet.PubRel, ID: p.ID, Reason: packet.UnknownID})
+	case f == nil || f.awaitsStore || f.complete || (p.Type == packet.PubAck) != (f.qos == 1):
 	case p.Type == packet.PubComp && f.Received:
 		o.completeFlight(f)
 	case p.Type == packet.PubComp:
@@ -204,7 +204,7 @@ func (o *outbox) answered(p *packet.Packet) (s settlement) {
 		o.completeFlight(f)
 	default:
 		s = o.settleFlight(f, outcome)
-		o.releaseFlight(f)
+		o.sendPubRel(f)
 	}
 	return s
 }
@@ -221,10 +221,10 @@ func (o *outbox) settleFlight(f *flight, outcome door.Outcome) settlement {
 	default:
 		o.flights.settling++
 		s.then = func() {
-			o.change(func() {
+			o.update(func() {
 				f.settled = true
 				o.flights.settling--
-				o.removeIfOver(f)
+				o.removeIfFinished(f)
 				signal(o.changed)
 			})
 		}
@@ -232,6 +232,7 @@ func (o *outbox) settleFlight(f *flight, outcome door.Outcome) settlement {
 	return s
 }
 
+// settlementOf removes a delivery from the unsettled ones, and returns its settlement, which is empty for an unknown tag.
 func (o *outbox) settlementOf(delivery uint64, outcome door.Outcome) settlement {
 	var one [1]door.Unsettled
 	taken, _ := o.unsettled.Take(delivery, false, one[:0])
@@ -241,17 +242,18 @@ func (o *outbox) settlementOf(delivery uint64, outcome door.Outcome) settlement 
 	return settlement{outcome: outcome, token: taken[0].Token}
 }
 
+// completeFlight records that the client has finished a handshake, which frees its place in the window.
 func (o *outbox) completeFlight(f *flight) {
 	f.complete = true
-	if f.counted {
-		f.counted = false
-		o.flights.counted--
+	if f.inWindow {
+		f.inWindow = false
+		o.flights.inWindow--
 	}
-	o.removeIfOver(f)
+	o.removeIfFinished(f)
 }
 
-// removeIfOver removes a handshake once both the client and the queue are done with it.
-func (o *outbox) removeIfOver(f *flight) {
+// removeIfFinished removes a handshake once both the client and the queue are done with it.
+func (o *outbox) removeIfFinished(f *flight) {
 	if !f.complete || !f.settled || o.flights.byID[f.ID] != f {
 		return
 	}
@@ -275,7 +277,7 @@ func (c *conn) settle(all ...settlement) {
 		if s.outcome == 0 {
 			continue
 		}
-		_ = c.call(func(ch *door.Channel) error { // a closed channel has already requeued the message
+		_ = c.withChannel(func(ch *door.Channel) error { // a closed channel has already requeued the message
 			ch.Settle(s.outcome, []door.Token{s.token})
 			if s.then != nil {
 				c.device.WhenSettled(s.token, s.then)

@@ -13,7 +13,7 @@ import (
 type front struct{ *outbox }
 
 // Fail implements door.Sink.
-func (f front) Fail(err error) { f.conn.end(f.conn.reasonOf(err)) }
+func (f front) Fail(err error) { f.conn.end(f.conn.toMQTTError(err)) }
 
 // TakenOver implements door.DeviceSink.
 func (f front) TakenOver() { f.conn.takeOver() }
@@ -55,7 +55,7 @@ func (f front) Describe() info.Channel {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return info.Channel{
-		Prefetch: uint16(f.window), Confirm: f.answers.last > 0, Unconfirmed: uint64(f.answers.line.Len()),
+		Prefetch: uint16(f.window), Confirm: f.answers.last > 0, Unconfirmed: uint64(f.answers.pending.Len()),
 		Consumers: uint64(len(f.sources)), Unacknowledged: uint64(f.unsettled.Len()),
 	}
 }
@@ -67,7 +67,7 @@ func (c *conn) Details() door.Table {
 	defer o.mu.Unlock()
 	t := door.Table{
 		"client_id": c.id, "exchange": c.cfg.Exchange, "prefetch": int64(o.window), "subscriptions": o.subscriptions.describe(c.cfg),
-		"messages_unconfirmed": int64(o.answers.line.Len()), "messages_unacknowledged": int64(o.unsettled.Len()),
+		"messages_unconfirmed": int64(o.answers.pending.Len()), "messages_unacknowledged": int64(o.unsettled.Len()),
 		"messages_dropped": o.dropped,
 	}
 	maps.Copy(t, c.settings)

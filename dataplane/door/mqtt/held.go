@@ -49,15 +49,15 @@ func (h *held) drop(t *outgoing.Tally) {
 	*h = held{}
 }
 
-// park parks all messages that wait for the client's window or behind a blocked write. It locks the outbox.
-func (o *outbox) park() {
+// parkWaitingMessages parks all messages that wait for the client's window or behind a blocked write. It locks the outbox.
+func (o *outbox) parkWaitingMessages() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var parked outgoing.Tally
-	for _, line := range [...]*deque.Deque[arrival]{&o.mailbox, &o.arrivals} {
-		for i := range line.Len() {
+	for _, pending := range [...]*deque.Deque[arrival]{&o.mailbox, &o.arrivals} {
+		for i := range pending.Len() {
 			var k *outgoing.Parked
-			switch h := &line.At(i).held; {
+			switch h := &pending.At(i).held; {
 			case h.parked != nil:
 				continue
 			case h.shared != nil:
@@ -66,8 +66,8 @@ func (o *outbox) park() {
 			default:
 				k = o.conn.client.Limits().Memory.Pager.Park(*h.message)
 			}
-			line.At(i).drop(&parked)
-			line.At(i).parked = k
+			pending.At(i).drop(&parked)
+			pending.At(i).parked = k
 		}
 	}
 	o.conn.client.Held.Release(&parked)
@@ -92,7 +92,7 @@ func (o *outbox) unpark(h *held) bool {
 	}
 	if s == nil {
 		h.parked.Retain()
-		o.missing = h.parked
+		o.toLoad = h.parked
 		return false
 	}
 	h.parked.Release()
@@ -107,7 +107,7 @@ func (o *outbox) unpark(h *held) bool {
 func (w *writer) load(k *outgoing.Parked) {
 	s, err := k.Load(w.ctx, "connection "+w.client.Info.Name())
 	if err != nil {
-		w.end(w.reasonOf(err))
+		w.end(w.toMQTTError(err))
 		return
 	}
 	defer s.Release()
@@ -115,7 +115,7 @@ func (w *writer) load(k *outgoing.Parked) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	defer k.Release()
-	o.missing, o.loaded = nil, loading{k, s}
+	o.toLoad, o.loaded = nil, loading{k, s}
 	o.prepare()
 	o.loaded = loading{}
 }
@@ -148,9 +148,9 @@ func (o *outbox) discard() {
 	for _, run := range o.retained {
 		releaseAll(run.page)
 	}
-	if o.missing != nil {
-		o.missing.Release()
+	if o.toLoad != nil {
+		o.toLoad.Release()
 	}
-	o.retained, o.missing = nil, nil
+	o.retained, o.toLoad = nil, nil
 	o.conn.client.Held.Release(&all)
 }

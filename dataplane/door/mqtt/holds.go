@@ -6,8 +6,8 @@ import (
 	"warren/dataplane/message"
 )
 
-// holdPause is the time between two attempts to store a message with QoS 2.
-const holdPause = 100 * time.Millisecond
+// storeRetryInterval is the time between two attempts to store a message with QoS 2.
+const storeRetryInterval = 100 * time.Millisecond
 
 // hold is a QoS 2 message from the client of a persistent session. It is stored in the replicated session state (door.DeviceMemory) until
 // its PUBREL.
@@ -17,10 +17,10 @@ type hold struct {
 	message message.Message
 }
 
-// refusedHolds retries the messages that could not be stored, usually because earlier ones wait for a full queue. Their PUBRECs are delayed
+// storeRetries retries the messages that could not be stored, usually because earlier ones wait for a full queue. Their PUBRECs are delayed
 // until they are stored, which slows the client down. A PUBREC with an error code would lose them, because common client libraries ignore
 // that code. Their order does not matter, since the PUBRELs decide it. The outbox's lock guards the fields.
-type refusedHolds struct {
+type storeRetries struct {
 	waiting []hold
 	timer   *time.Timer // nil while no attempt is planned
 	warned  bool
@@ -30,18 +30,18 @@ type refusedHolds struct {
 func (o *outbox) hold(h hold, probe bool) {
 	o.conn.device.Hold(h.id, h.message, func(stored bool) {
 		if !stored {
-			o.holdLater(h)
+			o.scheduleStoreRetry(h)
 			return
 		}
 		o.Confirm([]uint64{h.seq}, true)
 		if probe {
-			o.holdAgain(false)
+			o.retryStores(false)
 		}
 	})
 }
 
-// holdLater queues a refused message, and schedules a retry.
-func (o *outbox) holdLater(h hold) {
+// scheduleStoreRetry queues a refused message, and schedules a retry.
+func (o *outbox) scheduleStoreRetry(h hold) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.phase == closed {
@@ -50,7 +50,7 @@ func (o *outbox) holdLater(h hold) {
 	all := &o.answers.holds
 	all.waiting = append(all.waiting, h)
 	if all.timer == nil {
-		all.timer = time.AfterFunc(holdPause, func() { o.holdAgain(true) })
+		all.timer = time.AfterFunc(storeRetryInterval, func() { o.retryStores(true) })
 	}
 	if !all.warned {
 		all.warned = true
@@ -59,8 +59,8 @@ func (o *outbox) holdLater(h hold) {
 	}
 }
 
-// holdAgain retries one waiting message if probe is set, and otherwise all of them.
-func (o *outbox) holdAgain(probe bool) {
+// retryStores retries one waiting message if probe is set, and otherwise all of them.
+func (o *outbox) retryStores(probe bool) {
 	o.mu.Lock()
 	all := &o.answers.holds
 	again := all.waiting
@@ -74,7 +74,7 @@ func (o *outbox) holdAgain(probe bool) {
 	}
 }
 
-func (all *refusedHolds) giveUp() {
+func (all *storeRetries) giveUp() {
 	all.waiting = nil
 	if all.timer != nil {
 		all.timer.Stop()

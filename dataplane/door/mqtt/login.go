@@ -57,25 +57,25 @@ func (c *conn) connect(p *packet.Packet, malformed error) error {
 	if err := c.openVHost(p); err != nil {
 		return err
 	}
-	if c.hasGivenUp() {
+	if c.closedAfterConnect() {
 		if p.Login.Clean { // answer a health check that has closed only its sending side
 			c.out.accept(&packet.Packet{Type: packet.ConnAck})
 		}
-		return errors.Join(hungUp, io.EOF) // logged like any client that leaves before its login
+		return errors.Join(errHungUp, io.EOF) // logged like any client that leaves before its login
 	}
 	present, err := c.beginSession(p.Login.Clean, p.Login.Will != nil)
 	if err != nil {
 		return err
 	}
-	if err := c.keepWill(p.Login.Will); err != nil {
+	if err := c.storeWill(p.Login.Will); err != nil {
 		return err
 	}
 	return c.accept(p, present)
 }
 
-// hasGivenUp reports whether the client has closed its socket without sending anything after its CONNECT. It may be connected to another
+// closedAfterConnect reports whether the client has closed its socket without sending anything after its CONNECT. It may be connected to another
 // node by now, and claiming its identifier here would close that connection.
-func (c *conn) hasGivenUp() bool {
+func (c *conn) closedAfterConnect() bool {
 	if !c.client.Socket.PeerClosed() {
 		return false
 	}
@@ -89,7 +89,7 @@ func (c *conn) identify(p *packet.Packet) error {
 	if method, asked := p.Properties.Find(packet.AuthMethod); asked {
 		return packet.Errorf(packet.BadAuthMethod, "there is no authentication method %.40q: send a name and a password", method.Text)
 	}
-	c.id, c.bridge = knownID(l.ClientID), l.Bridge
+	c.id, c.bridge = brokerClientID(l.ClientID), l.Bridge
 	switch {
 	case c.id == "" && !l.Clean && c.version < packet.V5:
 		return packet.Errorf(packet.InvalidClientID, "a session that is not clean needs a client identifier")
@@ -105,6 +105,7 @@ func (c *conn) identify(p *packet.Packet) error {
 	return nil
 }
 
+// logIn authenticates the client. A refusal is delayed, and its cause goes only to the log.
 func (c *conn) logIn(l *packet.Login) error {
 	c.client.Info.Protocol = c.protocol() + " " + versionNames[c.version]
 	cred, err := c.credentials(l)
@@ -172,7 +173,7 @@ func (c *conn) openVHost(p *packet.Packet) error {
 	c.device = device
 	channel, err := c.client.OpenChannel(c.ctx, door.ChannelInfo{Connection: about.ID, Number: 1, ID: 1}, front{&c.out})
 	if err == nil && c.version < packet.V5 {
-		channel.RetryRefusals(refusalPatience)
+		channel.RetryRefusals(refusalRetryTime)
 	}
 	c.calls.Lock()
 	defer c.calls.Unlock()
@@ -207,8 +208,8 @@ func (c *conn) accept(p *packet.Packet, present bool) error {
 	if c.failure != nil {
 		return c.failure
 	}
-	c.open, c.silence = true, time.Duration(keepAlive)*time.Second*3/2
-	c.endLoginLimit()
+	c.open, c.idleTimeout = true, time.Duration(keepAlive)*time.Second*3/2
+	c.stopLoginTimeout()
 	c.client.Established()
 	c.out.accept(&packet.Packet{Type: packet.ConnAck, SessionPresent: present, Properties: granted})
 	return nil
@@ -235,11 +236,11 @@ func (c *conn) describeLogin(p *packet.Packet) door.Table {
 	return t
 }
 
-// limitLogin closes the connection unless its login completes in time. A login may have to change the metadata, so the timeout is extended
+// startLoginTimeout closes the connection unless its login completes in time. A login may have to change the metadata, so the timeout is extended
 // while disks are stalled.
-func (c *conn) limitLogin() {
+func (c *conn) startLoginTimeout() {
 	var login context.Context
-	login, c.cancelLimit = c.cfg.Stalls.WithTimeout(context.Background(), c.cfg.LoginTimeout)
+	login, c.cancelLoginTimeout = c.cfg.Stalls.WithTimeout(context.Background(), c.cfg.LoginTimeout)
 	context.AfterFunc(login, func() {
 		if errors.Is(login.Err(), context.DeadlineExceeded) {
 			c.end(packet.Errorf(packet.Unavailable, "the login has not ended within %v", c.cfg.LoginTimeout))
@@ -247,9 +248,9 @@ func (c *conn) limitLogin() {
 	})
 }
 
-func (c *conn) endLoginLimit() {
-	if c.cancelLimit != nil {
-		c.cancelLimit()
-		c.cancelLimit = nil // so that an idle connection keeps no timer
+func (c *conn) stopLoginTimeout() {
+	if c.cancelLoginTimeout != nil {
+		c.cancelLoginTimeout()
+		c.cancelLoginTimeout = nil // so that an idle connection keeps no timer
 	}
 }

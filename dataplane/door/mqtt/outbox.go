@@ -52,7 +52,7 @@ type outbox struct {
 	unsettled       door.Deliveries
 	deliveries      uint64
 	ready           deque.Deque[prepared]
-	missing         *outgoing.Parked // the next message, if it has to be loaded from disk first
+	toLoad          *outgoing.Parked // the next message, if it has to be loaded from disk first
 	loaded          loading
 	flights         flights
 	settlements     []settlement // for the writer to pass on to the channel
@@ -85,8 +85,8 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// is evaluates a condition, such as hasRoom, under the lock.
-func (o *outbox) is(ok func(*outbox) bool) bool {
+// check evaluates a condition, such as hasRoom, under the lock.
+func (o *outbox) check(ok func(*outbox) bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return ok(o)
@@ -94,28 +94,28 @@ func (o *outbox) is(ok func(*outbox) bool) bool {
 
 func (o *outbox) hasRoom() bool { return len(o.control) <= maxControlBytes && o.storing <= maxStoring }
 
-// hidesOwn reports whether the client has a subscription with the option No Local.
-func (o *outbox) hidesOwn() bool { return o.subscriptions.noLocal > 0 }
+// hasNoLocal reports whether the client has a subscription with the option No Local.
+func (o *outbox) hasNoLocal() bool { return o.subscriptions.noLocal > 0 }
 
-// change runs f under the lock, and then wakes the writer if there is work.
-func (o *outbox) change(f func()) {
+// update runs f under the lock, and then wakes the writer if there is work.
+func (o *outbox) update(f func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	f()
-	o.wake()
+	o.wakeWriter()
 }
 
-// wake starts the writer if it has something to do. The caller holds the lock.
-func (o *outbox) wake() {
+// wakeWriter starts the writer if it has something to do. The caller holds the lock.
+func (o *outbox) wakeWriter() {
 	if !o.running && o.phase != closed && o.hasWork() {
 		o.running = true
 		o.writing.Go(o.conn.write)
 	}
 }
 
-// push queues a control packet. A packet that is too large for the client loses its properties, as the standard requires. The caller holds
+// pushControl queues a control packet. A packet that is too large for the client loses its properties, as the standard requires. The caller holds
 // the lock.
-func (o *outbox) push(p *packet.Packet) {
+func (o *outbox) pushControl(p *packet.Packet) {
 	if o.phase >= closing {
 		return
 	}
@@ -127,14 +127,14 @@ func (o *outbox) push(p *packet.Packet) {
 	}
 }
 
-func (o *outbox) send(p *packet.Packet) { o.change(func() { o.push(p) }) }
+func (o *outbox) send(p *packet.Packet) { o.update(func() { o.pushControl(p) }) }
 
 // sendWhenStored returns a callback for a change of the session's stored state, which sends p once the change is stored. If storing fails,
 // the callback closes the connection, because the session cannot continue without the change.
 func (o *outbox) sendWhenStored(p *packet.Packet) func(ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.whenStored(func() { o.push(p) })
+	return o.whenStored(func() { o.pushControl(p) })
 }
 
 // whenStored is like sendWhenStored, but runs then, under the lock. The caller holds the lock.
@@ -145,7 +145,7 @@ func (o *outbox) whenStored(then func()) func(ok bool) {
 			o.conn.end(packet.Errorf(packet.BrokerError, "the state of QoS 2 cannot be stored at present; 'warren doctor' says why"))
 			return
 		}
-		o.change(func() {
+		o.update(func() {
 			o.storing--
 			then()
 			signal(o.changed)
@@ -155,11 +155,11 @@ func (o *outbox) whenStored(then func()) func(ok bool) {
 
 // expectConnAck records that a failure must from now on be reported in a CONNACK.
 func (o *outbox) expectConnAck() {
-	o.change(func() { o.phase = max(o.phase, connecting) })
+	o.update(func() { o.phase = max(o.phase, connecting) })
 }
 
 func (o *outbox) limit(window, aliases int) {
-	o.change(func() { o.window, o.aliases = window, aliases })
+	o.update(func() { o.window, o.aliases = window, aliases })
 }
 
 func (o *outbox) prefetch() uint16 {
@@ -170,34 +170,34 @@ func (o *outbox) prefetch() uint16 {
 
 // accept sends the CONNACK, and then the session's pending PUBRELs and messages.
 func (o *outbox) accept(connAck *packet.Packet) {
-	o.change(func() {
-		o.push(connAck)
+	o.update(func() {
+		o.pushControl(connAck)
 		o.phase, o.paused = max(o.phase, connected), false
-		o.releaseAgain()
+		o.resendPubRels()
 	})
 }
 
 // close makes the writer report the failure, as far as the client's version allows, and then close the connection.
 func (o *outbox) close(failure *packet.Error) {
 	why := packet.Properties{{ID: packet.ReasonString, Text: reasonText(failure.Text)}}
-	o.change(func() {
+	o.update(func() {
 		switch {
-		case failure == hungUp:
+		case failure == errHungUp:
 		case o.phase == connecting:
-			o.push(&packet.Packet{Type: packet.ConnAck, Reason: connAckReason(failure.Reason), Properties: why})
+			o.pushControl(&packet.Packet{Type: packet.ConnAck, Reason: connAckReason(failure.Reason), Properties: why})
 		case o.phase == connected && o.conn.version == packet.V5:
-			o.push(&packet.Packet{Type: packet.Disconnect, Reason: disconnectReason(failure.Reason), Properties: why})
+			o.pushControl(&packet.Packet{Type: packet.Disconnect, Reason: disconnectReason(failure.Reason), Properties: why})
 		}
 		o.phase = max(o.phase, closing)
 	})
 }
 
-func (o *outbox) pause() { o.change(func() { o.paused = true }) }
+func (o *outbox) pause() { o.update(func() { o.paused = true }) }
 
-// subscribed sends a SUBACK and resumes the paused deliveries. The retained messages of the new subscriptions are sent before all others.
-func (o *outbox) subscribed(subAck *packet.Packet, retained []retainedRun) {
-	o.change(func() {
-		o.push(subAck)
+// sendSubAck sends a SUBACK and resumes the paused deliveries. The retained messages of the new subscriptions are sent before all others.
+func (o *outbox) sendSubAck(subAck *packet.Packet, retained []retainedRun) {
+	o.update(func() {
+		o.pushControl(subAck)
 		for _, run := range retained {
 			o.dropRetained(run.subscription.name())
 			if !run.last || len(run.page) > 0 {
@@ -215,18 +215,18 @@ func (o *outbox) subscription(name string) (s *subscription, count int) {
 	return o.subscriptions.byName[name], len(o.subscriptions.byName)
 }
 
-func (o *outbox) put(s *subscription) { o.change(func() { o.subscriptions.put(s) }) }
+func (o *outbox) put(s *subscription) { o.update(func() { o.subscriptions.put(s) }) }
 
 func (o *outbox) remove(s *subscription) {
-	o.change(func() {
+	o.update(func() {
 		o.subscriptions.remove(s.name())
 		o.dropRetained(s.name())
 	})
 }
 
-// expect makes the outbox accept the deliveries of a source, until forget is called.
-func (o *outbox) expect(from *source) {
-	o.change(func() {
+// addSource makes the outbox accept the deliveries of a source, until forget is called.
+func (o *outbox) addSource(from *source) {
+	o.update(func() {
 		if o.sources == nil {
 			o.sources = map[string]*source{}
 		}
@@ -234,16 +234,16 @@ func (o *outbox) expect(from *source) {
 	})
 }
 
-func (o *outbox) forget(from *source) { o.change(func() { delete(o.sources, from.queue) }) }
+func (o *outbox) removeSource(from *source) { o.update(func() { delete(o.sources, from.queue) }) }
 
-func (o *outbox) consumers() int {
+func (o *outbox) consumerCount() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.sources)
 }
 
-// groups returns the queues of the session's shared subscriptions.
-func (o *outbox) groups() (queues []string) {
+// sharedQueues returns the queues of the session's shared subscriptions.
+func (o *outbox) sharedQueues() (queues []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for queue, from := range o.sources {
@@ -268,7 +268,7 @@ func (o *outbox) Deliver(ds []door.Delivery) {
 		case a.from == nil || o.phase == closed:
 			continue
 		case a.from.qos == 0:
-			o.post(a)
+			o.addToMailbox(a)
 		default:
 			o.deliveries++
 			a.delivery = o.deliveries
@@ -278,11 +278,11 @@ func (o *outbox) Deliver(ds []door.Delivery) {
 		a.count(&arrived)
 	}
 	o.conn.client.Held.Hold(&arrived)
-	o.wake()
+	o.wakeWriter()
 }
 
-// post adds a message to the mailbox. The caller holds the lock.
-func (o *outbox) post(a arrival) {
+// addToMailbox adds a message to the mailbox. The caller holds the lock.
+func (o *outbox) addToMailbox(a arrival) {
 	o.mailbox.Push(a)
 	o.mailboxBytes += a.bytes()
 }
@@ -300,10 +300,10 @@ func (o *outbox) Offer(s *outgoing.Shared) {
 		o.conn.device.Count(0, 1)
 	default:
 		s.Retain()
-		o.post(arrival{held: held{message: &s.Message, shared: s}})
+		o.addToMailbox(arrival{held: held{message: &s.Message, shared: s}})
 		var offered outgoing.Tally
 		offered.AddShared(s)
 		o.conn.client.Held.Hold(&offered)
-		o.wake()
+		o.wakeWriter()
 	}
 }

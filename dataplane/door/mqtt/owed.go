@@ -20,15 +20,15 @@ const keysPerMark = 128
 func owedKeys(b door.Binding) (keys []string) {
 	all, _ := b.Arguments[argumentRetained].([]any)
 	for _, one := range all {
-		if key, isText := one.(string); isText && b.RoutingKey == sharedMark {
+		if key, isText := one.(string); isText && b.RoutingKey == markKey {
 			keys = append(keys, key)
 		}
 	}
 	return keys
 }
 
-// needsAnswers reports whether the run may contain a message that is sent with QoS 1 or 2.
-func (r *retainedRun) needsAnswers() bool {
+// needsAcks reports whether the run may contain a message that is sent with QoS 1 or 2.
+func (r *retainedRun) needsAcks() bool {
 	return r.subscription.qos > 0 && (!r.last || slices.ContainsFunc(r.page, func(p *outgoing.Parked) bool {
 		shared := p.Get()
 		if shared == nil {
@@ -43,7 +43,7 @@ func (r *retainedRun) needsAnswers() bool {
 func owedBy(runs []retainedRun) map[string]bool {
 	keys := map[string]bool{}
 	for i := range runs {
-		if runs[i].needsAnswers() {
+		if runs[i].needsAcks() {
 			keys[runs[i].subscription.key] = true
 		}
 	}
@@ -80,7 +80,7 @@ func (c *conn) markOwed(ctx context.Context, keys map[string]bool) error {
 			list = append(list, key)
 		}
 		mark := door.Binding{
-			Source: c.cfg.Exchange, Destination: s.queues[1].queue, RoutingKey: sharedMark, Arguments: door.Table{argumentRetained: list},
+			Source: c.cfg.Exchange, Destination: s.queues[1].queue, RoutingKey: markKey, Arguments: door.Table{argumentRetained: list},
 		}
 		if err := c.device.Mark(ctx, mark, true); err != nil {
 			return err
@@ -102,7 +102,7 @@ func (c *conn) updateOwed() {
 		}
 		return paid
 	})
-	ctx, cancel := c.lastSteps()
+	ctx, cancel := c.cleanupContext()
 	defer cancel()
 	err := c.markOwed(ctx, keys)
 	for _, mark := range outdated {
@@ -115,9 +115,9 @@ func (c *conn) updateOwed() {
 	}
 }
 
-// unmarkIfPaid removes the marks once all retained messages are acknowledged. It is called after each packet.
-func (c *conn) unmarkIfPaid() {
-	if len(c.session.owed) == 0 || !c.out.is((*outbox).owesNothing) {
+// clearOwedMarksIfAcked removes the marks once all retained messages are acknowledged. It is called after each packet.
+func (c *conn) clearOwedMarksIfAcked() {
+	if len(c.session.owed) == 0 || !c.out.check((*outbox).owesNothing) {
 		return
 	}
 	c.flush()
@@ -130,7 +130,7 @@ func (c *conn) resumeOwed() {
 	for _, mark := range c.session.owed {
 		for _, key := range owedKeys(mark) {
 			if s, _ := o.subscription(key); s != nil {
-				o.change(func() {
+				o.update(func() {
 					o.dropRetained(key)
 					o.retained = append(o.retained, retainedRun{subscription: s})
 				})

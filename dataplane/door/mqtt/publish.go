@@ -17,7 +17,7 @@ func (c *conn) publish(p *packet.Packet) error {
 	if err != nil {
 		return err
 	}
-	c.rememberSession()
+	c.storeQueuelessSession()
 	if p.QoS > 0 {
 		if err := c.await((*outbox).mayPublish); err != nil {
 			return err
@@ -33,6 +33,7 @@ func (c *conn) publish(p *packet.Packet) error {
 			return err
 		}
 	}
+	// A matching SUBSCRIBE that is in progress on this node must not miss the message.
 	c.device.AwaitSubscribers(c.ctx, key)
 	// Only a session that can be resumed needs the message to wait for its PUBREL.
 	held := p.QoS == 2 && c.session.lasting
@@ -45,12 +46,12 @@ func (c *conn) publish(p *packet.Packet) error {
 		seq = c.out.expectConfirm(p, held)
 	}
 	var wait <-chan struct{}
-	err = c.call(func(ch *door.Channel) (err error) {
+	err = c.withChannel(func(ch *door.Channel) (err error) {
 		wait, err = ch.Publish(&accepted, seq)
 		return err
 	})
 	if err != nil {
-		return c.reasonOf(err)
+		return c.toMQTTError(err)
 	}
 	if held {
 		c.out.hold(hold{id: p.ID, seq: seq, message: accepted.Message()}, false)
@@ -58,6 +59,7 @@ func (c *conn) publish(p *packet.Packet) error {
 	return c.awaitRoom(wait)
 }
 
+// awaitRoom applies back-pressure: it blocks the reader until wait, the result of Channel.Publish, is ready. nil means no wait.
 func (c *conn) awaitRoom(wait <-chan struct{}) error {
 	if wait == nil {
 		return nil
@@ -100,16 +102,16 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 		return accepted, packet.Errorf(packet.TooLarge, "%v", err)
 	}
 	var e extras
-	if c.out.is((*outbox).hidesOwn) {
+	if c.out.check((*outbox).hasNoLocal) {
 		e.publisher = c.id
 	}
 	publish, claims, err := c.cfg.publishOf(p, key, e)
 	if err != nil {
-		return accepted, c.reasonOf(err)
+		return accepted, c.toMQTTError(err)
 	}
 	publish.Deferred, publish.Mandatory, publish.Retain = deferred, p.QoS > 0, c.retains(p, key)
-	err = c.call(func(ch *door.Channel) (err error) {
-		if err := mayShow(ch, publish); err != nil {
+	err = c.withChannel(func(ch *door.Channel) (err error) {
+		if err := checkVisibleTopic(ch, publish); err != nil {
 			return err
 		}
 		if accepted, err = ch.Accept(publish, claims); err != nil || !publish.Retain {
@@ -121,14 +123,14 @@ func (c *conn) acceptMessage(p *packet.Packet, key string, deferred bool) (accep
 		err = c.device.ProvideRetained(c.ctx)
 	}
 	if err != nil {
-		return accepted, c.reasonOf(err)
+		return accepted, c.toMQTTError(err)
 	}
 	return accepted, nil
 }
 
-// mayShow checks the publisher's permission for the topic that subscribers will see, if that differs from the routing key because asTopic
+// checkVisibleTopic checks the publisher's permission for the topic that subscribers will see, if that differs from the routing key because asTopic
 // replaces characters.
-func mayShow(ch *door.Channel, p door.Publish) error {
+func checkVisibleTopic(ch *door.Channel, p door.Publish) error {
 	if isTopic(p.Message.RoutingKey) {
 		return nil
 	}
@@ -186,8 +188,8 @@ func (c *conn) noteReceived(id uint16, sum uint32) error {
 	return nil
 }
 
-// release handles a PUBREL. In a persistent session, the message may have been received by another node.
-func (c *conn) release(id uint16) {
+// handlePubRel handles a PUBREL. In a persistent session, the message may have been received by another node.
+func (c *conn) handlePubRel(id uint16) {
 	_, known := c.received[id]
 	delete(c.received, id)
 	complete := &packet.Packet{Type: packet.PubComp, ID: id}

@@ -20,7 +20,7 @@ const batchSize = 64
 type prepared struct {
 	arrival
 	extras extras
-	terms
+	sendOptions
 	flight  *flight // nil with QoS 0
 	key     string  // the routing key, made valid as a topic
 	retain  bool
@@ -58,12 +58,13 @@ func (o *outbox) hasWork() bool {
 	return o.headIsReady() || o.needsPage() || o.needsLoad() || o.mayPrepare()
 }
 
+// headIsReady reports whether the first prepared message may be written, which requires that its handshake's state is stored.
 func (o *outbox) headIsReady() bool {
 	if o.ready.Len() == 0 {
 		return false
 	}
 	f := o.ready.At(0).flight
-	return f == nil || !f.noting
+	return f == nil || !f.awaitsStore
 }
 
 // needsPage reports whether the writer has to fetch a page of retained messages. Fetching may wait for memory, so the writer first sends
@@ -73,11 +74,12 @@ func (o *outbox) needsPage() bool {
 }
 
 // needsLoad is like needsPage, for a message that has to be read back from disk.
-func (o *outbox) needsLoad() bool { return o.sendsMessages() && o.ready.Len() == 0 && o.missing != nil }
+func (o *outbox) needsLoad() bool { return o.sendsMessages() && o.ready.Len() == 0 && o.toLoad != nil }
 
+// mayPrepare reports whether a message waits that fits into the batch and the client's window.
 func (o *outbox) mayPrepare() bool {
 	switch {
-	case o.ready.Len() >= batchSize || o.missing != nil:
+	case o.ready.Len() >= batchSize || o.toLoad != nil:
 		return false
 	case len(o.retained) > 0: // retained messages first, so that a newer message of their topic cannot overtake them
 		run := &o.retained[0]
@@ -98,14 +100,14 @@ func (o *outbox) prepare() {
 			o.mailboxBytes -= a.bytes()
 			o.prepareArrival(a)
 		}
-		if o.missing == nil && o.arrivals.Len() > 0 && o.hasWindow() && o.unpark(&o.arrivals.At(0).held) {
+		if o.toLoad == nil && o.arrivals.Len() > 0 && o.hasWindow() && o.unpark(&o.arrivals.At(0).held) {
 			o.prepareArrival(o.arrivals.Pop())
 		}
 	}
 }
 
-// tookPage stores the page that the writer has fetched for a run, unless the subscription has ended meanwhile.
-func (o *outbox) tookPage(of retainedRun, page []*outgoing.Parked, next string) {
+// setFetchedPage stores the page that the writer has fetched for a run, unless the subscription has ended meanwhile.
+func (o *outbox) setFetchedPage(of retainedRun, page []*outgoing.Parked, next string) {
 	if len(o.retained) == 0 || o.retained[0].subscription != of.subscription {
 		releaseAll(page)
 		return
@@ -124,6 +126,7 @@ func (o *outbox) endRunIfOver() {
 	}
 }
 
+// prepareRetained adds the next retained message to ready, unless it has to be loaded from disk first.
 func (o *outbox) prepareRetained() {
 	run := &o.retained[0]
 	h, s := held{parked: run.page[0]}, run.subscription
@@ -146,7 +149,7 @@ func (o *outbox) prepareRetained() {
 	if out.qos > 0 {
 		out.flight = o.newFlight(out.qos, "", 0)
 		o.flights.noteRetained(out.flight, s.key)
-		o.launch(out.flight, 0)
+		o.startFlight(out.flight, 0)
 	}
 	o.ready.Push(out)
 }
@@ -159,13 +162,13 @@ func (o *outbox) prepareArrival(a arrival) {
 	}
 	out := prepared{arrival: a, extras: extrasOf(a.message), key: o.safeKey(a.message.RoutingKey)}
 	var wanted bool
-	out.terms, wanted = o.subscriptions.termsOf(a.message, a.from, out.extras.publisher == o.conn.id)
+	out.sendOptions, wanted = o.subscriptions.sendOptionsOf(a.message, a.from, out.extras.publisher == o.conn.id)
 	if out.qos > 0 {
 		out.qos = min(out.qos, out.extras.qos(a.message))
 	}
 	out.retain = out.retainAsPublished && out.extras.retain
-	if len(o.flights.leftOver) > 0 && out.extras.identity != "" && a.delivery != 0 && a.from.own {
-		out.flight = o.takeLeftOver(out.fingerprint(), out.extras.identity)
+	if len(o.flights.unresumed) > 0 && out.extras.identity != "" && a.delivery != 0 && a.from.own {
+		out.flight = o.takeUnresumed(out.fingerprint(), out.extras.identity)
 	}
 	switch {
 	case out.flight != nil && out.flight.Received:
@@ -173,7 +176,7 @@ func (o *outbox) prepareArrival(a arrival) {
 		o.settlements = append(o.settlements, o.settleFlight(out.flight, door.Acked))
 	case out.flight != nil:
 		out.qos, out.redelivered = 2, true
-		o.launch(out.flight, a.delivery)
+		o.startFlight(out.flight, a.delivery)
 	case !wanted: // redelivered is no reason to skip QoS 0, because a failover sets that flag on a whole backlog
 		o.skip(&out, door.Acked)
 	case out.key == "":
@@ -181,13 +184,13 @@ func (o *outbox) prepareArrival(a arrival) {
 		o.skip(&out, door.Rejected)
 	case out.qos > 0:
 		if out.qos == 2 && !a.redelivered { // all messages that earlier connections sent were ahead of this one in the queue
-			o.giveUpLeftOver()
+			o.giveUpUnresumed()
 		}
 		if a.from == nil || !a.from.own {
 			a.position = 0
 		}
 		out.flight = o.newFlight(out.qos, out.fingerprint(), a.position)
-		o.launch(out.flight, a.delivery)
+		o.startFlight(out.flight, a.delivery)
 	}
 	o.ready.Push(out)
 }
@@ -225,7 +228,7 @@ func (o *outbox) skip(out *prepared, outcome door.Outcome) {
 	switch {
 	case out.flight != nil && out.flight.resumed: // the client may still have the identifier in use, so it needs a PUBREL
 		o.settlements = append(o.settlements, o.settleFlight(out.flight, outcome))
-		o.releaseFlight(out.flight)
+		o.sendPubRel(out.flight)
 	case out.flight != nil:
 		o.settlements = append(o.settlements, o.settleFlight(out.flight, outcome))
 		o.completeFlight(out.flight)

@@ -21,18 +21,18 @@ const shortestExpiry = time.Second
 type session struct {
 	expiry uint32 // seconds for which the session outlasts the connection, or Forever
 	// lasting is set if the session's queues and state are replicated. That includes a resumed session, even if its expiry is now 0.
-	lasting    bool
-	queues     [2]*source // for QoS 0 and for higher QoS; nil if that queue does not exist
-	claiming   bool       // an unresponsive node may still have an older connection of the client
-	remembered bool       // rememberSession has run
-	subscribes bool       // the client has sent a SUBSCRIBE
-	incomplete [2]bool    // by QoS: the queue has lost a subscription, which the CONNACK has reported
+	lasting         bool
+	queues          [2]*source // for QoS 0 and for higher QoS; nil if that queue does not exist
+	takeoverPending bool       // an unresponsive node may still have an older connection of the client
+	storedQueueless bool       // storeQueuelessSession has run
+	sentSubscribe   bool       // the client has sent a SUBSCRIBE
+	incomplete      [2]bool    // by QoS: the queue has lost a subscription, which the CONNACK has reported
 	// owed holds the marks for retained messages that the client has not acknowledged.
 	owed []door.Binding
 }
 
-// life returns the session's expiry in the form that door.Device expects.
-func (s *session) life() time.Duration {
+// lifetime returns the session's expiry in the form that door.Device expects.
+func (s *session) lifetime() time.Duration {
 	if s.expiry == Forever {
 		return door.NeverExpires
 	}
@@ -44,24 +44,24 @@ func (s *session) queueExpiry() time.Duration {
 	if s.expiry == Forever {
 		return 0
 	}
-	return max(s.life(), shortestExpiry)
+	return max(s.lifetime(), shortestExpiry)
 }
 
 func (s *session) hasQueues() bool { return s.queues != [2]*source{} }
 
-func (c *conn) mayQueue(permission, name string) error {
+func (c *conn) checkQueueAccess(permission, name string) error {
 	return c.device.May(door.Question{Kind: door.KindQueue, Permission: permission, Name: name})
 }
 
 // beginSession takes the client's session over from any other connection, and resumes or discards it. A client without a will and without
-// stored state does not wait for unresponsive nodes; see completeClaim.
+// stored state does not wait for unresponsive nodes; see finishPendingTakeover.
 func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
-	hasQueues, err := c.maySeize(clean)
+	hasQueues, err := c.checkTakeover(clean)
 	if err != nil {
 		return false, err
 	}
-	mayDisplace := c.mayInherit
-	if hasQueues { // maySeize has already checked the permissions on the queues
+	mayDisplace := c.checkOtherUser
+	if hasQueues { // checkTakeover has already checked the permissions on the queues
 		mayDisplace = func() error { return nil }
 	}
 	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() }, mayDisplace)
@@ -69,13 +69,14 @@ func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
 		return false, err
 	}
 	if complete {
-		return c.takeSession(clean)
+		return c.resumeOrDiscardSession(clean)
 	}
-	c.session.claiming, c.session.lasting = true, c.session.expiry > 0
+	c.session.takeoverPending, c.session.lasting = true, c.session.expiry > 0
 	c.out.resume(c.session.lasting, nil)
 	return false, nil
 }
 
+// hasStoredQueues reports whether the client has a session queue, or RabbitMQ's queue for a delayed will.
 func (c *conn) hasStoredQueues() bool {
 	return slices.ContainsFunc([]string{SessionQueue(c.id, 0), SessionQueue(c.id, 1), WillPrefix + c.id}, func(name string) bool {
 		_, exists := c.device.SessionQueue(name)
@@ -83,35 +84,36 @@ func (c *conn) hasStoredQueues() bool {
 	})
 }
 
-// completeClaim finishes a takeover that beginSession has left open. It runs before each packet, but waits only before those that an older
+// finishPendingTakeover finishes a takeover that beginSession has left open. It runs before each packet, but waits only before those that an older
 // connection on an unresponsive node could disturb: subscriptions and changes of stored state. The client has been told that it has no
 // session, so any state that the older connection has left meanwhile is discarded.
-func (c *conn) completeClaim(p *packet.Packet) error {
+func (c *conn) finishPendingTakeover(p *packet.Packet) error {
 	stores := c.session.lasting && (p.Type == packet.PubRel || p.Type == packet.Publish && p.QoS == 2)
-	if !c.session.claiming || p.Type != packet.Subscribe && !stores && !c.device.Claimed() {
+	if !c.session.takeoverPending || p.Type != packet.Subscribe && !stores && !c.device.Claimed() {
 		return nil
 	}
 	c.flush()
 	err := c.device.AwaitClaim(c.ctx)
 	if err == nil {
-		c.session.claiming = false
-		_, err = c.takeSession(true)
+		c.session.takeoverPending = false
+		_, err = c.resumeOrDiscardSession(true)
 	}
 	if err != nil {
-		return c.reasonOf(err)
+		return c.toMQTTError(err)
 	}
 	return nil
 }
 
-// takeSession resumes or discards the session that earlier connections have left. present is the CONNACK's Session Present flag.
-func (c *conn) takeSession(clean bool) (present bool, err error) {
-	if _, err := c.maySeize(clean); err != nil { // checked again, because this node now knows all of the session's queues
+// resumeOrDiscardSession resumes or discards the session that earlier connections have left. present is the CONNACK's Session Present flag.
+func (c *conn) resumeOrDiscardSession(clean bool) (present bool, err error) {
+	if _, err := c.checkTakeover(clean); err != nil { // checked again, because this node now knows all of the session's queues
 		return false, err
 	}
 	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time, so RabbitMQ's delayed will is cancelled
 		return false, err
 	}
-	memory, err := c.device.Recall(c.ctx, clean, c.mayInherit)
+	// Recall loads the session's stored state, such as its unfinished QoS 2 handshakes.
+	memory, err := c.device.Recall(c.ctx, clean, c.checkOtherUser)
 	if err != nil {
 		return false, err
 	}
@@ -130,13 +132,13 @@ func (c *conn) takeSession(clean bool) (present bool, err error) {
 	// A session that has lost a queue or a binding must not be reported as present, or its client would not subscribe again. Its remaining
 	// parts are kept.
 	resumed := present
-	present = present && c.isWhole(kept) || !present && !clean && memory.Known && !memory.Subscribed
+	present = present && c.isSessionIntact(kept) || !present && !clean && memory.Known && !memory.Subscribed
 	if memory.Known && !present {
 		c.device.Forget()
 		memory.Sent = nil
 	}
 	c.session.lasting = present || resumed || c.session.expiry > 0
-	c.device.Describe(c.session.life(), kept != [2]*door.SessionQueue{})
+	c.device.Describe(c.session.lifetime(), kept != [2]*door.SessionQueue{})
 	c.out.resume(c.session.lasting, memory.Sent)
 	for qos, q := range kept {
 		if q != nil && err == nil {
@@ -147,24 +149,24 @@ func (c *conn) takeSession(clean bool) (present bool, err error) {
 	return present, err
 }
 
-// rememberSession stores a persistent session that has no queues, so that its next CONNECT finds it present. Otherwise the client would
+// storeQueuelessSession stores a persistent session that has no queues, so that its next CONNECT finds it present. Otherwise the client would
 // drop its unacknowledged messages. It runs at the first PUBLISH or PINGREQ, or at the connection's end, and so costs nothing for a client
 // that subscribes first.
-func (c *conn) rememberSession() {
+func (c *conn) storeQueuelessSession() {
 	s := &c.session
-	if s.remembered || s.claiming || s.expiry == 0 || s.hasQueues() {
+	if s.storedQueueless || s.takeoverPending || s.expiry == 0 || s.hasQueues() {
 		return
 	}
-	s.remembered = true
+	s.storedQueueless = true
 	// A user who may not publish must not trigger the creation of the session store.
 	if c.device.May(door.Question{Kind: door.KindExchange, Permission: "write", Name: c.cfg.Exchange}) == nil {
 		c.device.Remember(c.ctx)
 	}
 }
 
-// isWhole reports whether a session still has all its bindings, and all queues that its marks name. Each queue expires separately, and a
+// isSessionIntact reports whether a session still has all its bindings, and all queues that its marks name. Each queue expires separately, and a
 // failover restarts the expiry of some.
-func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
+func (c *conn) isSessionIntact(kept [2]*door.SessionQueue) bool {
 	for qos, q := range kept {
 		if q == nil {
 			continue
@@ -176,7 +178,7 @@ func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
 			if marksPair(b.RoutingKey, b.Arguments) && kept[1-qos] == nil {
 				return false
 			}
-			if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == sharedMark {
+			if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == markKey {
 				if _, exists := c.device.SessionQueue(sharedQueue(shared)); !exists {
 					return false
 				}
@@ -186,15 +188,15 @@ func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
 	return true
 }
 
-// mendSession clears the queues' incomplete flags after a successful SUBSCRIBE. Until then, each CONNACK tells the client to subscribe
+// clearIncompleteFlags clears the queues' incomplete flags after a successful SUBSCRIBE. Until then, each CONNACK tells the client to subscribe
 // again.
-func (c *conn) mendSession() error {
+func (c *conn) clearIncompleteFlags() error {
 	for qos, incomplete := range c.session.incomplete {
 		if !incomplete {
 			continue
 		}
 		if err := c.device.Mend(c.ctx, SessionQueue(c.id, byte(qos))); err != nil {
-			return c.reasonOf(err)
+			return c.toMQTTError(err)
 		}
 		c.session.incomplete[qos] = false
 	}
@@ -204,21 +206,21 @@ func (c *conn) mendSession() error {
 // markPair adds or removes the mark on one of the session's queues which says that the other queue exists.
 func (c *conn) markPair(qos byte, paired bool) error {
 	b := door.Binding{
-		Source: c.cfg.Exchange, Destination: SessionQueue(c.id, qos), RoutingKey: sharedMark, Arguments: door.Table{argumentPaired: true},
+		Source: c.cfg.Exchange, Destination: SessionQueue(c.id, qos), RoutingKey: markKey, Arguments: door.Table{argumentPaired: true},
 	}
 	return c.device.Mark(c.ctx, b, paired)
 }
 
-// mayInherit refuses a user who may not take over another user's connection, or session without queues. It requires the permissions for the
+// checkOtherUser refuses a user who may not take over another user's connection, or session without queues. It requires the permissions for the
 // session's queue, because the new user then owns the session and can end it.
-func (c *conn) mayInherit() error {
+func (c *conn) checkOtherUser() error {
 	name := SessionQueue(c.id, 1)
-	return cmp.Or(c.mayQueue("read", name), c.mayQueue("configure", name))
+	return cmp.Or(c.checkQueueAccess("read", name), c.checkQueueAccess("configure", name))
 }
 
-// maySeize refuses a user who may not resume or end the session, before the existing connection is disturbed. It reports whether the
+// checkTakeover refuses a user who may not resume or end the session, before the existing connection is disturbed. It reports whether the
 // session has queues, without which there is nothing to check.
-func (c *conn) maySeize(clean bool) (hasQueues bool, _ error) {
+func (c *conn) checkTakeover(clean bool) (hasQueues bool, _ error) {
 	for qos := range byte(2) {
 		name := SessionQueue(c.id, qos)
 		q, exists := c.device.SessionQueue(name)
@@ -227,12 +229,12 @@ func (c *conn) maySeize(clean bool) (hasQueues bool, _ error) {
 		}
 		hasQueues = true
 		if !clean {
-			if err := c.mayQueue("read", name); err != nil {
+			if err := c.checkQueueAccess("read", name); err != nil {
 				return true, err
 			}
 		}
 		if clean || q.Exclusive || q.Outlasts(c.session.queueExpiry()) || c.session.expiry == 0 {
-			if err := c.mayQueue("configure", name); err != nil {
+			if err := c.checkQueueAccess("configure", name); err != nil {
 				return true, err
 			}
 		}
@@ -265,12 +267,12 @@ func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 			continue
 		}
 		s := &subscription{key: b.RoutingKey, options: optionsOf(b.Arguments, qos), from: from, arguments: b.Arguments}
-		if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == sharedMark {
+		if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == markKey {
 			if err := c.resumeShared(s, shared); err != nil {
 				return err
 			}
 		}
-		if err := c.replace(s); err != nil { // a node that died during a SUBSCRIBE may have left two bindings
+		if err := c.replaceSubscription(s); err != nil { // a node that died during a SUBSCRIBE may have left two bindings
 			return err
 		}
 	}
@@ -286,10 +288,11 @@ func (c *conn) unpairIfAlone(qos byte) error {
 	return c.markPair(qos, false)
 }
 
+// consume starts a consumer on a queue, with the queue's name as its tag.
 func (c *conn) consume(from *source) error {
-	c.out.expect(from)
-	return c.ask(func(ch *door.Channel) error {
-		return ch.Consume(c.ctx, door.Consume{Queue: from.queue, Tag: from.queue, NoAck: from.qos == 0, Prefetch: c.out.prefetch()}, c.out.consumers()-1)
+	c.out.addSource(from)
+	return c.flushAndCall(func(ch *door.Channel) error {
+		return ch.Consume(c.ctx, door.Consume{Queue: from.queue, Tag: from.queue, NoAck: from.qos == 0, Prefetch: c.out.prefetch()}, c.out.consumerCount()-1)
 	})
 }
 
@@ -308,7 +311,7 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 			err = cmp.Or(c.markPair(0, true), c.markPair(1, true))
 		}
 	} else {
-		err = c.ask(func(ch *door.Channel) error {
+		err = c.flushAndCall(func(ch *door.Channel) error {
 			classic := door.Table{"x-queue-type": "classic"}
 			queue := door.QueueDeclare{Name: from.queue, Durable: true, Exclusive: true, Arguments: classic}
 			_, err := ch.QueueDeclare(door.BindingFollows(c.ctx), queue)
@@ -319,12 +322,12 @@ func (c *conn) ownQueue(qos byte) (*source, error) {
 		return nil, err
 	}
 	c.session.queues[qos] = from
-	c.device.Describe(c.session.life(), true)
+	c.device.Describe(c.session.lifetime(), true)
 	return from, c.consume(from)
 }
 
-// lastSteps returns a context for clean-up that must run although the connection is ending. It ends after CloseTimeout.
-func (c *conn) lastSteps() (context.Context, context.CancelFunc) {
+// cleanupContext returns a context for clean-up that must run although the connection is ending. It ends after CloseTimeout.
+func (c *conn) cleanupContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(c.ctx), c.client.Limits().CloseTimeout)
 }
 
@@ -337,22 +340,22 @@ func (c *conn) changeExpiry(seconds uint32) (err error) {
 	}
 	for _, from := range s.queues {
 		if from != nil && seconds < s.expiry {
-			if err := c.mayQueue("configure", from.queue); err != nil {
+			if err := c.checkQueueAccess("configure", from.queue); err != nil {
 				return err
 			}
 		}
 	}
 	s.expiry = seconds
-	c.device.Describe(s.life(), s.hasQueues())
-	ctx, cancel := c.lastSteps()
+	c.device.Describe(s.lifetime(), s.hasQueues())
+	ctx, cancel := c.cleanupContext()
 	defer cancel()
 	for _, from := range s.queues {
 		if from != nil && seconds > 0 {
 			err = errors.Join(err, c.device.Provide(ctx, from.queue, c.cfg.Quorum && from.qos > 0, s.queueExpiry()))
 		}
 	}
-	for _, queue := range c.out.groups() {
-		err = errors.Join(err, c.provideGroup(ctx, queue))
+	for _, queue := range c.out.sharedQueues() {
+		err = errors.Join(err, c.ensureGroupQueue(ctx, queue))
 	}
 	return err
 }
@@ -360,8 +363,8 @@ func (c *conn) changeExpiry(seconds uint32) (err error) {
 // endSession closes the channel, the door's session and the device. The device, which holds the claim to the client identifier, closes
 // last, so that the next connection finds a consistent state.
 func (c *conn) endSession() {
-	if c.open && !c.session.subscribes { // after a failed SUBSCRIBE, the next CONNACK must say that no session is present
-		c.rememberSession()
+	if c.open && !c.session.sentSubscribe { // after a failed SUBSCRIBE, the next CONNACK must say that no session is present
+		c.storeQueuelessSession()
 	}
 	if c.channel != nil {
 		c.settle(c.out.takeSettlements()...)
@@ -369,10 +372,10 @@ func (c *conn) endSession() {
 		c.sendWill()
 		c.awaitSettled()
 		c.calls.Lock()
-		c.released = true
+		c.channelClosed = true
 		c.channel.Close()
 		c.calls.Unlock()
-		c.discardEnded()
+		c.deleteEndedQueues()
 	}
 	if c.open && c.session.expiry > 0 {
 		c.updateOwed()
@@ -387,10 +390,11 @@ func (c *conn) endSession() {
 // state.
 const settledWait = 200 * time.Millisecond
 
+// awaitSettled waits, for at most settledWait, until the queues can no longer redeliver the acknowledged QoS 2 messages.
 func (c *conn) awaitSettled() {
 	late := time.NewTimer(settledWait)
 	defer late.Stop()
-	for !c.out.is((*outbox).allSettled) {
+	for !c.out.check((*outbox).allSettled) {
 		select {
 		case <-c.out.changed:
 		case <-late.C:
@@ -399,12 +403,12 @@ func (c *conn) awaitSettled() {
 	}
 }
 
-// discardEnded deletes the queues of a resumed session that ends with its connection.
-func (c *conn) discardEnded() {
+// deleteEndedQueues deletes the queues of a resumed session that ends with its connection.
+func (c *conn) deleteEndedQueues() {
 	if !c.open || !c.session.lasting || c.session.expiry > 0 {
 		return
 	}
-	ctx, cancel := c.lastSteps()
+	ctx, cancel := c.cleanupContext()
 	defer cancel()
 	for _, from := range c.session.queues {
 		if from == nil {

@@ -15,6 +15,7 @@ import (
 // groupExpiry is how long the queue of a group of clean sessions outlasts its last member: long enough for a failover.
 const groupExpiry = 10 * time.Second
 
+// subscribeShared sets up the shared subscription s. old is the subscription that it replaces, or nil.
 func (c *conn) subscribeShared(s, old *subscription) error {
 	if !c.device.RoutesByTopic(c.cfg.Exchange) {
 		return packet.Errorf(packet.NoSharing, "shared subscriptions need a topic exchange as mqtt.exchange")
@@ -38,7 +39,7 @@ func (c *conn) subscribeShared(s, old *subscription) error {
 
 // resumeShared restores a shared subscription from its mark.
 func (c *conn) resumeShared(s *subscription, filter string) error {
-	if err := c.parse(s, filter); err != nil {
+	if err := c.parseFilter(s, filter); err != nil {
 		return err
 	}
 	s.from, s.qos = nil, min(s.qos, 1)
@@ -48,16 +49,17 @@ func (c *conn) resumeShared(s *subscription, filter string) error {
 	return c.joinGroup(s)
 }
 
+// joinGroup creates and binds the queue of a shared subscription, and consumes from it unless the connection already does.
 func (c *conn) joinGroup(s *subscription) error {
 	name := sharedQueue(s.shared)
 	_, exists := c.device.SessionQueue(name)
 	if err := c.maySubscribe(name, !exists, s.key); err != nil {
 		return err
 	}
-	if err := c.provideGroup(c.ctx, name); err != nil {
+	if err := c.ensureGroupQueue(c.ctx, name); err != nil {
 		return err
 	}
-	err := c.ask(func(ch *door.Channel) error {
+	err := c.flushAndCall(func(ch *door.Channel) error {
 		return ch.QueueBind(c.ctx, door.Binding{Source: c.cfg.Exchange, Destination: name, RoutingKey: s.key})
 	})
 	if err != nil || s.from != nil {
@@ -67,9 +69,9 @@ func (c *conn) joinGroup(s *subscription) error {
 	return c.consume(s.from)
 }
 
-// provideGroup makes a group's queue last at least as long as the session. It never shortens the expiry, because other members may need a
+// ensureGroupQueue makes a group's queue last at least as long as the session. It never shortens the expiry, because other members may need a
 // longer one.
-func (c *conn) provideGroup(ctx context.Context, queue string) error {
+func (c *conn) ensureGroupQueue(ctx context.Context, queue string) error {
 	expires := c.session.queueExpiry()
 	if expires != 0 {
 		expires = max(expires, groupExpiry)
@@ -78,9 +80,10 @@ func (c *conn) provideGroup(ctx context.Context, queue string) error {
 }
 
 func (c *conn) markOf(s *subscription) door.Binding {
-	return door.Binding{Source: c.cfg.Exchange, Destination: SessionQueue(c.id, 1), RoutingKey: sharedMark, Arguments: s.arguments}
+	return door.Binding{Source: c.cfg.Exchange, Destination: SessionQueue(c.id, 1), RoutingKey: markKey, Arguments: s.arguments}
 }
 
+// mark adds or removes the mark of a shared subscription. A subscription of a clean session has no arguments, and no mark.
 func (c *conn) mark(s *subscription, on bool) error {
 	if s.arguments == nil {
 		return nil
@@ -94,16 +97,16 @@ func (c *conn) leaveGroup(s *subscription) error {
 	if err := c.mark(s, false); err != nil {
 		return err
 	}
-	if err := c.ask(func(ch *door.Channel) error { return ch.Cancel(c.ctx, s.from.queue) }); err != nil {
+	if err := c.flushAndCall(func(ch *door.Channel) error { return ch.Cancel(c.ctx, s.from.queue) }); err != nil {
 		return err
 	}
-	c.out.forget(s.from)
-	others := door.Binding{Source: c.cfg.Exchange, RoutingKey: sharedMark, Arguments: door.Table{argumentShared: s.shared}}
+	c.out.removeSource(s.from)
+	others := door.Binding{Source: c.cfg.Exchange, RoutingKey: markKey, Arguments: door.Table{argumentShared: s.shared}}
 	if c.device.Marked(others) {
 		return nil
 	}
 	// fails while other members are connected, or without the permission; the queue then expires later
-	_ = c.ask(func(ch *door.Channel) error {
+	_ = c.flushAndCall(func(ch *door.Channel) error {
 		_, err := ch.QueueDelete(c.ctx, door.QueueDelete{Name: s.from.queue, IfUnused: true})
 		return err
 	})

@@ -13,7 +13,7 @@ import (
 func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	c.flush()
 	c.out.pause()
-	c.session.subscribes = true
+	c.session.sentSubscribe = true
 	answer := packet.Packet{Type: packet.SubAck, ID: p.ID}
 	var retained []*subscription
 	someNew := false
@@ -24,7 +24,7 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 			s, isNew, failure = c.subscribeTo(f, p.Properties.Number(packet.SubscriptionID, 0))
 		}
 		if failure != nil {
-			reason := c.reasonOf(failure).Reason
+			reason := c.toMQTTError(failure).Reason
 			answer.Reasons = append(answer.Reasons, reason)
 			if reason == packet.InvalidFilter {
 				c.client.Log.Warn("subscription refused", "client_id", c.id, "error", failure)
@@ -39,9 +39,9 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	}
 	if failure != nil {
 		c.out.send(&answer)
-		return c.reasonOf(failure)
+		return c.toMQTTError(failure)
 	}
-	if err := c.mendSession(); err != nil {
+	if err := c.clearIncompleteFlags(); err != nil {
 		return err
 	}
 	runs := c.readRetained(retained, someNew)
@@ -50,19 +50,19 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	if someNew {
 		if err := c.markOwed(c.ctx, owedBy(runs)); err != nil {
 			releaseRuns(runs)
-			return c.reasonOf(err)
+			return c.toMQTTError(err)
 		}
 	}
-	c.out.subscribed(&answer, runs)
+	c.out.sendSubAck(&answer, runs)
 	return nil
 }
 
-// announce makes matching publishes on this node wait for these subscriptions, until done is called. It must run before anything that
+// blockMatchingPublishes makes matching publishes on this node wait for these subscriptions, until done is called. It must run before anything that
 // blocks, because the client's next PUBLISH, on another connection, may be only microseconds behind.
-func (c *conn) announce(filters []packet.Filter) (done func()) {
+func (c *conn) blockMatchingPublishes(filters []packet.Filter) (done func()) {
 	var ends []func()
 	for _, f := range filters {
-		if s := (subscription{}); c.parse(&s, f.Text) == nil {
+		if s := (subscription{}); c.parseFilter(&s, f.Text) == nil {
 			ends = append(ends, c.device.Subscribing(s.key))
 		}
 	}
@@ -113,11 +113,12 @@ func (c *conn) firstPages(subscriptions []*subscription) (runs []retainedRun) {
 	return runs
 }
 
+// subscribeTo sets up the subscription for one filter of a SUBSCRIBE. id is the subscription identifier, or 0.
 func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew bool, err error) {
 	s = &subscription{options: options{
 		qos: f.QoS, noLocal: f.NoLocal || c.bridge, retainAsPublished: f.RetainAsPublished || c.bridge, id: id,
 	}}
-	if err := c.parse(s, f.Text); err != nil {
+	if err := c.parseFilter(s, f.Text); err != nil {
 		return nil, false, err
 	}
 	old, count := c.out.subscription(s.name())
@@ -127,16 +128,16 @@ func (c *conn) subscribeTo(f packet.Filter, id uint32) (s *subscription, isNew b
 	if s.shared != "" {
 		err = c.subscribeShared(s, old)
 	} else {
-		err = c.subscribeAlone(s)
+		err = c.subscribeUnshared(s)
 	}
 	if err == nil {
-		err = c.replace(s)
+		err = c.replaceSubscription(s)
 	}
 	return s, old == nil, err
 }
 
-// parse sets a subscription's binding key, and its shared filter if any, from a topic filter.
-func (c *conn) parse(s *subscription, filter string) (err error) {
+// parseFilter sets a subscription's binding key, and its shared filter if any, from a topic filter.
+func (c *conn) parseFilter(s *subscription, filter string) (err error) {
 	inner, err := sharedFilter(filter)
 	switch {
 	case err != nil || filter == "":
@@ -167,9 +168,9 @@ func (c *conn) maySubscribe(queue string, declares bool, key string) error {
 	return nil
 }
 
-// subscribeAlone sets up a subscription that is not shared. With QoS 0 in a clean session it needs no queue, if the exchange routes by
+// subscribeUnshared sets up a subscription that is not shared. With QoS 0 in a clean session it needs no queue, if the exchange routes by
 // topic.
-func (c *conn) subscribeAlone(s *subscription) (err error) {
+func (c *conn) subscribeUnshared(s *subscription) (err error) {
 	queue := SessionQueue(c.id, s.qos)
 	if err := c.maySubscribe(queue, c.session.queues[min(s.qos, 1)] == nil, s.key); err != nil {
 		return err
@@ -181,16 +182,16 @@ func (c *conn) subscribeAlone(s *subscription) (err error) {
 		return err
 	}
 	s.arguments = s.table(s.from.qos)
-	return c.ask(func(ch *door.Channel) error { return ch.QueueBind(c.ctx, c.binding(s)) })
+	return c.flushAndCall(func(ch *door.Channel) error { return ch.QueueBind(c.ctx, c.binding(s)) })
 }
 
 func (c *conn) binding(s *subscription) door.Binding {
 	return door.Binding{Source: c.cfg.Exchange, Destination: s.from.queue, RoutingKey: s.key, Arguments: s.arguments}
 }
 
-// replace installs a subscription in place of any with the same name. It removes the old binding last, so that no message is missed in
+// replaceSubscription installs a subscription in place of any with the same name. It removes the old binding last, so that no message is missed in
 // between.
-func (c *conn) replace(s *subscription) error {
+func (c *conn) replaceSubscription(s *subscription) error {
 	old, _ := c.out.subscription(s.name())
 	c.out.put(s)
 	switch {
@@ -207,7 +208,7 @@ func (c *conn) unbind(s *subscription) error {
 		c.device.Unlisten(s.key)
 		return nil
 	}
-	return c.ask(func(ch *door.Channel) error { return ch.QueueUnbind(c.ctx, c.binding(s)) })
+	return c.flushAndCall(func(ch *door.Channel) error { return ch.QueueUnbind(c.ctx, c.binding(s)) })
 }
 
 func (c *conn) unsubscribe(p *packet.Packet) error {
@@ -216,11 +217,11 @@ func (c *conn) unsubscribe(p *packet.Packet) error {
 	for _, f := range p.Filters {
 		reason, err := c.unsubscribeFrom(f.Text)
 		if err != nil && c.version < packet.V5 { // before MQTT 5, an UNSUBACK cannot report a failure
-			return c.reasonOf(err)
+			return c.toMQTTError(err)
 		}
 		if err != nil {
 			c.client.Log.Warn("subscription stays", "client_id", c.id, "error", err)
-			reason = c.reasonOf(err).Reason
+			reason = c.toMQTTError(err).Reason
 		}
 		answer.Reasons = append(answer.Reasons, reason)
 	}
@@ -228,9 +229,10 @@ func (c *conn) unsubscribe(p *packet.Packet) error {
 	return nil
 }
 
+// unsubscribeFrom ends the subscription with a filter, and returns the reason code for the UNSUBACK.
 func (c *conn) unsubscribeFrom(filter string) (reason packet.Reason, err error) {
 	var named subscription
-	if c.parse(&named, filter) != nil {
+	if c.parseFilter(&named, filter) != nil {
 		return packet.InvalidFilter, nil
 	}
 	s, _ := c.out.subscription(named.name())

@@ -46,10 +46,10 @@ const (
 	argumentNoLocal           = "x-mqtt-no-local"
 	argumentRetainAsPublished = "x-mqtt-retain-as-published"
 	argumentID                = "x-mqtt-subscription-id"
-	// A binding with the key sharedMark is a mark: it routes nothing, and records a fact about the session. argumentShared marks membership
+	// A binding with the key markKey is a mark: it routes nothing, and records a fact about the session. argumentShared marks membership
 	// in a shared subscription.
 	argumentShared = state.ArgMarkShared
-	sharedMark     = state.MarkKey
+	markKey        = state.MarkKey
 	// argumentPaired marks each queue of a session that has two.
 	argumentPaired = state.ArgMarkPaired
 	// argumentRetained marks the subscriptions whose retained messages the client has not acknowledged.
@@ -142,16 +142,16 @@ func (all *subscriptions) remove(name string) {
 	}
 }
 
-// terms are the options with which a message is sent, combined from all subscriptions that it matches.
-type terms struct {
+// sendOptions are the options with which a message is sent, combined from all subscriptions that it matches.
+type sendOptions struct {
 	qos               byte
 	retainAsPublished bool
 	ids               []uint32
 }
 
-// termsOf returns the terms for a message from a source. own says that this client has published the message. wanted is false if the client
+// sendOptionsOf returns the terms for a message from a source. own says that this client has published the message. wanted is false if the client
 // must not receive it.
-func (all *subscriptions) termsOf(m *message.Message, from *source, own bool) (t terms, wanted bool) {
+func (all *subscriptions) sendOptionsOf(m *message.Message, from *source, own bool) (t sendOptions, wanted bool) {
 	matched := false
 	consider := func(s *subscription) {
 		matched = true
@@ -198,18 +198,18 @@ func (all *subscriptions) describe(cfg *Config) []any {
 
 // IsNote reports whether a binding to a session's queue is only a mark, and represents no subscription.
 func IsNote(key string, arguments door.Table) bool {
-	return marksPair(key, arguments) || key == sharedMark && arguments[argumentRetained] != nil
+	return marksPair(key, arguments) || key == markKey && arguments[argumentRetained] != nil
 }
 
 // marksPair reports whether a binding is the mark that the session has two queues.
 func marksPair(key string, arguments door.Table) bool {
-	return key == sharedMark && arguments[argumentPaired] != nil
+	return key == markKey && arguments[argumentPaired] != nil
 }
 
 // SubscriptionOf returns the filter and the QoS of the subscription that a binding to a session's queue represents.
 func (cfg *Config) SubscriptionOf(key string, arguments door.Table, queueQoS byte) (filter string, qos byte) {
 	qos = optionsOf(arguments, queueQoS).qos
-	if shared, marks := arguments[argumentShared].(string); marks && key == sharedMark {
+	if shared, marks := arguments[argumentShared].(string); marks && key == markKey {
 		return shared, qos
 	}
 	return cfg.filterOf(key), qos

@@ -15,10 +15,10 @@ func TestEachMatchingSubscriptionCountsOnce(t *testing.T) {
 	}
 	all.put(&subscription{key: "a.*", options: options{id: 20}})
 	all.remove("*.*")
-	terms, _ := all.termsOf(&message.Message{RoutingKey: "a.b"}, nil, false)
-	slices.Sort(terms.ids)
-	if !slices.Equal(terms.ids, []uint32{1, 3, 4, 5, 6, 20}) {
-		t.Errorf("it matches %v", terms.ids)
+	sendOptions, _ := all.sendOptionsOf(&message.Message{RoutingKey: "a.b"}, nil, false)
+	slices.Sort(sendOptions.ids)
+	if !slices.Equal(sendOptions.ids, []uint32{1, 3, 4, 5, 6, 20}) {
+		t.Errorf("it matches %v", sendOptions.ids)
 	}
 }
 
@@ -32,7 +32,7 @@ func BenchmarkSubscriptions(b *testing.B) {
 			}
 			m := message.Message{RoutingKey: "site.5000.sensor.state"}
 			for b.Loop() {
-				if t, _ := all.termsOf(&m, nil, false); t.qos != 1 {
+				if t, _ := all.sendOptionsOf(&m, nil, false); t.qos != 1 {
 					b.Fatal("no subscription matches")
 				}
 			}

@@ -91,10 +91,10 @@ func sharedFilter(text string) (string, error) {
 	return filter, nil
 }
 
-// knownID returns the name under which the broker knows a client. That is its identifier, escaped or shortened with a hash if necessary to
+// brokerClientID returns the name under which the broker knows a client. That is its identifier, escaped or shortened with a hash if necessary to
 // give the client's queues valid names of their own. Permissions are checked against this name too, so a client gains nothing that it could
 // not get by sending the name directly.
-func knownID(id string) string {
+func brokerClientID(id string) string {
 	var b strings.Builder
 	for at := 0; at < len(id); {
 		r, size := utf8.DecodeRuneInString(id[at:])
@@ -126,7 +126,7 @@ func ClientOf(queue string) (clientID string, ok bool) {
 	rest, _ := strings.CutPrefix(queue, state.SessionPrefix)
 	clientID = rest[:max(0, len(rest)-len("qos0"))]
 	own := queue == SessionQueue(clientID, 0) || queue == SessionQueue(clientID, 1)
-	return clientID, own && knownID(clientID) == clientID
+	return clientID, own && brokerClientID(clientID) == clientID
 }
 
 // sharedQueue returns the queue name of a shared subscription. It has the same prefix as sessions' queues, so the same permissions apply.

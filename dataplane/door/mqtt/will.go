@@ -17,8 +17,8 @@ type will struct {
 	retain  bool
 }
 
-// keepWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose will cannot be published is still admitted.
-func (c *conn) keepWill(p *packet.Packet) error {
+// storeWill stores the will of a CONNECT, which may be nil. As in RabbitMQ, a client whose will cannot be published is still admitted.
+func (c *conn) storeWill(p *packet.Packet) error {
 	if p == nil {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (c *conn) keepWill(p *packet.Packet) error {
 		err = c.mayPublish(w)
 	}
 	hopeless := []packet.Reason{packet.NotAuthorized, packet.InvalidTopic, packet.TooLarge}
-	if err != nil && slices.Contains(hopeless, c.reasonOf(err).Reason) {
+	if err != nil && slices.Contains(hopeless, c.toMQTTError(err).Reason) {
 		c.client.Log.Warn("will has no effect", "client_id", c.id, "error", err)
 		return nil
 	}
@@ -54,7 +54,7 @@ func (c *conn) restampWill() {
 	e.DeleteHeader(property.HeaderTimestamp)
 	unstamped, err := e.Bytes()
 	if err == nil {
-		ctx, cancel := c.lastSteps()
+		ctx, cancel := c.cleanupContext()
 		defer cancel()
 		m.Properties = c.channel.Stamped(unstamped)
 		err = c.device.KeepWill(ctx, m, c.will.retain, c.willDelay())
@@ -65,10 +65,10 @@ func (c *conn) restampWill() {
 }
 
 // willDelay returns the will's delay, but at most the session's expiry.
-func (c *conn) willDelay() time.Duration { return min(c.will.delay, c.session.life()) }
+func (c *conn) willDelay() time.Duration { return min(c.will.delay, c.session.lifetime()) }
 
 func (c *conn) mayPublish(w *will) error {
-	return c.call(func(ch *door.Channel) error { return ch.Check(&w.message) })
+	return c.withChannel(func(ch *door.Channel) error { return ch.Check(&w.message) })
 }
 
 func (c *conn) dropWill() {

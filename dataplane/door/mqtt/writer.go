@@ -45,7 +45,7 @@ func (w *writer) step() bool {
 	last, fetches := o.phase == closing, o.needsPage()
 	var load *outgoing.Parked
 	if o.needsLoad() {
-		load = o.missing
+		load = o.toLoad
 	}
 	var run retainedRun
 	if fetches {
@@ -68,7 +68,7 @@ func (w *writer) step() bool {
 		if load != nil {
 			w.load(load)
 		} else if fetches {
-			w.fetch(run)
+			w.fetchRetainedPage(run)
 		}
 	}
 
@@ -96,27 +96,28 @@ func (w *writer) hangUp() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.failure == nil {
-			w.after(linger, w.abandon)
+			w.resetTimer(linger, w.abandon)
 		}
-	case w.buf.Err() != nil || w.failed() == hungUp || w.buf.Writes() == 0 || w.client.Socket.CloseWrite() != nil:
+	case w.buf.Err() != nil || w.failed() == errHungUp || w.buf.Writes() == 0 || w.client.Socket.CloseWrite() != nil:
 		w.client.Cut()
 	default:
 		_ = w.client.Socket.SetReadDeadline(time.Now()) // on a closed socket the read fails too
 	}
 }
 
-// fetch reads the next page of a subscription's retained messages.
-func (w *writer) fetch(run retainedRun) {
+// fetchRetainedPage reads the next page of a subscription's retained messages.
+func (w *writer) fetchRetainedPage(run retainedRun) {
 	page, next, err := w.device.Retained(w.ctx, run.subscription.key, run.next, true)
 	if err != nil {
-		w.end(w.reasonOf(err))
+		w.end(w.toMQTTError(err))
 		return
 	}
 	w.out.mu.Lock()
 	defer w.out.mu.Unlock()
-	w.out.tookPage(run, page, next)
+	w.out.setFetchedPage(run, page, next)
 }
 
+// sendBatch writes the batch to the socket, and releases the memory of its messages.
 func (w *writer) sendBatch() {
 	for i := range w.batch {
 		if out := &w.batch[i]; !out.skipped {
@@ -178,15 +179,15 @@ func (w *writer) publish(out *prepared) {
 	w.buf.Bytes = packet.AppendHead(w.buf.Bytes, &p, w.version)
 	if len(w.buf.Bytes)-before+len(m.Body) > w.maxSize {
 		w.buf.Bytes = w.buf.Bytes[:before]
-		w.out.change(func() { w.out.skip(out, door.Rejected) })
+		w.out.update(func() { w.out.skip(out, door.Rejected) })
 		return
 	}
 	if out.delivery != 0 && out.flight == nil { // QoS 0 is at most once, so acknowledge before the client can receive it
-		w.out.change(func() { w.out.skip(out, door.Acked) })
+		w.out.update(func() { w.out.skip(out, door.Acked) })
 		w.passSettlements()
 	}
 	if isNew {
-		w.ownAliases[topic] = uint16(len(w.ownAliases) + 1)
+		w.outgoingAliases[topic] = uint16(len(w.outgoingAliases) + 1)
 	}
 	w.buf.AddBody(m.Body, "")
 }
@@ -194,17 +195,17 @@ func (w *writer) publish(out *prepared) {
 // applyTopicAlias assigns topic aliases to the first topics that a client receives, as RabbitMQ does, and applies them to p. It reports whether
 // p introduces a new alias.
 func (w *writer) applyTopicAlias(p *packet.Packet) (isNew bool) {
-	alias, known := w.ownAliases[p.Topic]
+	alias, known := w.outgoingAliases[p.Topic]
 	switch {
 	case known:
 		p.Topic = ""
-	case len(w.ownAliases) >= w.out.aliases || len(p.Topic) < 2:
+	case len(w.outgoingAliases) >= w.out.aliases || len(p.Topic) < 2:
 		return false
-	case w.ownAliases == nil:
-		w.ownAliases = map[string]uint16{}
+	case w.outgoingAliases == nil:
+		w.outgoingAliases = map[string]uint16{}
 		fallthrough
 	default:
-		alias = uint16(len(w.ownAliases) + 1)
+		alias = uint16(len(w.outgoingAliases) + 1)
 	}
 	p.Properties = append(p.Properties, packet.Property{ID: packet.TopicAlias, Number: uint32(alias)})
 	return !known

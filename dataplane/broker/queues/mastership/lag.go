@@ -4,7 +4,7 @@ import "time"
 
 // Lag measures by how much time the slowest mirror is behind the master. The zero value means that all members have received everything.
 type Lag struct {
-	mark           uint64 // the operation that is being timed, which some member lacked at the time since
+	timedSeq       uint64 // the operation that is being timed, which some member lacked at the time since
 	since          time.Time
 	waited, before time.Duration // the wait for mark so far, and the wait for the previous mark
 }
@@ -15,8 +15,8 @@ func (l *Lag) Look(now time.Time, p Progress) {
 	switch {
 	case p.Received >= p.Last:
 		l.Rest()
-	case l.since.IsZero() || p.Received >= l.mark:
-		*l = Lag{mark: p.Last, since: now, before: l.waited}
+	case l.since.IsZero() || p.Received >= l.timedSeq:
+		*l = Lag{timedSeq: p.Last, since: now, before: l.waited}
 	default:
 		l.waited = now.Sub(l.since)
 	}

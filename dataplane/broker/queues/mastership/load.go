@@ -15,35 +15,35 @@ type Load struct {
 // Rounds times the operations of a master on their way round the ring of copies, one at a time. A round lasts until all members have
 // received and persisted the operation. The zero value is for an idle ring.
 type Rounds struct {
-	mark  uint64        // the operation that is being timed, or 0
-	since time.Duration // when it was sent
+	timedSeq uint64        // the operation that is being timed, or 0
+	since    time.Duration // when it was sent
 
-	looked time.Duration
-	busy   time.Duration // how long the ring has been busy since the last Look
-	total  time.Duration // total duration of the rounds that ended since the last Look
-	count  int
-	load   Load
-	held   int // calls of Look in a row at which the ring had been busy for most of the time
+	lastLookAt time.Duration
+	busy       time.Duration // how long the ring has been busy since the last Look
+	total      time.Duration // total duration of the rounds that ended since the last Look
+	count      int
+	load       Load
+	held       int // calls of Look in a row at which the ring had been busy for most of the time
 }
 
 // Moved reports whether a round has begun or ended, so that Note must be called. The caller need not read the clock otherwise.
 func (r *Rounds) Moved(p Progress) bool {
-	if r.mark == 0 {
+	if r.timedSeq == 0 {
 		return !p.Idle()
 	}
-	return p.Idle() || min(p.Received, p.Persisted) >= r.mark
+	return p.Idle() || min(p.Received, p.Persisted) >= r.timedSeq
 }
 
 // Note ends the round that was being timed, if any, and starts to time the newest operation unless the ring is idle.
 func (r *Rounds) Note(now time.Duration, p Progress) {
-	if r.mark != 0 {
-		r.busy += now - max(r.since, r.looked)
+	if r.timedSeq != 0 {
+		r.busy += now - max(r.since, r.lastLookAt)
 		r.total += now - r.since
 		r.count++
 	}
-	r.mark, r.since = p.Last, now
+	r.timedSeq, r.since = p.Last, now
 	if p.Idle() {
-		r.mark, r.since = 0, 0
+		r.timedSeq, r.since = 0, 0
 	}
 }
 
@@ -54,18 +54,18 @@ func (r *Rounds) Since() time.Duration { return r.since }
 // worked for the queue meanwhile. held reports that the ring was busy for at least half of that time, and lasting that this was so
 // at enough looks in a row to judge a node.
 func (r *Rounds) Look(now time.Duration, disk bool) (load Load, held, lasting bool) {
-	if r.mark != 0 {
-		r.busy += now - max(r.since, r.looked)
+	if r.timedSeq != 0 {
+		r.busy += now - max(r.since, r.lastLookAt)
 	}
 	if r.count > 0 {
 		r.load = Load{Wait: r.total / time.Duration(r.count), Disk: disk}
 	}
 	r.held++
-	if 2*r.busy < now-r.looked {
+	if 2*r.busy < now-r.lastLookAt {
 		r.held = 0
 	}
-	r.looked, r.busy, r.total, r.count = now, 0, 0, 0
-	return r.load, r.held > 0, r.held >= samples
+	r.lastLookAt, r.busy, r.total, r.count = now, 0, 0, 0
+	return r.load, r.held > 0, r.held >= samplesNeeded
 }
 
 // Witnesses returns the synchronised mirrors of q, other than the one on node. They are asked to confirm that node is silent.

@@ -46,7 +46,7 @@ func (m *Moves) Due(now time.Time, q *state.Queue, fit func(node string) bool) (
 // MoveTarget returns the member on a node to which the master of q may move, or ErrNoMirror.
 func MoveTarget(q *state.Queue, node string) (state.Member, error) {
 	m, ok := q.Member(node)
-	if !ok || !takesOver(q, m) {
+	if !ok || !canTakeOver(q, m) {
 		return state.Member{}, ErrNoMirror
 	}
 	return m, nil
@@ -55,14 +55,14 @@ func MoveTarget(q *state.Queue, node string) (state.Member, error) {
 // MoveTargets returns the members that the master of q may move to, the oldest first. fit says whether a node takes masters.
 func MoveTargets(q *state.Queue, fit func(node string) bool) (members []state.Member) {
 	for _, m := range q.Members {
-		if takesOver(q, m) && fit(m.Node) {
+		if canTakeOver(q, m) && fit(m.Node) {
 			members = append(members, m)
 		}
 	}
 	return members
 }
 
-// takesOver reports whether the master of q may move to the member m: a synchronised mirror in the view.
-func takesOver(q *state.Queue, m state.Member) bool {
+// canTakeOver reports whether the master of q may move to the member m: a synchronised mirror in the view.
+func canTakeOver(q *state.Queue, m state.Member) bool {
 	return m.Node != q.Master && m.State == state.MemberUp && m.Synchronised
 }

@@ -20,17 +20,17 @@ const (
 	delayMemory     = 10 * time.Second       // delays are remembered for one to two such periods
 	probeGap        = 5 * ProbeInterval      // after a longer pause between probes, silence is counted anew
 
-	samplePeriod = 250 * time.Millisecond
-	sampleGap    = 2 * time.Second // after a longer pause, samples are collected anew
-	samples      = 8               // this many samples must all show that a node is slow
-	slowFactor   = 4
-	minExcess    = time.Millisecond // smaller differences are noise
+	samplePeriod  = 250 * time.Millisecond
+	sampleGap     = 2 * time.Second // after a longer pause, samples are collected anew
+	samplesNeeded = 8               // this many samples must all show that a node is slow
+	slowFactor    = 4
+	minExcess     = time.Millisecond // smaller differences are noise
 
-	minPadding   = 5000
-	maxPadding   = 80_000
-	measurable   = 4 * time.Millisecond // if padding takes less time to arrive, it is made larger
-	rateSamples  = 3
-	rateDutyPart = 20 // padding uses at most 1/rateDutyPart of a link's time
+	minPadding            = 5000
+	maxPadding            = 80_000
+	minMeasurableTransfer = 4 * time.Millisecond // if padding takes less time to arrive, it is made larger
+	rateSamples           = 3
+	rateDutyPart          = 20 // padding uses at most 1/rateDutyPart of a link's time
 )
 
 // DiskWork is what a node's journal has written since it was opened.
@@ -55,43 +55,43 @@ type Echo struct {
 
 // Pace tracks how fast the other nodes answer and write, and judges each against its peers. The zero value is ready for use.
 type Pace struct {
-	nodes   map[string]*nodePace
-	longest [2]time.Duration // the longest delays in this period of delayMemory and in the one before
-	period  time.Duration
+	nodes         map[string]*nodePace
+	longestDelays [2]time.Duration // the longest delays in this period of delayMemory and in the one before
+	period        time.Duration
 }
 
 // nodePace holds the measurements of one node: its unanswered probes, its reports as a witness, and samples of its round trips, its disk
 // and its link.
 type nodePace struct {
-	probed     time.Duration // when it was last probed
-	unanswered int           // unanswered probes in a row
-	since      time.Duration // when the first of those probes was sent
-	received   uint64
-	absent     bool          // it was found silent, or reported so
-	returned   time.Duration // when it answered again after that
-	opinions   map[string]opinion
+	lastProbeAt    time.Duration // when it was last probed
+	unanswered     int           // unanswered probes in a row
+	since          time.Duration // when the first of those probes was sent
+	received       uint64
+	absent         bool          // it was found silent, or reported so
+	returnedAt     time.Duration // when it answered again after that
+	witnessReports map[string]witnessReport
 
-	sampled  time.Duration // when the present period began
-	heard    time.Duration
-	quickest time.Duration // shortest round trip in the present period
-	work     DiskWork      // its DiskWork at the last sample
-	workAt   time.Duration
-	trips    []time.Duration
-	commits  []time.Duration // mean duration of a commit in each period
-	written  []float64       // bytes per second in each period
+	periodStart time.Duration // when the present period began
+	heard       time.Duration
+	quickest    time.Duration // shortest round trip in the present period
+	work        DiskWork      // its DiskWork at the last sample
+	workAt      time.Duration
+	roundTrips  []time.Duration
+	commits     []time.Duration // mean duration of a commit in each period
+	writeRates  []float64       // bytes per second in each period
 
 	intake intake
 
-	padding        int
-	padAfter       time.Duration
-	transfers      []time.Duration // transfer times, scaled to maxPadding bytes
-	suspectedSince time.Duration   // since when its link seems slow, or 0
-	measured       time.Duration   // when the newest of transfers was sent
+	padding            int
+	nextPaddedProbeAt  time.Duration
+	transfers          []time.Duration // transfer times, scaled to maxPadding bytes
+	suspectedSince     time.Duration   // since when its link seems slow, or 0
+	lastTransferSentAt time.Duration   // when the newest of transfers was sent
 }
 
-// opinion is what a witness said of a node: for how long that node was silent. at is when the witness's echo came, and trip is the
+// witnessReport is what a witness said of a node: for how long that node was silent. at is when the witness's echo came, and trip is the
 // echo's round trip.
-type opinion struct{ at, trip, silence time.Duration }
+type witnessReport struct{ at, trip, silence time.Duration }
 
 // node returns the state of a node, which it makes on first use.
 func (p *Pace) node(name string) *nodePace {
@@ -100,7 +100,7 @@ func (p *Pace) node(name string) *nodePace {
 		if p.nodes == nil {
 			p.nodes = map[string]*nodePace{}
 		}
-		n = &nodePace{opinions: map[string]opinion{}, padding: minPadding}
+		n = &nodePace{witnessReports: map[string]witnessReport{}, padding: minPadding}
 		p.nodes[name] = n
 	}
 	return n
@@ -112,14 +112,14 @@ func (p *Pace) Forget(node string) { delete(p.nodes, node) }
 // Probe says whether a node is to be probed now, because the last probe is an interval old, and counts the probe.
 func (p *Pace) Probe(now time.Duration, node string, interval time.Duration) bool {
 	n := p.node(node)
-	if n.probed != 0 && now-n.probed < interval*3/4 {
+	if n.lastProbeAt != 0 && now-n.lastProbeAt < interval*3/4 {
 		return false
 	}
-	if n.unanswered == 0 || now-n.probed > probeGap {
+	if n.unanswered == 0 || now-n.lastProbeAt > probeGap {
 		n.unanswered, n.since = 0, now
 	}
 	n.unanswered++
-	n.probed = now
+	n.lastProbeAt = now
 	return true
 }
 
@@ -134,7 +134,7 @@ func (p *Pace) Arrived(node string, total uint64) {
 // Silence is for how long a node has been probed without a byte in answer.
 func (p *Pace) Silence(now time.Duration, node string) time.Duration {
 	n := p.nodes[node]
-	if n == nil || n.unanswered == 0 || now-n.probed > probeGap {
+	if n == nil || n.unanswered == 0 || now-n.lastProbeAt > probeGap {
 		return 0
 	}
 	return now - n.since
@@ -142,24 +142,24 @@ func (p *Pace) Silence(now time.Duration, node string) time.Duration {
 
 // Delayed notes that an answer, or this node's own timer, was late by the given time.
 func (p *Pace) Delayed(now, by time.Duration) {
-	p.age(now)
-	p.longest[0] = max(p.longest[0], min(by, maxDelay))
+	p.rotateDelays(now)
+	p.longestDelays[0] = max(p.longestDelays[0], min(by, maxDelay))
 }
 
-// age moves the two remembered delays on to the present period of delayMemory.
-func (p *Pace) age(now time.Duration) {
+// rotateDelays moves the two remembered delays on to the present period of delayMemory.
+func (p *Pace) rotateDelays(now time.Duration) {
 	switch period := now / delayMemory; {
 	case period == p.period+1:
-		p.longest, p.period = [2]time.Duration{0, p.longest[0]}, period
+		p.longestDelays, p.period = [2]time.Duration{0, p.longestDelays[0]}, period
 	case period != p.period:
-		p.longest, p.period = [2]time.Duration{}, period
+		p.longestDelays, p.period = [2]time.Duration{}, period
 	}
 }
 
 // SilenceLimit is for how long a node may be silent. It grows with the delays of a loaded cluster.
 func (p *Pace) SilenceLimit(now time.Duration) time.Duration {
-	p.age(now)
-	return max(minSilenceLimit, silenceFactor*max(p.longest[0], p.longest[1]))
+	p.rotateDelays(now)
+	return max(minSilenceLimit, silenceFactor*max(p.longestDelays[0], p.longestDelays[1]))
 }
 
 // Hear takes a node's echo, which ends that node's silence. The echo of a padded probe gives a rate of the link. Any other gives a
@@ -168,17 +168,17 @@ func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 	n, trip := p.node(from), now-e.Sent
 	n.unanswered = 0
 	if e.Padding > 0 {
-		n.transferred(now, e)
+		n.recordTransfer(now, e)
 		return
 	}
 	if n.absent {
-		n.absent, n.returned = false, now
+		n.absent, n.returnedAt = false, now
 	}
-	if e.Sent >= n.returned { // late answers from a node that was suspended say nothing about the load
+	if e.Sent >= n.returnedAt { // late answers from a node that was suspended say nothing about the load
 		p.Delayed(now, trip)
 	}
 	for node, silence := range e.Silences {
-		n.opinions[node] = opinion{at: now, trip: trip, silence: silence}
+		n.witnessReports[node] = witnessReport{at: now, trip: trip, silence: silence}
 	}
 	n.sample(now, trip, e.Disk)
 	n.intake.note(now, e.Received)
@@ -196,7 +196,7 @@ func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
 	}
 	agreeing := 0
 	for _, w := range witnesses {
-		o := p.node(w).opinions[node] // half the limit suffices below, since the witness began to probe later than this node
+		o := p.node(w).witnessReports[node] // half the limit suffices below, since the witness began to probe later than this node
 		if now-o.at <= 2*ProbeInterval && o.trip <= limit/4 && o.silence >= limit/2 {
 			agreeing++
 		}
@@ -218,18 +218,18 @@ func (p *Pace) Testify(now time.Duration, node string) time.Duration {
 // quickest round trip, mean time of a commit, and rate of writing. After a gap or a restart of the node it begins anew.
 func (n *nodePace) sample(now, trip time.Duration, w DiskWork) {
 	if n.heard == 0 || now-n.heard > sampleGap || w.Commits < n.work.Commits {
-		n.trips, n.commits, n.written, n.transfers, n.suspectedSince = nil, nil, nil, nil, 0
-		n.sampled, n.quickest, n.work, n.workAt = now, trip, w, now
+		n.roundTrips, n.commits, n.writeRates, n.transfers, n.suspectedSince = nil, nil, nil, nil, 0
+		n.periodStart, n.quickest, n.work, n.workAt = now, trip, w, now
 	}
 	n.heard, n.quickest = now, min(n.quickest, trip)
-	if now-n.sampled < samplePeriod*9/10 {
+	if now-n.periodStart < samplePeriod*9/10 {
 		return
 	}
-	n.trips = keepLast(n.trips, n.quickest, samples)
-	n.sampled, n.quickest = now, trip
+	n.roundTrips = keepLast(n.roundTrips, n.quickest, samplesNeeded)
+	n.periodStart, n.quickest = now, trip
 	if commits := w.Commits - n.work.Commits; commits > 0 {
-		n.commits = keepLast(n.commits, (w.Time-n.work.Time)/time.Duration(commits), samples)
-		n.written = keepLast(n.written, float64(w.Bytes-n.work.Bytes)/(now-n.workAt).Seconds(), samples)
+		n.commits = keepLast(n.commits, (w.Time-n.work.Time)/time.Duration(commits), samplesNeeded)
+		n.writeRates = keepLast(n.writeRates, float64(w.Bytes-n.work.Bytes)/(now-n.workAt).Seconds(), samplesNeeded)
 		n.work, n.workAt = w, now
 	}
 }
@@ -245,25 +245,25 @@ func keepLast[T any](list []T, v T, most int) []T {
 // Padding is the size of the padded probe that is to measure the link to a node now; 0: none is due.
 func (p *Pace) Padding(now time.Duration, node string) int {
 	n := p.node(node)
-	if now < n.padAfter {
+	if now < n.nextPaddedProbeAt {
 		return 0
 	}
-	n.padAfter = now + sampleGap // an echo sets this time anew
+	n.nextPaddedProbeAt = now + sampleGap // an echo sets this time anew
 	return n.padding
 }
 
-// transferred takes the echo of a padded probe, and records the transfer time, scaled to maxPadding bytes. If the transfer was too
+// recordTransfer takes the echo of a padded probe, and records the transfer time, scaled to maxPadding bytes. If the transfer was too
 // quick to measure, it only makes the next padding larger. A long transfer makes the next padding smaller, and its pause longer.
-func (n *nodePace) transferred(now time.Duration, e Echo) {
-	n.padAfter = now + max(samplePeriod/2, rateDutyPart*e.Transfer)
-	if e.Transfer < measurable && e.Padding < maxPadding {
+func (n *nodePace) recordTransfer(now time.Duration, e Echo) {
+	n.nextPaddedProbeAt = now + max(samplePeriod/2, rateDutyPart*e.Transfer)
+	if e.Transfer < minMeasurableTransfer && e.Padding < maxPadding {
 		n.padding = min(4*e.Padding, maxPadding)
 		return
 	}
-	if e.Transfer > 8*measurable {
+	if e.Transfer > 8*minMeasurableTransfer {
 		n.padding = max(e.Padding/4, minPadding)
 	}
-	n.measured = e.Sent
+	n.lastTransferSentAt = e.Sent
 	n.transfers = keepLast(n.transfers, e.Transfer*maxPadding/time.Duration(e.Padding), rateSamples)
 }
 
@@ -294,8 +294,8 @@ type Comparison struct {
 // again since it was first suspected. measure reports that the caller should send padded probes to the mirror and to LinkPeers.
 func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool) {
 	n := p.node(c.Node)
-	commit, known := p.typical(c.DiskPeers, samples, func(n *nodePace) []time.Duration { return n.commits })
-	if c.Load.Disk && known && len(n.commits) == samples && exceeds(slices.Min(n.commits), commit, c.Load.Wait) && !p.writesMore(c) {
+	commit, known := p.typicalOfPeers(c.DiskPeers, samplesNeeded, func(n *nodePace) []time.Duration { return n.commits })
+	if c.Load.Disk && known && len(n.commits) == samplesNeeded && isMuchSlower(slices.Min(n.commits), commit, c.Load.Wait) && !p.writesMore(c) {
 		return CauseDisk, false
 	}
 	slow, measure := p.slowLink(c, commit)
@@ -315,15 +315,15 @@ func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool)
 // needed.
 func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool) {
 	n := p.node(c.Node)
-	trip, known := p.typical(c.LinkPeers, samples, func(n *nodePace) []time.Duration { return n.trips })
-	if !known || len(n.trips) < samples || p.receivesMore(c) {
+	trip, known := p.typicalOfPeers(c.LinkPeers, samplesNeeded, func(n *nodePace) []time.Duration { return n.roundTrips })
+	if !known || len(n.roundTrips) < samplesNeeded || p.receivesMore(c) {
 		return false, false
 	}
-	late := exceeds(slices.Min(n.trips), trip, c.Load.Wait)
+	late := isMuchSlower(slices.Min(n.roundTrips), trip, c.Load.Wait)
 	if !late && c.Load.Wait < slowFactor*(commit+trip)+minExcess {
 		return false, false
 	}
-	transfer, known := p.typical(c.LinkPeers, rateSamples, func(n *nodePace) []time.Duration { return n.transfers })
+	transfer, known := p.typicalOfPeers(c.LinkPeers, rateSamples, func(n *nodePace) []time.Duration { return n.transfers })
 	if !known || len(n.transfers) < rateSamples {
 		return false, true
 	}
@@ -337,17 +337,17 @@ func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool)
 
 // measuredSince says whether the rates of all links of a comparison were measured again after a time.
 func (p *Pace) measuredSince(t time.Duration, c Comparison) bool {
-	return !slices.ContainsFunc(append([]string{c.Node}, c.LinkPeers...), func(node string) bool { return p.node(node).measured < t })
+	return !slices.ContainsFunc(append([]string{c.Node}, c.LinkPeers...), func(node string) bool { return p.node(node).lastTransferSentAt < t })
 }
 
-// exceeds reports whether a node's best time is far above the usual one, and explains a good part of the ring's waiting time.
-func exceeds(best, usual, wait time.Duration) bool {
+// isMuchSlower reports whether a node's best time is far above the usual one, and explains a good part of the ring's waiting time.
+func isMuchSlower(best, usual, wait time.Duration) bool {
 	return best >= slowFactor*usual && best-usual >= max(minExcess, wait/4)
 }
 
-// typical returns the median of the peers' second worst samples; of two middle values, the upper. known is false while a peer lacks
+// typicalOfPeers returns the median of the peers' second worst samples; of two middle values, the upper. known is false while a peer lacks
 // samples.
-func (p *Pace) typical(peers []string, need int, of func(*nodePace) []time.Duration) (d time.Duration, known bool) {
+func (p *Pace) typicalOfPeers(peers []string, need int, of func(*nodePace) []time.Duration) (d time.Duration, known bool) {
 	var all []time.Duration
 	for _, peer := range peers {
 		own := slices.Sorted(slices.Values(of(p.node(peer))))
@@ -368,7 +368,7 @@ func (p *Pace) typical(peers []string, need int, of func(*nodePace) []time.Durat
 func (p *Pace) writesMore(c Comparison) bool {
 	most := 0.0
 	for _, peer := range c.DiskPeers {
-		most = max(most, slices.Max(p.node(peer).written))
+		most = max(most, slices.Max(p.node(peer).writeRates))
 	}
-	return slices.Min(p.node(c.Node).written) > 2*most
+	return slices.Min(p.node(c.Node).writeRates) > 2*most
 }

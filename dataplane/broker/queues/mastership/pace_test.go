@@ -80,7 +80,7 @@ func TestSlowDisk(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p Pace
-			for i := range uint64(samples + 1) {
+			for i := range uint64(samplesNeeded + 1) {
 				now := time.Minute + time.Duration(i)*samplePeriod
 				work := func(d disk) DiskWork {
 					return DiskWork{Commits: i, Bytes: i * d.bytes, Time: time.Duration(i) * d.commit}
@@ -89,8 +89,8 @@ func TestSlowDisk(t *testing.T) {
 				p.Hear(now, "b", Echo{Sent: now, Disk: work(c.b)})
 				p.Hear(now, "c", Echo{Sent: now, Disk: work(c.peer)})
 				got, _ := p.Slow(now, Comparison{Node: "b", DiskPeers: []string{"a", "c"}, LinkPeers: []string{"c"}, Load: c.load})
-				if i < samples && got != "" || i == samples && got != c.want {
-					t.Fatalf("after %d samples: %q, want %q after %d", i, got, c.want, samples)
+				if i < samplesNeeded && got != "" || i == samplesNeeded && got != c.want {
+					t.Fatalf("after %d samples: %q, want %q after %d", i, got, c.want, samplesNeeded)
 				}
 			}
 		})
@@ -113,9 +113,9 @@ func TestSlowLink(t *testing.T) {
 			var p Pace
 			var got Cause
 			var toPeer, toB uint64
-			for i := 0; i < 4*samples && got == ""; i++ {
+			for i := 0; i < 4*samplesNeeded && got == ""; i++ {
 				now, trip := time.Minute+time.Duration(i)*samplePeriod, ms
-				if i < samples {
+				if i < samplesNeeded {
 					toPeer += c.peerBefore
 				} else {
 					toPeer, toB, trip = toPeer+c.peer, toB+c.b, 100*ms

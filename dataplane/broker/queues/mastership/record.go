@@ -48,6 +48,7 @@ func Assignment(q *state.Queue) mirror.Assignment {
 		}
 		switch {
 		case m.Synchronised:
+		// Repaired and Temporary list members that are not synchronised; see mirror.Assignment for their meaning.
 		case m.Holder, m.Filled && !m.Temporary:
 			a.Repaired = append(a.Repaired, m.Node)
 		case m.Temporary:

@@ -36,7 +36,7 @@ type Recovery struct {
 	// Since is when the candidate began to wait, by the clock that Decide is given.
 	Since time.Duration
 
-	outranked time.Duration // when the candidate last heard of a better one
+	outrankedAt time.Duration // when the candidate last heard of a better one
 }
 
 // Rivals returns the other members that should hold all confirmed messages, whether they are up or away. The candidate's history is
@@ -64,7 +64,7 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 		case !answered || other.Down != q.Epoch:
 			expected = expected || m.State != state.MemberAway || linked(m.Node)
 		case r.yieldsTo(m.Node, other.History):
-			r.outranked = now
+			r.outrankedAt = now
 			return nil
 		default:
 			cmd.Compared, cmd.Proven = append(cmd.Compared, m.Node), cmd.Proven || other.Proven
@@ -74,7 +74,7 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 	if alone {
 		timeout = WaitAlone
 	}
-	awaitsRival := expected && now < max(r.Since, r.outranked)+timeout
+	awaitsRival := expected && now < max(r.Since, r.outrankedAt)+timeout
 	awaitsMaster := alone && r.AwaitsMaster() && now < r.Since+r.Wait
 	if awaitsRival || awaitsMaster {
 		return nil

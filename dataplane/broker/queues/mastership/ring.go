@@ -60,8 +60,8 @@ type standstill struct {
 	extra time.Duration // how much longer than the timeout it had lasted when the members were asked
 }
 
-// lasts reports whether the ring still stands at the same point, in the same view.
-func (s *standstill) lasts(p Progress, view uint64) bool {
+// isUnchanged reports whether the ring still stands at the same point, in the same view.
+func (s *standstill) isUnchanged(p Progress, view uint64) bool {
 	return p.Received == s.Received && p.Persisted == s.Persisted && view == s.view
 }
 
@@ -71,7 +71,7 @@ func (w *RingWatch) Look(now time.Time, p Progress, view uint64, timeout time.Du
 	switch {
 	case p.Idle():
 		w.Rest()
-	case w.since.IsZero() || !w.seen.lasts(p, view):
+	case w.since.IsZero() || !w.seen.isUnchanged(p, view):
 		w.seen, w.since, w.next = standstill{Progress: p, view: view}, now, now.Add(timeout)
 	case w.asked == nil && !now.Before(w.next):
 		asked := w.seen
@@ -102,7 +102,7 @@ const (
 func (w *RingWatch) Judge(p Progress, view uint64, own Report, reports []Report) (v Verdict, member int) {
 	asked := w.asked
 	w.asked = nil
-	if asked == nil || !asked.lasts(p, view) {
+	if asked == nil || !asked.isUnchanged(p, view) {
 		return Wait, 0
 	}
 	p.Last = min(p.Last, asked.Last)
@@ -189,9 +189,9 @@ type keepOut struct {
 	cause  Cause
 }
 
-// again returns the next keepOut of a mirror that holds up the ring. The pause grows with each new membership that ends so, and
+// extended returns the next keepOut of a mirror that holds up the ring. The pause grows with each new membership that ends so, and
 // starts again at keepOutMin after a long time without one.
-func (k keepOut) again(now time.Time, joined uint64) keepOut {
+func (k keepOut) extended(now time.Time, joined uint64) keepOut {
 	pause := k.pause
 	switch {
 	case k.until.IsZero() || now.Sub(k.until) > keepOutMax:
@@ -208,7 +208,7 @@ func (w *RingWatch) KeepOut(now time.Time, n protocol.NodeID, joined uint64) tim
 	if w.keptOut == nil {
 		w.keptOut = map[protocol.NodeID]keepOut{}
 	}
-	k := w.keptOut[n].again(now, joined)
+	k := w.keptOut[n].extended(now, joined)
 	w.keptOut[n] = k
 	return k.pause
 }

@@ -15,9 +15,9 @@ func (s *Service) marked(q *state.Queue) (number uint64) {
 	return number
 }
 
-// forMaster translates the message IDs in an operator's selection to the form that the queue's master uses. An ID from another cluster
+// selectionForMaster translates the message IDs in an operator's selection to the form that the queue's master uses. An ID from another cluster
 // matches nothing there.
-func (s *Service) forMaster(q *state.Queue, of selection.Selection) selection.Selection {
+func (s *Service) selectionForMaster(q *state.Queue, of selection.Selection) selection.Selection {
 	marked := s.marked(q)
 	of.IDs = slices.Clone(of.IDs)
 	for i := range of.IDs {
@@ -28,8 +28,8 @@ func (s *Service) forMaster(q *state.Queue, of selection.Selection) selection.Se
 	return of
 }
 
-// refuseDoubtful refuses to move or delete by conditions that may select other messages than the operator meant.
-func (s *Service) refuseDoubtful(q *state.Queue, of *selection.Selection) error {
+// refuseAmbiguousSelection refuses to move or delete by conditions that may select other messages than the operator meant.
+func (s *Service) refuseAmbiguousSelection(q *state.Queue, of *selection.Selection) error {
 	if name := of.Blank(); name != "" {
 		return door.Errorf(door.PreconditionFailed, `%s is empty, which would select every message that has none; if you mean those, select "without":%[1]q`, name)
 	}

@@ -16,7 +16,7 @@ func TestIDsHoldOnlyInTheirCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		own, foreign := found.ID(&found.Hits[0]), selection.ID{Queue: q.ID + selection.Mark("another")}
-		got := d.forMaster(q, selection.Selection{IDs: []selection.ID{own, foreign}})
+		got := d.selectionForMaster(q, selection.Selection{IDs: []selection.ID{own, foreign}})
 		if !own.Marked() || got.IDs[0].Queue != q.ID || got.IDs[1].Queue == q.ID {
 			t.Errorf("for %v and %v, the master gets %v", own, foreign, got.IDs)
 		}

@@ -46,7 +46,7 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 		return out, err
 	}
 	if r.Upload != "" {
-		if r.Messages[0].Body, err = s.assemble(&r); err != nil || r.More {
+		if r.Messages[0].Body, err = s.appendUploadPiece(&r); err != nil || r.More {
 			return out, err
 		}
 	}
@@ -56,19 +56,19 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 			return out, door.Errorf(door.PreconditionFailed, "%v", err)
 		}
 	}
-	up, err := s.present()
+	up, err := s.currentIncarnation()
 	if err != nil {
 		return out, err
 	}
-	err = s.change(func() (err error) {
+	err = s.changeUnlessSealed(func() (err error) {
 		out.Refused, err = publish(ctx, up, backingqueue.ID(q.ID), all, !r.AllowOverflow)
 		return err
 	})
 	return out, err
 }
 
-// assemble appends a request's piece to its upload, and returns the body so far.
-func (s *Service) assemble(r *selection.Import) ([]byte, error) {
+// appendUploadPiece appends a request's piece to its upload, and returns the body so far.
+func (s *Service) appendUploadPiece(r *selection.Import) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p, piece, upload := s.pieces[r.Upload], r.Messages[0].Body, r.Upload

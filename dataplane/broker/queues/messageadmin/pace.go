@@ -19,8 +19,8 @@ type sample struct {
 // that fills it within milliseconds.
 type pace struct{ older, newer sample }
 
-// earlier records a sample, and returns an older one to compare it with: the first, or one that is at least selection.RoomWait old.
-func (s *Service) earlier(queue uint64, now sample) sample {
+// recordSample records a sample, and returns an older one to compare it with: the first, or one that is at least selection.RoomWait old.
+func (s *Service) recordSample(queue uint64, now sample) sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.paces, func(_ uint64, p pace) bool { return now.at.Sub(p.newer.at) > 2*selection.RoomWait })
@@ -35,11 +35,11 @@ func (s *Service) earlier(queue uint64, now sample) sample {
 	return p.older
 }
 
-// timely estimates how many more messages a queue's consumers would receive within half of the time to live, ttl. Until they are seen to be
+// consumableInTime estimates how many more messages a queue's consumers would receive within half of the time to live, ttl. Until they are seen to be
 // faster, they are assumed to take one message per selection.RoomWait, the slowest rate that a tool waits for.
-func (s *Service) timely(queue uint64, f *info.Figures, ttl time.Duration) int64 {
+func (s *Service) consumableInTime(queue uint64, f *info.Figures, ttl time.Duration) int64 {
 	now := sample{time.Now(), f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) + f.Discarded.Rejected, f.Discarded.Expired}
-	then := s.earlier(queue, now)
+	then := s.recordSample(queue, now)
 	rate := float64(now.finished-then.finished) / max(now.at.Sub(then.at), time.Second).Seconds()
 	backlog := int64(min(max(rate, 1/selection.RoomWait.Seconds())*ttl.Seconds()/2, math.MaxInt32))
 	if idle := f.MessagesUnacknowledged == 0; idle || ttl >= time.Second && now.expired == then.expired {

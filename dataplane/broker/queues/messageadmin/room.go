@@ -22,9 +22,9 @@ const (
 	// that receive its expired messages as dead letters.
 	//
 	// A queue without consumers may just be waiting for them. It counts as dropping its messages if their time to live is at most
-	// briefLife. It counts as a delay queue if that is less than longLife, or if they go on to a queue with consumers.
-	briefLife = 5 * time.Second
-	longLife  = time.Hour
+	// briefTTL. It counts as a delay queue if that is less than longTTL, or if they go on to a queue with consumers.
+	briefTTL = 5 * time.Second
+	longTTL  = time.Hour
 	// longestDelay is how long a tool waits for messages to pass through delay queues.
 	longestDelay = time.Minute
 	// One part in reservedPart of a queue's limit is left free for other publishers.
@@ -39,10 +39,10 @@ type stage struct {
 	own selection.Room
 	// exits are the limits that the queue's messages meet if they expire. timely is how many more messages would reach its consumers before
 	// they expire.
-	exits  []exit
-	timely int64
-	// passes is set if the queue's messages are likely to expire.
-	passes bool
+	exits            []exit
+	consumableInTime int64
+	// likelyToExpire is set if the queue's messages are likely to expire.
+	likelyToExpire bool
 }
 
 // exit is the room at a place that expired messages reach after delay. Several stages may share the room. beyond describes the place for
@@ -59,12 +59,12 @@ type survey map[uint64]*stage
 // Room returns how much a queue can accept without a loss there, or in the queues that get its expired messages. It returns nil if there is
 // no limit.
 func (s *Service) Room(ctx context.Context, q *state.Queue) (*selection.Room, error) {
-	st, err := s.stageOf(ctx, q, survey{})
+	st, err := s.measureStage(ctx, q, survey{})
 	return st.room(), err
 }
 
-// stageOf measures a queue, unless the survey already has it.
-func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*stage, error) {
+// measureStage measures a queue, unless the survey already has it.
+func (s *Service) measureStage(ctx context.Context, q *state.Queue, all survey) (*stage, error) {
 	if st, known := all[q.ID]; known {
 		return st, nil
 	}
@@ -77,12 +77,13 @@ func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*sta
 	if err != nil {
 		return nil, err
 	}
+	// Drained means that consumers take messages from the queue, and Refuses that the queue rejects messages when it is full.
 	st := &stage{own: selection.Room{Drained: f.Consumers > 0 && !q.Paused, Refuses: set.Overflow != queue.DropHead}}
-	st.own.Messages, st.own.ReservedMessages = below(set.MaxLength, f.Messages-f.MessagesUnacknowledged)
-	st.own.Bytes, st.own.ReservedBytes = below(set.MaxBytes, f.MessageBytesReady)
+	st.own.Messages, st.own.ReservedMessages = roomBelow(set.MaxLength, f.Messages-f.MessagesUnacknowledged)
+	st.own.Bytes, st.own.ReservedBytes = roomBelow(set.MaxBytes, f.MessageBytesReady)
 	if set.TTL.Set {
-		st.passes = !st.own.Drained || set.TTL.Value == 0
-		st.timely = s.timely(q.ID, &f, lifeOf(q))
+		st.likelyToExpire = !st.own.Drained || set.TTL.Value == 0
+		st.consumableInTime = s.consumableInTime(q.ID, &f, ttlOf(q))
 		st.exits, err = s.exitsOf(ctx, q, st.own.Drained, all)
 	}
 	for _, e := range st.exits {
@@ -92,19 +93,22 @@ func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*sta
 	return st, err
 }
 
-func lifeOf(q *state.Queue) time.Duration {
+// ttlOf returns a queue's message time to live.
+func ttlOf(q *state.Queue) time.Duration {
 	return time.Duration(min(declare.SettingsFromRecord(q).TTL.Value, math.MaxUint32)) * time.Millisecond
 }
 
-func below(limit queue.Limit, used uint64) (room, reserved int64) {
+// roomBelow returns the room that is left under a length limit, and the part of the limit that is kept free for other publishers.
+func roomBelow(limit queue.Limit, used uint64) (room, reserved int64) {
 	if !limit.Set {
 		return unlimited, 0
 	}
 	return limit.Value - int64(used), limit.Value / reservedPart
 }
 
-func limited(r *selection.Room) bool { return r.Messages != unlimited || r.Bytes != unlimited }
+func hasLimit(r *selection.Room) bool { return r.Messages != unlimited || r.Bytes != unlimited }
 
+// debit subtracts messages and bytes from those dimensions of a room that have a limit.
 func debit(r *selection.Room, messages, bytes int64) {
 	if r.Messages != unlimited {
 		r.Messages -= messages
@@ -131,24 +135,24 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 		facts := deadletter.Facts(q.Vhost, declare.SettingsFromRecord(q))
 		queues[name], facts.Limits = q, loss.Limits{} // the stages keep count of the room
 		_, isDirect := direct[q.Name]
-		if neededSoon := isDirect && lifeOf(source) <= briefLife; err == nil && (neededSoon || q.Status != state.QueueDown) {
+		if neededSoon := isDirect && ttlOf(source) <= briefTTL; err == nil && (neededSoon || q.Status != state.QueueDown) {
 			var next *stage
-			next, err = s.stageOf(ctx, q, all)
-			facts.Expires = next != nil && next.passes
+			next, err = s.measureStage(ctx, q, all)
+			facts.Expires = next != nil && next.likelyToExpire
 		}
 		return facts
 	}
 	outcome := t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}, Dying: true})
 	add := func(e exit) {
-		if consumed || e.delay < longLife || e.room.Drained {
+		if consumed || e.delay < longTTL || e.room.Drained {
 			exits = append(exits, e)
 		}
 	}
 	delays := map[loss.Name]time.Duration{}
 	for _, v := range outcome.Visits {
 		from, next := queues[v.From], all[queues[v.Queue].ID]
-		delays[v.Queue] = delays[v.From] + lifeOf(from)
-		if next != nil && limited(&next.own) && !(next.own.Refuses && declare.SettingsFromRecord(from).KeepLetters) {
+		delays[v.Queue] = delays[v.From] + ttlOf(from)
+		if next != nil && hasLimit(&next.own) && !(next.own.Refuses && declare.SettingsFromRecord(from).KeepLetters) {
 			add(exit{&next.own, delays[v.Queue], fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", from.Name, v.Queue.Name)})
 		}
 	}
@@ -159,7 +163,7 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 		if hasConsumers {
 			why = "its consumers do not keep up"
 		}
-		if hasConsumers || lifeOf(q) <= briefLife {
+		if hasConsumers || ttlOf(q) <= briefTTL {
 			add(exit{&selection.Room{Bytes: unlimited}, delays[l.Queue], fmt.Sprintf(dropping, q.Name, declare.SettingsFromRecord(q).TTL.Value, why)})
 		}
 	}
@@ -168,12 +172,12 @@ func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed boo
 
 // room returns the smallest of the stage's own room and that of its exits, or nil if there is no limit.
 func (st *stage) room() *selection.Room {
-	if st == nil || len(st.exits) == 0 && !limited(&st.own) {
+	if st == nil || len(st.exits) == 0 && !hasLimit(&st.own) {
 		return nil
 	}
 	room := st.own
 	for _, e := range st.exits {
-		next := st.behind(e)
+		next := st.roomLeftBy(e)
 		if next.Messages < room.Messages || next.Bytes < room.Bytes {
 			room.Beyond, room.Drained, room.Delay, room.Refuses = e.beyond, next.Drained, next.Delay, false
 		}
@@ -187,25 +191,25 @@ func (st *stage) room() *selection.Room {
 	return &room
 }
 
-// behind returns the room that an exit leaves the stage. Messages that are consumed before they expire need no room at the exit.
-func (st *stage) behind(e exit) selection.Room {
+// roomLeftBy returns the room that an exit leaves the stage. Messages that are consumed before they expire need no room at the exit.
+func (st *stage) roomLeftBy(e exit) selection.Room {
 	room := *e.room
 	switch {
 	case !st.own.Drained:
 		room.Drained, room.Delay = room.Drained && e.delay <= longestDelay, e.delay
 		return room
-	case st.timely > 0 && (st.timely > room.Messages || room.Bytes != unlimited):
-		room.Messages, room.Bytes = st.timely, unlimited
+	case st.consumableInTime > 0 && (st.consumableInTime > room.Messages || room.Bytes != unlimited):
+		room.Messages, room.Bytes = st.consumableInTime, unlimited
 	}
 	return selection.Room{Messages: room.Messages, Bytes: room.Bytes, Drained: true}
 }
 
-// take subtracts a message of this size from the room of the stage and its exits.
-func (st *stage) take(size int64) {
+// takeMessage subtracts a message of this size from the room of the stage and its exits.
+func (st *stage) takeMessage(size int64) {
 	if st == nil {
 		return
 	}
-	st.timely--
+	st.consumableInTime--
 	debit(&st.own, 1, size)
 	for _, e := range st.exits {
 		debit(e.room, 1, size)

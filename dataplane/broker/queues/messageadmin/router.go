@@ -20,39 +20,39 @@ import (
 	"warren/metadata/state"
 )
 
-// trouble records that a target queue of a move is full or does not answer, so that the task does not try a million messages in vain.
-type trouble struct {
-	silent   bool
-	refuses  int64  // the size of the smallest body for which it had no room
-	beyond   string // see selection.Room
-	patience selection.Patience
+// targetTrouble records that a target queue of a move is full or does not answer, so that the task does not try a million messages in vain.
+type targetTrouble struct {
+	silent          bool
+	smallestRefused int64  // the size of the smallest body for which it had no room
+	beyond          string // see selection.Room
+	patience        selection.Patience
 }
 
-func (r *run) troubleOf(target *state.Queue) *trouble {
+func (r *run) troubleOf(target *state.Queue) *targetTrouble {
 	if r.troubles[target.ID] == nil {
-		r.troubles[target.ID] = &trouble{refuses: math.MaxInt64}
+		r.troubles[target.ID] = &targetTrouble{smallestRefused: math.MaxInt64}
 	}
 	return r.troubles[target.ID]
 }
 
-// noRoom records that a target has no room for a body of this size.
-func (r *run) noRoom(q *state.Queue, size int64, beyond string) {
+// recordNoRoom records that a target has no room for a body of this size.
+func (r *run) recordNoRoom(q *state.Queue, size int64, beyond string) {
 	t := r.troubleOf(q)
-	t.refuses, t.beyond = min(t.refuses, size), beyond
+	t.smallestRefused, t.beyond = min(t.smallestRefused, size), beyond
 	r.status.Spared = r.status.Spared || beyond != "" || !r.order.AllowOverflow && dropsHead(q)
 }
 
-// full returns the explanation of why a target has no room.
-func (r *run) full(q *state.Queue) string {
+// explainFull returns the explanation of why a target has no room.
+func (r *run) explainFull(q *state.Queue) string {
 	return cmp.Or(r.troubleOf(q).beyond, fmt.Sprintf("queue '%s' is full", q.Name))
 }
 
-// learn records a target's refusal or silence, and returns the explanation for the operator.
-func (r *run) learn(c chosen, fate selection.Fate) string {
+// recordTargetFailure records a target's refusal or silence, and returns the explanation for the operator.
+func (r *run) recordTargetFailure(c chosen, fate selection.Fate) string {
 	switch t := r.troubleOf(c.to); fate {
 	case selection.Refused:
-		r.noRoom(c.to, c.Size, "")
-		return r.full(c.to)
+		r.recordNoRoom(c.to, c.Size, "")
+		return r.explainFull(c.to)
 	case selection.Unanswered:
 		t.silent = true
 		return fmt.Sprintf("queue '%s' has not confirmed, but may have a copy; another move does not double that", c.to.Name)
@@ -69,6 +69,7 @@ type router struct {
 	pause time.Duration
 }
 
+// route is the cached result of routing messages with the same origin: the target queue, or the obstacle that keeps them where they are.
 type route struct {
 	to       *state.Queue
 	obstacle string
@@ -76,12 +77,13 @@ type route struct {
 	overflows bool
 }
 
+// newRouter returns the router for the next batch. It checks the user's permission again and, except in a dry run, measures the room anew.
 func (r *run) newRouter(ctx context.Context) (*router, error) {
-	p, err := reader(ctx, r.q.Vhost, r.q.Name)
+	p, err := authoriseRead(ctx, r.q.Vhost, r.q.Name)
 	ro := &router{run: r, principal: p, routes: map[selection.Death]route{}}
 	if r.survey == nil || !r.order.DryRun {
 		r.survey = survey{r.q.ID: nil} // a message that returns to its source has made room there
-		for _, name := range r.feeders {
+		for _, name := range r.targetsWithExits {
 			if to, err := r.s.queue(r.q.Vhost, name); err == nil {
 				ro.measure(ctx, to)
 			}
@@ -94,7 +96,7 @@ func (r *run) newRouter(ctx context.Context) (*router, error) {
 func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue, obstacle string) {
 	cached, known := r.routes[hit.Death]
 	if !known {
-		cached.to, cached.obstacle = r.find(hit.Death)
+		cached.to, cached.obstacle = r.resolveTarget(hit.Death)
 		cached.overflows = cached.to != nil && r.order.AllowOverflow && declare.SettingsFromRecord(cached.to).Overflow == queue.DropHead
 		r.routes[hit.Death] = cached
 	}
@@ -102,19 +104,20 @@ func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue
 		return nil, cached.obstacle
 	}
 	t := r.troubleOf(cached.to)
-	if hit.Size < t.refuses && !cached.overflows {
+	if hit.Size < t.smallestRefused && !cached.overflows {
 		r.takeRoom(ctx, cached.to, hit.Size)
 	}
 	switch {
 	case t.silent:
 		return nil, fmt.Sprintf("queue '%s' does not answer", cached.to.Name)
-	case hit.Size >= t.refuses:
-		return nil, r.full(cached.to)
+	case hit.Size >= t.smallestRefused:
+		return nil, r.explainFull(cached.to)
 	}
 	return cached.to, ""
 }
 
-func (r *router) find(d selection.Death) (_ *state.Queue, obstacle string) {
+// resolveTarget returns the target queue for a message whose last dead-lettering was d, or the reason why it cannot be moved there.
+func (r *router) resolveTarget(d selection.Death) (_ *state.Queue, obstacle string) {
 	name := r.order.Destination.Target(d)
 	switch name {
 	case "":
@@ -141,6 +144,7 @@ func (r *router) find(d selection.Death) (_ *state.Queue, obstacle string) {
 	return nil, fmt.Sprintf("queue '%s' %s", name, obstacle)
 }
 
+// takesNoPublish reports whether a queue is one of the broker's own, into which operators may not put messages.
 func takesNoPublish(queue string) bool {
 	return state.IsHoldingQueue(queue) || strings.HasPrefix(queue, state.FanOutPrefix)
 }
@@ -180,11 +184,11 @@ func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
 	switch {
 	case r.pause > 0:
 	case room.Take(size), r.order.DryRun && room.Drained:
-		st.take(size)
+		st.takeMessage(size)
 	case r.order.DryRun || len(st.exits) > 0:
-		r.noRoom(to, size, room.Beyond)
+		r.recordNoRoom(to, size, room.Beyond)
 	default: // let the master decide: it may have this message from an interrupted move
-		st.take(size)
+		st.takeMessage(size)
 	}
 }
 
@@ -194,14 +198,15 @@ func (r *router) measure(ctx context.Context, to *state.Queue) *stage {
 	if t.silent {
 		return nil
 	}
-	st, err := r.s.stageOf(ctx, to, r.survey)
+	st, err := r.s.measureStage(ctx, to, r.survey)
 	t.silent = err != nil
-	if st != nil && len(st.exits) > 0 && !slices.Contains(r.feeders, to.Name) {
-		r.feeders = append(r.feeders, to.Name)
+	if st != nil && len(st.exits) > 0 && !slices.Contains(r.targetsWithExits, to.Name) {
+		r.targetsWithExits = append(r.targetsWithExits, to.Name)
 	}
 	return st
 }
 
+// batch builds the request that has the master move or delete the chosen messages.
 func (r *router) batch(all []chosen) *selection.Batch {
 	b := &selection.Batch{Queue: r.q.ID}
 	for _, c := range all {
@@ -213,6 +218,7 @@ func (r *router) batch(all []chosen) *selection.Batch {
 	if r.order.Destination == nil {
 		return b
 	}
+	// Spare makes a full target refuse the moved messages instead of dropping its oldest ones.
 	b.Destination, b.Spare = new(*r.order.Destination), !r.order.AllowOverflow
 	b.CutDeaths = r.asPublish() && declare.SettingsFromRecord(all[0].to).DeadLetter
 	if p := r.principal; p != nil && !p.User().MayImpersonate() {

@@ -19,21 +19,21 @@ const fewestHits = 256
 
 // run carries out one order of an operator. It has the queue's master find the selected messages, and then move or delete exactly those.
 type run struct {
-	s     *Service
-	up    Incarnation
-	order selection.Order
-	q     *state.Queue
-	by    Operator
-	began time.Time
-	until time.Time // zero: no limit
-	show  func(selection.Task)
+	s             *Service
+	up            Incarnation
+	order         selection.Order
+	q             *state.Queue
+	by            Operator
+	began         time.Time
+	until         time.Time // zero: no limit
+	publishStatus func(selection.Task)
 
-	status    selection.Task
-	troubles  map[uint64]*trouble // by the ID of the target queue
-	survey    survey              // the targets' room, measured for each batch; once in a dry run
-	feeders   []string            // the targets whose dead letters take room that other targets may share
-	due       time.Time           // when the rate limit allows the next batch
-	announced bool
+	status           selection.Task
+	troubles         map[uint64]*targetTrouble // by the ID of the target queue
+	survey           survey                    // the targets' room, measured for each batch; once in a dry run
+	targetsWithExits []string                  // the targets whose dead letters take room that other targets may share
+	nextBatchAt      time.Time                 // when the rate limit allows the next batch
+	startRecorded    bool
 
 	regainable int // the highest selection.Found.Regainable of any step
 }
@@ -44,10 +44,13 @@ type chosen struct {
 	to *state.Queue
 }
 
+// asPublish reports whether the order moves its messages as if their publishers had sent them to the destination; see
+// selection.Destination.
 func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.Destination.AsPublish }
 
-func (r *run) carryOut(ctx context.Context) error {
-	err, t := r.walk(ctx), &r.status
+// runToEnd runs the order to its end, and then records and reports the final status.
+func (r *run) runToEnd(ctx context.Context) error {
+	err, t := r.searchAndApply(ctx), &r.status
 	if r.regainable > 0 {
 		t.Explain(r.regainable, "not examined: the queue lacks them, and another copy may still bring them back")
 	}
@@ -64,14 +67,15 @@ func (r *run) carryOut(ctx context.Context) error {
 	default:
 		t.State, note = selection.Aborted, err.Error()
 	}
-	if !t.DryRun && (r.announced || t.Done+t.Uncertain > 0) {
-		r.record(fmt.Sprintf("%s: %s", t.State, t.Numbers()))
+	if !t.DryRun && (r.startRecorded || t.Done+t.Uncertain > 0) {
+		r.recordInHistory(fmt.Sprintf("%s: %s", t.State, t.Numbers()))
 	}
-	r.report(note)
+	r.reportProgress(note)
 	return err
 }
 
-func (r *run) record(outcome string) {
+// recordInHistory writes the task and its outcome to the log and to the operator's history.
+func (r *run) recordInHistory(outcome string) {
 	what := fmt.Sprintf("deletion of messages from queue '%s'", r.q.Name)
 	if dest := r.order.Destination; dest != nil && dest.To != "" {
 		what = fmt.Sprintf("move of messages from queue '%s' to '%s'", r.q.Name, dest.To)
@@ -82,19 +86,19 @@ func (r *run) record(outcome string) {
 	r.by.Record(fmt.Sprintf("%s by %s %s", what, r.by.Name, outcome))
 }
 
-// report publishes the task's progress, with a note.
-func (r *run) report(note string) {
+// reportProgress publishes the task's progress, with a note.
+func (r *run) reportProgress(note string) {
 	t := r.status
-	if !r.announced && !t.DryRun && t.State == selection.Running && time.Since(r.began) >= announceAfter {
-		r.announced = true
-		r.record("began")
+	if !r.startRecorded && !t.DryRun && t.State == selection.Running && time.Since(r.began) >= announceAfter {
+		r.startRecorded = true
+		r.recordInHistory("began")
 	}
 	t.Note, t.Causes = note, slices.Clone(t.Causes)
-	r.show(t)
+	r.publishStatus(t)
 }
 
-// wanted returns how many messages the next batch may have. Messages that cannot move do not count towards the order's limit.
-func (r *run) wanted() int {
+// nextBatchSize returns how many messages the next batch may have. Messages that cannot move do not count towards the order's limit.
+func (r *run) nextBatchSize() int {
 	t, most := &r.status, selection.StepMessages
 	used := t.Done + t.Uncertain
 	if !r.asPublish() {
@@ -114,27 +118,28 @@ func (r *run) wanted() int {
 	return most
 }
 
-func (r *run) walk(ctx context.Context) error {
+// searchAndApply searches the queue step by step, and moves or deletes the hits of each step, until the search ends or the order's limit is reached.
+func (r *run) searchAndApply(ctx context.Context) error {
 	step := selection.Step{Queue: r.q.ID, Select: r.order.Select, Detail: selection.Positions, InTurn: r.asPublish()}
 	if r.order.Destination != nil && r.order.Destination.To == "" {
 		step.Detail = selection.Deaths
 	}
 	t, matched := &r.status, 0
-	for r.wanted() > 0 {
-		step.Select.Limit, step.Skip = max(r.wanted(), fewestHits), 0
+	for r.nextBatchSize() > 0 {
+		step.Select.Limit, step.Skip = max(r.nextBatchSize(), fewestHits), 0
 		if step.InTurn && t.DryRun {
 			step.Skip = t.Failed + t.Done
 		} else if step.InTurn {
 			step.Skip = t.Failed
 		}
-		found, err := r.s.step(ctx, r.q, &step, taskWait, r.report)
+		found, err := r.s.step(ctx, r.q, &step, taskWait, r.reportProgress)
 		if err != nil {
 			return err
 		}
 		t.Total, matched = found.Horizon.Messages, matched+len(found.Hits)
 		t.MoreAsText += found.MoreAsText
 		r.regainable = max(r.regainable, found.Regainable)
-		if err := r.handle(ctx, &found); err != nil {
+		if err := r.applyToHits(ctx, &found); err != nil {
 			return err
 		}
 		if found.Done {
@@ -148,14 +153,14 @@ func (r *run) walk(ctx context.Context) error {
 	return nil
 }
 
-// handle moves or deletes the messages that a step has found, batch by batch. Messages that the master has not processed are chosen again,
+// applyToHits moves or deletes the messages that a step has found, batch by batch. Messages that the master has not processed are chosen again,
 // because things may have changed meanwhile: their target may have turned out to be full or silent, or the user may have lost a permission.
-func (r *run) handle(ctx context.Context, found *selection.Found) error {
+func (r *run) applyToHits(ctx context.Context, found *selection.Found) error {
 	before, open := r.status.Examined, make([]chosen, len(found.Hits))
 	for i := range open {
 		open[i].Hit = &found.Hits[i]
 	}
-	for len(open) > 0 && r.wanted() > 0 {
+	for len(open) > 0 && r.nextBatchSize() > 0 {
 		if err := r.await(ctx); err != nil {
 			return err
 		}
@@ -163,41 +168,41 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 		if err != nil {
 			return err
 		}
-		batch := make([]chosen, 0, min(len(open), r.wanted()))
-		for most := r.wanted(); len(open) > 0 && len(batch) < most; open = open[1:] {
-			c, goes := r.choose(ctx, open[0].Hit, router)
+		batch := make([]chosen, 0, min(len(open), r.nextBatchSize()))
+		for most := r.nextBatchSize(); len(open) > 0 && len(batch) < most; open = open[1:] {
+			c, goes := r.chooseTarget(ctx, open[0].Hit, router)
 			if router.pause > 0 {
 				break
 			}
 			if goes {
 				batch = append(batch, c)
 			} else {
-				most = r.wanted()
+				most = r.nextBatchSize()
 			}
 		}
 		var undone []chosen
 		if r.order.DryRun {
 			r.status.Done += len(batch)
-		} else if err := r.s.change(func() (err error) { undone, err = r.settle(ctx, batch, router); return err }); err != nil {
+		} else if err := r.s.changeUnlessSealed(func() (err error) { undone, err = r.settleAtMaster(ctx, batch, router); return err }); err != nil {
 			return err
 		} else if len(undone) > 0 {
 			open = append(undone, open...)
 		}
 		r.status.Examined = before + found.Examined*(len(found.Hits)-len(open))/len(found.Hits)
-		r.report("")
+		r.reportProgress("")
 		if router.pause > 0 {
 			retry.Sleep(ctx, router.pause)
 		}
 	}
 	r.status.Examined = before + found.Examined
-	r.report("")
+	r.reportProgress("")
 	return ctx.Err()
 }
 
 // await waits for the rate limit, and for the end of an alarm. A quota does not hold up a move, because a move adds no bytes, and is how
 // dead letters that fill the quota get to their consumers.
 func (r *run) await(ctx context.Context) error {
-	if wait := time.Until(r.due); wait > 0 {
+	if wait := time.Until(r.nextBatchAt); wait > 0 {
 		retry.Sleep(ctx, wait)
 	}
 	for r.order.Destination != nil && !r.order.DryRun && ctx.Err() == nil {
@@ -205,20 +210,20 @@ func (r *run) await(ctx context.Context) error {
 		if why == "" {
 			break
 		}
-		r.report("publishers are blocked: " + why)
+		r.reportProgress("publishers are blocked: " + why)
 		retry.Sleep(ctx, pause)
 	}
 	return ctx.Err()
 }
 
-// choose finds the target of a message, and reports whether the message goes into the batch. One that does not is counted in the status.
-func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c chosen, goes bool) {
+// chooseTarget finds the target of a message, and reports whether the message goes into the batch. One that does not is counted in the status.
+func (r *run) chooseTarget(ctx context.Context, hit *selection.Hit, router *router) (c chosen, goes bool) {
 	c.Hit = hit
 	switch {
 	case r.asPublish() && hit.State != selection.Ready:
 		return c, false
 	case r.order.DryRun && hit.State > selection.Delayed: // in a real run, the master decides this when it processes the message
-		r.count(c, map[selection.State]selection.Fate{
+		r.countFate(c, map[selection.State]selection.Fate{
 			selection.Held: selection.WasHeld, selection.Leaving: selection.WasLeaving, selection.Moving: selection.WasLeaving,
 			selection.Gone: selection.WasGone,
 		}[hit.State], false)
@@ -235,14 +240,14 @@ func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c
 	return c, obstacle == ""
 }
 
-// settle has the master move or delete a batch. It repeats the batch until a master has answered for each message that may have been in
+// settleAtMaster has the master move or delete a batch. It repeats the batch until a master has answered for each message that may have been in
 // flight, and returns the messages that were not begun. A cancellation waits for the current attempt, so that the counts are right.
-func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone []chosen, _ error) {
-	r.due = time.Now()
+func (r *run) settleAtMaster(ctx context.Context, all []chosen, router *router) (undone []chosen, _ error) {
+	r.nextBatchAt = time.Now()
 	for again := false; len(all) > 0; {
 		b := router.batch(all)
 		var settled selection.Settled
-		err := r.s.atMaster(ctx, r.q, taskWait, r.report, func(master string) (_ string, err error) {
+		err := r.s.atMaster(ctx, r.q, taskWait, r.reportProgress, func(master string) (_ string, err error) {
 			ctx, cancel := context.WithTimeout(r.up.Context, stepTimeout)
 			defer cancel()
 			b.Again = again
@@ -258,10 +263,10 @@ func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone 
 			return nil, err
 		}
 		for i, fate := range settled.Fates {
-			r.count(all[i], fate, again)
+			r.countFate(all[i], fate, again)
 		}
 		if r.order.Rate > 0 {
-			r.due = r.due.Add(time.Duration(len(settled.Fates)) * time.Second / time.Duration(r.order.Rate))
+			r.nextBatchAt = r.nextBatchAt.Add(time.Duration(len(settled.Fates)) * time.Second / time.Duration(r.order.Rate))
 		}
 		all = all[len(settled.Fates):]
 		if !again {
@@ -271,8 +276,8 @@ func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone 
 	return all, nil
 }
 
-// count records a message's outcome in the status. again says that an earlier attempt got no answer.
-func (r *run) count(c chosen, fate selection.Fate, again bool) {
+// countFate records a message's outcome in the status. again says that an earlier attempt got no answer.
+func (r *run) countFate(c chosen, fate selection.Fate, again bool) {
 	t := &r.status
 	counter, cause := &t.Failed, ""
 	switch {
@@ -292,7 +297,7 @@ func (r *run) count(c chosen, fate selection.Fate, again bool) {
 	case fate == selection.Malformed:
 		cause = "the properties cannot be read"
 	default:
-		cause = r.learn(c, fate)
+		cause = r.recordTargetFailure(c, fate)
 	}
 	*counter++
 	t.Explain(1, cause)

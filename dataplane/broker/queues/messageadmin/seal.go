@@ -17,10 +17,10 @@ func (s *Service) refuseIfSealed() (err error) {
 	return err
 }
 
-// change runs f unless the cluster is sealed.
-func (s *Service) change(f func() error) error {
-	s.changing.Add(1) // before the check, so that f cannot run after somebody has seen the seal and then Idle
-	defer s.changing.Add(-1)
+// changeUnlessSealed runs f unless the cluster is sealed.
+func (s *Service) changeUnlessSealed(f func() error) error {
+	s.changesInProgress.Add(1) // before the check, so that f cannot run after somebody has seen the seal and then Idle
+	defer s.changesInProgress.Add(-1)
 	if err := s.refuseIfSealed(); err != nil {
 		return err
 	}
@@ -28,4 +28,4 @@ func (s *Service) change(f func() error) error {
 }
 
 // Idle reports whether no batch of a move, a deletion or an import is under way.
-func (s *Service) Idle() bool { return s.changing.Load() == 0 }
+func (s *Service) Idle() bool { return s.changesInProgress.Load() == 0 }

@@ -58,16 +58,16 @@ func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (
 	case o.Destination != nil && o.Destination.To == q.Name:
 		return nil, door.Errorf(door.PreconditionFailed, "the messages are in queue '%s' already", q.Name)
 	}
-	if err := s.refuseDoubtful(q, &o.Select); err != nil {
+	if err := s.refuseAmbiguousSelection(q, &o.Select); err != nil {
 		return nil, err
 	}
-	o.Select = s.forMaster(q, o.Select)
-	r := &run{s: s, order: o, q: q, by: by, began: time.Now(), troubles: map[uint64]*trouble{}, show: func(selection.Task) {}}
+	o.Select = s.selectionForMaster(q, o.Select)
+	r := &run{s: s, order: o, q: q, by: by, began: time.Now(), troubles: map[uint64]*targetTrouble{}, publishStatus: func(selection.Task) {}}
 	r.status = selection.Task{
 		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: int64(clock.Read(s.cfg.Clock).Real),
 		State: selection.Running, Causes: []selection.Cause{},
 	}
-	if r.up, err = s.present(); err != nil || o.Destination == nil {
+	if r.up, err = s.currentIncarnation(); err != nil || o.Destination == nil {
 		return r, err
 	}
 	r.status.Verb, r.status.To = "move", o.Destination.To
@@ -87,7 +87,7 @@ func (s *Service) Do(ctx context.Context, o selection.Order, by Operator, longes
 		return selection.Task{}, err
 	}
 	r.until = time.Now().Add(longest)
-	err = r.carryOut(ctx)
+	err = r.runToEnd(ctx)
 	return r.status, err
 }
 
@@ -105,6 +105,7 @@ func (s *Service) Start(ctx context.Context, o selection.Order, by Operator, wai
 	return s.await(ctx, []*task{t}, wait)[0], nil
 }
 
+// launch registers a run as a task and starts it in the background. It refuses if the owner has mostRunning tasks already.
 func (s *Service) launch(ctx context.Context, r *run) (*task, error) {
 	t, life := &task{owner: "the tools", queue: r.q.ID, done: make(chan struct{})}, r.up.Context
 	if p := rights.FromContext(ctx); p != nil {
@@ -112,13 +113,13 @@ func (s *Service) launch(ctx context.Context, r *run) (*task, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tidy(t.owner) >= mostRunning {
+	if s.pruneAndCountRunning(t.owner) >= mostRunning {
 		return nil, door.Errorf(door.ResourceError, "%s runs %d moves and deletions for %s already; wait for one, or cancel it", s.cfg.Self, mostRunning, t.owner)
 	}
 	life, t.cancel = context.WithCancelCause(life)
 	r.status.ID = s.newID()
 	t.status, s.tasks = r.status, append(s.tasks, t)
-	r.show = func(status selection.Task) {
+	r.publishStatus = func(status selection.Task) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		t.status = status
@@ -128,19 +129,19 @@ func (s *Service) launch(ctx context.Context, r *run) (*task, error) {
 	}
 	r.up.Go(func() {
 		defer close(t.done)
-		t.cancel(r.carryOut(life))
+		t.cancel(r.runToEnd(life))
 	})
 	return t, nil
 }
 
 // newID returns a task ID that differs from those of this node's earlier runs, and most likely from those of other nodes.
 func (s *Service) newID() string {
-	s.started = max(s.started+1, time.Now().UnixMicro())
-	return strconv.FormatInt(s.started, 36)
+	s.lastTaskID = max(s.lastTaskID+1, time.Now().UnixMicro())
+	return strconv.FormatInt(s.lastTaskID, 36)
 }
 
-// tidy forgets old tasks, and counts the running ones of an owner.
-func (s *Service) tidy(owner string) (running int) {
+// pruneAndCountRunning forgets old tasks, and counts the running ones of an owner.
+func (s *Service) pruneAndCountRunning(owner string) (running int) {
 	surplus := len(s.tasks) - mostEnded
 	s.tasks = slices.DeleteFunc(s.tasks, func(t *task) bool {
 		if t.ended.IsZero() {
@@ -167,7 +168,7 @@ type Query struct {
 func (s *Service) Tasks(ctx context.Context, q Query) []selection.Task {
 	now, missing := s.queue(q.VHost, q.Queue)
 	s.mu.Lock()
-	s.tidy("")
+	s.pruneAndCountRunning("")
 	chosen := slices.DeleteFunc(slices.Clone(s.tasks), func(t *task) bool {
 		if q.ID != "" {
 			return t.status.ID != q.ID || t.status.VHost != q.VHost || t.status.Queue != q.Queue
@@ -183,6 +184,7 @@ func (s *Service) Tasks(ctx context.Context, q Query) []selection.Task {
 	return s.await(ctx, chosen, q.Wait)
 }
 
+// await waits for at most wait until the tasks have ended, and returns their statuses.
 func (s *Service) await(ctx context.Context, chosen []*task, wait time.Duration) (all []selection.Task) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

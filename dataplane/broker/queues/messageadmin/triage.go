@@ -68,14 +68,14 @@ type Config struct {
 // for a command-line tool, which may do everything. Its methods may be called from any goroutine. Refusals are *door.Error; other errors
 // wrap ErrUnavailable.
 type Service struct {
-	cfg      Config
-	changing atomic.Int64 // see change
+	cfg               Config
+	changesInProgress atomic.Int64 // batches that are changing messages now; see changeUnlessSealed
 
-	mu      sync.Mutex
-	tasks   []*task // oldest first
-	started int64   // see newID
-	pieces  map[string]*pieces
-	paces   map[uint64]pace // by queue
+	mu         sync.Mutex
+	tasks      []*task // oldest first
+	lastTaskID int64   // the number behind the newest task ID
+	pieces     map[string]*pieces
+	paces      map[uint64]pace // by queue
 }
 
 // New makes a Service.
@@ -94,7 +94,7 @@ func (s *Service) queue(vhost, name string) (q *state.Queue, err error) {
 	return q, nil
 }
 
-func (s *Service) present() (Incarnation, error) {
+func (s *Service) currentIncarnation() (Incarnation, error) {
 	up, ok := s.cfg.Present()
 	if !ok {
 		return up, fmt.Errorf("node %s is not up; %w", s.cfg.Self, ErrUnavailable)
@@ -102,8 +102,8 @@ func (s *Service) present() (Incarnation, error) {
 	return up, nil
 }
 
-// reader returns the context's principal with its current permissions, or an error if these do not allow it to consume from the queue.
-func reader(ctx context.Context, vhost, queue string) (*rights.Principal, error) {
+// authoriseRead returns the context's principal with its current permissions, or an error if these do not allow it to consume from the queue.
+func authoriseRead(ctx context.Context, vhost, queue string) (*rights.Principal, error) {
 	p := rights.FromContext(ctx)
 	if p == nil {
 		return nil, nil
@@ -120,7 +120,7 @@ func reader(ctx context.Context, vhost, queue string) (*rights.Principal, error)
 
 // open finds a queue whose messages the principal may see.
 func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, error) {
-	p, err := reader(ctx, vhost, name)
+	p, err := authoriseRead(ctx, vhost, name)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (s *Service) atMaster(
 		if err != nil || now.ID != q.ID {
 			return door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
 		}
-		if _, err := reader(ctx, q.Vhost, q.Name); err != nil {
+		if _, err := authoriseRead(ctx, q.Vhost, q.Name); err != nil {
 			return err
 		}
 		later := "the queue is down"
@@ -186,7 +186,7 @@ func (s *Service) step(
 		return found.Later, err
 	})
 	if err == nil { // check again, because the answer may have taken long
-		_, err = reader(ctx, q.Vhost, q.Name)
+		_, err = authoriseRead(ctx, q.Vhost, q.Name)
 	}
 	step.Horizon, step.Select.After, step.InTurn = found.Horizon, found.After, found.InTurn
 	return found, err
@@ -201,7 +201,7 @@ func (s *Service) Search(ctx context.Context, r selection.Search) (none selectio
 	if r.Horizon.Queue != 0 && r.Horizon.Queue != q.ID && r.Horizon.Queue != s.marked(q) {
 		return none, door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
 	}
-	r.Select = s.forMaster(q, r.Select)
+	r.Select = s.selectionForMaster(q, r.Select)
 	step := selection.Step{Queue: q.ID, Select: r.Select, Horizon: r.Horizon, Detail: r.Detail, By: r.By, Truncate: r.Truncate}
 	found, err := s.step(ctx, q, &step, searchWait, func(string) {})
 	found.Horizon.Queue = s.marked(q)

@@ -110,6 +110,7 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
 	if !ok {
 		return proposer.ErrNotUp
 	}
+	// The queue's record counts the set's messages as in doubt, once, until they are published.
 	end := state.LateEnd{Epoch: set.Owed.Since, Messages: uint64(set.Owed.Messages)}
 	if !q.HasCounted(end) {
 		if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, End: end}); err != nil {
@@ -119,15 +120,15 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
 	if !up.GivesBack || !s.GoesBack(set) || s.damaged[set.Name] {
 		return nil
 	}
-	if err := s.awaitQueue(ctx, q); err != nil {
+	if err := s.checkQueueAccepts(ctx, q); err != nil {
 		return err
 	}
 	return s.publishAsGiver(ctx, set, state.GiveBack{Queue: q.ID, Giver: state.Place{Node: s.cfg.Self, Incarnation: up.Number}})
 }
 
-// awaitQueue returns errWaits if a queue accepts no messages now. The check saves reading the set in vain, and keeps one queue from holding
+// checkQueueAccepts returns errWaits if a queue accepts no messages now. The check saves reading the set in vain, and keeps one queue from holding
 // up the sets of the others.
-func (s *Salvager) awaitQueue(ctx context.Context, q *state.Queue) error {
+func (s *Salvager) checkQueueAccepts(ctx context.Context, q *state.Queue) error {
 	if q.Status != state.QueueRunning || !q.HasMinCopies() {
 		return errWaits
 	}
@@ -167,9 +168,9 @@ func (s *Salvager) publishAsGiver(ctx context.Context, set *store.AsideSet, clai
 	}
 }
 
-// givenBack returns a message of an owed set in the form in which it is given back, and its queue. It returns no queue if the message has
+// prepareGiveBack returns a message of an owed set in the form in which it is given back, and its queue. It returns no queue if the message has
 // been purged, or if another node has given it back.
-func (p *publisher) givenBack(e *backingqueue.Entry) (m message.Message, queues []*state.Queue, err error) {
+func (p *publisher) prepareGiveBack(e *backingqueue.Entry) (m message.Message, queues []*state.Queue, err error) {
 	q, exists := p.cfg.Queue(p.to.owedTo)
 	if !exists {
 		return m, nil, errWaits
@@ -177,7 +178,7 @@ func (p *publisher) givenBack(e *backingqueue.Entry) (m message.Message, queues 
 	if q.Settled(p.aside.Set.Owed.EpochOf(e.Seq), e.Seq) {
 		return m, nil, nil
 	}
-	m, err = property.GivenBack(&e.Message, p.source(e))
+	m, err = property.GivenBack(&e.Message, p.salvageHeader(e))
 	return m, []*state.Queue{q}, err
 }
 

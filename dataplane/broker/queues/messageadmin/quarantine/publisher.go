@@ -33,11 +33,11 @@ type publisher struct {
 
 	pending []pending
 	bytes   int
-	rooms   map[uint64]*allowance // by queue ID
+	rooms   map[uint64]*remainingRoom // by queue ID
 }
 
-// allowance is the room of a queue as last measured, less what was published since.
-type allowance struct {
+// remainingRoom is the room of a queue as last measured, less what was published since.
+type remainingRoom struct {
 	room *selection.Room
 	selection.Patience
 }
@@ -45,6 +45,7 @@ type allowance struct {
 // pending is a message that is not yet marked as published in the set. seq is the number of its publish, or 0 if the message was skipped.
 type pending struct{ seq, position uint64 }
 
+// newPublisher opens a channel for the set: a give-back channel for an owed set, and an operator's channel for a salvage.
 func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, target string) *publisher {
 	open := up.Proxies.NewGiveBackChannel
 	if to.owedTo == 0 {
@@ -54,7 +55,7 @@ func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, t
 			return up.Proxies.NewOperatorChannel(answers, spare)
 		}
 	}
-	return &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, out: queueproxy.NewPublisher(open), rooms: map[uint64]*allowance{}}
+	return &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, out: queueproxy.NewPublisher(open), rooms: map[uint64]*remainingRoom{}}
 }
 
 // close does not wait for confirms, because unconfirmed messages will be published again.
@@ -64,22 +65,23 @@ func (p *publisher) close() {
 	p.out.Close(ctx)
 }
 
+// run publishes the set's remaining messages in batches, and marks each batch in the set once it is confirmed.
 func (p *publisher) run(ctx context.Context) error {
 	for e, err := range p.aside.Messages() {
 		if err != nil {
 			return err
 		}
 		if err := p.publish(ctx, &e); err != nil {
-			return errors.Join(err, p.mark(ctx))
+			return errors.Join(err, p.awaitAndMarkConfirmed(ctx))
 		}
 		if len(p.pending) < batchCount && p.bytes < batchBytes && len(p.out.Refused()) == 0 {
 			continue
 		}
-		if err := p.mark(ctx); err != nil {
+		if err := p.awaitAndMarkConfirmed(ctx); err != nil {
 			return err
 		}
 	}
-	return p.mark(ctx)
+	return p.awaitAndMarkConfirmed(ctx)
 }
 
 // awaitEndOfAlarms waits while a resource alarm blocks publishers, as a client would have to. The salvage itself may have filled this
@@ -88,7 +90,7 @@ func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
 	if !p.cfg.Blocked() {
 		return nil
 	}
-	err := p.mark(ctx)
+	err := p.awaitAndMarkConfirmed(ctx)
 	// A set of late messages from before 0.8.0 must not shrink, because its whole count is later subtracted from its queue's messages in
 	// doubt.
 	counted := p.aside.Set.Why == mirror.WhyLate && p.aside.Set.Owed == nil
@@ -106,9 +108,9 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 	if err := p.awaitEndOfAlarms(ctx); err != nil {
 		return err
 	}
-	prepare := p.salvaged
+	prepare := p.prepareSalvage
 	if p.to.owedTo != 0 {
-		prepare = p.givenBack
+		prepare = p.prepareGiveBack
 	}
 	m, queues, err := prepare(e)
 	if err == nil && len(queues) == 0 {
@@ -133,22 +135,22 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 	})
 }
 
-// salvaged returns a message as an operator's salvage publishes it, and its queues.
-func (p *publisher) salvaged(e *backingqueue.Entry) (m message.Message, queues []*state.Queue, err error) {
+// prepareSalvage returns a message as an operator's salvage publishes it, and its queues.
+func (p *publisher) prepareSalvage(e *backingqueue.Entry) (m message.Message, queues []*state.Queue, err error) {
 	key, exchange := p.to.RoutingKey, p.to.Exchange
 	if exchange == "" {
 		key = p.to.Queue
 	} else if key == "" {
 		key = e.Message.RoutingKey
 	}
-	if m, err = property.Salvaged(&e.Message, p.source(e), exchange, key); err == nil {
+	if m, err = property.Salvaged(&e.Message, p.salvageHeader(e), exchange, key); err == nil {
 		queues, err = p.route(&m)
 	}
 	return m, queues, err
 }
 
-// source returns the value of the header x-salvaged for a message.
-func (p *publisher) source(e *backingqueue.Entry) property.Salvage {
+// salvageHeader returns the value of the header x-salvaged for a message.
+func (p *publisher) salvageHeader(e *backingqueue.Entry) property.Salvage {
 	set := &p.aside.Set
 	return property.Salvage{
 		Node: p.cfg.Self, VHost: set.VHost, Queue: set.Label.Name, Set: set.Name, Reason: set.Why, Position: e.Seq,
@@ -175,10 +177,10 @@ func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) er
 		return nil
 	}
 	if !measured {
-		a = &allowance{}
+		a = &remainingRoom{}
 		p.rooms[q.ID] = a
 	}
-	if err := p.mark(ctx); err != nil {
+	if err := p.awaitAndMarkConfirmed(ctx); err != nil {
 		return err
 	}
 	for {
@@ -203,6 +205,7 @@ func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) er
 	}
 }
 
+// route returns the queues that a message goes to. It fails if the exchange is missing or routes the message to no queue.
 func (p *publisher) route(m *message.Message) (targets []*state.Queue, err error) {
 	err = p.up.Routes.Route(p.to.VHost, m, &p.scratch, func(q *state.Queue) { targets = append(targets, q) })
 	var unknown *exchange.UnknownExchangeError
@@ -232,9 +235,9 @@ func (p *publisher) pause(ctx context.Context, duration time.Duration) error {
 	})
 }
 
-// mark waits until all publishes in flight are answered. It then marks the messages as published in the set, up to the first that was not
+// awaitAndMarkConfirmed waits until all publishes in flight are answered. It then marks the messages as published in the set, up to the first that was not
 // confirmed.
-func (p *publisher) mark(ctx context.Context) error {
+func (p *publisher) awaitAndMarkConfirmed(ctx context.Context) error {
 	batch := p.pending
 	p.pending, p.bytes = nil, 0
 	waiting := p.whileUp(ctx, p.out.AwaitAnswers)

@@ -138,10 +138,10 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	defer func() { err = errors.Join(err, aside.Close()) }()
 	out.Kept = true
 	s.name(&aside.Set)
-	if out.Target, err = r.complete(&aside.Set, up.Routes); err != nil {
+	if out.Target, err = r.fillDefaults(&aside.Set, up.Routes); err != nil {
 		return out, err
 	}
-	r.begin(aside, out.Target)
+	r.chooseStart(aside, out.Target)
 	for _, d := range aside.Damage {
 		out.Damage += d + "\n"
 	}
@@ -168,7 +168,7 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	if r.Keep || (out.Damage != "" && r.owedTo == 0) {
 		return out, nil
 	}
-	if err := s.uncount(ctx, &aside.Set); err != nil || out.Damage != "" {
+	if err := s.reduceInDoubtCount(ctx, &aside.Set); err != nil || out.Damage != "" {
 		return out, err
 	}
 	out.Kept = false
@@ -181,8 +181,8 @@ func (s *Salvager) queueOf(set *store.AsideSet) (*state.Queue, bool) {
 	return q, exists && q.Vhost == set.VHost && q.Name == set.Label.Name
 }
 
-// uncount subtracts a published set's messages from its queue's count of messages in doubt.
-func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
+// reduceInDoubtCount subtracts a published set's messages from its queue's count of messages in doubt.
+func (s *Salvager) reduceInDoubtCount(ctx context.Context, set *store.AsideSet) error {
 	q, exists := s.queueOf(set)
 	doubted := 0
 	switch {
@@ -200,10 +200,10 @@ func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
 	return nil
 }
 
-// begin chooses where in the set to start. If a kept set was published to another target before, for example to inspect it, it starts from
+// chooseStart chooses where in the set to start. If a kept set was published to another target before, for example to inspect it, it starts from
 // the beginning; otherwise the set would be removed although this target lacks some of its messages. Any other salvage may continue into
 // another target.
-func (r *Request) begin(aside *store.Aside, target string) {
+func (r *Request) chooseStart(aside *store.Aside, target string) {
 	set := &aside.Set
 	if r.RoutingKey != "" {
 		target += fmt.Sprintf(" with key '%s'", r.RoutingKey)
@@ -217,8 +217,8 @@ func (r *Request) begin(aside *store.Aside, target string) {
 	}
 }
 
-// complete fills in the request's defaults, and returns a description of the target.
-func (r *Request) complete(set *store.AsideSet, routes *routing.Table) (target string, err error) {
+// fillDefaults fills in the request's defaults, and returns a description of the target.
+func (r *Request) fillDefaults(set *store.AsideSet, routes *routing.Table) (target string, err error) {
 	r.VHost = cmp.Or(r.VHost, set.VHost, "/") // the set of a deleted queue has no virtual host
 	if r.Exchange != "" {
 		return fmt.Sprintf("exchange '%s' in vhost '%s'", r.Exchange, r.VHost), nil

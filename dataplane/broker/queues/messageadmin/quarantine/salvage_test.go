@@ -372,7 +372,7 @@ func TestUnfinishedLookCountsForNoOtherTarget(t *testing.T) {
 			}
 			defer aside.Close()
 			aside.Set.Published, aside.Set.Target = 5, "look"
-			new(Request).begin(aside, target)
+			new(Request).chooseStart(aside, target)
 			if aside.Set.Published != want {
 				t.Errorf("%s begins after %d messages, want %d", target, aside.Set.Published, want)
 			}

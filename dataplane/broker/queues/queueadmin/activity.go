@@ -51,7 +51,7 @@ func (m *Masters) Holdings(ctx context.Context, vhost, name string) (of func(inf
 		consumer info.ConsumerID
 	}
 	all := map[key]*info.Holding{}
-	_, _ = m.gather(ctx, m.copies.Holdings, queues, func(q *state.Queue, f info.Figures) error { // only the callback could return an error
+	_, _ = m.gatherFigures(ctx, m.copies.Holdings, queues, func(q *state.Queue, f info.Figures) error { // only the callback could return an error
 		for i, h := range f.Holdings {
 			all[key{q.Name, h.Consumer}] = &f.Holdings[i]
 		}

@@ -43,10 +43,10 @@ func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 		if calm == "" {
 			continue
 		}
-		if rates, known := m.measure(ctx, &meter, queues); known {
+		if rates, known := m.measureRates(ctx, &meter, queues); known {
 			stays := func(q *state.Queue) bool { return meter.counts[q.ID].endsWithMove }
 			steps := plan(nodes, queues, rates, stays, int(round/stepPause))
-			m.carryOut(ctx, steps, func() (same bool) {
+			m.runSteps(ctx, steps, func() (same bool) {
 				m.metadata.View(func(s *state.State) { same = stableFingerprint(s.Nodes()) == calm })
 				return same && inCharge()
 			})
@@ -80,14 +80,14 @@ type queueSample struct {
 	endsWithMove    bool
 }
 
-// measure returns the queues' messages per second since the last call. known is false at the first call, and if a master does not answer.
-func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state.Queue) (rates map[uint64]float64, known bool) {
+// measureRates returns the queues' messages per second since the last call. known is false at the first call, and if a master does not answer.
+func (m *Masters) measureRates(ctx context.Context, meter *rateMeter, queues []*state.Queue) (rates map[uint64]float64, known bool) {
 	now, counts := time.Now(), make(map[uint64]queueSample, len(queues))
 	rates = map[uint64]float64{}
 	complete, _ := m.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
 		was, seen := meter.counts[q.ID]
 		// A new master counts from zero, so the previous master's rate is kept for one round.
-		is := queueSample{q.Epoch, messagesOf(f), was.rate, f.EndsWithMove}
+		is := queueSample{q.Epoch, handledMessages(f), was.rate, f.EndsWithMove}
 		if seen && f.Known && was.epoch == is.epoch && is.messages >= was.messages {
 			is.rate = float64(is.messages-was.messages) / now.Sub(meter.at).Seconds()
 		}
@@ -102,13 +102,13 @@ func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state
 	return rates, known
 }
 
-// carryOut takes the steps with a pause before each. It stops when calm returns false, an operator is rebalancing, or a step fails.
-func (m *Masters) carryOut(ctx context.Context, steps []step, calm func() bool) {
+// runSteps takes the steps with a pause before each. It stops when calm returns false, an operator is rebalancing, or a step fails.
+func (m *Masters) runSteps(ctx context.Context, steps []step, calm func() bool) {
 	for _, s := range steps {
 		if !retry.Sleep(ctx, stepPause) || !calm() || !m.rebalancing.TryLock() {
 			return
 		}
-		err := m.take(ctx, s)
+		err := m.runStep(ctx, s)
 		m.rebalancing.Unlock()
 		if err != nil && ctx.Err() == nil {
 			m.log.Warn("automatic rebalancing could not move a queue; it pauses", "queue", s.q.Name, "vhost", s.q.Vhost, "error", err)
@@ -117,8 +117,8 @@ func (m *Masters) carryOut(ctx context.Context, steps []step, calm func() bool) 
 	}
 }
 
-// take carries out one step, unless the queue's entry in the metadata has changed since the plan was made.
-func (m *Masters) take(ctx context.Context, s step) error {
+// runStep carries out one step, unless the queue's entry in the metadata has changed since the plan was made.
+func (m *Masters) runStep(ctx context.Context, s step) error {
 	if now, _ := m.record(s.q.ID); now != s.q {
 		return nil
 	}
@@ -131,14 +131,14 @@ func (m *Masters) take(ctx context.Context, s step) error {
 		return m.repairZones(ctx, s.q)
 	case s.from == "":
 		log.Info("automatic rebalancing moves a master", "from", s.q.Master, "to", s.to)
-		return m.transferIntact(ctx, s.q, s.to)
+		return m.transferUnlessDeleting(ctx, s.q, s.to)
 	}
 	log.Info("automatic rebalancing moves a mirror", "from", s.from, "to", s.to)
 	return m.moveMirror(ctx, s.q, s.from, s.to)
 }
 
-// messagesOf returns how many messages a queue's master has accepted and delivered, added together.
-func messagesOf(f info.Figures) (n uint64) {
+// handledMessages returns how many messages a queue's master has accepted and delivered, added together.
+func handledMessages(f info.Figures) (n uint64) {
 	for _, d := range []info.Deed{info.Published, info.Delivered, info.DeliveredNoAck, info.Got, info.GotNoAck} {
 		if int(d) < len(f.MessageStats.Counts) {
 			n += f.MessageStats.Counts[d]

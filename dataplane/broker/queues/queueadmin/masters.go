@@ -44,7 +44,7 @@ var (
 	ErrNotSyncing  = errors.New("the queue is not being synchronised")
 	ErrQueueDown   = errors.New("the queue is down")
 
-	errTakenBack = errors.New("the move was not committed in time, and the old master continues")
+	errMoveCancelled = errors.New("the move was not committed in time, and the old master continues")
 )
 
 // Metadata is how Masters reads and changes the metadata; see proposer.Proposer.
@@ -117,7 +117,7 @@ func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error
 	if err != nil {
 		return fmt.Errorf("%s cannot be moved from %s to %s: %w", nameOf(q), q.Master, to, err)
 	}
-	now, err := m.awaitEpoch(ctx, q)
+	now, err := m.awaitNewEpoch(ctx, q)
 	if why, is := errors.AsType[abandoned](err); is {
 		return fmt.Errorf("%s cannot be moved from %s to %s: %w", nameOf(q), q.Master, to, why)
 	}
@@ -130,7 +130,7 @@ func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error
 	case now.Status != state.QueueRunning:
 		return fmt.Errorf("%s was not moved: %w", nameOf(q), ErrQueueDown)
 	case now.Master == q.Master:
-		return fmt.Errorf("%s: %w", nameOf(q), errTakenBack)
+		return fmt.Errorf("%s: %w", nameOf(q), errMoveCancelled)
 	case now.Master != to:
 		return fmt.Errorf("%s was not moved to %s, because its master changed to %s meanwhile", nameOf(q), to, now.Master)
 	}
@@ -150,26 +150,26 @@ func (m *Masters) figuresOf(ctx context.Context, q *state.Queue) info.Figures {
 	return figures[0]
 }
 
-// checkSurvives returns an error if a move of its master would delete the queue. Rebalancing leaves such a queue where it is.
-func (m *Masters) checkSurvives(ctx context.Context, q *state.Queue) error {
+// checkSurvivesMove returns an error if a move of its master would delete the queue. Rebalancing leaves such a queue where it is.
+func (m *Masters) checkSurvivesMove(ctx context.Context, q *state.Queue) error {
 	if q.AutoDelete && m.figuresOf(ctx, q).EndsWithMove {
 		return fmt.Errorf("%s stays on %s: %s", nameOf(q), q.Master, info.EndsWithMoveText)
 	}
 	return nil
 }
 
-// transferIntact is Transfer for a move that no operator has requested for this particular queue. It refuses a move that would delete the
+// transferUnlessDeleting is Transfer for a move that no operator has requested for this particular queue. It refuses a move that would delete the
 // queue.
-func (m *Masters) transferIntact(ctx context.Context, q *state.Queue, to string) error {
-	if err := m.checkSurvives(ctx, q); err != nil {
+func (m *Masters) transferUnlessDeleting(ctx context.Context, q *state.Queue, to string) error {
+	if err := m.checkSurvivesMove(ctx, q); err != nil {
 		return err
 	}
 	return m.Transfer(ctx, q, to)
 }
 
-// awaitEpoch waits until the queue has another epoch than in q, and returns its record, or nil if the queue was deleted. If the
+// awaitNewEpoch waits until the queue has another epoch than in q, and returns its record, or nil if the queue was deleted. If the
 // master has given up its move, the error has the type abandoned.
-func (m *Masters) awaitEpoch(ctx context.Context, q *state.Queue) (*state.Queue, error) {
+func (m *Masters) awaitNewEpoch(ctx context.Context, q *state.Queue) (*state.Queue, error) {
 	tick := time.NewTicker(movePoll)
 	defer tick.Stop()
 	for asked := time.Now(); ; {
@@ -213,7 +213,7 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 			return ErrNotMirrored
 		}
 		verb := queuehost.SyncLook
-		view, joining := viewOf(q)
+		view, joining := viewFingerprint(q)
 		if begun != view {
 			verb = queuehost.SyncBegin
 			m.metadata.AwaitEverywhere(ctx) // the master must know the view, too
@@ -222,7 +222,7 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 		if err == nil {
 			begun = view
 			if a.Waiting == 0 && !joining {
-				m.awaitRecorded(ctx, q.ID)
+				m.awaitSynchronisedInMetadata(ctx, q.ID)
 				m.metadata.AwaitEverywhere(ctx)
 				return nil
 			}
@@ -240,9 +240,9 @@ func (m *Masters) Synchronise(ctx context.Context, q *state.Queue) error {
 	}
 }
 
-// awaitRecorded waits until this node's metadata, which may be behind the master's, show a queue's mirrors as synchronised. It gives up
+// awaitSynchronisedInMetadata waits until this node's metadata, which may be behind the master's, show a queue's mirrors as synchronised. It gives up
 // after a second, because the synchronisation may have been cancelled.
-func (m *Masters) awaitRecorded(ctx context.Context, id uint64) {
+func (m *Masters) awaitSynchronisedInMetadata(ctx context.Context, id uint64) {
 	ctx, cancel := context.WithTimeout(ctx, m.peers.Timeout(time.Second))
 	defer cancel()
 	behind := func(m state.Member) bool { return m.State == state.MemberUp && !m.Synchronised }
@@ -253,9 +253,9 @@ func (m *Masters) awaitRecorded(ctx context.Context, id uint64) {
 	}
 }
 
-// viewOf returns a text that changes whenever the queue's epoch or its members in the view do. joining reports that further
+// viewFingerprint returns a text that changes whenever the queue's epoch or its members in the view do. joining reports that further
 // members are about to enter the view.
-func viewOf(q *state.Queue) (view string, joining bool) {
+func viewFingerprint(q *state.Queue) (view string, joining bool) {
 	view = fmt.Sprint(q.Epoch)
 	for _, member := range q.Members {
 		switch member.State {
@@ -321,17 +321,17 @@ func (m *Masters) Watermarks(ctx context.Context, q *state.Queue) map[string]que
 // Figures asks the masters' nodes for the statistics of queues, and calls row for each queue as the answers arrive, until row fails. The
 // figures of a queue whose master cannot be asked are not Known. complete is false if a queue or a node is up but did not answer in time.
 func (m *Masters) Figures(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (complete bool, err error) {
-	return m.gather(ctx, m.copies.Figures, queues, row)
+	return m.gatherFigures(ctx, m.copies.Figures, queues, row)
 }
 
-// question is a call that fetches the figures of some masters from their node.
-type question func(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
+// figuresCall is a call that fetches the figures of some masters from their node.
+type figuresCall func(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
 
-// gather asks the nodes of the queues' masters with ask, all nodes at once, and calls row for each queue, one call at a time.
+// gatherFigures asks the nodes of the queues' masters with ask, all nodes at once, and calls row for each queue, one call at a time.
 // Queues that are down, or whose master's node is silent, get unknown figures without a question. The results are those of
 // Figures.
-func (m *Masters) gather(
-	ctx context.Context, ask question, queues []*state.Queue, row func(*state.Queue, info.Figures) error,
+func (m *Masters) gatherFigures(
+	ctx context.Context, ask figuresCall, queues []*state.Queue, row func(*state.Queue, info.Figures) error,
 ) (complete bool, err error) {
 	byNode, silent := map[string][]*state.Queue{}, m.peers.Silent()
 	for _, q := range queues {
@@ -369,7 +369,7 @@ func (m *Masters) gather(
 
 // askFigures asks one node about its queues, and always returns one entry for each queue. The entries are not Known if node is ""
 // or the call fails.
-func askFigures(ctx context.Context, ask question, node string, queues []*state.Queue) ([]info.Figures, error) {
+func askFigures(ctx context.Context, ask figuresCall, node string, queues []*state.Queue) ([]info.Figures, error) {
 	ids := make([]uint64, len(queues))
 	unknown := make([]info.Figures, len(queues))
 	for i, q := range queues {

@@ -40,7 +40,7 @@ func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string,
 		command := &state.DeleteMember{Queue: q.ID, Node: node}
 		if !force {
 			var err error
-			if now, err = m.awaitSpare(ctx, now, node, doubtful); err != nil {
+			if now, err = m.awaitRemovable(ctx, now, node, doubtful); err != nil {
 				return err
 			}
 			command.View = now.ViewVersion // The command fails if another operator removes another member meanwhile.
@@ -69,9 +69,9 @@ func (m *Masters) moveMasterOff(ctx context.Context, q *state.Queue, node string
 	return m.Transfer(ctx, q, synchronised[0])
 }
 
-// awaitSpare waits until the other members of a queue have caught up, and returns the queue's current metadata if it can then do without
+// awaitRemovable waits until the other members of a queue have caught up, and returns the queue's current metadata if it can then do without
 // its member on node. Otherwise, or shortly before ctx's deadline, it returns an *UnsafeError. The doubtful nodes count as failed.
-func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string, doubtful []string) (*state.Queue, error) {
+func (m *Masters) awaitRemovable(ctx context.Context, q *state.Queue, node string, doubtful []string) (*state.Queue, error) {
 	if deadline, limited := ctx.Deadline(); limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-answerTime))

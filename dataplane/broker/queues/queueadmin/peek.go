@@ -21,9 +21,9 @@ const mostPeekedBytes = 32 << 20
 // for its bodies.
 const mostHistoryBytes = 256 << 20
 
-// historyTerm is how long the reading of one history may keep other readers waiting for memory. It is limited because the history's master
+// historyLeaseTime is how long the reading of one history may keep other readers waiting for memory. It is limited because the history's master
 // may not answer.
-const historyTerm = 10 * time.Second
+const historyLeaseTime = 10 * time.Second
 
 // successorTimeout is how long a peek waits for the successor of a master that has met damage.
 const successorTimeout = 20 * time.Second
@@ -55,7 +55,7 @@ func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([
 // counted in the pool until ctx ends.
 func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBytes int) ([]queuehost.Peeked, error) {
 	// Reserve one more step, because a reader notices only after a step that it has passed its limit.
-	release, err := m.histories.Lease(ctx, int64(mostBytes+selection.StepBytes), nameOf(q), historyTerm)
+	release, err := m.histories.Lease(ctx, int64(mostBytes+selection.StepBytes), nameOf(q), historyLeaseTime)
 	if err != nil {
 		return nil, fmt.Errorf("wait for the replays of other histories: %w", err)
 	}

@@ -53,7 +53,7 @@ func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float6
 		}
 	}
 	slices.SortStableFunc(p.queues, func(a, b *state.Queue) int { return cmp.Compare(rates[b.ID], rates[a.ID]) })
-	for _, choose := range []func(*state.Queue) (step, bool){p.forZones, p.forLoad, p.forMasters, p.forCopies} {
+	for _, choose := range []func(*state.Queue) (step, bool){p.zoneRepairStep, p.loadStep, p.masterCountStep, p.copyCountStep} {
 		p.queues = slices.DeleteFunc(p.queues, func(q *state.Queue) bool {
 			if len(p.steps) == p.most {
 				return false
@@ -68,16 +68,16 @@ func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float6
 	return p.steps
 }
 
-// forZones chooses a repair for a queue whose copies are badly spread over the zones, or whose ring should change its order and
+// zoneRepairStep chooses a repair for a queue whose copies are badly spread over the zones, or whose ring should change its order and
 // can spare a mirror for that.
-func (p *planner) forZones(q *state.Queue) (step, bool) {
+func (p *planner) zoneRepairStep(q *state.Queue) (step, bool) {
 	_, _, misplaced := q.Misplaced(p.nodes)
 	mirrors := q.Reseat(p.nodes)
 	return step{q: q}, misplaced || len(mirrors) > 0 && q.CanSpare(mirrors[0])
 }
 
-// forLoad moves a master if that brings the loads of two nodes clearly closer together, so that the same rates never move it back.
-func (p *planner) forLoad(q *state.Queue) (step, bool) {
+// loadStep moves a master if that brings the loads of two nodes clearly closer together, so that the same rates never move it back.
+func (p *planner) loadStep(q *state.Queue) (step, bool) {
 	nodes := candidates(q)
 	if len(nodes) == 0 {
 		return step{}, false
@@ -90,9 +90,9 @@ func (p *planner) forLoad(q *state.Queue) (step, bool) {
 	return p.moveMaster(q, to), true
 }
 
-// forMasters moves a master to a node that has at least two masters fewer. A queue that is not idle moves only if its new node
+// masterCountStep moves a master to a node that has at least two masters fewer. A queue that is not idle moves only if its new node
 // then has no more load than its old one.
-func (p *planner) forMasters(q *state.Queue) (step, bool) {
+func (p *planner) masterCountStep(q *state.Queue) (step, bool) {
 	to := p.masters.Place(q.Master, candidates(q)...)
 	rate := p.rates[q.ID]
 	overloads := rate >= idleRate && p.load[to]+rate > p.load[q.Master]-rate
@@ -110,9 +110,9 @@ func (p *planner) moveMaster(q *state.Queue, to string) step {
 	return step{q: q, to: to}
 }
 
-// forCopies moves a mirror to a node with fewer copies, where the policy leaves the choice of nodes to the cluster. Operators choose
+// copyCountStep moves a mirror to a node with fewer copies, where the policy leaves the choice of nodes to the cluster. Operators choose
 // the members of quorum queues themselves.
-func (p *planner) forCopies(q *state.Queue) (step, bool) {
+func (p *planner) copyCountStep(q *state.Queue) (step, bool) {
 	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly || q.Type.ByMajority() {
 		return step{}, false
 	}

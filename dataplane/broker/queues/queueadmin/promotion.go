@@ -33,6 +33,7 @@ func (m *Masters) PlanPromotion(ctx context.Context, q *state.Queue, node string
 	var best Plan
 	for _, member := range q.Members {
 		otherWanted := node != "" && member.Node != node
+		// A member of a queue that is down is joining if its node is up. A JoinIndex of 0 means that its copy was never part of the queue.
 		if member.State != state.MemberJoining || member.JoinIndex == 0 || otherWanted {
 			continue
 		}

@@ -86,7 +86,7 @@ func (m *Masters) Rebalance(
 // toMirror moves the master of q to a synchronised mirror, if that makes the numbers of masters more even.
 func (m *Masters) toMirror(ctx context.Context, s spread, q *state.Queue) error {
 	if to := s.lighter(q); to != "" {
-		return m.transferIntact(ctx, q, to)
+		return m.transferUnlessDeleting(ctx, q, to)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error
 	if to == "" {
 		return nil
 	}
-	if err := m.checkSurvives(ctx, q); err != nil {
+	if err := m.checkSurvivesMove(ctx, q); err != nil {
 		return err
 	}
 	err := m.moveMirror(ctx, q, from, to)
@@ -106,7 +106,7 @@ func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error
 	if err != nil || !known {
 		return err
 	}
-	return m.transferIntact(ctx, q, to)
+	return m.transferUnlessDeleting(ctx, q, to)
 }
 
 // spread counts the masters of the matching queues on the nodes that are neither silent nor stopping.

@@ -22,26 +22,27 @@ const (
 // a length limit, so that one message is routed to a queue several times. Each group is sorted. view gives access to the metadata, and is
 // called only for single lookups.
 func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]string) {
-	c := cycleSearch{view: view, vhost: vhost, passing: map[string]*loss.Queue{}, reached: map[loss.Address]map[string]bool{}}
+	c := cycleSearch{view: view, vhost: vhost, forwarders: map[string]*loss.Queue{}, reached: map[loss.Address]map[string]bool{}}
 	var queues []*state.Queue
 	view(func(s *state.State) { queues = s.VhostQueues(vhost) })
 	for _, q := range queues {
 		if set := declare.SettingsFromRecord(q); forwardsByItself(set) {
 			// A full queue passes on one message for each that arrives, as if that one had expired.
-			c.passing[q.Name] = &loss.Queue{Expires: true, DeadLetters: Facts(vhost, set).DeadLetters}
+			c.forwarders[q.Name] = &loss.Queue{Expires: true, DeadLetters: Facts(vhost, set).DeadLetters}
 		}
 	}
 	named, trials := map[string]bool{}, 0
-	for _, name := range slices.Sorted(maps.Keys(c.passing)) {
-		if named[name] || !c.mayLeadOn(name) {
+	for _, name := range slices.Sorted(maps.Keys(c.forwarders)) {
+		if named[name] || !c.mayFanOut(name) {
 			continue
 		}
 		for _, key := range c.keysOf(name) {
 			trials++
+			// The budget is used up, so further cycles go unreported.
 			if trials > mostTrials {
 				return cycles
 			}
-			if cycle := c.try(name, key); cycle != nil {
+			if cycle := c.multiplyingCycleFrom(name, key); cycle != nil {
 				cycles = append(cycles, cycle)
 				for _, member := range cycle {
 					named[member] = true
@@ -55,10 +56,10 @@ func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]
 
 // cycleSearch is the state of MultiplyingCycles. reached caches the results of reach.
 type cycleSearch struct {
-	view    func(func(*state.State))
-	vhost   string
-	passing map[string]*loss.Queue // the queues that dead-letter messages without a consumer
-	reached map[loss.Address]map[string]bool
+	view       func(func(*state.State))
+	vhost      string
+	forwarders map[string]*loss.Queue // the queues that dead-letter messages without a consumer
+	reached    map[loss.Address]map[string]bool
 }
 
 // reach returns the queues that pass messages on and that a letter to this address may reach. The value is true if the
@@ -66,22 +67,22 @@ type cycleSearch struct {
 func (c *cycleSearch) reach(to loss.Address) map[string]bool {
 	if _, known := c.reached[to]; !known {
 		c.view(func(s *state.State) { c.reached[to] = routing.Reach(s, to) })
-		maps.DeleteFunc(c.reached[to], func(name string, _ bool) bool { return c.passing[name] == nil })
+		maps.DeleteFunc(c.reached[to], func(name string, _ bool) bool { return c.forwarders[name] == nil })
 	}
 	return c.reached[to]
 }
 
-// mayLeadOn reports whether the dead letters of a queue can reach at least two queues that pass messages on. Every cycle that multiplies
+// mayFanOut reports whether the dead letters of a queue can reach at least two queues that pass messages on. Every cycle that multiplies
 // messages has such a queue.
-func (c *cycleSearch) mayLeadOn(name string) bool {
-	to := *c.passing[name].DeadLetters
+func (c *cycleSearch) mayFanOut(name string) bool {
+	to := *c.forwarders[name].DeadLetters
 	return len(c.reach(loss.Address{VHost: to.VHost, Exchange: to.Exchange})) >= 2
 }
 
 // keysOf returns routing keys that the dead letters of a queue can have: its dead letter routing key, or else its name
 // and the keys of its bindings. The pattern of a binding stands for the keys that it matches.
 func (c *cycleSearch) keysOf(name string) (keys []string) {
-	if to := c.passing[name].DeadLetters; to.HasKey {
+	if to := c.forwarders[name].DeadLetters; to.HasKey {
 		return []string{to.Key}
 	}
 	c.view(func(s *state.State) {
@@ -93,9 +94,9 @@ func (c *cycleSearch) keysOf(name string) (keys []string) {
 	return slices.Compact(append(keys, name))
 }
 
-// try predicts the paths of one dead letter with a routing key. It returns the queues on those paths if the letter multiplies and returns
+// multiplyingCycleFrom predicts the paths of one dead letter with a routing key. It returns the queues on those paths if the letter multiplies and returns
 // to its queue, and nil otherwise.
-func (c *cycleSearch) try(origin, key string) []string {
+func (c *cycleSearch) multiplyingCycleFrom(origin, key string) []string {
 	members := map[string]bool{origin: true}
 	surely := func(to loss.Address) map[string]bool {
 		if !to.HasKey {
@@ -110,19 +111,19 @@ func (c *cycleSearch) try(origin, key string) []string {
 			return nil
 		}
 		members[name.Name] = true
-		return c.passing[name.Name]
+		return c.forwarders[name.Name]
 	}}
 	letter := loss.Arrival{Queue: loss.Name{VHost: c.vhost, Name: origin}, Amount: loss.Amount{Messages: 1}, Dying: true}
 	var multiplies, returns bool
 	for _, visit := range t.Predict(letter).Visits {
 		multiplies = multiplies || visit.Messages > 1
-		returns = returns || surely(*c.passing[visit.Queue.Name].DeadLetters)[origin]
+		returns = returns || surely(*c.forwarders[visit.Queue.Name].DeadLetters)[origin]
 	}
 	if !multiplies || !returns {
 		return nil
 	}
 	for member := range maps.Clone(members) { // adds the queues beyond mostInCycle
-		maps.Copy(members, surely(*c.passing[member].DeadLetters))
+		maps.Copy(members, surely(*c.forwarders[member].DeadLetters))
 	}
 	return slices.Sorted(maps.Keys(members))
 }

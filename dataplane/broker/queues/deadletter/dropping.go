@@ -28,19 +28,19 @@ type dropping struct {
 	unrouted *queue.Letter
 }
 
-// over reports whether there is nothing to report: no letter was dropped, or the last one is too long ago.
-func (d *dropping) over(now clock.Even) bool {
+// isStale reports whether there is nothing to report: no letter was dropped, or the last one is too long ago.
+func (d *dropping) isStale(now clock.Even) bool {
 	return d.count == 0 || now.Sub(d.last) > unroutedFor.Milliseconds() || (d.unrouted == nil && now.Sub(d.last) > refusedFor.Milliseconds())
 }
 
-// drop notes for Dropping that a letter has reached no queue. unrouted is the letter if it had no route, and nil if its
+// noteDropped notes for Dropping that a letter has reached no queue. unrouted is the letter if it had no route, and nil if its
 // targets refused it.
-func (o *Outbox) drop(now clock.Reading, unrouted *queue.Letter) {
+func (o *Outbox) noteDropped(now clock.Reading, unrouted *queue.Letter) {
 	if o.to.Due { // an unroutable delayed message is like any other unroutable publish
 		return
 	}
 	d := &o.dropping
-	if d.over(now.Even) {
+	if d.isStale(now.Even) {
 		*d = dropping{first: now.Even}
 	}
 	d.count++
@@ -57,7 +57,7 @@ func (o *Outbox) drop(now clock.Reading, unrouted *queue.Letter) {
 // cause, and returns nil if that letter would find a queue now, or if there were none.
 func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even) *info.DroppedLetters {
 	d := &o.dropping
-	if d.over(now) || !to.On || to.Keep {
+	if d.isStale(now) || !to.On || to.Keep {
 		*d = dropping{}
 		return nil
 	}

@@ -32,9 +32,9 @@ type miss struct {
 // miss returns a miss that is counted in l.
 func (l *lossCount) miss(text string, fields ...any) miss { return miss{l, text, fields} }
 
-// lose counts the misses of a dead letter, and logs each kind at most once in warnInterval. It counts nothing for a queue that keeps its
+// countMisses counts the misses of a dead letter, and logs each kind at most once in warnInterval. It counts nothing for a queue that keeps its
 // dead letters instead of dropping them.
-func (o *Outbox) lose(now clock.Even, misses ...miss) {
+func (o *Outbox) countMisses(now clock.Even, misses ...miss) {
 	if o.to.Keep { // the letter is not lost, but waits for a route
 		return
 	}

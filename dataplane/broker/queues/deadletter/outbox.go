@@ -54,7 +54,7 @@ type Outbox struct {
 	scratch  *exchange.Scratch // made for the first letter
 	q        *state.Queue      // q and to are as of the last Send or Retry
 	to       declare.DeadLetters
-	underway map[backingqueue.OriginID]*letter
+	tracked  map[backingqueue.OriginID]*letter
 	losses   losses
 	dropping dropping
 	// forwardings caches forwardingOf by the queue's ID.
@@ -70,12 +70,12 @@ type Outbox struct {
 
 // letter is the state of one dead letter, from Send until its removal from the source is on the disks of all copies.
 type letter struct {
-	at     protocol.Position
-	died   clock.Reading
-	came   clock.Even // when the message arrived in the source (queue.Letter.Arrived)
-	size   int64      // size of the body
-	weight int64      // size of the whole message
-	order  uint64     // its place in a line, unless the target has refused it
+	at              protocol.Position
+	died            clock.Reading
+	arrivedInSource clock.Even // when the message arrived in the source (queue.Letter.Arrived)
+	size            int64      // size of the body
+	totalSize       int64      // size of the whole message
+	order           uint64     // its place in a line, unless the target has refused it
 	// targets are the queues that the letter is addressed to, and missing those for which it still waits.
 	targets []backingqueue.ID
 	missing map[backingqueue.ID]bool
@@ -98,18 +98,18 @@ func NewOutbox(q backingqueue.ID, t Targets, source Source, log *slog.Logger) Ou
 func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, now clock.Reading) bool {
 	o.q, o.to = q, to
 	a := o.address(l, now)
-	o.lose(now.Even, a.misses...)
+	o.countMisses(now.Even, a.misses...)
 	if len(a.targets) == 0 && !to.Keep {
 		o.source.LetterLost(l.Position)
-		o.drop(now, l)
+		o.noteDropped(now, l)
 		return false
 	}
-	if o.underway == nil {
-		o.underway, o.flights, o.lines = map[backingqueue.OriginID]*letter{}, map[flight]uint64{}, map[backingqueue.ID]*line{}
+	if o.tracked == nil {
+		o.tracked, o.flights, o.lines = map[backingqueue.OriginID]*letter{}, map[flight]uint64{}, map[backingqueue.ID]*line{}
 	}
-	sent := &letter{at: l.Position, died: now, came: l.Arrived, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
-	sent.weight = int64(message.Size(&l.Message))
-	o.underway[l.ID(o.queue)] = sent
+	sent := &letter{at: l.Position, died: now, arrivedInSource: l.Arrived, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
+	sent.totalSize = int64(message.Size(&l.Message))
+	o.tracked[l.ID(o.queue)] = sent
 	o.dispatch(sent, a, l.Again)
 	return true
 }
@@ -132,17 +132,17 @@ func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 			l.histories = append(l.histories, t)
 		}
 		if o.lines[t] != nil {
-			o.wait(l, t, l.order)
+			o.parkInLine(l, t, l.order)
 		} else {
 			o.publish(l, t, a.message.For(len(a.targets)), again)
 		}
 	}
-	o.keepIfLost(l, a.misses...)
+	o.awaitRouteIfKept(l, a.misses...)
 }
 
-// keepIfLost makes a letter wait for a route if the queue must not drop its letters, and the letter has arrived nowhere and has no target
+// awaitRouteIfKept makes a letter wait for a route if the queue must not drop its letters, and the letter has arrived nowhere and has no target
 // left. A warning is logged for the first letter that waits in this way.
-func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
+func (o *Outbox) awaitRouteIfKept(l *letter, misses ...miss) {
 	if !o.to.Keep || l.arrived || len(l.missing) > 0 {
 		return
 	}
@@ -155,15 +155,15 @@ func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
 		o.log.Warn("dead letters wait in their queue: the dead letter exchange is missing, or routes them to no queue", "exchange", o.to.Exchange)
 	}
 	l.targets, l.missing[unrouted] = nil, true
-	o.wait(l, unrouted, l.order)
+	o.parkInLine(l, unrouted, l.order)
 }
 
 // publish sends a letter to one target, and records the flight, also in the target's line if it has one.
 func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, again bool) {
 	o.flights[flight{l, target}] = o.intervals
 	if ln := o.lines[target]; ln != nil {
-		ln.flying++
-		ln.bytes += l.weight
+		ln.inFlight++
+		ln.bytes += l.totalSize
 	}
 	o.targets.Publish(target, o.id(l.at), m, again, o.keepsRefused())
 }
@@ -178,8 +178,8 @@ func (o *Outbox) endFlight(f flight) (ok bool) {
 	}
 	delete(o.flights, f)
 	if ln := o.lines[f.target]; ln != nil {
-		ln.flying--
-		ln.bytes -= f.letter.weight
+		ln.inFlight--
+		ln.bytes -= f.letter.totalSize
 	}
 	return true
 }
@@ -213,11 +213,11 @@ const (
 // attempt if the target is down, or has refused a letter that must be kept. Any other answer ends the wait for that
 // target, and lets more letters of its line go. at is the letter's position if the result is Delivered.
 func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) (a Answer, at protocol.Position) {
-	l := o.underway[id]
+	l := o.tracked[id]
 	if l == nil || !o.endFlight(flight{l, target}) {
 		return Pending, at
 	}
-	unretained := code == protocol.ErrRefused && o.retains(target)
+	unretained := code == protocol.ErrRefused && o.isRetainedTable(target)
 	refused := code == protocol.ErrRefused && o.keepsRefused() && !unretained
 	// A queue without a majority does not answer until it is deleted, and another queue may have been bound in its place by then.
 	replaced := code == protocol.ErrDeleted && o.to.Due && l.parked
@@ -232,19 +232,19 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	l.arrived = l.arrived || (code == 0 && !slices.Contains(l.histories, target))
 	switch {
 	case unretained:
-		o.lose(l.died.Even, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))
+		o.countMisses(l.died.Even, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))
 	case code == protocol.ErrRefused:
-		o.lose(l.died.Even, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
+		o.countMisses(l.died.Even, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
 	case !l.arrived && len(l.missing) == 0 && !o.to.Released: // for an MQTT message, a deleted target only means that the subscriber has left
-		o.lose(l.died.Even, o.losses.unroutable.miss("dead letter dropped: its target was deleted", "exchange", o.to.Exchange))
+		o.countMisses(l.died.Even, o.losses.unroutable.miss("dead letter dropped: its target was deleted", "exchange", o.to.Exchange))
 	}
-	o.keepIfLost(l)
+	o.awaitRouteIfKept(l)
 	if ln := o.lines[target]; ln != nil {
-		ln.movedAt = o.intervals
+		ln.lastProgressAt = o.intervals
 		if ln.window > 0 {
-			ln.window, ln.pause = min(ln.window+1, lineCount), 1
+			ln.window, ln.pause = min(ln.window+1, maxLineLetters), 1
 		}
-		o.advance(target, ln)
+		o.sendFromLine(target, ln)
 	}
 	if len(l.missing) > 0 {
 		return Pending, at
@@ -252,15 +252,15 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	if !l.arrived {
 		o.source.LetterLost(l.at)
 		if code == protocol.ErrRefused {
-			o.drop(l.died, nil)
+			o.noteDropped(l.died, nil)
 		}
 	}
 	return Delivered, l.at
 }
 
-// retains reports whether a target is the table of retained MQTT messages. A will does not wait for room there, because it would later
+// isRetainedTable reports whether a target is the table of retained MQTT messages. A will does not wait for room there, because it would later
 // replace a newer message of its device.
-func (o *Outbox) retains(target backingqueue.ID) bool {
+func (o *Outbox) isRetainedTable(target backingqueue.ID) bool {
 	if !o.to.Released {
 		return false
 	}
@@ -272,21 +272,21 @@ func (o *Outbox) retains(target backingqueue.ID) bool {
 func (o *Outbox) Confirm(positions []protocol.Position) {
 	for _, at := range positions {
 		id := o.id(at)
-		if l := o.underway[id]; l != nil {
+		if l := o.tracked[id]; l != nil {
 			for _, t := range l.targets {
 				o.targets.Confirm(t, id)
 			}
-			delete(o.underway, id)
+			delete(o.tracked, id)
 		}
 	}
 }
 
 // Forget drops all letters at the end of the master's term. The next master sends the unconfirmed ones again.
 func (o *Outbox) Forget() {
-	for id, l := range o.underway {
+	for id, l := range o.tracked {
 		o.forget(id, l)
 	}
-	o.underway, o.flights, o.lines, o.done, o.parked = nil, nil, nil, nil, nil
+	o.tracked, o.flights, o.lines, o.done, o.parked = nil, nil, nil, nil, nil
 }
 
 // forget drops a letter and its flights. Its targets go on remembering its origin.
@@ -295,5 +295,5 @@ func (o *Outbox) forget(id backingqueue.OriginID, l *letter) {
 		o.endFlight(flight{l, t})
 		o.targets.Forget(t, id)
 	}
-	delete(o.underway, id)
+	delete(o.tracked, id)
 }

@@ -176,7 +176,7 @@ func (s *repeatSearch) reached(m *message.Message) (queues []*state.Queue) {
 // message again as it came to each queue on its path, and leaves out the queues that were bound later.
 func (s *repeatSearch) earlierTargets() map[uint64]bool {
 	had := map[uint64]bool{}
-	s.retrace(&s.letter.Message, s.letter.Arrived, had)
+	s.addEarlierTargets(&s.letter.Message, s.letter.Arrived, had)
 	path := property.Path(s.headers, s.hops)
 	if len(path) < 2 {
 		return had
@@ -196,14 +196,14 @@ func (s *repeatSearch) earlierTargets() map[uint64]bool {
 		if stay.After != 0 {
 			since = max(since, clock.Even(int64(stay.After)*1000-s.died.Offset()))
 		}
-		s.retrace(&message.Message{Exchange: stay.Exchange, RoutingKey: stay.Key, Properties: properties}, since.Add(sameSecond), had)
+		s.addEarlierTargets(&message.Message{Exchange: stay.Exchange, RoutingKey: stay.Key, Properties: properties}, since.Add(sameSecond), had)
 	}
 	return had
 }
 
-// retrace adds to had the queues that a message reached when it was routed, which was not before since. Queues that were bound after since
+// addEarlierTargets adds to had the queues that a message reached when it was routed, which was not before since. Queues that were bound after since
 // are left out.
-func (s *repeatSearch) retrace(m *message.Message, since clock.Even, had map[uint64]bool) {
+func (s *repeatSearch) addEarlierTargets(m *message.Message, since clock.Even, had map[uint64]bool) {
 	queues := s.reached(m)
 	if s.scratch.Picked() { // the exchange may have picked another queue then
 		return

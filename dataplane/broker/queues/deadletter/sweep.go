@@ -91,6 +91,7 @@ func (s *Sweeper) sweep(ctx context.Context, target backingqueue.ID, next source
 		}
 		source := backingqueue.ID(id.Incarnation)
 		if len(old[source]) < MaxPositions {
+			// The origin of a letter carries the source's ID in Incarnation, and the message's position in Connection and Channel.
 			old[source] = append(old[source], protocol.Position{Epoch: id.Connection, Seq: id.Channel})
 		}
 	}

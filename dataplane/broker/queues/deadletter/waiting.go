@@ -20,13 +20,13 @@ import (
 const RetryInterval = 200 * time.Millisecond
 
 const (
-	maxPause      = 5       // most intervals between two probes
-	silentAfter   = 5       // intervals without an answer after which a target gets a line
-	stalledAfter  = 5       // intervals in which a target has taken no letter of its line, after which they count as stalled
-	lineCount     = 256     // letters of one line that may be in flight
-	lineBytes     = 4 << 20 // total size of those letters
-	rerouteCount  = 256     // letters without a target that one round tries to route
-	refusedEnough = 3       // refusals after which a large letter lets smaller ones go first
+	maxPause               = 5       // most intervals between two probes
+	silentAfter            = 5       // intervals without an answer after which a target gets a line
+	stalledAfter           = 5       // intervals in which a target has taken no letter of its line, after which they count as stalled
+	maxLineLetters         = 256     // letters of one line that may be in flight
+	maxLineBytes           = 4 << 20 // total size of those letters
+	rerouteCount           = 256     // letters without a target that one round tries to route
+	refusalsBeforeYielding = 3       // refusals after which a large letter lets smaller ones go first
 )
 
 // unrouted stands for the target of letters that have to be kept and that no queue takes. No queue has this ID.
@@ -34,16 +34,16 @@ const unrouted backingqueue.ID = 0
 
 // line holds the letters that wait for one target.
 type line struct {
-	waiting []waiter // a heap
-	flying  int      // letters in flight
-	bytes   int64    // total size of the letters in flight
-	window  int      // how many may be in flight; 0 until the next probe
-	pause   int      // intervals from one probe to the next
+	waiting  []waiter // a heap
+	inFlight int      // letters in flight
+	bytes    int64    // total size of the letters in flight
+	window   int      // how many may be in flight; 0 until the next probe
+	pause    int      // intervals from one probe to the next
 	// probeAt is the interval from which the next probe may be sent.
-	probeAt uint64
-	movedAt uint64 // the interval in which the line was opened, or the target last took a letter
-	logged  bool   // a warning that the line has stalled was logged
-	failed  bool   // the target has refused a letter, or was down
+	probeAt        uint64
+	lastProgressAt uint64 // the interval in which the line was opened, or the target last took a letter
+	logged         bool   // a warning that the line has stalled was logged
+	failed         bool   // the target has refused a letter, or was down
 	// smallest is the size of the smallest body that has waited in the line.
 	smallest int64
 }
@@ -72,19 +72,19 @@ func (o *Outbox) lineOf(target backingqueue.ID) *line {
 	if ln != nil {
 		return ln
 	}
-	ln = &line{pause: 1, probeAt: o.intervals + 1, movedAt: o.intervals, smallest: 1 << 62}
+	ln = &line{pause: 1, probeAt: o.intervals + 1, lastProgressAt: o.intervals, smallest: 1 << 62}
 	for f := range o.flights {
 		if f.target == target {
-			ln.flying++
-			ln.bytes += f.letter.weight
+			ln.inFlight++
+			ln.bytes += f.letter.totalSize
 		}
 	}
 	o.lines[target] = ln
 	return ln
 }
 
-// wait parks a letter at a place in the line of a target, and returns that line.
-func (o *Outbox) wait(l *letter, target backingqueue.ID, place uint64) *line {
+// parkInLine parks a letter at a place in the line of a target, and returns that line.
+func (o *Outbox) parkInLine(l *letter, target backingqueue.ID, place uint64) *line {
 	ln := o.lineOf(target)
 	byPlace.Push(&ln.waiting, waiter{l, place})
 	ln.smallest = min(ln.smallest, l.size)
@@ -101,7 +101,7 @@ func (o *Outbox) again(l *letter, target backingqueue.ID, refused bool) {
 	if refused {
 		place = o.placeAfterRefusal(l, target)
 	}
-	ln := o.wait(l, target, place)
+	ln := o.parkInLine(l, target, place)
 	ln.failed = true
 	if ln.window > 0 {
 		ln.window, ln.probeAt = 0, o.intervals+uint64(ln.pause)
@@ -127,7 +127,7 @@ func (o *Outbox) placeAfterRefusal(l *letter, target backingqueue.ID) uint64 {
 		l.refusals = map[backingqueue.ID]int{}
 	}
 	l.refusals[target]++
-	if l.refusals[target] < refusedEnough {
+	if l.refusals[target] < refusalsBeforeYielding {
 		return l.order
 	}
 	return o.nextOrder()
@@ -171,15 +171,15 @@ func (o *Outbox) AwaitsFailedTarget() bool {
 // Stalled counts the letters whose targets accept none at present. A letter that waits for several targets counts once for each.
 func (o *Outbox) Stalled() (n uint64) {
 	for _, ln := range o.lines {
-		if o.stalls(ln) {
-			n += uint64(len(ln.waiting) + ln.flying)
+		if o.isStalled(ln) {
+			n += uint64(len(ln.waiting) + ln.inFlight)
 		}
 	}
 	return n
 }
 
-// stalls reports whether the target of a line has taken no letter for more than stalledAfter intervals.
-func (o *Outbox) stalls(ln *line) bool { return o.intervals-ln.movedAt > stalledAfter }
+// isStalled reports whether the target of a line has taken no letter for more than stalledAfter intervals.
+func (o *Outbox) isStalled(ln *line) bool { return o.intervals-ln.lastProgressAt > stalledAfter }
 
 // Retry probes the targets for which letters wait, and finds those that do not answer. q and to are as in Send.
 func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
@@ -193,7 +193,7 @@ func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
 	}
 	for _, target := range slices.Sorted(maps.Keys(o.lines)) {
 		ln := o.lines[target]
-		if to.Due && !ln.logged && o.stalls(ln) {
+		if to.Due && !ln.logged && o.isStalled(ln) {
 			ln.logged = true
 			if to.Released {
 				o.log.Warn("wills or messages with QoS 2 wait: a queue that they go to is full or down")
@@ -207,17 +207,17 @@ func (o *Outbox) Retry(q *state.Queue, to declare.DeadLetters) {
 			o.reroute(ln)
 		default:
 			ln.window = max(ln.window, 1)
-			o.advance(target, ln)
+			o.sendFromLine(target, ln)
 		}
 	}
 }
 
-// advance sends as many letters as the window of a line allows, and closes the line if it is empty.
-func (o *Outbox) advance(target backingqueue.ID, ln *line) {
-	for len(ln.waiting) > 0 && ln.flying < ln.window && ln.bytes < lineBytes {
+// sendFromLine sends as many letters as the window of a line allows, and closes the line if it is empty.
+func (o *Outbox) sendFromLine(target backingqueue.ID, ln *line) {
+	for len(ln.waiting) > 0 && ln.inFlight < ln.window && ln.bytes < maxLineBytes {
 		o.resend(byPlace.Pop(&ln.waiting).letter, target)
 	}
-	if len(ln.waiting) == 0 && ln.flying == 0 {
+	if len(ln.waiting) == 0 && ln.inFlight == 0 {
 		delete(o.lines, target)
 	}
 }
@@ -243,7 +243,7 @@ func (o *Outbox) reroute(ln *line) {
 // goes to its present targets instead.
 func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 	id := o.id(l.at)
-	if o.underway[id] != l {
+	if o.tracked[id] != l {
 		return
 	}
 	stored, held := o.source.LetterAt(l.at)
@@ -251,7 +251,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 		o.forget(id, l)
 		return
 	}
-	stored.Arrived = l.came
+	stored.Arrived = l.arrivedInSource
 	a := o.address(&stored, l.died)
 	if slices.Contains(a.targets, target) {
 		o.publish(l, target, a.message.For(len(a.targets)), true)
@@ -264,7 +264,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 		return
 	}
 	if !l.arrived {
-		o.lose(l.died.Even, a.misses...)
+		o.countMisses(l.died.Even, a.misses...)
 		o.source.LetterLost(l.at)
 	}
 	o.done = append(o.done, l.at)

@@ -83,7 +83,7 @@ func TestRefusedMQTTMessageKeepsItsPlace(t *testing.T) {
 	o, _ := newOutbox()
 	o.to, o.lines = declare.DeadLetters{Released: true}, map[backingqueue.ID]*line{1: {smallest: 1}}
 	large := &letter{size: 900, order: o.nextOrder()}
-	for range 2 * refusedEnough {
+	for range 2 * refusalsBeforeYielding {
 		if place := o.placeAfterRefusal(large, 1); place != large.order {
 			t.Fatalf("the message moved from place %d to %d", large.order, place)
 		}

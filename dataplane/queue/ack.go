@@ -30,10 +30,11 @@ type missing struct {
 // is, until its effect is on the disks of all copies. A node with too many unstable acknowledgements is throttled: its consumers get
 // nothing, and the messages that it rejected are marked as dead in the store, so that the rejections can become stable.
 func (p *Process) ack(n *node, m *protocol.Ack) {
+	// Acks are numbered without gaps within a session. Requeues have the number 0, since the node does not keep them.
 	if m.Number != 0 {
 		if m.Number != n.firstAck+uint64(n.acks.Len()) {
 			p.stats.defects++
-			n.resync()
+			n.requestNewSession()
 			return
 		}
 		n.acks.Push(ackBatch{})
@@ -61,7 +62,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		b := n.acks.At(n.acks.Len() - 1)
 		b.op, b.items = p.lastOp, items
 		n.unstable += items
-		if !n.throttled && p.opt.hit("UnstableAcks", n.unstable >= p.opt.UnstableAcks) {
+		if !n.throttled && p.opt.checkReached("UnstableAcks", n.unstable >= p.opt.UnstableAcks) {
 			n.throttled = true
 			p.letters.markWhere(func(d *pendingLetter) bool { return d.rejection.current() && d.rejection.node == n })
 		}
@@ -92,6 +93,7 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	p.endDelivery(seq, u)
 	p.notes.add(seq, m.Note, &p.opt)
 	if m.Outcome == protocol.Requeued {
+		// Count only the requeues that a client asked for after it had seen the message.
 		if m.Asked && !m.Unseen {
 			p.stats.requeued++
 		}
@@ -128,14 +130,14 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 			p.notes.add(seq, m.Note, &p.opt)
 			return addRange(rs, seq) // even if it waits to be dead-lettered, since a client has settled it after all
 		case !held:
-			p.postponeUnheard(seq, m)
+			p.postponeReplayedRequeue(seq, m)
 		}
 		return rs
 	}
 	if m.Outcome == protocol.Acked && p.b.EpochOf(nm.Seq) == nm.Epoch {
 		p.fail("note an acknowledgement", p.b.Consumed(nm.Seq))
 	}
-	if p.mayCome(nm) {
+	if p.mayArriveAsRepeat(nm) {
 		p.noteMissing(missing{ackRef: ackRef{n, n.session, m.Number}, outcome: m.Outcome}, nm)
 	}
 	return rs
@@ -153,9 +155,9 @@ func (p *Process) locate(nm *protocol.Named) (seq uint64, ok bool) {
 	return p.b.Find(nm.Origin, nm.Number)
 }
 
-// mayCome reports whether a message that this master lacks may still arrive as a repeat, because its origin has not
+// mayArriveAsRepeat reports whether a message that this master lacks may still arrive as a repeat, because its origin has not
 // attached yet or has not sent it again yet.
-func (p *Process) mayCome(nm *protocol.Named) bool {
+func (p *Process) mayArriveAsRepeat(nm *protocol.Named) bool {
 	if nm.Origin == (backingqueue.OriginID{}) {
 		return false
 	}
@@ -247,6 +249,7 @@ func (p *Process) forgetMissingUpTo(id backingqueue.OriginID, number uint64) {
 	if len(p.missing) == 0 {
 		return
 	}
+	// A dead letter is an origin of its own with a single publish, whose number is 1.
 	if !IsLetter(id) {
 		p.forgetMissingWhere(func(k missingKey) bool { return k.origin == id && k.number <= number })
 	} else if k := (missingKey{id, 1}); number > 0 && p.missing[k] != nil { // no search, because this runs for every dead letter
@@ -284,7 +287,7 @@ func (p *Process) recordMissingLetter(k missingKey) {
 	case m.outcome == protocol.Acked, m.outcome == protocol.Rejected && !p.set.DeadLetter:
 		p.sources = true
 		p.fail("record a dead letter as taken", p.b.AttachOrigin(k.origin, k.number+1))
-		p.remove(emptyRemoval(), ReasonAcked)
+		p.remove(barrierRanges(), ReasonAcked)
 		p.forgetMissing(k, m)
 	case m.ack != 0 && m.node.throttled:
 		p.forgetMissing(k, m)
@@ -302,19 +305,19 @@ func compareMissing(a, b missingKey) int {
 		cmp.Compare(x.Connection, y.Connection), cmp.Compare(x.Channel, y.Channel))
 }
 
-// keepsAcks reports whether the nodes must keep their acknowledgements although all present copies have them on disk. That is so while too
+// withholdsAckRelease reports whether the nodes must keep their acknowledgements although all present copies have them on disk. That is so while too
 // few members are synchronised, and a member that has missed the acknowledgements may continue the queue. A classic queue releases them
 // rather than stop its consumers.
-func (p *Process) keepsAcks() bool {
+func (p *Process) withholdsAckRelease() bool {
 	throttled := func(n *node) bool { return n.throttled }
-	return p.short && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.order, throttled)))
+	return p.tooFewInSync && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.order, throttled)))
 }
 
 // OpStable implements Events. It releases everything that waited for the removals up to op: the nodes' Acks, finished dead letters, and the
-// answers to purges. While keepsAcks is true, only purges are answered.
+// answers to purges. While withholdsAckRelease is true, only purges are answered.
 func (p *Process) OpStable(op Op) {
-	if p.keepsAcks() {
-		p.stableDue = max(p.stableDue, op)
+	if p.withholdsAckRelease() {
+		p.stableWithheld = max(p.stableWithheld, op)
 		p.answerPurges()
 		return
 	}
@@ -338,7 +341,7 @@ func (p *Process) hold(seq uint64, u unacked) {
 	} else if u.since == 0 {
 		u.since, u.inherited = p.now, true
 	}
-	p.endWait(seq)
+	p.cancelRetry(seq)
 	p.unacked[seq] = u
 	p.unackedBytes += u.size
 }

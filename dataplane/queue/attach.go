@@ -16,7 +16,7 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 		return
 	}
 	n.paused = n.paused && n.owesHello // any other new session ends the node's pause, so a handover has to ask again
-	n.forgetExposure()
+	n.forgetInFlight()
 	if p.frozenBy != nil {
 		if p.frozenBy != n {
 			return // unfreeze asks the node for a new session if the queue is not deleted
@@ -26,7 +26,7 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	n.session, n.open, n.attached = h.Session, true, false
 	n.refs = map[uint64]*originState{}
 	n.held, n.heldLetters = line{}, line{}
-	n.heldLong, n.returnAcks = false, 0
+	n.blockedIndefinitely, n.returnAcks = false, 0
 	n.acks, n.firstAck, n.unstable, n.throttled = deque.Deque[ackBatch]{}, 1, 0, false
 	n.confirm, n.deliver = nil, nil
 	n.room = math.MaxInt64 // unlimited until the next call of Room, since the link may be a new one
@@ -86,7 +86,7 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	}
 	o.node, o.ref, o.session, o.closing = n, a.Ref, n.session, false
 	o.tried, o.kept, o.spares = max(o.tried, a.Tried), a.Kept, a.Spares
-	o.taken, o.heard, o.arrived = max(o.taken, a.Lowest-1), a.Lowest-1, a.Lowest-1
+	o.taken, o.handledInSession, o.arrived = max(o.taken, a.Lowest-1), a.Lowest-1, a.Lowest-1
 	n.refs[a.Ref] = o
 	p.fail("attach an origin", p.b.AttachOrigin(o.id, a.Lowest))
 	p.forgetMissingUpTo(o.id, o.taken)
@@ -102,7 +102,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	}
 	seq, ok := p.locate(&d.Named)
 	if !ok {
-		if p.mayCome(&d.Named) {
+		if p.mayArriveAsRepeat(&d.Named) {
 			p.noteMissing(missing{ackRef: ackRef{node: n, session: n.session}, consumer: c, carried: d.Carried}, &d.Named)
 		}
 		return
@@ -145,7 +145,7 @@ func (p *Process) nodeAttached(n *node) {
 	p.returnOutstanding(n, func(u unacked) bool { return u.session != n.session })
 	for _, m := range p.missing {
 		if m.node == n && m.session != n.session {
-			p.loseClaim(m)
+			p.releaseMissingClaim(m)
 		}
 	}
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.node == n && o.session != n.session }) {
@@ -173,7 +173,7 @@ func (p *Process) nodeDown(n *node) {
 	}
 	for _, m := range p.missing {
 		if m.node == n {
-			p.loseClaim(m)
+			p.releaseMissingClaim(m)
 		}
 	}
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.node == n }) {
@@ -185,9 +185,9 @@ func (p *Process) nodeDown(n *node) {
 	p.serveIfAttached()
 }
 
-// loseClaim is called when the node that reported a missing message has gone, or has not reported it again in a new session. If the node
+// releaseMissingClaim is called when the node that reported a missing message has gone, or has not reported it again in a new session. If the node
 // held the message, the message counts as requeued. An acknowledgement or rejection stays in force.
-func (p *Process) loseClaim(m *missing) {
+func (p *Process) releaseMissingClaim(m *missing) {
 	m.ack = 0
 	if m.outcome == 0 {
 		m.outcome = protocol.Requeued
@@ -222,7 +222,7 @@ func (p *Process) takeBack(seq uint64, u unacked, delayed bool) {
 		p.attempts.countReturn(seq)
 	}
 	if delayed {
-		p.postpone(seq)
+		p.scheduleRetry(seq)
 	} else {
 		p.ready.giveBack(seq)
 	}
@@ -256,6 +256,6 @@ func (p *Process) serveIfAttached() {
 func (p *Process) unfreeze() {
 	p.frozenBy = nil
 	for _, n := range p.order {
-		n.resync()
+		n.requestNewSession()
 	}
 }

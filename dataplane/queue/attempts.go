@@ -46,13 +46,13 @@ type try struct {
 // attempts keeps the marks and counts that say whether, and how often, a message was delivered.
 type attempts struct {
 	*term
-	// doubtful is set by Doubt: any mark may be in doubt. doubtsRepeats is set by Doubt and DoubtRepeats: messages that nodes publish again
+	// doubtful is set by Doubt: any mark may be in doubt. repeatsInDoubt is set by Doubt and DoubtRepeats: messages that nodes publish again
 	// are marked in doubt.
-	doubtful, doubtsRepeats bool
+	doubtful, repeatsInDoubt bool
 	// The marks and counts of the deliveries of this Flush are gathered here, and stored at its end.
-	marks   []backingqueue.Range // to be marked delivered
-	carried []backingqueue.Range // to be marked delivered without counting an attempt
-	tries   []try
+	marks         []backingqueue.Range // to be marked delivered
+	carried       []backingqueue.Range // to be marked delivered without counting an attempt
+	pendingCounts []try
 }
 
 // counter returns the queue's Attempts, from its options or its retry settings. It is nil unless the queue counts
@@ -73,9 +73,9 @@ func (t *term) beginCounting() {
 	}
 }
 
-// made returns how often a ready message is known to have been delivered: its count, or 1 for a mark that is not in
+// attemptsMade returns how often a ready message is known to have been delivered: its count, or 1 for a mark that is not in
 // doubt.
-func (a *attempts) made(e *backingqueue.Entry) int {
+func (a *attempts) attemptsMade(e *backingqueue.Entry) int {
 	n := a.b.Returns(e.Seq)
 	if n == 0 && e.Delivered && !a.inDoubt(e.Seq) {
 		n = 1
@@ -87,7 +87,7 @@ func (a *attempts) made(e *backingqueue.Entry) int {
 // This concerns the messages that this copy holds, and those that nodes publish again in this term. They get the redelivered flag, but no
 // attempt is counted.
 func (p *Process) Doubt() error {
-	p.attempts.doubtful, p.attempts.doubtsRepeats = true, true
+	p.attempts.doubtful, p.attempts.repeatsInDoubt = true, true
 	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
 		p.attempts.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
 	}
@@ -96,7 +96,7 @@ func (p *Process) Doubt() error {
 
 // DoubtRepeats is like Doubt, but only for the messages that nodes publish again. It is for a master whose predecessor has marked its own
 // messages, but may have left before the repeats arrived.
-func (p *Process) DoubtRepeats() { p.attempts.doubtsRepeats = true }
+func (p *Process) DoubtRepeats() { p.attempts.repeatsInDoubt = true }
 
 // inDoubt reports whether the mark of a message may have been made without a delivery.
 func (a *attempts) inDoubt(seq uint64) bool {
@@ -141,7 +141,7 @@ func (a *attempts) raiseDoubtLine(end uint64) {
 		return
 	}
 	a.b.SetReturns(DoubtLine, int(end))
-	for marks := 0; !a.opt.hit("DoubtMarks", marks == a.opt.DoubtMarks); marks++ {
+	for marks := 0; !a.opt.checkReached("DoubtMarks", marks == a.opt.DoubtMarks); marks++ {
 		seq, held := a.b.Next(from)
 		if !held || seq >= end {
 			return
@@ -163,25 +163,25 @@ func (a *attempts) counted(e *backingqueue.Entry) message.Message {
 	if a.counter() == nil {
 		return e.Message
 	}
-	return a.counter().Mark(a.notes.apply(e, a.opt.Attempts), a.made(e))
+	return a.counter().Mark(a.notes.apply(e, a.opt.Attempts), a.attemptsMade(e))
 }
 
 // attempt notes the count to store for a delivery that begins now, unless the message's mark already implies that count.
 func (a *attempts) attempt(e *backingqueue.Entry) {
-	switch n := a.made(e); {
+	switch n := a.attemptsMade(e); {
 	case !a.set.CountDeliveries:
 		if n > a.b.Returns(e.Seq) { // the message's consumer ended with the previous master
-			a.tries = append(a.tries, try{e.Seq, n})
+			a.pendingCounts = append(a.pendingCounts, try{e.Seq, n})
 		}
 	case n > 0, a.inDoubt(e.Seq) && (a.set.DeliveryLimit.Set || !e.Delivered):
 		// Without a delivery limit, it is not worth storing a count for each message of a backlog that was marked in doubt.
-		a.tries = append(a.tries, try{e.Seq, min(n+1, DeathMark)})
+		a.pendingCounts = append(a.pendingCounts, try{e.Seq, min(n+1, DeathMark)})
 	}
 }
 
-// give notes the mark and the count to store for a delivery that has to be acknowledged. A carried delivery gets a mark that stands for no
+// noteDelivery notes the mark and the count to store for a delivery that has to be acknowledged. A carried delivery gets a mark that stands for no
 // attempt.
-func (a *attempts) give(e *backingqueue.Entry, carried bool) {
+func (a *attempts) noteDelivery(e *backingqueue.Entry, carried bool) {
 	if carried && a.counter() != nil {
 		if !e.Delivered {
 			a.carried = addRange(a.carried, e.Seq)
@@ -201,13 +201,13 @@ func (a *attempts) store() {
 	if len(a.marks) > 0 && a.active() {
 		a.markDelivered(a.marks)
 	}
-	for _, t := range a.tries {
+	for _, t := range a.pendingCounts {
 		if a.active() {
 			a.b.SetReturns(t.seq, t.number)
 		}
 	}
 	a.markCarried(a.carried)
-	a.marks, a.carried, a.tries = nil, nil, nil
+	a.marks, a.carried, a.pendingCounts = nil, nil, nil
 }
 
 // withdraw takes back the attempt that was counted for a delivery, because no client saw the message or none is to
@@ -244,26 +244,26 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	switch {
 	case carried:
 		p.ready.giveBack(seq)
-	case m.Unseen, m.Cause == protocol.NoPenalty && p.waives(seq):
+	case m.Unseen, m.Cause == protocol.NoPenalty && p.waivesAttempt(seq):
 		p.attempts.withdraw(seq)
 		p.ready.giveBack(seq)
 	case p.endAtDeliveryLimit(seq):
 	case p.set.Retry.delays(m.Cause):
-		p.postpone(seq)
+		p.scheduleRetry(seq)
 	case m.Asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
-		p.ready.giveBackBehind(seq)
+		p.ready.requeueAtTail(seq)
 	default:
 		p.ready.giveBack(seq)
 	}
 }
 
-// waives reports whether a return for which no consumer is to blame is left out of the message's attempts. A quorum queue without retries
+// waivesAttempt reports whether a return for which no consumer is to blame is left out of the message's attempts. A quorum queue without retries
 // counts such a return, as in RabbitMQ, unless the message would then exceed the delivery limit.
-func (p *Process) waives(seq uint64) bool {
+func (p *Process) waivesAttempt(seq uint64) bool {
 	if p.set.Retry.Attempts != nil || p.set.Held == HeldBySeal {
 		return true
 	}
-	return p.counter() != nil && p.set.DeliveryLimit.Set && int64(p.attempts.withReturn(seq)) > p.set.DeliveryLimit.Value
+	return p.counter() != nil && p.set.DeliveryLimit.Set && int64(p.attempts.countAfterReturn(seq)) > p.set.DeliveryLimit.Value
 }
 
 // countReturn stores the count of a message that has come back, and returns its attempts so far. It returns 0 if the
@@ -272,16 +272,16 @@ func (a *attempts) countReturn(seq uint64) int {
 	if a.counter() == nil {
 		return 0
 	}
-	n := a.withReturn(seq)
+	n := a.countAfterReturn(seq)
 	if n != a.b.Returns(seq) {
 		a.b.SetReturns(seq, n)
 	}
 	return n
 }
 
-// withReturn is the count of a delivered message once it has come back. With Settings.CountDeliveries a stored count
+// countAfterReturn is the count of a delivered message once it has come back. With Settings.CountDeliveries a stored count
 // includes the present attempt already.
-func (a *attempts) withReturn(seq uint64) int {
+func (a *attempts) countAfterReturn(seq uint64) int {
 	n := a.b.Returns(seq)
 	if n == 0 || !a.set.CountDeliveries {
 		return min(n+1, DeathMark)

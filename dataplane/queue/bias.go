@@ -61,7 +61,7 @@ func (b *consumerBias) countPublish(body []byte) {
 func (b *consumerBias) countDelivery(body []byte, limits *Limits) {
 	b.delivered += weight(body)
 	b.earned += weight(body)
-	if limits.hit("PacedPublishes", b.earned >= limits.PacedPublishes) {
+	if limits.checkReached("PacedPublishes", b.earned >= limits.PacedPublishes) {
 		b.allowed, b.earned = b.allowed+b.earned, 0
 	}
 }

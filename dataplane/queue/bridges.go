@@ -10,11 +10,11 @@ const IfWhole = "x-if-whole"
 // the broker's own publishers, such as shovels. The origin of a dead letter has no flags.
 func (o *originState) marked(mark uint64) bool { return o.id.Channel&mark != 0 && !IsLetter(o.id) }
 
-// givesBack reports whether the origin returns quarantined messages to their queue.
-func (o *originState) givesBack() bool {
+// returnsQuarantined reports whether the origin returns quarantined messages to their queue.
+func (o *originState) returnsQuarantined() bool {
 	return o.id.Connection == 0 && o.marked(protocol.GiveBackMark)
 }
 
-// carries reports whether a consumer, or the caller of a get, only carries messages elsewhere: a shovel, a federation link or a migration
+// isCarrier reports whether a consumer, or the caller of a get, only carries messages elsewhere: a shovel, a federation link or a migration
 // worker.
-func carries(c *protocol.Consumer) bool { return c.Channel&protocol.ResendMark != 0 }
+func isCarrier(c *protocol.Consumer) bool { return c.Channel&protocol.ResendMark != 0 }

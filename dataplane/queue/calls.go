@@ -25,6 +25,7 @@ func (p *Process) call(n *node, m *protocol.Call) {
 	c := n.consumers[m.Consumer.ID]
 	keepsQueue := m.Op == protocol.OpConsume || (m.Op == protocol.OpCancel && !p.opt.AutoDelete)
 	knownWhileGathering := p.state == gathering && c != nil && keepsQueue
+	// A consume that wants no answer only updates the quota of a consumer that has one (Credited).
 	if m.Op == protocol.OpConsume && m.ID == 0 && m.Consumer.Credited {
 		if c != nil { // a new quota applies at once, also to messages that are requeued after this call
 			p.consume(n, &m.Consumer, 0)
@@ -45,12 +46,13 @@ func (p *Process) due(c *pendingCall) bool {
 	if c.node.paused || c.node.receiptsOwed > 0 { // see node.resume
 		return false
 	}
+	// After names the last publish of the caller's channel.
 	after := c.call.After
 	o := c.node.refs[after.Ref]
-	if o == nil || c.node.heldLong {
+	if o == nil || c.node.blockedIndefinitely {
 		return true
 	}
-	return o.arrived >= after.Number && (c.node.held.Len() == 0 || o.heard >= after.Number)
+	return o.arrived >= after.Number && (c.node.held.Len() == 0 || o.handledInSession >= after.Number)
 }
 
 // serveCalls serves the pending calls that are due, in the order of their arrival, and reports whether it served any. Calls of ended
@@ -65,7 +67,7 @@ func (p *Process) serveCalls() (served bool) {
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
 			}
-		case !p.due(&c) || (p.deletes(c.call) && p.awaitsLetters()) || (c.call.Op == protocol.OpDepth && p.aboutToGo()):
+		case !p.due(&c) || (p.endsQueue(c.call) && p.awaitsLetters()) || (c.call.Op == protocol.OpDepth && p.aboutToGo()):
 			p.calls = append(p.calls, c)
 		case c.call.Op == protocol.OpGet:
 			if p.get(c.node, c.call) {
@@ -104,10 +106,10 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 			p.reply(n, m.ID, 0, 0)
 		}
 	case protocol.OpDepth:
-		if carries(&m.Consumer) { // a shovel, link or migration worker asks how many messages there are to move
+		if isCarrier(&m.Consumer) { // a shovel, link or migration worker asks how many messages there are to move
 			p.reply(n, m.ID, 0, p.length())
 		} else {
-			p.reply(n, m.ID, 0, max(0, p.readyCount()-p.untrimmed()))
+			p.reply(n, m.ID, 0, max(0, p.readyCount()-p.pendingTrimCount()))
 		}
 	case protocol.OpPurge:
 		p.servePurge(n, m.ID)
@@ -115,7 +117,7 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 		p.prepareDelete(n, m)
 	case protocol.OpAbortDelete: // the queue is not frozen, but a PrepareDelete may be pending
 		if p.dropCalls(func(c pendingCall) bool { return c.node == n && c.call.Op == protocol.OpPrepareDelete }) {
-			n.resync() // the dropped calls may include another channel's, which the node must repeat
+			n.requestNewSession() // the dropped calls may include another channel's, which the node must repeat
 		}
 	default:
 		p.reply(n, m.ID, protocol.ErrUnknownCall, 0)
@@ -139,8 +141,8 @@ func (p *Process) dropCalls(which func(pendingCall) bool) bool {
 	return len(p.calls) < before
 }
 
-// someGet reports whether a basic.get is about to take a message.
-func (p *Process) someGet() bool {
+// hasServableGet reports whether a basic.get is about to take a message.
+func (p *Process) hasServableGet() bool {
 	return slices.ContainsFunc(p.calls, func(c pendingCall) bool { return c.call.Op == protocol.OpGet && p.due(&c) })
 }
 
@@ -168,7 +170,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 		if m.NoAck {
 			p.drops.add(&e)
 		} else {
-			p.holdDelivered(n, nil, &e, carries(&m.Consumer))
+			p.trackNewDelivery(n, nil, &e, isCarrier(&m.Consumer))
 		}
 	}
 	if !ok {

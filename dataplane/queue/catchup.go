@@ -24,7 +24,7 @@ func (p *Process) CatchUp() {
 
 // reviewCatchUp ends the catch-up period if the queue is already full before the burst, since its consumers were not keeping up anyway.
 func (p *Process) reviewCatchUp() {
-	if p.readyCount() > 0 && p.exceeded(1, 1) {
+	if p.readyCount() > 0 && p.exceedsLimits(1, 1) {
 		p.catchUpUntil = 0
 	}
 }
@@ -38,7 +38,7 @@ func (p *Process) awaitsConsumers(m *message.Message) bool {
 	if p.state == gathering { // nobody knows yet which messages are ready, and who consumes
 		return shortLived || p.limited()
 	}
-	endangered := shortLived || p.exceeded(1, int64(len(m.Body)))
+	endangered := shortLived || p.exceedsLimits(1, int64(len(m.Body)))
 	return endangered && p.consumers.count > 0 && !p.set.Paused && !p.consumers.canTake(p.readyCount()+1, protocol.Size(m))
 }
 

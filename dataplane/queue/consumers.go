@@ -34,10 +34,10 @@ type consumer struct {
 
 	overdrawn bool // it has an unread message that was sent although delivery memory was full
 
-	quiet   clock.Even // since when the consumer has held messages without settling one
-	reached clock.Even // delivery time of the messages that the consumer is working on
-	watched bool       // quiet was observed in this term, and is not just the time of attaching
-	acks    traffic.Pace
+	idleSince         clock.Even // since when the consumer has held messages without settling one
+	reached           clock.Even // delivery time of the messages that the consumer is working on
+	idleSinceObserved bool       // quiet was observed in this term, and is not just the time of attaching
+	acks              traffic.Pace
 }
 
 // consumers holds all consumers of the queue, grouped by priority. In each group, the consumers that have room for a message wait in a line
@@ -79,7 +79,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		}
 		c.args.Prefetch, c.args.Quota = args.Prefetch, args.Quota
 		if args.Turn != c.args.Turn { // the node's Turn is out of date, perhaps because a link broke
-			c.tellTurn()
+			c.sendTurn()
 		}
 		p.answerConsume(n, args.ID, call, 0)
 		c.activate()
@@ -89,7 +89,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.answerConsume(n, args.ID, call, protocol.ErrExclusiveConsumer)
 		return
 	}
-	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow(), quiet: p.now, reached: p.now}
+	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow(), idleSince: p.now, reached: p.now}
 	n.consumers[args.ID] = c
 	if p.opt.SingleActive {
 		p.turns.join(c)
@@ -101,11 +101,12 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.consumers.exclusive = c
 	}
 	p.life.had = true
-	if v := &p.progress.visits; v.since == 0 && !carries(args) {
+	// Note since when the queue has had consumers, to tell regular ones from brief visitors. Shovels and links do not count.
+	if v := &p.progress.visits; v.since == 0 && !isCarrier(args) {
 		v.since = p.now
 	}
-	if p.opt.AutoDelete && !p.life.toldHad {
-		p.life.toldHad = true
+	if p.opt.AutoDelete && !p.life.hadConsumerReported {
+		p.life.hadConsumerReported = true
 		p.outs = append(p.outs, Output{Kind: FirstConsumer})
 	}
 	p.answerConsume(n, args.ID, call, 0)
@@ -159,12 +160,12 @@ func (g *group) dropEnded() {
 	}
 }
 
-// someRoom reports whether a message is likely to be taken soon: a get is due, or a consumer stands in a line.
-func (p *Process) someRoom() bool {
+// hasWillingTaker reports whether a message is likely to be taken soon: a get is due, or a consumer stands in a line.
+func (p *Process) hasWillingTaker() bool {
 	if p.set.Paused {
 		return false
 	}
-	if p.someGet() {
+	if p.hasServableGet() {
 		return true
 	}
 	for _, g := range p.consumers.groups {
@@ -204,11 +205,12 @@ func (c *consumer) hasRoom() bool {
 	n := c.node
 	attends := !c.gone && !c.stale && !c.idle && n.attached && !n.throttled && !n.paused
 	withinPrefetch := c.args.Prefetch == 0 || c.unacked < int(c.args.Prefetch)
+	// A Credited consumer gets at most Quota deliveries in a session.
 	withinQuota := !c.args.Credited || c.sent < c.args.Quota
 	if !attends || !withinPrefetch || !withinQuota {
 		return false
 	}
-	if n.opt.hit("ConsumerCount", c.credit.Count <= 0) || n.opt.hit("ConsumerBytes", c.credit.Bytes <= 0) {
+	if n.opt.checkReached("ConsumerCount", c.credit.Count <= 0) || n.opt.checkReached("ConsumerBytes", c.credit.Bytes <= 0) {
 		return false
 	}
 	if n.room <= 0 {
@@ -272,8 +274,8 @@ func (p *Process) dispatch() (more bool) {
 		if c == nil {
 			break
 		}
-		if p.opt.hit("FlushDeliveries", budget == 0) {
-			c.keepPlace()
+		if p.opt.checkReached("FlushDeliveries", budget == 0) {
+			c.returnToFront()
 			more = true
 			break
 		}
@@ -284,8 +286,8 @@ func (p *Process) dispatch() (more bool) {
 			continue
 		}
 		if !ok {
-			p.progress.dry = p.now
-			c.keepPlace()
+			p.progress.lastEmptyAt = p.now
+			c.returnToFront()
 			break
 		}
 		c.overdrawn = t.overdrawn
@@ -296,8 +298,8 @@ func (p *Process) dispatch() (more bool) {
 	return more
 }
 
-// keepPlace puts a consumer back at the head of its line, because it was taken out and given nothing.
-func (c *consumer) keepPlace() {
+// returnToFront puts a consumer back at the head of its line, because it was taken out and given nothing.
+func (c *consumer) returnToFront() {
 	c.queued = true
 	c.group.line.Unpop(c)
 }
@@ -327,9 +329,9 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	}
 	c.unacked++
 	if c.unacked == 1 {
-		c.quiet, c.reached, c.watched = p.now, p.now, true
+		c.idleSince, c.reached, c.idleSinceObserved = p.now, p.now, true
 	}
-	p.holdDelivered(n, c, e, carries(&c.args))
+	p.trackNewDelivery(n, c, e, isCarrier(&c.args))
 }
 
 // drops gathers the messages that this Flush delivers without acknowledgement. They are removed at its end.
@@ -345,15 +347,16 @@ func (d *drops) add(e *backingqueue.Entry) {
 	d.bytes += int64(len(e.Message.Body))
 }
 
-// holdDelivered records a message that is delivered now as outstanding at n, and counts the attempt. c is nil for a
+// trackNewDelivery records a message that is delivered now as outstanding at n, and counts the attempt. c is nil for a
 // get.
-func (p *Process) holdDelivered(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
+func (p *Process) trackNewDelivery(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
+	// A consumer that holds more than info.Hoard messages probably starts on this one later, which matters for the statistics.
 	p.hold(e.Seq, unacked{
 		node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried,
 		again: e.Delivered, since: p.now, behind: c != nil && c.unacked > info.Hoard,
-		dated: true, expiry: e.Message.Expiry,
+		expiryKnown: true, expiry: e.Message.Expiry,
 	})
-	p.attempts.give(e, carried)
+	p.attempts.noteDelivery(e, carried)
 }
 
 // item makes the element of d that delivers a message to a consumer, which is 0 for a get.

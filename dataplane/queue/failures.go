@@ -83,6 +83,7 @@ func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	case m.Outcome == protocol.Rejected:
 		p.noteFailed()
 	case m.Unseen || m.Cause == protocol.NoPenalty || (m.Asked && u.consumer == nil): // a basic.get with a requeue may only be an inspection
+	// A message counts when a client first requeues it, or when it begins a new run.
 	case !u.again && m.Asked, u.again && r.over(p.now):
 		r.fail(p.now)
 		r.count(&r.returned)
@@ -113,6 +114,7 @@ func (p *Process) FailedBefore() {
 func (p *Process) Rejections() *info.Rejections {
 	r := &p.progress.rejections
 	n := r.messages()
+	// A few messages that fail again and again, while others wait, block the queue.
 	blocking := r.acked == 0 && r.seconds >= fewRejections && p.active() && p.readyCount() >= fewRejections
 	// A worker that stops gives its whole prefetch back at once, and an operator may discard many with a get.
 	burst := r.ended >= manyRejections && (p.consumers.count > 0 || p.progress.served)
@@ -128,11 +130,11 @@ func (p *Process) Rejections() *info.Rejections {
 // Overflow describes a full queue for monitoring. It is nil unless a length limit has dropped or refused messages in this term, and the
 // queue is still full or was so a moment ago.
 func (p *Process) Overflow() *info.Overflow {
-	if !p.active() || !p.limited() || p.progress.overflowed == 0 {
+	if !p.active() || !p.limited() || p.progress.lastOverflowAt == 0 {
 		return nil
 	}
 	average := p.readyBytes() / int64(max(p.length(), 1))
-	if !p.justOverflowed() && !p.exceeded(1, average) {
+	if !p.justOverflowed() && !p.exceedsLimits(1, average) {
 		return nil
 	}
 	refuses := p.set.Overflow != DropHead
@@ -141,7 +143,7 @@ func (p *Process) Overflow() *info.Overflow {
 
 // justOverflowed reports whether a length limit has dropped or refused a message within the last fullMillis.
 func (p *Process) justOverflowed() bool {
-	return p.progress.overflowed != 0 && p.now.Sub(p.progress.overflowed) < fullMillis
+	return p.progress.lastOverflowAt != 0 && p.now.Sub(p.progress.lastOverflowAt) < fullMillis
 }
 
 // failuresSteady reports whether the results of Rejections and Overflow stay the same if only time passes.

@@ -101,8 +101,8 @@ func (l *Limits) publishWindow() protocol.Credit {
 	return protocol.Credit{Count: int64(l.PublishCount), Bytes: int64(l.PublishBytes)}
 }
 
-// hit returns reached. If reached is true, it also calls Reached with the name of the limit.
-func (l *Limits) hit(name string, reached bool) bool {
+// checkReached returns reached. If reached is true, it also calls Reached with the name of the limit.
+func (l *Limits) checkReached(name string, reached bool) bool {
 	if reached && l.Reached != nil {
 		l.Reached(name)
 	}

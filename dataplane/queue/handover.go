@@ -10,8 +10,8 @@ import (
 // of the master therefore begins with a handover: the master stops accepting publishes, pauses each node, and waits for the node's receipt,
 // which confirms that everything has arrived (mirroring.md, Planned moves).
 
-// exposure records which kinds of message were sent to a node in its session, and would be lost if the session ended now.
-type exposure struct {
+// inFlightKinds records which kinds of message were sent to a node in its session, and would be lost if the session ended now.
+type inFlightKinds struct {
 	// answers is set after deliveries, returns of deliveries, answers to purges, or nacks of publishes that became dead letters. The next
 	// master would repeat such a delivery or purge, count the delivery once more, or confirm such a publish.
 	answers bool
@@ -20,7 +20,7 @@ type exposure struct {
 }
 
 // addDelivery notes that a delivery was sent in this session.
-func (e *exposure) addDelivery(noAck bool) {
+func (e *inFlightKinds) addDelivery(noAck bool) {
 	e.answers, e.messages = true, e.messages || noAck
 }
 
@@ -28,14 +28,14 @@ func (e *exposure) addDelivery(noAck bool) {
 // PostponeHandover or CancelHandover follows, unless the term ends.
 func (p *Process) BeginHandover() { p.handingOver = p.active() }
 
-// stopped reports whether a handover keeps the queue from delivering. Messages with a time to live first get one chance to be delivered,
+// stoppedForHandover reports whether a handover keeps the queue from delivering. Messages with a time to live first get one chance to be delivered,
 // because the next master assumes that they have had it.
-func (p *Process) stopped() bool {
-	return p.handingOver && !p.awaitsChance()
+func (p *Process) stoppedForHandover() bool {
+	return p.handingOver && !p.hasUnofferedExpiring()
 }
 
-// awaitsChance reports whether messages that may expire have not been offered to the consumers yet.
-func (p *Process) awaitsChance() bool {
+// hasUnofferedExpiring reports whether messages that may expire have not been offered to the consumers yet.
+func (p *Process) hasUnofferedExpiring() bool {
 	return p.state == serving && p.frozenBy == nil && !p.life.ending && p.plain.expiring && p.plain.tried < p.b.Stats().NextSeq
 }
 
@@ -59,7 +59,7 @@ func (p *Process) pauseNodes() {
 // MissingReceipts names the nodes whose receipts a handover still needs. atRisk are those of them that were sent deliveries with
 // automatic acknowledgement, which a move would lose.
 func (p *Process) MissingReceipts() (all, atRisk []string) {
-	delivering := p.handingOver && p.awaitsChance()
+	delivering := p.handingOver && p.hasUnofferedExpiring()
 	for _, n := range p.order {
 		if !delivering && n.receiptsOwed == 0 && (n.paused || !n.sent.answers) {
 			continue

@@ -61,9 +61,9 @@ func (p *Process) Restored(rs []backingqueue.Range) {
 	}
 }
 
-// takeReturnedByCopy finishes the publish of a message that a diverged copy has given back to the queue. The message may have been delivered
+// finishQuarantineReturn finishes the publish of a message that a diverged copy has given back to the queue. The message may have been delivered
 // before, so it expires at once if its time to live has run out, without a further chance of delivery.
-func (p *Process) takeReturnedByCopy(seq uint64, m *message.Message) {
+func (p *Process) finishQuarantineReturn(seq uint64, m *message.Message) {
 	if p.ready.closed {
 		return
 	}

@@ -37,6 +37,7 @@ func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
 		return selection.Held, returns
 	case d != nil && d.lent:
 		return selection.Moving, returns
+	// A count above DeathMark means that the message waits to be dead-lettered.
 	case p.letters.has(seq) || p.b.Returns(seq) > DeathMark:
 		return selection.Leaving, returns
 	case p.retries.has(seq):
@@ -105,15 +106,15 @@ func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 // unless the queue needs their majority.
 func (p *Process) Stored(b Barrier) (bool, error) {
 	passed, err := p.Passed(b)
-	return passed || (err == nil && !p.set.Majority && b.op <= p.stableDue), err
+	return passed || (err == nil && !p.set.Majority && b.op <= p.stableWithheld), err
 }
 
-// takenCheck tells the ready list which messages to skip. The list forgets each skipped message, so takenCheck notes for a lent message
+// notReadyCheck tells the ready list which messages to skip. The list forgets each skipped message, so notReadyCheck notes for a lent message
 // that PutBack has to insert it again.
-type takenCheck struct{ p *Process }
+type notReadyCheck struct{ p *Process }
 
 // taken is Process.taken, and notes on a lent message that ready has passed over it.
-func (a takenCheck) taken(seq uint64) bool {
+func (a notReadyCheck) taken(seq uint64) bool {
 	if a.p.letters.lent > 0 {
 		if d := a.p.letters.pending[seq]; d != nil {
 			d.passed = true

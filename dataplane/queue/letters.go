@@ -147,7 +147,7 @@ func (l *letters) has(seq uint64) bool {
 
 // enqueue gives a message its record as a pending letter, and puts it in line to be sent.
 func (l *letters) enqueue(seq uint64, d *pendingLetter) {
-	l.endWait(seq)
+	l.cancelRetry(seq)
 	l.pending[seq] = d
 	l.bytes += d.size
 	l.unsent.Push(seq)
@@ -187,7 +187,7 @@ func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
 		}
 	}
 	if anyMarked {
-		l.remove(emptyRemoval(), ReasonDropped)
+		l.remove(barrierRanges(), ReasonDropped)
 	}
 }
 
@@ -197,7 +197,7 @@ func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
 func (l *letters) send() {
 	if l.behindBarrier == 0 && l.unsent.Len() > 0 {
 		l.behindBarrier = l.unsent.Len()
-		l.remove(emptyRemoval(), ReasonDropped)
+		l.remove(barrierRanges(), ReasonDropped)
 		l.barrier = l.lastOp
 	}
 	for l.active() && l.due() {
@@ -208,7 +208,7 @@ func (l *letters) send() {
 			continue
 		}
 		restore := l.restores.of(seq)
-		if restore != nil && restore.holds && !d.byConsumer() {
+		if restore != nil && restore.holds && !d.rejectedByConsumer() {
 			l.held = append(l.held, seq)
 			continue
 		}
@@ -234,9 +234,10 @@ func (l *letters) send() {
 
 // due reports whether a letter may be sent now: its barrier is stored, and the window has room.
 func (l *letters) due() bool {
-	stored := l.barrier <= l.stable || (!l.set.Majority && l.barrier <= l.stableDue)
+	// Unless the queue needs a majority, it is enough that the present copies have the barrier on disk.
+	stored := l.barrier <= l.stable || (!l.set.Majority && l.barrier <= l.stableWithheld)
 	return l.behindBarrier > 0 && stored &&
-		!l.opt.hit("Letters", l.out >= l.opt.Letters) && !l.opt.hit("LetterBytes", l.outBytes >= int64(l.opt.LetterBytes))
+		!l.opt.checkReached("Letters", l.out >= l.opt.Letters) && !l.opt.checkReached("LetterBytes", l.outBytes >= int64(l.opt.LetterBytes))
 }
 
 // forget drops the record of a finished letter or loan, which makes room for a letter from the overflow. The rejection that waited for the
@@ -312,7 +313,7 @@ func (p *Process) LettersDone(positions []protocol.Position) error {
 	}
 	for _, at := range positions {
 		if d := p.letters.pending[at.Seq]; d != nil && d.sent {
-			p.letterArrived(at.Seq)
+			p.extendExpiryWait(at.Seq)
 		}
 	}
 	p.letters.finish(positions)
@@ -327,7 +328,7 @@ func (l *letters) finish(positions []protocol.Position) {
 		if d := l.pending[at.Seq]; d != nil && d.sent {
 			reason := d.reason
 			// A restored message that was rejected before its backup must not count as consumed since.
-			rejectedBeforeBackup := reason == ReasonRejected && !d.byConsumer() && l.restores.of(at.Seq) != nil
+			rejectedBeforeBackup := reason == ReasonRejected && !d.rejectedByConsumer() && l.restores.of(at.Seq) != nil
 			if reason == ReasonDeliveryLimit || rejectedBeforeBackup {
 				reason = ReasonDropped
 			}

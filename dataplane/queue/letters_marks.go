@@ -33,7 +33,7 @@ func (l *letters) markPending(seqs []uint64) {
 		}
 	}
 	if anyMarked {
-		l.remove(emptyRemoval(), ReasonDropped)
+		l.remove(barrierRanges(), ReasonDropped)
 	}
 	for _, d := range all {
 		if l.active() {

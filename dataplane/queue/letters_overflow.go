@@ -19,12 +19,12 @@ func (o *overflow) has(seq uint64) bool { return o.count > 0 && o.positions.Cont
 
 // hasRecordRoom reports whether another letter may get a record.
 func (l *letters) hasRecordRoom() bool {
-	return !l.opt.hit("PendingLetters", len(l.pending) >= l.opt.PendingLetters)
+	return !l.opt.checkReached("PendingLetters", len(l.pending) >= l.opt.PendingLetters)
 }
 
 // addOverflow notes the position and the body size of a dead message for which there is no room for a record.
 func (l *letters) addOverflow(seq uint64, size int64) {
-	l.endWait(seq)
+	l.cancelRetry(seq)
 	o := &l.overflow
 	if o.positions == nil {
 		o.positions = roaring64.New()

@@ -10,24 +10,24 @@ import (
 // lifetime holds the state that decides when a queue is deleted by its own rules, auto-delete and x-expires. The process does not delete
 // the queue itself, but sends an Output to its owner.
 type lifetime struct {
-	// had is set once the queue has had a consumer, and toldHad once the metadata know that or FirstConsumer was
+	// had is set once the queue has had a consumer, and hadConsumerReported once the metadata know that or FirstConsumer was
 	// output.
-	had           bool
-	toldHad       bool
-	ending        bool       // an auto-delete queue has lost its last consumer, and only waits for its deletion
-	expiredUnused bool       // Unused was output, and nobody has used the queue since
-	endTold       clock.Even // when LastConsumerGone was last output
-	lastUse       clock.Even
-	lettersUntil  clock.Even // deadline of a deletion's wait for dead letters, or 0 if none waits
-	expiringBelow uint64     // the queue's next position when it became due to expire, or 0
+	had                 bool
+	hadConsumerReported bool
+	ending              bool       // an auto-delete queue has lost its last consumer, and only waits for its deletion
+	expiredUnused       bool       // Unused was output, and nobody has used the queue since
+	deleteRequestedAt   clock.Even // when LastConsumerGone was last output
+	lastUse             clock.Even
+	letterWaitDeadline  clock.Even // deadline of a deletion's wait for dead letters, or 0 if none waits
+	expiringBelow       uint64     // the queue's next position when it became due to expire, or 0
 }
 
-// retryUnused is how many milliseconds the owner has to delete a queue that is unused or has ended before it is told
+// deleteRetryMillis is how many milliseconds the owner has to delete a queue that is unused or has ended before it is told
 // again.
-const retryUnused = 5000
+const deleteRetryMillis = 5000
 
-// retryExpiry is the interval, in milliseconds, at which a queue whose expiry waits for dead letters checks again.
-const retryExpiry = 100
+// expiryRecheckMillis is the interval, in milliseconds, at which a queue whose expiry waits for dead letters checks again.
+const expiryRecheckMillis = 100
 
 // noteUse restarts the time after which an unused queue expires (x-expires).
 func (p *Process) noteUse() {
@@ -54,18 +54,18 @@ func (p *Process) onHold() bool {
 	return p.set.Held != NotHeld && (p.set.Held != HeldIfRestoring || len(p.restores.open) > 0)
 }
 
-// tellIfExpired outputs Unused if nobody has used the queue for Settings.Expires, unless dead letters are still
+// reportIfExpired outputs Unused if nobody has used the queue for Settings.Expires, unless dead letters are still
 // leaving. It sets lastUse so that the queue is due again after a short while.
-func (p *Process) tellIfExpired() {
+func (p *Process) reportIfExpired() {
 	e := p.set.Expires
 	if !e.Set || p.inUse() || p.now < p.life.lastUse.Add(e.Value) {
 		return
 	}
 	if p.expiryAwaitsLetters() {
-		p.life.lastUse = p.now.Add(-e.Value) + retryExpiry
+		p.life.lastUse = p.now.Add(-e.Value) + expiryRecheckMillis
 		return
 	}
-	p.life.lastUse, p.life.expiredUnused = p.now.Add(-e.Value)+retryUnused, true
+	p.life.lastUse, p.life.expiredUnused = p.now.Add(-e.Value)+deleteRetryMillis, true
 	p.outs = append(p.outs, Output{Kind: Unused})
 }
 
@@ -74,7 +74,7 @@ func (p *Process) tellIfExpired() {
 func (p *Process) endIfUnused() bool {
 	if p.opt.AutoDelete && p.life.had && p.consumers.count == 0 && p.set.Held != HeldBySeal && p.delivers() && !p.awaitsLetters() {
 		p.life.ending = true
-		p.tellEnd()
+		p.requestAutoDelete()
 	}
 	return p.life.ending
 }
@@ -84,12 +84,12 @@ func (p *Process) endIfUnused() bool {
 // way.
 func (p *Process) forgetConsumers() {
 	p.life.had = p.consumers.count > 0
-	p.opt.HadConsumers, p.life.toldHad, p.life.ending = false, false, false
+	p.opt.HadConsumers, p.life.hadConsumerReported, p.life.ending = false, false, false
 }
 
-// tellEnd asks the owner to delete an auto-delete queue that has lost its last consumer.
-func (p *Process) tellEnd() {
-	p.life.endTold = p.now
+// requestAutoDelete asks the owner to delete an auto-delete queue that has lost its last consumer.
+func (p *Process) requestAutoDelete() {
+	p.life.deleteRequestedAt = p.now
 	p.outs = append(p.outs, Output{Kind: LastConsumerGone})
 }
 
@@ -107,15 +107,15 @@ func (p *Process) awaitsLetters() bool {
 	if !p.letters.underWay() {
 		return false
 	}
-	if p.life.lettersUntil == 0 || p.now >= p.life.lettersUntil+lettersTimeout {
+	if p.life.letterWaitDeadline == 0 || p.now >= p.life.letterWaitDeadline+lettersTimeout {
 		// No deletion has waited yet, or the last one that waited did not happen and is long past.
-		p.life.lettersUntil = p.now + lettersTimeout
+		p.life.letterWaitDeadline = p.now + lettersTimeout
 	}
-	return p.now < p.life.lettersUntil
+	return p.now < p.life.letterWaitDeadline
 }
 
 // expiryAwaitsLetters is awaitsLetters for a queue that is about to expire. No client waits for an expiry, so the timeout restarts whenever
-// a message that the queue holds now has been dead-lettered (see letterArrived).
+// a message that the queue holds now has been dead-lettered (see extendExpiryWait).
 func (p *Process) expiryAwaitsLetters() bool {
 	if p.life.expiringBelow == 0 {
 		p.life.expiringBelow = p.b.Stats().NextSeq
@@ -123,16 +123,16 @@ func (p *Process) expiryAwaitsLetters() bool {
 	return p.awaitsLetters()
 }
 
-// letterArrived renews the timeout of a queue that waits to expire, when the letter of a message that it had at that
+// extendExpiryWait renews the timeout of a queue that waits to expire, when the letter of a message that it had at that
 // time has reached its targets. It does not while a call waits, which may be a client's deletion.
-func (p *Process) letterArrived(seq uint64) {
+func (p *Process) extendExpiryWait(seq uint64) {
 	if seq < p.life.expiringBelow && len(p.calls) == 0 {
-		p.life.lettersUntil = p.now + lettersTimeout
+		p.life.letterWaitDeadline = p.now + lettersTimeout
 	}
 }
 
-// deletes says whether a call would end the queue, or freeze it for its deletion.
-func (p *Process) deletes(m *protocol.Call) bool {
+// endsQueue says whether a call would end the queue, or freeze it for its deletion.
+func (p *Process) endsQueue(m *protocol.Call) bool {
 	return m.Op == protocol.OpPrepareDelete || (m.Op == protocol.OpCancel && p.opt.AutoDelete && p.consumers.count == 1)
 }
 
@@ -143,6 +143,6 @@ func (p *Process) aboutToGo() bool {
 		return false
 	}
 	return p.consumers.count == 0 || slices.ContainsFunc(p.calls, func(c pendingCall) bool {
-		return c.call.Op == protocol.OpCancel && p.deletes(c.call) && p.due(&c)
+		return c.call.Op == protocol.OpCancel && p.endsQueue(c.call) && p.due(&c)
 	})
 }

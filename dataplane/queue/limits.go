@@ -16,9 +16,9 @@ func (p *Process) readyBytes() int64 {
 	return max(0, p.b.Stats().Bytes-p.unackedBytes-p.letters.size()-p.drops.bytes)
 }
 
-// exceeded reports whether the queue would be beyond a length limit with so many more messages and bytes. Both may be
+// exceedsLimits reports whether the queue would be beyond a length limit with so many more messages and bytes. Both may be
 // negative.
-func (p *Process) exceeded(messages int, bytes int64) bool {
+func (p *Process) exceedsLimits(messages int, bytes int64) bool {
 	messages, bytes = p.excess(messages, bytes)
 	return messages > 0 || bytes > 0
 }
@@ -42,11 +42,11 @@ func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes i
 // mustTrim reports whether the queue has to drop messages from its head, because it exceeds its limits even as raised after a restore or a
 // switch of sites (surplus.go). It drops nothing while messages that were adopted from another cluster are exempt (spared.go).
 func (p *Process) mustTrim() bool {
-	return p.limited() && p.set.Overflow == DropHead && p.active() && p.overflows(0, 0) && p.spared.origin == nil
+	return p.limited() && p.set.Overflow == DropHead && p.active() && p.exceedsRaisedLimits(0, 0) && p.spared.origin == nil
 }
 
-// untrimmed is how many messages beyond its length limit the queue is going to drop, because one Flush could not drop them all.
-func (p *Process) untrimmed() int {
+// pendingTrimCount is how many messages beyond its length limit the queue is going to drop, because one Flush could not drop them all.
+func (p *Process) pendingTrimCount() int {
 	if !p.mustTrim() {
 		return 0
 	}
@@ -58,15 +58,15 @@ func (p *Process) untrimmed() int {
 // dead letters.
 func (p *Process) trim() {
 	if p.spared.limits != p.limits() {
-		p.endSparing()
+		p.endAdoptedExemption()
 	}
 	if !p.mustTrim() {
 		return
 	}
-	p.progress.overflowed = p.now
+	p.progress.lastOverflowAt = p.now
 	var rs []backingqueue.Range
 	gone, bytes := 0, int64(0)
-	for p.active() && p.letters.canDiscard() && p.overflows(-gone, -bytes) {
+	for p.active() && p.letters.canDiscard() && p.exceedsRaisedLimits(-gone, -bytes) {
 		e, ok := p.takeHead()
 		if !ok {
 			break
@@ -85,7 +85,7 @@ func (p *Process) trim() {
 func (p *Process) takeHead() (backingqueue.Entry, bool) {
 	l, e, ok := p.ready.first()
 	if next, waits := p.retries.first(); waits && (!ok || next.seq < e.Seq) {
-		p.endWait(next.seq)
+		p.cancelRetry(next.seq)
 		return p.read(next.seq)
 	}
 	if ok {
@@ -98,9 +98,9 @@ func (p *Process) takeHead() (backingqueue.Entry, bool) {
 type verdict uint8
 
 const (
-	accept   verdict = iota
-	wait             // wait until a message has been delivered
-	waitLong         // wait until dead letters have left, or a majority is back
+	accept           verdict = iota
+	wait                     // wait until a message has been delivered
+	waitIndefinitely         // wait until dead letters have left, or a majority is back
 	refuse
 	deadLetter // store and dead-letter the message, but nack the publish
 )
@@ -108,23 +108,23 @@ const (
 // tooManyToDrop reports whether this publish would push out more messages than there is room for among the pending
 // letters.
 func (p *Process) tooManyToDrop(item *protocol.PublishItem) bool {
-	if !p.overflows(1, int64(len(item.Message.Body))) {
+	if !p.exceedsRaisedLimits(1, int64(len(item.Message.Body))) {
 		return false
 	}
 	room := int64(p.opt.PendingLetters - p.letters.count())
 	return room <= 0 || (p.set.MaxLength.Set && int64(p.length()-p.restores.surplus.messages)+1-p.set.MaxLength.Value > room)
 }
 
-// judge decides whether a publish is accepted, waits, is refused or becomes a dead letter. It considers, in this order:
+// decideAdmission decides whether a publish is accepted, waits, is refused or becomes a dead letter. It considers, in this order:
 // too few synchronised members, the rules of a kind that delivers nothing, the pacing of publishers, a planned move, and the length
 // limits with their exemptions. A queue that drops its head accepts the publish, and is trimmed later.
-func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
+func (p *Process) decideAdmission(o *originState, item *protocol.PublishItem) verdict {
 	switch {
-	case p.short && p.set.Majority:
-		return waitLong
-	case p.short && IsLetter(o.id):
+	case p.tooFewInSync && p.set.Majority:
+		return waitIndefinitely
+	case p.tooFewInSync && IsLetter(o.id):
 		return wait // the source queue keeps the letter, and would treat a refusal as final
-	case p.short:
+	case p.tooFewInSync:
 		return refuse
 	case p.ready.closed:
 		return p.kind.admit(o, &item.Message)
@@ -132,34 +132,36 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return wait
 	case !p.limited():
 		return accept
+	// Messages that are adopted from another cluster are exempt from the length limits.
 	case o.marked(protocol.AdoptMark):
-		p.spare(o.id)
+		p.exemptAdopted(o.id)
 		return accept
-	case p.shelters(o) && !o.spares && p.exceeded(1, int64(len(item.Message.Body))):
+	case p.shelters(o) && !o.spares && p.exceedsLimits(1, int64(len(item.Message.Body))):
 		p.restores.exempt = true
 		return accept
 	}
-	p.endSparing()
+	p.endAdoptedExemption()
 	if p.set.Overflow == DropHead && !o.spares {
 		// Dropped messages stay stored until their dead letters have left, so publishers wait if there are too many. Dead letters from
 		// other queues are still accepted, or two full queues might wait for each other for ever.
 		if p.set.DeadLetter && !IsLetter(o.id) && p.tooManyToDrop(item) {
-			return waitLong
+			return waitIndefinitely
 		}
 		return accept
 	}
 	switch {
-	case !p.exceeded(1, int64(len(item.Message.Body))):
+	case !p.exceedsLimits(1, int64(len(item.Message.Body))):
 		return accept
-	case p.state == gathering, p.someRoom() && p.readyCount() > 0:
+	case p.state == gathering, p.hasWillingTaker() && p.readyCount() > 0:
 		return wait // consumers may be about to make room
 	case !p.mayDiscardNow():
 		return wait // the next Flush may find more messages that have expired
+	// A refused message is dead-lettered only if its sender does not keep it for another attempt, as a shovel (ResendMark) does.
 	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept && !o.spares:
-		p.progress.overflowed = p.now
+		p.progress.lastOverflowAt = p.now
 		return deadLetter
 	}
-	p.progress.overflowed = p.now
+	p.progress.lastOverflowAt = p.now
 	return refuse
 }
 

@@ -19,12 +19,12 @@ type node struct {
 	// refs maps the short references of this session to their origins.
 	refs map[uint64]*originState
 	// held has the publishes, and heldLetters the dead letters, that have arrived and could not be stored yet.
-	held        line
-	heldLetters line
-	heldLong    bool // the first publish in held waits for dead letters to leave or for a majority, which may take long
+	held                line
+	heldLetters         line
+	blockedIndefinitely bool // the first publish in held waits for dead letters to leave or for a majority, which may take long
 
 	consumers map[uint64]*consumer
-	sent      exposure // kinds of message sent in this session that a move must not lose
+	sent      inFlightKinds // kinds of message sent in this session that a move must not lose
 	// paused is set while a planned move withholds deliveries from the node. receiptsOwed counts its missing receipts.
 	paused       bool
 	receiptsOwed int
@@ -60,24 +60,24 @@ func (n *node) send(m protocol.Message) {
 	n.outs = append(n.outs, Output{Kind: ToNode, Node: n.id, Message: m})
 }
 
-// forgetExposure is called when no message of the node's session is in flight any more, because all have arrived or are lost.
-func (n *node) forgetExposure() { n.sent, n.receiptsOwed, n.owesHello = exposure{}, 0, false }
+// forgetInFlight is called when no message of the node's session is in flight any more, because all have arrived or are lost.
+func (n *node) forgetInFlight() { n.sent, n.receiptsOwed, n.owesHello = inFlightKinds{}, 0, false }
 
-// resync asks n to begin a new session, because messages that it sent in this one may have been dropped.
-func (n *node) resync() {
+// requestNewSession asks n to begin a new session, because messages that it sent in this one may have been dropped.
+func (n *node) requestNewSession() {
 	n.open, n.attached = false, false
 	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})
 }
 
 // deliverIsFull reports whether the newest Deliver to n takes no further message.
 func (n *node) deliverIsFull() bool {
-	return n.opt.hit("BatchItems", len(n.deliver.Items) >= n.opt.BatchItems) ||
-		n.opt.hit("BatchBytes", n.deliverBytes >= int64(n.opt.BatchBytes))
+	return n.opt.checkReached("BatchItems", len(n.deliver.Items) >= n.opt.BatchItems) ||
+		n.opt.checkReached("BatchBytes", n.deliverBytes >= int64(n.opt.BatchBytes))
 }
 
-// growingConfirm returns the Confirm to n that is in the outputs and may still grow. It begins a new one if necessary.
-func (n *node) growingConfirm() *protocol.Confirm {
-	if n.confirm == nil || n.opt.hit("BatchItems", len(n.confirm.Results) >= n.opt.BatchItems) {
+// openConfirm returns the Confirm to n that is in the outputs and may still grow. It begins a new one if necessary.
+func (n *node) openConfirm() *protocol.Confirm {
+	if n.confirm == nil || n.opt.checkReached("BatchItems", len(n.confirm.Results) >= n.opt.BatchItems) {
 		c := &protocol.Confirm{Header: n.head()}
 		n.outs = append(n.outs, Output{Kind: ToNode, Node: n.id, Message: c})
 		n.confirm = c
@@ -88,7 +88,7 @@ func (n *node) growingConfirm() *protocol.Confirm {
 // result adds an answer to the growing Confirm. It extends the last answer if that is of the same origin and kind, and
 // for nacks also adjacent.
 func (n *node) result(r protocol.Result) {
-	c := n.growingConfirm()
+	c := n.openConfirm()
 	if k := len(c.Results); k > 0 && c.Results[k-1].Ref == r.Ref && c.Results[k-1].Nack == r.Nack {
 		last := &c.Results[k-1]
 		if !r.Nack || last.Last+1 == r.First {
@@ -120,7 +120,7 @@ func (n *node) answer(o *originState, item *protocol.PublishItem, taken Taken) {
 
 // credit returns to the node the share of its publish window that a publish has used.
 func (n *node) credit(item *protocol.PublishItem) {
-	c := n.growingConfirm()
+	c := n.openConfirm()
 	c.Credit.Count++
 	if item.Void {
 		c.Credit.Bytes += protocol.Overhead
@@ -160,7 +160,7 @@ func (n *node) releaseAcks() {
 		released = true
 	}
 	if released {
-		n.growingConfirm().AckStable = n.firstAck - 1
+		n.openConfirm().AckStable = n.firstAck - 1
 	}
 	if n.throttled && n.unstable <= n.opt.UnstableAcks/2 {
 		n.throttled = false

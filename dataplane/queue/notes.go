@@ -23,7 +23,7 @@ func (n *notes) add(seq uint64, note []byte, opt *Options) {
 		return
 	}
 	merged := opt.Attempts.Annotate(n.bySeq[seq], note)
-	if len(merged) > protocol.MaxNote || opt.hit("NoteBytes", n.bytes+len(merged) > opt.NoteBytes) {
+	if len(merged) > protocol.MaxNote || opt.checkReached("NoteBytes", n.bytes+len(merged) > opt.NoteBytes) {
 		return
 	}
 	n.drop(seq)

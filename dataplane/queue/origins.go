@@ -106,6 +106,7 @@ func (p *Process) ForgetSources(ids []backingqueue.OriginID) error {
 		if o := p.origins[id]; o != nil {
 			p.detachOrigin(o)
 		} else if p.mayClose(id) {
+			// The origin of a dead letter has a single publish, whose number is 1.
 			p.forgetMissingUpTo(id, 1)
 			p.fail("close an origin", p.b.CloseOrigin(id))
 		}

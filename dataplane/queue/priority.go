@@ -25,7 +25,7 @@ func (r *ready) scan() (more bool) {
 	if r.levels == nil || r.scanned {
 		return false
 	}
-	for reads := 0; !r.opt.hit("FlushReads", reads == r.opt.FlushReads); reads++ {
+	for reads := 0; !r.opt.checkReached("FlushReads", reads == r.opt.FlushReads); reads++ {
 		seq, ok := r.b.Next(r.cursor)
 		if !ok {
 			r.scanned = true
@@ -63,8 +63,8 @@ func (r *ready) add(l int, seq uint64) {
 	line.Push(backingqueue.Range{First: seq, Last: seq})
 }
 
-// giveBackLevel makes a message of a priority queue ready again, in its old position.
-func (r *ready) giveBackLevel(seq uint64) {
+// requeueInLevel makes a message of a priority queue ready again, in its old position.
+func (r *ready) requeueInLevel(seq uint64) {
 	if !r.scanned && seq >= r.cursor {
 		r.redelivered[seq] = struct{}{} // scan finds it
 		return

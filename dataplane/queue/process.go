@@ -149,10 +149,10 @@ type unacked struct {
 	inherited bool
 	// behind is set if the consumer held more than info.Hoard messages at the delivery, so that this one probably
 	// waited behind others.
-	behind bool
-	dated  bool       // expiry is known
-	since  clock.Even // when it was delivered
-	expiry clock.Even // when the message expires
+	behind      bool
+	expiryKnown bool       // expiry is known
+	since       clock.Even // when it was delivered
+	expiry      clock.Even // when the message expires
 }
 
 // New makes a process without a backing: it ignores everything until Promote.
@@ -168,7 +168,7 @@ func (p *Process) reset() {
 	t := &p.term
 	t.state, t.err, t.lastOp, t.stable, t.outs = idle, nil, 0, 0, nil
 	t.restores.term, t.notes, t.retries = t, notes{}, waitlist{}
-	p.ready = ready{term: t, takers: takenCheck{p}, redelivered: map[uint64]struct{}{}}
+	p.ready = ready{term: t, takers: notReadyCheck{p}, redelivered: map[uint64]struct{}{}}
 	if p.opt.Priorities > 0 {
 		p.ready.levels = make([]level, p.opt.Priorities)
 	}
@@ -187,7 +187,7 @@ func (p *Process) reset() {
 	p.missing = map[missingKey]*missing{}
 	p.pins, p.unpinned = map[backingqueue.OriginID]int{}, nil
 	p.unacked, p.unackedBytes, p.drops = map[uint64]unacked{}, 0, drops{}
-	p.nextExpiry, p.stableDue, p.waiting = 0, 0, false
+	p.nextExpiry, p.stableWithheld, p.waiting = 0, 0, false
 	p.calls, p.purges, p.delayed, p.frozenBy = nil, nil, 0, nil
 	p.handingOver, p.catchUpUntil, p.heldRestore, p.spared = false, 0, heldRestore{}, spared{}
 }
@@ -221,21 +221,22 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.b, p.epoch, p.state = b, epoch, gathering
 	p.originTable, _ = b.(OriginTable)
 	p.life.had = p.life.had || p.opt.HadConsumers
-	p.life.toldHad = p.opt.HadConsumers
+	p.life.hadConsumerReported = p.opt.HadConsumers
 	p.noteUse()
 	p.plain.tried, p.plain.expiring = b.Stats().NextSeq, !fresh
 	p.sources = !fresh
 	p.chooseKind()
 	p.restores.load()
-	p.loadSpared()
+	p.loadAdoptedExemption()
 	p.letters.loadMarked()
 	p.loadRetries()
 	p.loadConsumerStats()
+	// The count at DoubtLine is the position below which "delivered" marks stand for no attempt. 0 means that none is stored yet.
 	if beginsCounting || b.Returns(DoubtLine) == 0 {
 		p.beginCounting()
 	}
 	if !fresh { // a mirror may lack the previous term's last removals, so they count as stable only after this barrier
-		p.remove(emptyRemoval(), ReasonDropped)
+		p.remove(barrierRanges(), ReasonDropped)
 	}
 	for _, id := range p.up {
 		n := p.node(id)
@@ -250,15 +251,15 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 // removals, because earlier removals may not be stable yet. It also keeps the record of messages that may be in flight to each node, since
 // a planned move has to wait for them.
 func (p *Process) restartTerm() error {
-	last, stable, due := p.lastOp, p.stable, p.stableDue
-	doubtful, repeats := p.attempts.doubtful, p.attempts.doubtsRepeats
+	last, stable, due := p.lastOp, p.stable, p.stableWithheld
+	doubtful, repeats := p.attempts.doubtful, p.attempts.repeatsInDoubt
 	before := p.order
 	err := p.Promote(p.b, p.epoch, false)
 	for _, n := range before {
 		p.node(n.id).sent = n.sent
 	}
-	p.attempts.doubtful, p.attempts.doubtsRepeats = doubtful, repeats
-	p.lastOp, p.stable, p.stableDue = max(p.lastOp, last), max(p.stable, stable), due
+	p.attempts.doubtful, p.attempts.repeatsInDoubt = doubtful, repeats
+	p.lastOp, p.stable, p.stableWithheld = max(p.lastOp, last), max(p.stable, stable), due
 	return err
 }
 
@@ -353,7 +354,7 @@ func (p *Process) LinkUp(id protocol.NodeID) {
 func (p *Process) LinkDown(id protocol.NodeID) {
 	if n := p.nodes[id]; n != nil {
 		n.open, n.attached = false, false
-		n.forgetExposure()
+		n.forgetInFlight()
 	}
 }
 
@@ -389,7 +390,7 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 			return nil, false, p.err
 		}
 		p.endIfUnused()
-		p.tellIfExpired()
+		p.reportIfExpired()
 		if p.err == nil && len(p.outs) > 0 && !still() {
 			return nil, false, p.restartTerm()
 		}
@@ -397,10 +398,10 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 		p.keepConsumerStats()
 		p.remove(p.drops.ranges, ReasonAcked)
 		p.drops = drops{}
-	} else if p.life.ending && p.now >= p.life.endTold+retryUnused {
-		p.tellEnd()
+	} else if p.life.ending && p.now >= p.life.deleteRequestedAt+deleteRetryMillis {
+		p.requestAutoDelete()
 	}
-	if p.active() && p.stopped() {
+	if p.active() && p.stoppedForHandover() {
 		p.pauseNodes()
 	}
 	if p.err != nil {
@@ -424,16 +425,16 @@ func (p *Process) work() (more bool) {
 	}
 	p.discarded = 0
 	if !p.letters.underWay() {
-		p.life.lettersUntil = 0
+		p.life.letterWaitDeadline = 0
 	}
 	due := p.releaseRetries()
-	more = p.offer()
+	more = p.deliverAndTrim()
 	if len(p.calls) > 0 {
 		p.delayed++
-		if !more || p.opt.hit("CallDelay", p.delayed > p.opt.CallDelay) {
+		if !more || p.opt.checkReached("CallDelay", p.delayed > p.opt.CallDelay) {
 			p.delayed = 0
 			if p.serveCalls() && p.delivers() {
-				more = p.offer()
+				more = p.deliverAndTrim()
 			}
 		}
 	}
@@ -441,10 +442,10 @@ func (p *Process) work() (more bool) {
 	return more || due || !p.mayDiscardNow()
 }
 
-// offer expires and delivers messages. When nothing more can be delivered, it tries the held publishes again. When none
+// deliverAndTrim expires and delivers messages. When nothing more can be delivered, it tries the held publishes again. When none
 // of those is taken either, every message has had its chance, so offer applies times to live and length limits to all
 // of them. It reports whether another Flush can deliver more at once.
-func (p *Process) offer() (more bool) {
+func (p *Process) deliverAndTrim() (more bool) {
 	p.nextExpiry = p.kind.expire()
 	more = p.dispatch()
 	if !more && p.active() {
@@ -479,7 +480,7 @@ func (p *Process) Serving() bool { return p.state == serving }
 // delivers reports whether messages may be given to consumers. A deletion that is prepared or under way prevents that, and so does a
 // handover.
 func (p *Process) delivers() bool {
-	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && !p.stopped()
+	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && !p.stoppedForHandover()
 }
 
 // node returns the state of a node, and creates it on first use.
@@ -521,7 +522,7 @@ func (p *Process) closeBatches() {
 // catching up after a move, the queue's own expiry, and the end of a deletion's wait for dead letters. A queue that has asked for its deletion wakes only to ask again.
 func (p *Process) Wake() clock.Even {
 	if p.life.ending && p.active() {
-		return p.life.endTold + retryUnused
+		return p.life.deleteRequestedAt + deleteRetryMillis
 	}
 	if !p.delivers() {
 		return 0
@@ -536,8 +537,8 @@ func (p *Process) Wake() clock.Even {
 	if p.waiting && p.catchUpUntil > p.now && (at == 0 || p.catchUpUntil < at) {
 		at = p.catchUpUntil
 	}
-	if p.life.lettersUntil > p.now && (at == 0 || p.life.lettersUntil < at) {
-		at = p.life.lettersUntil
+	if p.life.letterWaitDeadline > p.now && (at == 0 || p.life.letterWaitDeadline < at) {
+		at = p.life.letterWaitDeadline
 	}
 	return at
 }

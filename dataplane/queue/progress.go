@@ -32,8 +32,8 @@ type progress struct {
 	usual     float64
 	longest   int64
 	longestAt clock.Even
-	// dry is when the queue was last seen without a ready message.
-	dry clock.Even
+	// lastEmptyAt is when the queue was last seen without a ready message.
+	lastEmptyAt clock.Even
 	// older is the start of the period over which the trend is reported. newer replaces it when the next period has passed.
 	older, newer trendSample
 	// newerTasks is the value of finished when newer was taken.
@@ -43,17 +43,17 @@ type progress struct {
 	poisonSeq uint64
 	// retried counts the repeated delayed retries since a message was last finished.
 	retried info.Returns
-	taken   int64 // the number of finished messages at the last call of followOutcomes
+	taken   int64 // the number of finished messages at the last call of updateOutcomeStats
 	// attended is when the queue last had a consumer, or a client last finished a message.
 	attended clock.Even
 	// expiredBefore is how many messages had expired at the time attended.
 	expiredBefore uint64
 	// kept is what was last stored for later masters, at keptAt.
-	kept       ConsumerStats
-	keptAt     clock.Even
-	rejections rejections
-	autoAcked  int64      // deliveries without acknowledgement at the last call of followOutcomes
-	overflowed clock.Even // when a length limit last dropped or refused a message
+	kept           ConsumerStats
+	keptAt         clock.Even
+	rejections     rejections
+	autoAcked      int64      // deliveries without acknowledgement at the last call of updateOutcomeStats
+	lastOverflowAt clock.Even // when a length limit last dropped or refused a message
 }
 
 // trendSample is a sample of the queue's figures at one time.
@@ -72,13 +72,13 @@ func (p *Process) standing() standing {
 	return standing{int64(p.readyCount() + len(p.unacked)), p.progress.finished + taken, p.progress.repeats}
 }
 
-// followTrend takes a new milestone whenever a period has passed, so that Work can report the change over at least one
+// sampleTrend takes a new milestone whenever a period has passed, so that Work can report the change over at least one
 // period. It is called before the time moves from p.now to now, and nothing has happened between those two times.
-func (p *Process) followTrend(now clock.Even) {
+func (p *Process) sampleTrend(now clock.Even) {
 	if !p.active() {
 		return
 	}
-	p.followOutcomes(now)
+	p.updateOutcomeStats(now)
 	g := &p.progress
 	period := int64(trendMillis)
 	if g.finished-g.newerTasks < trendTasks {
@@ -98,13 +98,13 @@ func (p *Process) followTrend(now clock.Even) {
 	}
 	g.newer, g.newerTasks = here, g.finished
 	if p.readyCount() == 0 {
-		g.dry = now
+		g.lastEmptyAt = now
 	}
 }
 
-// followOutcomes resets the count of retries once a client has finished a message, or no message is left. It also notes when the queue last
+// updateOutcomeStats resets the count of retries once a client has finished a message, or no message is left. It also notes when the queue last
 // had an active client, and counts deliveries without acknowledgement as successes against a run of rejections.
-func (p *Process) followOutcomes(now clock.Even) {
+func (p *Process) updateOutcomeStats(now clock.Even) {
 	g, here := &p.progress, p.standing()
 	if here.finished != g.taken || (here.length == 0 && p.retries.count == 0) {
 		g.retried = info.Returns{}
@@ -127,7 +127,7 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	took := p.taskTime(u)
 	p.noteOutcome(u, m)
 	if c != nil {
-		c.quiet, c.reached, c.watched = p.now, max(c.reached, u.since), true
+		c.idleSince, c.reached, c.idleSinceObserved = p.now, max(c.reached, u.since), true
 		if m.Outcome == protocol.Acked {
 			c.acks.Add(p.now, 1)
 		}
@@ -170,8 +170,8 @@ func (p *Process) taskTime(u *unacked) int64 {
 	switch {
 	case u.carried:
 		return 0
-	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.watched && c.unacked > info.Hoard)):
-		return p.now.Sub(max(u.since, c.quiet))
+	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.idleSinceObserved && c.unacked > info.Hoard)):
+		return p.now.Sub(max(u.since, c.idleSince))
 	case u.inherited:
 		return 0
 	}
@@ -188,7 +188,7 @@ func (p *Process) noteReturn(seq uint64, u *unacked, m *protocol.Ack) {
 	if u.consumer == nil && m.Asked { // a client that gets a message and requeues it may only have inspected it
 		return
 	}
-	if seq < g.poisonSeq || (seq > g.poisonSeq && !p.poisoned()) {
+	if seq < g.poisonSeq || (seq > g.poisonSeq && !p.holdsPoisonMessage()) {
 		g.poisonSeq, g.poison = seq, info.Returns{First: p.now}
 	}
 	if seq == g.poisonSeq {
@@ -197,8 +197,8 @@ func (p *Process) noteReturn(seq uint64, u *unacked, m *protocol.Ack) {
 	}
 }
 
-// poisoned reports whether the queue still has the message whose returns are counted.
-func (p *Process) poisoned() bool {
+// holdsPoisonMessage reports whether the queue still has the message whose returns are counted.
+func (p *Process) holdsPoisonMessage() bool {
 	seq := p.progress.poisonSeq
 	if seq == 0 {
 		return false
@@ -213,26 +213,26 @@ func (p *Process) Work() *info.Work {
 	if !p.active() {
 		return nil
 	}
-	p.followTrend(p.now)
+	p.sampleTrend(p.now)
 	g, now := &p.progress, p.standing()
 	w := &info.Work{
-		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: g.served, Period: p.now.Sub(g.older.at),
+		Now: p.now, Dry: g.lastEmptyAt, Usual: int64(g.usual), Longest: g.longest, Consumed: g.served, Period: p.now.Sub(g.older.at),
 		Change: now.length - g.older.length, Finished: now.finished - g.older.finished, Repeats: now.repeats - g.older.repeats,
 		Expiring: p.set.DeadLetter, Retries: g.retried, Attended: g.attended, Expired: int64(p.stats.discards.Expired - g.expiredBefore),
 	}
-	if p.poisoned() {
+	if p.holdsPoisonMessage() {
 		w.Poison = g.poison
 	}
 	var holders []*consumer
 	for _, n := range p.order {
 		for _, c := range n.consumers {
-			if c.unacked > 0 && !carries(&c.args) { // shovels and federation links report their own reasons for waiting
+			if c.unacked > 0 && !isCarrier(&c.args) { // shovels and federation links report their own reasons for waiting
 				holders = append(holders, c)
 			}
 		}
 	}
 	slices.SortFunc(holders, func(a, b *consumer) int {
-		return cmp.Or(cmp.Compare(a.quiet, b.quiet), compareNodes(a.node.id, b.node.id), cmp.Compare(a.args.ID, b.args.ID))
+		return cmp.Or(cmp.Compare(a.idleSince, b.idleSince), compareNodes(a.node.id, b.node.id), cmp.Compare(a.args.ID, b.args.ID))
 	})
 	for _, c := range holders[:min(len(holders), info.MostQuiet)] {
 		w.Quiet = append(w.Quiet, c.holder())
@@ -249,7 +249,7 @@ func (p *Process) Work() *info.Work {
 func (c *consumer) holder() info.Holder {
 	return info.Holder{
 		Channel: info.PID{Node: c.node.id.Name, Creation: c.node.id.Incarnation, ID: c.args.Connection, Serial: c.args.Channel},
-		Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.quiet, Earlier: !c.watched, Reached: c.reached, Prefetch: c.args.Prefetch,
+		Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.idleSince, Earlier: !c.idleSinceObserved, Reached: c.reached, Prefetch: c.args.Prefetch,
 	}
 }
 

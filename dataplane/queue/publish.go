@@ -15,10 +15,10 @@ type originState struct {
 	session uint64 // the session in which the origin was last attached
 	// taken is the highest number that needs no repeat: the Backing has seen it, or the node no longer keeps it.
 	taken uint64
-	// heard is like taken, but counts only the publishes that have arrived in this session.
-	heard   uint64
-	arrived uint64 // highest number that came in this session, taken or held
-	stored  uint64 // highest number that a confirm is owed for
+	// handledInSession is like taken, but counts only the publishes that have arrived in this session.
+	handledInSession uint64
+	arrived          uint64 // highest number that came in this session, taken or held
+	stored           uint64 // highest number that a confirm is owed for
 	// confirmed is the highest number that the Backing has reported as confirmable.
 	confirmed uint64
 	// due is like confirmed, but for confirms that are deferred because too few members are synchronised.
@@ -30,13 +30,13 @@ type originState struct {
 	spares  bool // its messages are to be refused rather than push others out
 }
 
-// takeResult is the result of an attempt to store a publish.
-type takeResult uint8
+// storeResult is the result of an attempt to store a publish.
+type storeResult uint8
 
 const (
-	isTaken   takeResult = iota // stored, or answered in another way
-	isWaiting                   // blocked for its own reason, so publishes in other lines may be stored
-	ringFull                    // nothing can be stored until WindowOpen
+	publishHandled storeResult = iota // stored, or answered in another way
+	isWaiting                         // blocked for its own reason, so publishes in other lines may be stored
+	ringFull                          // nothing can be stored until WindowOpen
 )
 
 // publish stores the publishes of a batch as far as possible, and holds the rest back. Each node has two lines of held publishes, which
@@ -51,41 +51,41 @@ func (p *Process) publish(n *node, m *protocol.Publish) {
 		}
 		o.arrived = max(o.arrived, item.Number)
 		if IsLetter(o.id) {
-			if n.heldLetters.Len() > 0 || p.takeLetter(n, item) != isTaken {
+			if n.heldLetters.Len() > 0 || p.storeIncomingLetter(n, item) != publishHandled {
 				n.heldLetters.Push(*item)
 			}
 			continue
 		}
 		if n.held.Len() >= p.opt.PublishCount { // the node had no credit for it
 			p.stats.defects++
-			n.resync()
+			n.requestNewSession()
 			return
 		}
-		if n.held.Len() > 0 || p.takePublish(n, item) != isTaken {
+		if n.held.Len() > 0 || p.storeChannelPublish(n, item) != publishHandled {
 			n.held.Push(*item)
 		}
 	}
 }
 
-// takePublish tries to store a publish of a channel. Unless the publish has to wait, the node gets its credit back.
-func (p *Process) takePublish(n *node, item *protocol.PublishItem) takeResult {
-	n.heldLong = false
+// storeChannelPublish tries to store a publish of a channel. Unless the publish has to wait, the node gets its credit back.
+func (p *Process) storeChannelPublish(n *node, item *protocol.PublishItem) storeResult {
+	n.blockedIndefinitely = false
 	o := n.refs[item.Ref]
 	if o != nil { // otherwise the publish was confirmed while its repeat waited here, and its channel has closed
-		if result := p.take(n, o, item); result != isTaken {
+		if result := p.take(n, o, item); result != publishHandled {
 			return result
 		}
 	}
 	n.credit(item)
-	return isTaken
+	return publishHandled
 }
 
-// takeLetter tries to store a dead letter of another queue. It skips the letter if its origin was closed, or was
+// storeIncomingLetter tries to store a dead letter of another queue. It skips the letter if its origin was closed, or was
 // attached again for a later attempt, which then gets the answer.
-func (p *Process) takeLetter(n *node, item *protocol.PublishItem) takeResult {
+func (p *Process) storeIncomingLetter(n *node, item *protocol.PublishItem) storeResult {
 	o := n.refs[item.Ref]
 	if o == nil || o.node != n || item.Ref != o.ref {
-		return isTaken
+		return publishHandled
 	}
 	return p.take(n, o, item)
 }
@@ -93,17 +93,18 @@ func (p *Process) takeLetter(n *node, item *protocol.PublishItem) takeResult {
 // take decides about one publish, and hands it to the Backing as a message or as a refusal. It sends the answer if that is known at once.
 // If nodes have already settled the message while this master lacked it, take applies that outcome. A publish that has to wait is left
 // untouched.
-func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) takeResult {
+func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) storeResult {
 	if !p.active() {
-		return isTaken
+		return publishHandled
 	}
 	ruling := accept
+	// A void publish was nacked before, and is repeated only to keep the origin's numbers free of gaps. It has no message.
 	if !item.Void {
-		ruling = p.judge(o, item)
-		if ruling == wait || ruling == waitLong {
+		ruling = p.decideAdmission(o, item)
+		if ruling == wait || ruling == waitIndefinitely {
 			p.waiting = true
 			if !IsLetter(o.id) {
-				n.heldLong = ruling == waitLong
+				n.blockedIndefinitely = ruling == waitIndefinitely
 			}
 			return isWaiting
 		}
@@ -118,14 +119,14 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) take
 			p.stats.discards.Refused++
 		}
 	} else {
-		if keepsDueTime := p.opt.Delays != nil && o.givesBack(); !keepsDueTime {
+		if keepsDueTime := p.opt.Delays != nil && o.returnsQuarantined(); !keepsDueTime {
 			p.kind.stamp(&item.Message)
 		}
 		taken, seq, err = p.b.Publish(o.id, backingqueue.Entry{Number: item.Number, Message: item.Message})
 	}
 	if err != nil {
 		p.fail("store a publish", err)
-		return isTaken
+		return publishHandled
 	}
 	if taken == TakenFull {
 		return ringFull
@@ -133,17 +134,18 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) take
 	if taken == TakenGap {
 		p.stats.defects++
 	} else {
-		o.taken, o.heard = max(o.taken, item.Number), item.Number
+		o.taken, o.handledInSession = max(o.taken, item.Number), item.Number
 	}
 	if taken == TakenNew && !item.Void {
 		p.stats.tally[info.Published]++
 		p.ready.bias.countPublish(item.Message.Body)
-		if p.attempts.doubtsRepeats && item.Number <= o.tried {
+		// An earlier master may have delivered a publish that the node had already sent to it.
+		if p.attempts.repeatsInDoubt && item.Number <= o.tried {
 			p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
 		}
 		p.kind.stored(seq, &item.Message)
-		if o.givesBack() {
-			p.takeReturnedByCopy(seq, &item.Message)
+		if o.returnsQuarantined() {
+			p.finishQuarantineReturn(seq, &item.Message)
 		}
 		if ruling == deadLetter {
 			p.letters.add(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
@@ -157,7 +159,7 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) take
 	if len(p.missing) > 0 {
 		p.arrived(o, item.Number, seq, taken == TakenNew && !item.Void)
 	}
-	return isTaken
+	return publishHandled
 }
 
 // Confirmable implements Events. It confirms the origin's publishes up to number, or defers that while too few members
@@ -167,14 +169,14 @@ func (p *Process) Confirmable(id backingqueue.OriginID, number uint64) {
 	if o == nil || !p.active() || number <= o.confirmed {
 		return
 	}
-	if p.short {
+	if p.tooFewInSync {
 		o.due = max(o.due, number)
 		return
 	}
 	o.confirmed = number
 	// Publishes that the node has not repeated in this session are answered only when they arrive, because one of them may have been
 	// refused and the nack lost.
-	if last := min(number, o.heard); last > 0 && o.session == o.node.session && !o.closing {
+	if last := min(number, o.handledInSession); last > 0 && o.session == o.node.session && !o.closing {
 		o.node.result(protocol.Result{Ref: o.ref, Last: last})
 	}
 	p.closeIfStable(o)
@@ -184,19 +186,19 @@ func (p *Process) Confirmable(id backingqueue.OriginID, number uint64) {
 // new publishes are refused before they are stored (with Settings.Majority they wait), and stored publishes are confirmed later. The owner
 // calls SetInSync before a view with too few synchronised members takes effect.
 func (p *Process) SetInSync(enough bool) {
-	p.short = !enough
+	p.tooFewInSync = !enough
 	if enough {
-		p.confirmDue()
+		p.sendDeferredConfirms()
 	}
-	if p.stableDue > p.stable {
-		p.OpStable(p.stableDue)
+	if p.stableWithheld > p.stable {
+		p.OpStable(p.stableWithheld)
 	}
 	p.answerPurges()
 }
 
-// confirmDue confirms the publishes that have waited for more synchronised members, and lets a stream's readers have
+// sendDeferredConfirms confirms the publishes that have waited for more synchronised members, and lets a stream's readers have
 // them.
-func (p *Process) confirmDue() {
+func (p *Process) sendDeferredConfirms() {
 	if s, ok := p.kind.(*stream); ok {
 		s.advanceSafe()
 	}
@@ -228,6 +230,7 @@ func (p *Process) loseOrigin(o *originState) {
 	}
 	if !o.closing {
 		delete(p.origins, o.id)
+		// The origin of a dead letter has a single publish, whose number is 1.
 		p.recordMissingLetter(missingKey{o.id, 1})
 	}
 }

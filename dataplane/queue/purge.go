@@ -49,7 +49,7 @@ func (p *Process) PurgeRecorded(number uint64) {
 
 // PurgeStored reports whether the oldest purge that has had no answer is on the disks of the view.
 func (p *Process) PurgeStored() bool {
-	return len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableDue)
+	return len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableWithheld)
 }
 
 // answerPurges answers the purges that are on the disks of the present copies. If absent copies could bring the messages back, it waits

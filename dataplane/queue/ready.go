@@ -54,7 +54,7 @@ func (r *ready) levelCount() int { return max(1, len(r.levels)) }
 func (r *ready) giveBack(seq uint64) {
 	switch {
 	case r.levels != nil:
-		r.giveBackLevel(seq)
+		r.requeueInLevel(seq)
 	case seq < r.cursor:
 		bySeq.Push(&r.returned, seq)
 	default:
@@ -79,8 +79,8 @@ func (r *ready) regain(rs []backingqueue.Range) {
 	bySeq.Init(r.returned)
 }
 
-// giveBackBehind makes a message ready again, behind all that are there now. Only this master knows that order.
-func (r *ready) giveBackBehind(seq uint64) {
+// requeueAtTail makes a message ready again, behind all that are there now. Only this master knows that order.
+func (r *ready) requeueAtTail(seq uint64) {
 	switch {
 	case seq >= r.cursor, r.levels != nil && (!r.scanned || r.opt.SingleActive): // recallBehind does not handle priority levels
 		r.giveBack(seq)
@@ -101,9 +101,9 @@ func (r *ready) recallBehind() {
 	}
 }
 
-// headBehind returns the first message that was given back to the tail; ok says whether its turn comes before that of
+// firstTailRequeue returns the first message that was given back to the tail; ok says whether its turn comes before that of
 // the position next. It forgets the entries on the way whose messages are gone or not ready.
-func (r *ready) headBehind(next uint64) (seq uint64, ok bool) {
+func (r *ready) firstTailRequeue(next uint64) (seq uint64, ok bool) {
 	for behind := &r.behind; behind.Len() > 0; behind.Pop() {
 		first := behind.At(0)
 		if at, held := r.b.Next(first.seq); held && at == first.seq && !r.takers.taken(at) {
@@ -140,7 +140,7 @@ func (r *ready) headOf(l int) (seq uint64, again, ok bool) {
 		if !ok {
 			seq = math.MaxUint64
 		}
-		if first, due := r.headBehind(seq); due {
+		if first, due := r.firstTailRequeue(seq); due {
 			return first, true, true
 		}
 		if !ok {

@@ -57,7 +57,7 @@ func (re Restore) State() (RestoreState, error) {
 	if !re.p.delivers() || re.p.handingOver || re.p.originTable == nil {
 		return RestoreState{}, ErrIdle
 	}
-	s := RestoreState{Messages: re.p.b.Stats().Messages, Short: re.p.short}
+	s := RestoreState{Messages: re.p.b.Stats().Messages, Short: re.p.tooFewInSync}
 	for _, line := range re.p.originTable.Origins() {
 		if line.ID == re.id {
 			s.Begun, s.Number = true, line.Number
@@ -79,8 +79,9 @@ func (re Restore) Begin(purge, hold bool) error {
 	}
 	re.p.noteUse()
 	if hold { // the hold is stored first, so that no crash leaves the restore open without it
-		re.p.fail("hold the dead letters of a restore", re.p.b.AttachOrigin(counterOf(re.id, protocol.HoldMark), 1))
+		re.p.fail("hold the dead letters of a restore", re.p.b.AttachOrigin(counterOrigin(re.id, protocol.HoldMark), 1))
 	}
+	// The restore's messages are numbered from 1.
 	re.p.fail("begin a restore", re.p.b.AttachOrigin(re.id, 1))
 	re.reload()
 	return re.p.err
@@ -129,7 +130,7 @@ func (re Restore) store(first uint64, messages []Restoring) (taken int, err erro
 			re.p.b.SetReturns(seq, m.Returns)
 		}
 		if m.Due > re.p.now && m.Returns <= DeathMark && re.p.set.Retry.Max > 0 { // if Retry.Max is lower now, releaseRetries shortens the wait
-			re.p.waitUntil(seq, m.Due)
+			re.p.scheduleRetryAt(seq, m.Due)
 		}
 		re.p.kind.stored(seq, &m.Message)
 		if len(re.p.missing) > 0 {
@@ -153,7 +154,7 @@ func (re Restore) RoomFor(messages []Restoring) int {
 		bytes += int64(len(messages[i].Message.Body))
 		retained := stats.Bytes + bytes + int64(stats.Messages+i+1)*RetainedOverhead
 		most := re.p.set.Retention.MaxBytes
-		dropsHead := re.p.set.Overflow == DropHead && re.p.exceeded(i+1, bytes)
+		dropsHead := re.p.set.Overflow == DropHead && re.p.exceedsLimits(i+1, bytes)
 		beyondRetention := most.Set && retained > most.Value
 		if dropsHead || beyondRetention {
 			if re.holdsOthers() {
@@ -185,7 +186,7 @@ func (re Restore) holdsOthers() bool {
 // End closes the restore's origin, and the origins that store its counts and its hold.
 func (re Restore) End() error {
 	for _, mark := range protocol.RestoreMarks {
-		re.p.fail("end a restore", re.p.b.CloseOrigin(counterOf(re.id, mark)))
+		re.p.fail("end a restore", re.p.b.CloseOrigin(counterOrigin(re.id, mark)))
 	}
 	re.p.fail("end a restore", re.p.b.CloseOrigin(re.id))
 	re.p.noteUse()
@@ -222,7 +223,7 @@ func (re Restore) Count() RestoreCounts {
 	for seq, letter := range re.p.letters.all() {
 		switch {
 		case !inRuns(runs, seq):
-		case letter.reason == ReasonRejected && letter.byConsumer():
+		case letter.reason == ReasonRejected && letter.rejectedByConsumer():
 			a.Held, a.Consumed = a.Held-1, a.Consumed+1
 		default:
 			a.Held, a.Dropped, a.Waiting = a.Held-1, a.Dropped+1, a.Waiting+1
@@ -274,7 +275,7 @@ func (re Restore) Rewind(hold bool) error {
 func (re Restore) ReleaseLetters(exceptRuns []uint64) error {
 	for _, r := range re.p.restores.open {
 		if r.holds && !slices.Contains(exceptRuns, r.id.Connection) {
-			re.p.fail("release the dead letters of a restore", re.p.b.CloseOrigin(counterOf(r.id, protocol.HoldMark)))
+			re.p.fail("release the dead letters of a restore", re.p.b.CloseOrigin(counterOrigin(r.id, protocol.HoldMark)))
 		}
 	}
 	re.reload()

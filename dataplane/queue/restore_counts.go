@@ -41,9 +41,9 @@ type openRestore struct {
 	holds bool
 }
 
-// counterOf returns the origin that stores one count of the restore id, or its hold. mark is one of
+// counterOrigin returns the origin that stores one count of the restore id, or its hold. mark is one of
 // protocol.RestoreMarks.
-func counterOf(id backingqueue.OriginID, mark uint64) backingqueue.OriginID {
+func counterOrigin(id backingqueue.OriginID, mark uint64) backingqueue.OriginID {
 	id.Channel |= mark
 	return id
 }
@@ -62,8 +62,8 @@ func (s *restores) load() {
 	s.surplus = surplusOf(numbers)
 	for _, line := range lines {
 		if !protocol.HasRestoreMark(line.ID.Channel) {
-			_, holds := numbers[counterOf(line.ID, protocol.HoldMark)]
-			count := func(mark uint64) uint64 { return numbers[counterOf(line.ID, mark)] }
+			_, holds := numbers[counterOrigin(line.ID, protocol.HoldMark)]
+			count := func(mark uint64) uint64 { return numbers[counterOrigin(line.ID, mark)] }
 			s.open = append(s.open, openRestore{
 				id: line.ID, ref: line.Ref, holds: holds, purged: count(protocol.PurgedMark),
 				consumed: count(protocol.ConsumedMark), dropped: count(protocol.DroppedMark),
@@ -123,7 +123,7 @@ func (s *restores) countRemovals(rs []backingqueue.Range, reason Reason) {
 // storeCount stores a count of a restore as the number of an origin. AttachOrigin takes the next number, which is one
 // more.
 func (s *restores) storeCount(id backingqueue.OriginID, mark, count uint64) {
-	s.fail("count the messages of a restore", s.b.AttachOrigin(counterOf(id, mark), count+1))
+	s.fail("count the messages of a restore", s.b.AttachOrigin(counterOrigin(id, mark), count+1))
 }
 
 // inRuns reports whether one of the ascending ranges contains seq.

@@ -11,9 +11,9 @@ import (
 // That includes delayed messages that are due. The messages expire or are dropped as usual, so they reach no consumer and block no other
 // message. The hold is stored as an entry in the table of origins, and so survives every crash (backup.md, Messages that move on).
 
-// byConsumer reports whether a consumer has rejected the message under this master. The consumer's node then waits for the dead letter to
+// rejectedByConsumer reports whether a consumer has rejected the message under this master. The consumer's node then waits for the dead letter to
 // be sent.
-func (d *pendingLetter) byConsumer() bool { return d.rejection.node != nil }
+func (d *pendingLetter) rejectedByConsumer() bool { return d.rejection.node != nil }
 
 // reviewHeld puts the letters that restores have held back in front of the unsent ones, so that send decides about them
 // again.
@@ -38,7 +38,7 @@ func (l *letters) purgeHeld(chosen func(*openRestore) bool) (count int) {
 	}
 	var held []uint64
 	for seq, d := range l.all() {
-		if r := l.restores.of(seq); r != nil && r.holds && chosen(r) && !d.sent && !d.byConsumer() {
+		if r := l.restores.of(seq); r != nil && r.holds && chosen(r) && !d.sent && !d.rejectedByConsumer() {
 			held = append(held, seq)
 		}
 	}
@@ -64,7 +64,7 @@ func (l *letters) countRestored(positions []protocol.Position) {
 	for _, at := range positions {
 		d, r := l.pending[at.Seq], l.restores.of(at.Seq)
 		switch {
-		case r == nil || d == nil || !d.sent || (d.reason == ReasonRejected && d.byConsumer()):
+		case r == nil || d == nil || !d.sent || (d.reason == ReasonRejected && d.rejectedByConsumer()):
 		case d.lost:
 			r.unrouted++
 		default:

@@ -37,31 +37,32 @@ func (r *Retry) delays(cause protocol.Cause) bool {
 	return (cause == protocol.Failed && r.Failed) || (cause == protocol.Returned && r.Returned)
 }
 
-// postpone makes a message wait for its retry, for a delay that depends on its attempts. Its return must have been counted.
-func (p *Process) postpone(seq uint64) {
-	p.waitUntil(seq, p.now.Add(p.set.Retry.delay(p.b.Returns(seq))))
+// scheduleRetry makes a message wait for its retry, for a delay that depends on its attempts. Its return must have been counted.
+func (p *Process) scheduleRetry(seq uint64) {
+	p.scheduleRetryAt(seq, p.now.Add(p.set.Retry.delay(p.b.Returns(seq))))
 }
 
-// waitUntil withholds a message until due, and stores that time for later masters.
-func (p *Process) waitUntil(seq uint64, due clock.Even) {
+// scheduleRetryAt withholds a message until due, and stores that time for later masters.
+func (p *Process) scheduleRetryAt(seq uint64, due clock.Even) {
 	p.b.SetDue(seq, due)
 	p.retries.add(seq, due)
 }
 
-// postponeUnheard starts the retry delay for a requeue that a node had sent to the previous master, which may not have received it. It does
+// postponeReplayedRequeue starts the retry delay for a requeue that a node had sent to the previous master, which may not have received it. It does
 // nothing if the store shows that the requeue was handled, or once this master serves. The node cannot know whether another delivery has
 // followed, so the delivery limit is not applied.
-func (p *Process) postponeUnheard(seq uint64, m *protocol.Ack) {
+func (p *Process) postponeReplayedRequeue(seq uint64, m *protocol.Ack) {
+	// A count above DeathMark means that the message waits to be dead-lettered.
 	known := p.b.Due(seq) != 0 || p.taken(seq) || p.b.Returns(seq) > DeathMark
 	if p.state == gathering && !m.Unseen && p.set.Retry.delays(m.Cause) && !known {
 		p.attempts.countReturn(seq)
-		p.postpone(seq)
+		p.scheduleRetry(seq)
 	}
 }
 
-// endWait cancels the retry of a message, if it waits for one, because the message becomes outstanding or dead, or is
+// cancelRetry cancels the retry of a message, if it waits for one, because the message becomes outstanding or dead, or is
 // dropped.
-func (t *term) endWait(seq uint64) {
+func (t *term) cancelRetry(seq uint64) {
 	if t.retries.has(seq) {
 		t.retries.drop(seq)
 		t.b.SetDue(seq, 0)
@@ -87,7 +88,7 @@ func (p *Process) releaseRetries() (more bool) {
 	// The policy may have been shortened or removed, or the clock set back.
 	p.retries.shorten(p.now.Add(p.set.Retry.Max), p.b.SetDue)
 	p.noteUse()
-	for released := 0; !p.opt.hit("FlushRetries", released == p.opt.FlushRetries); released++ {
+	for released := 0; !p.opt.checkReached("FlushRetries", released == p.opt.FlushRetries); released++ {
 		next, ok := p.retries.first()
 		if !ok || next.at > p.now || !p.active() {
 			return false

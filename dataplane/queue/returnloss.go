@@ -37,18 +37,19 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 func (p *Process) countExpired(loss *info.ReturnLoss) {
 	reads, bytes := 0, 0
 	mayRead := func() bool {
-		return !p.opt.hit("DatedReads", reads >= p.opt.DatedReads) && !p.opt.hit("DatedBytes", bytes >= p.opt.DatedBytes)
+		return !p.opt.checkReached("DatedReads", reads >= p.opt.DatedReads) && !p.opt.checkReached("DatedBytes", bytes >= p.opt.DatedBytes)
 	}
 	for seq, u := range p.unacked {
-		if !u.dated && p.active() && mayRead() {
+		if !u.expiryKnown && p.active() && mayRead() {
 			e, _ := p.read(seq)
 			reads, bytes = reads+1, bytes+len(e.Message.Body)
-			u.dated, u.expiry = true, e.Message.Expiry
+			u.expiryKnown, u.expiry = true, e.Message.Expiry
 			p.unacked[seq] = u
 		}
 		switch {
-		case u.dated && u.expiry == 0:
-		case u.dated && u.expiry <= p.now && (u.inherited || p.now.Sub(u.since) >= info.PromptMillis):
+		case u.expiryKnown && u.expiry == 0:
+		// A message that was delivered only a moment ago (info.PromptMillis) does not count yet.
+		case u.expiryKnown && u.expiry <= p.now && (u.inherited || p.now.Sub(u.since) >= info.PromptMillis):
 			loss.AddExpired(u.node.id.Name, 1)
 		default:
 			loss.Growing = true

@@ -114,7 +114,7 @@ func (p *Process) Configure(s Settings) {
 // Flush.
 func (p *Process) SetTime(now clock.Even) {
 	p.consumers.elapse(now.Sub(p.now))
-	p.followTrend(now)
+	p.sampleTrend(now)
 	p.now = now
 	p.ready.bias.advance(now)
 	p.stats.window.Roll(now, &p.stats.tally)

@@ -13,7 +13,7 @@ import (
 type sender interface {
 	waits() bool
 	// takeNext tries to store the first waiting message, and returns its size.
-	takeNext(p *Process) (bytes int64, result takeResult)
+	takeNext(p *Process) (bytes int64, result storeResult)
 }
 
 // line holds one node's publishes or dead letters that have arrived and could not be stored yet.
@@ -23,10 +23,10 @@ type line struct {
 }
 
 // takeFirst offers the first item of a node's line to take, and drops the item if it was taken.
-func (l *line) takeFirst(n *node, take func(*node, *protocol.PublishItem) takeResult) (int64, takeResult) {
+func (l *line) takeFirst(n *node, take func(*node, *protocol.PublishItem) storeResult) (int64, storeResult) {
 	size := protocol.Size(&l.At(0).Message)
 	result := take(n, l.At(0))
-	if result == isTaken {
+	if result == publishHandled {
 		l.Pop()
 	}
 	return size, result
@@ -41,12 +41,12 @@ type (
 func (n *publishesOf) waits() bool { return n.held.Len() > 0 }
 func (n *lettersOf) waits() bool   { return n.heldLetters.Len() > 0 }
 
-func (n *publishesOf) takeNext(p *Process) (int64, takeResult) {
-	return n.held.takeFirst((*node)(n), p.takePublish)
+func (n *publishesOf) takeNext(p *Process) (int64, storeResult) {
+	return n.held.takeFirst((*node)(n), p.storeChannelPublish)
 }
 
-func (n *lettersOf) takeNext(p *Process) (int64, takeResult) {
-	return n.heldLetters.takeFirst((*node)(n), p.takeLetter)
+func (n *lettersOf) takeNext(p *Process) (int64, storeResult) {
+	return n.heldLetters.takeFirst((*node)(n), p.storeIncomingLetter)
 }
 
 // heldRestore holds the messages of a Restore.Append that have found the ring full. The restore sees in its State how many of them
@@ -60,9 +60,9 @@ type heldRestore struct {
 
 func (h *heldRestore) waits() bool { return len(h.messages) > 0 }
 
-func (h *heldRestore) takeNext(p *Process) (int64, takeResult) {
+func (h *heldRestore) takeNext(p *Process) (int64, storeResult) {
 	next := h.messages[:1]
-	if !p.delivers() || p.handingOver || p.short || h.restore.RoomFor(next) == 0 {
+	if !p.delivers() || p.handingOver || p.tooFewInSync || h.restore.RoomFor(next) == 0 {
 		return 0, isWaiting
 	}
 	taken, err := h.restore.store(h.first, next)
@@ -75,7 +75,7 @@ func (h *heldRestore) takeNext(p *Process) (int64, takeResult) {
 	}
 	h.first++
 	h.messages = h.messages[min(1, len(h.messages)):]
-	return protocol.Size(&next[0].Message), isTaken
+	return protocol.Size(&next[0].Message), publishHandled
 }
 
 // senders is how many senders take turns.
@@ -109,24 +109,24 @@ func (p *Process) WindowOpen() {
 }
 
 // takeTurn takes a sender's work as far as its balance reaches. progress is false if another turn would take nothing either.
-func (p *Process) takeTurn(s sender, balance *int64) (progress bool, last takeResult) {
+func (p *Process) takeTurn(s sender, balance *int64) (progress bool, last storeResult) {
 	if !s.waits() {
 		*balance = 0
-		return false, isTaken
+		return false, publishHandled
 	}
 	if *balance <= 0 {
 		*balance += int64(p.opt.TurnBytes)
 	}
 	for s.waits() && p.active() {
-		if p.opt.hit("TurnBytes", *balance <= 0) {
-			return true, isTaken
+		if p.opt.checkReached("TurnBytes", *balance <= 0) {
+			return true, publishHandled
 		}
 		bytes, result := s.takeNext(p)
-		if result != isTaken {
+		if result != publishHandled {
 			return progress, result
 		}
 		progress = true
 		*balance -= bytes
 	}
-	return progress, isTaken
+	return progress, publishHandled
 }

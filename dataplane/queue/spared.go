@@ -13,17 +13,17 @@ type spared struct {
 	limits limits
 }
 
-// spare suspends the trimming of the queue for an adopted message, and pins its origin so that later masters do the
+// exemptAdopted suspends the trimming of the queue for an adopted message, and pins its origin so that later masters do the
 // same.
-func (p *Process) spare(id backingqueue.OriginID) {
+func (p *Process) exemptAdopted(id backingqueue.OriginID) {
 	if p.spared.origin == nil {
 		p.spared.origin = p.pin(id)
 	}
 	p.spared.limits = p.limits()
 }
 
-// endSparing lets the length limits apply to adopted messages again, and lets their origin be closed.
-func (p *Process) endSparing() {
+// endAdoptedExemption lets the length limits apply to adopted messages again, and lets their origin be closed.
+func (p *Process) endAdoptedExemption() {
 	if origin := p.spared.origin; origin != nil {
 		p.spared = spared{}
 		p.unpin(origin)
@@ -31,14 +31,14 @@ func (p *Process) endSparing() {
 	}
 }
 
-// loadSpared continues an exemption that an earlier master has begun.
-func (p *Process) loadSpared() {
+// loadAdoptedExemption continues an exemption that an earlier master has begun.
+func (p *Process) loadAdoptedExemption() {
 	if p.originTable == nil || !p.limited() {
 		return
 	}
 	for _, line := range p.originTable.Origins() {
 		if !IsLetter(line.ID) && line.ID.Channel&protocol.AdoptMark != 0 {
-			p.spare(line.ID)
+			p.exemptAdopted(line.ID)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (p *Process) Counters() Counters {
 	if e := p.consumers.exclusive; e != nil {
 		c.Exclusive = &Consumer{e.args, e.node.id}
 	}
-	if s := p.turns.sole; s != nil {
+	if s := p.turns.activeConsumer; s != nil {
 		c.Sole = &Consumer{s.args, s.node.id}
 	}
 	for _, n := range p.order {

@@ -72,7 +72,7 @@ func newStream(t *term) *stream {
 // advanceSafe lets consumers read all that is persisted. As with confirms, nothing becomes safe while a majority is
 // missing.
 func (s *stream) advanceSafe() {
-	if s.persisted > s.safe && !s.short && s.active() {
+	if s.persisted > s.safe && !s.tooFewInSync && s.active() {
 		s.safe = s.persisted
 		s.log.SetSafe(s.safe)
 	}
@@ -148,7 +148,7 @@ func (s *stream) expire() (next clock.Even) {
 	if end > stats.FirstSeq {
 		s.remove([]backingqueue.Range{{First: 1, Last: end - 1}}, ReasonDropped)
 	}
-	if s.opt.hit("FlushRetention", end == stats.FirstSeq+uint64(s.opt.FlushRetention)) {
+	if s.opt.checkReached("FlushRetention", end == stats.FirstSeq+uint64(s.opt.FlushRetention)) {
 		return s.now
 	}
 	s.pausedUntil = s.now + retentionPause

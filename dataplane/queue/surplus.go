@@ -33,7 +33,7 @@ type surplus struct {
 
 // surplusOf reads the surplus from the numbers of the origins of restores.
 func surplusOf(counts map[backingqueue.OriginID]uint64) surplus {
-	count := func(mark uint64) uint64 { return counts[counterOf(surplusOrigin, mark)] }
+	count := func(mark uint64) uint64 { return counts[counterOrigin(surplusOrigin, mark)] }
 	return surplus{messages: int(count(surplusMessages)), bytes: int64(count(surplusBytes)), last: count(surplusLast)}
 }
 
@@ -62,17 +62,17 @@ func (p *Process) reviewSurplus() {
 	if unconcerned || !p.active() {
 		return
 	}
-	drops, over := p.limited() && p.set.Overflow == DropHead, p.exceeded(len(p.unacked), p.unackedBytes)
+	drops, over := p.limited() && p.set.Overflow == DropHead, p.exceedsLimits(len(p.unacked), p.unackedBytes)
 	lowered := s.limits != limits{} && p.limits().below(s.limits)
 	switch stats := p.b.Stats(); {
 	case drops && (exempt || (sealed && over)):
 		p.storeSurplus(surplus{max(s.messages, stats.Messages), max(s.bytes, stats.Bytes), max(s.last, stats.LastSeq), p.limits()})
-	case drops && !lowered && ((stats.Messages > 0 && stats.FirstSeq <= s.last) || (over && !p.overflows(0, 0))):
+	case drops && !lowered && ((stats.Messages > 0 && stats.FirstSeq <= s.last) || (over && !p.exceedsRaisedLimits(0, 0))):
 		s.limits = p.limits()
 	case *s != (surplus{}):
 		*s = surplus{}
 		for _, mark := range []uint64{surplusLast, surplusBytes, surplusMessages} {
-			p.fail("end a surplus", p.b.CloseOrigin(counterOf(surplusOrigin, mark)))
+			p.fail("end a surplus", p.b.CloseOrigin(counterOrigin(surplusOrigin, mark)))
 		}
 	}
 }
@@ -89,10 +89,10 @@ func (p *Process) storeSurplus(s surplus) {
 	p.restores.storeCount(surplusOrigin, surplusLast, s.last)
 }
 
-// overflows reports whether the queue would be beyond its limits, as raised by the surplus, with so many more messages
+// exceedsRaisedLimits reports whether the queue would be beyond its limits, as raised by the surplus, with so many more messages
 // and bytes.
-func (p *Process) overflows(messages int, bytes int64) bool {
-	return p.exceeded(messages-p.restores.surplus.messages, bytes-p.restores.surplus.bytes)
+func (p *Process) exceedsRaisedLimits(messages int, bytes int64) bool {
+	return p.exceedsLimits(messages-p.restores.surplus.messages, bytes-p.restores.surplus.bytes)
 }
 
 // below reports whether any of the limits is new, or lower than it was.

@@ -154,8 +154,8 @@ func (t *table) regained(rs []backingqueue.Range) {
 	}
 }
 
-// readAll reports whether all stored messages have been applied to the rows.
-func (t *table) readAll() bool {
+// allChangesApplied reports whether all stored messages have been applied to the rows.
+func (t *table) allChangesApplied() bool {
 	_, more := t.b.Next(t.cursor)
 	return !more
 }
@@ -164,7 +164,7 @@ func (t *table) readAll() bool {
 func (t *table) load() (more bool) {
 	for i := 0; t.active(); i++ {
 		seq, ok := t.b.Next(t.cursor)
-		if !ok || t.opt.hit("FlushReads", i == t.opt.FlushReads) {
+		if !ok || t.opt.checkReached("FlushReads", i == t.opt.FlushReads) {
 			t.removeSpent()
 			return ok
 		}
@@ -208,16 +208,16 @@ func (t *table) stored(seq uint64, m *message.Message) {
 		t.setDue(r, m.Expiry)
 	case change == Delete:
 		t.drop(old)
-		t.spendOrKeep(seq)
+		t.spendOrKeepTombstone(seq)
 	case change == End:
 		t.drop(old)
 		if held := t.endChildren(key); len(held) > 0 {
 			t.releaseRows(held, seq)
 		} else {
-			t.spendOrKeep(seq)
+			t.spendOrKeepTombstone(seq)
 		}
 	case change == Release && old == nil:
-		t.spendOrKeep(seq)
+		t.spendOrKeepTombstone(seq)
 	case change != Release || !old.held:
 		t.spend(seq)
 	case m.Expiry == 0:
@@ -233,10 +233,10 @@ func (t *table) stored(seq uint64, m *message.Message) {
 // mayRegain reports whether another copy may still give back messages that this disk has lost.
 func (t *table) mayRegain() bool { return t.opt.Copies != nil && t.opt.Copies.MayRegain() }
 
-// spendOrKeep disposes of a change that has ended rows. While lost messages may come back, the change stays as a
+// spendOrKeepTombstone disposes of a change that has ended rows. While lost messages may come back, the change stays as a
 // tombstone: a row that comes back takes its old position, and must then meet the change again.
-func (t *table) spendOrKeep(seq uint64) {
-	if t.mayRegain() && !t.opt.hit("Tombstones", len(t.tombstones) >= t.opt.Tombstones) {
+func (t *table) spendOrKeepTombstone(seq uint64) {
+	if t.mayRegain() && !t.opt.checkReached("Tombstones", len(t.tombstones) >= t.opt.Tombstones) {
 		t.tombstones = append(t.tombstones, seq)
 	} else {
 		t.spend(seq)
@@ -338,8 +338,8 @@ const (
 	mostWaitingInSilence = 50_000
 )
 
-// holdsBack reports whether a row is a child of a session that has too many messages waiting.
-func (t *table) holdsBack(key string) bool {
+// tooManyWaitingFor reports whether a row is a child of a session that has too many messages waiting.
+func (t *table) tooManyWaitingFor(key string) bool {
 	owner, rest, _ := strings.Cut(key, KeySeparator)
 	most := mostWaitingInSilence
 	if t.letters.fails() {
@@ -364,7 +364,7 @@ func (t *table) expire() (next clock.Even) {
 		t.spend(t.tombstones...)
 		t.tombstones = nil
 	}
-	for len(t.timed) > 0 && t.timed[0].due <= t.now && t.mayDiscardNow() && t.readAll() {
+	for len(t.timed) > 0 && t.timed[0].due <= t.now && t.mayDiscardNow() && t.allChangesApplied() {
 		t.discarded++
 		switch r := t.timed[0]; {
 		case r.release != 0 && t.releaseTime(r) > t.now:
@@ -373,6 +373,7 @@ func (t *table) expire() (next clock.Even) {
 			t.releaseRows([]*row{r}, 0)
 		case r.held:
 			t.drop(r)
+		// The row has expired, but has to wait for the children that its restore may still bring.
 		case t.mayGetChildren(r):
 			t.setDue(r, t.now+restoreRecheck)
 		default:
@@ -396,7 +397,7 @@ func (t *table) purged() {
 
 // admit refuses a row that would take the table beyond its limits. Rows can always be removed, or made smaller.
 func (t *table) admit(_ *originState, m *message.Message) verdict {
-	if !t.readAll() {
+	if !t.allChangesApplied() {
 		return wait
 	}
 	key, change := t.opt.Keys.Of(m)
@@ -408,7 +409,7 @@ func (t *table) admit(_ *originState, m *message.Message) verdict {
 		growth -= old.size
 	} else if most := t.set.MaxLength; most.Set && int64(t.byKey.Len()) >= most.Value {
 		return refuse
-	} else if change == Hold && t.holdsBack(key) {
+	} else if change == Hold && t.tooManyWaitingFor(key) {
 		return refuse
 	}
 	if most := t.set.MaxBytes; most.Set && growth > 0 && t.bytes+growth > most.Value {

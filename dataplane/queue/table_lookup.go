@@ -41,7 +41,7 @@ type Page struct {
 // Lookup returns rows of a table in the order of their keys. After ErrIdle the caller should ask again in a moment, perhaps at another
 // node.
 func (p *Process) Lookup(q Query) (page Page, err error) {
-	if t, ok := p.kind.(*table); ok && p.delivers() && t.readAll() {
+	if t, ok := p.kind.(*table); ok && p.delivers() && t.allChangesApplied() {
 		return t.lookup(q)
 	}
 	return page, ErrIdle
@@ -58,8 +58,8 @@ func (t *table) lookup(q Query) (page Page, err error) {
 		if !strings.HasPrefix(key, q.Prefix) {
 			return false
 		}
-		if t.opt.hit("LookupKeys", keys == t.opt.LookupKeys) || t.opt.hit("LookupRows", len(page.Rows) == t.opt.LookupRows) ||
-			t.opt.hit("LookupBytes", bytes >= int64(t.opt.LookupBytes)) {
+		if t.opt.checkReached("LookupKeys", keys == t.opt.LookupKeys) || t.opt.checkReached("LookupRows", len(page.Rows) == t.opt.LookupRows) ||
+			t.opt.checkReached("LookupBytes", bytes >= int64(t.opt.LookupBytes)) {
 			page.Next, page.More = key, true
 			return false
 		}

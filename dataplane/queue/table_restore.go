@@ -20,7 +20,7 @@ type HoldingKeys interface {
 // this restore, that row has replaced the backup's parent. The held message must then be forwarded, as if its parent had ended, so it is
 // stored as a Send. The decision has to be in the stored message, because a later master cannot tell which rows came from a restore.
 func (t *table) stampRestored(id backingqueue.OriginID, m *Restoring) (err error) {
-	for t.active() && !t.readAll() {
+	for t.active() && !t.allChangesApplied() {
 		t.load()
 	}
 	keys, holds := t.opt.Keys.(HoldingKeys)

@@ -24,22 +24,22 @@ type term struct {
 	set Settings
 	now clock.Even
 
-	b           Backing
-	originTable OriginTable
-	epoch       uint64
-	err         error // the Backing failed
-	state       state
-	short       bool // too few members are synchronised (SetInSync); kept across terms
+	b            Backing
+	originTable  OriginTable
+	epoch        uint64
+	err          error // the Backing failed
+	state        state
+	tooFewInSync bool // too few members are synchronised (SetInSync); kept across terms
 
 	// lastOp is the latest removal of this term, and stable the latest that counts as being on the disks of all copies.
 	lastOp, stable Op
-	// stableDue is the latest removal that the Backing has reported as stable while Process.keepsAcks held it back.
-	stableDue Op
-	restores  restores // open restores, which count the removals of their messages
-	discarded int      // dead letters made in this Flush; see Limits.FlushDiscards
-	notes     notes
-	retries   waitlist
-	outs      []Output
+	// stableWithheld is the latest removal that the Backing has reported as stable while Process.withholdsAckRelease held it back.
+	stableWithheld Op
+	restores       restores // open restores, which count the removals of their messages
+	discarded      int      // dead letters made in this Flush; see Limits.FlushDiscards
+	notes          notes
+	retries        waitlist
+	outs           []Output
 }
 
 // read returns a message, if it is there and can be read.
@@ -59,7 +59,7 @@ func (t *term) active() bool {
 
 // mayDiscardNow reports whether this Flush may make another dead letter.
 func (t *term) mayDiscardNow() bool {
-	return !t.opt.hit("FlushDiscards", t.discarded >= t.opt.FlushDiscards)
+	return !t.opt.checkReached("FlushDiscards", t.discarded >= t.opt.FlushDiscards)
 }
 
 // fail records err, unless it is nil, as the failure of the Backing that ends the term. Outputs that were not flushed
@@ -87,9 +87,9 @@ func (t *term) remove(rs []backingqueue.Range, reason Reason) {
 	t.lastOp = max(t.lastOp, op)
 }
 
-// emptyRemoval returns a range without any message. Its removal is a barrier: once it is stable, so is everything that
+// barrierRanges returns a range without any message. Its removal is a barrier: once it is stable, so is everything that
 // was broadcast before it.
-func emptyRemoval() []backingqueue.Range { return []backingqueue.Range{{}} }
+func barrierRanges() []backingqueue.Range { return []backingqueue.Range{{}} }
 
 // addRange adds seq to the ranges, growing the last where it can.
 func addRange(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
@@ -108,7 +108,7 @@ type Barrier struct {
 
 // Barrier returns a point after all changes so far. Passed reports when those changes are stable.
 func (t *term) Barrier() Barrier {
-	t.remove(emptyRemoval(), ReasonDropped)
+	t.remove(barrierRanges(), ReasonDropped)
 	return Barrier{t.epoch, t.lastOp}
 }
 

@@ -15,9 +15,9 @@ import (
 // turns knows which consumer of a queue with a single active consumer is active, and which ones are next.
 type turns struct {
 	*term
-	moments uint64      // the counter behind moment; kept across terms
-	sole    *consumer   // the active consumer; nil while the nodes attach
-	waiting []*consumer // a heap of the other consumers
+	moments        uint64      // the counter behind moment; kept across terms
+	activeConsumer *consumer   // the active consumer; nil while the nodes attach
+	waiting        []*consumer // a heap of the other consumers
 	// former holds the consumers that are not active and may still hold messages. The active one waits for them.
 	former []*consumer
 }
@@ -28,8 +28,8 @@ func (t *turns) moment() protocol.Moment {
 	return protocol.Moment{Epoch: t.epoch, Count: t.moments}
 }
 
-// tellTurn sends the consumer's place to its node, which keeps it for the next master.
-func (c *consumer) tellTurn() {
+// sendTurn sends the consumer's place to its node, which keeps it for the next master.
+func (c *consumer) sendTurn() {
 	c.node.send(&protocol.Reply{Header: c.node.head(), Consumer: c.args.ID, Turn: c.args.Turn})
 }
 
@@ -37,11 +37,11 @@ func (c *consumer) tellTurn() {
 func (t *turns) join(c *consumer) {
 	if c.args.Turn.Came == (protocol.Moment{}) {
 		c.args.Turn.Came = t.moment()
-		c.tellTurn()
+		c.sendTurn()
 	}
 	c.idle = true
 	byTurn.Push(&t.waiting, c)
-	t.nextSole()
+	t.activateNextIfNone()
 }
 
 // leave takes out a consumer that has ended. If it was the active one, the next becomes active, and waits for the
@@ -50,28 +50,28 @@ func (t *turns) leave(c *consumer) {
 	if c.unacked > 0 {
 		t.former = append(t.former, c)
 	}
-	if t.sole != c {
+	if t.activeConsumer != c {
 		byTurn.Remove(&t.waiting, c.at)
 		return
 	}
-	t.sole = nil
-	t.nextSole()
+	t.activeConsumer = nil
+	t.activateNextIfNone()
 }
 
-// nextSole makes the first waiting consumer active if none is. While the nodes attach, the active one may be yet to
+// activateNextIfNone makes the first waiting consumer active if none is. While the nodes attach, the active one may be yet to
 // come.
-func (t *turns) nextSole() {
-	if t.sole == nil && len(t.waiting) > 0 && t.state == serving {
-		t.makeSole(t.waiting[0])
+func (t *turns) activateNextIfNone() {
+	if t.activeConsumer == nil && len(t.waiting) > 0 && t.state == serving {
+		t.makeActive(t.waiting[0])
 	}
 }
 
-// makeSole makes a waiting consumer the active one, and tells its node. The consumer stays idle until begin.
-func (t *turns) makeSole(c *consumer) {
+// makeActive makes a waiting consumer the active one, and tells its node. The consumer stays idle until begin.
+func (t *turns) makeActive(c *consumer) {
 	byTurn.Remove(&t.waiting, c.at)
-	t.sole = c
+	t.activeConsumer = c
 	c.args.Turn.Active = t.moment()
-	c.tellTurn()
+	c.sendTurn()
 }
 
 // resume finds the active consumer once all nodes have attached: the one that holds messages, or else the one that
@@ -83,7 +83,7 @@ func (t *turns) resume() {
 	last := slices.MaxFunc(t.waiting, func(a, b *consumer) int {
 		return cmp.Or(cmp.Compare(min(a.unacked, 1), min(b.unacked, 1)), a.args.Turn.Active.Compare(b.args.Turn.Active))
 	})
-	t.makeSole(last) // on a tie MaxFunc returns the first, whose turn is next
+	t.makeActive(last) // on a tie MaxFunc returns the first, whose turn is next
 }
 
 // holder returns the consumer to which an outstanding message is charged when a node reports it while attaching. c is nil if the message's
@@ -97,7 +97,7 @@ func (t *turns) holder(c *consumer, n *node, carried bool) *consumer {
 	if c == nil {
 		return t.formerConsumer(nil)
 	}
-	if c != t.sole && !slices.Contains(t.former, c) {
+	if c != t.activeConsumer && !slices.Contains(t.former, c) {
 		t.former = append(t.former, c)
 	}
 	return c
@@ -115,25 +115,25 @@ func (t *turns) formerConsumer(carrierNode *node) *consumer {
 // outranked reports whether the active consumer has to make way for a waiting consumer with a higher priority. A consumer whose node
 // is not attached could take no messages, and so replaces nobody.
 func (t *turns) outranked() bool {
-	if !t.set.PriorityTakesOver || t.sole == nil || len(t.waiting) == 0 {
+	if !t.set.PriorityTakesOver || t.activeConsumer == nil || len(t.waiting) == 0 {
 		return false
 	}
 	next := t.waiting[0]
-	return next.args.Priority > t.sole.args.Priority && next.node.attached && !next.stale
+	return next.args.Priority > t.activeConsumer.args.Priority && next.node.attached && !next.stale
 }
 
 // stepDown stops the deliveries to the active consumer. Once that consumer holds no messages, it waits in its old place again, and the
 // first waiting consumer becomes active. stepDown reports whether that has happened.
 func (t *turns) stepDown() bool {
-	c := t.sole
+	c := t.activeConsumer
 	c.idle = true
 	if c.unacked > 0 {
 		return false
 	}
 	c.args.Turn.Active = protocol.Moment{}
-	c.tellTurn()
+	c.sendTurn()
 	byTurn.Push(&t.waiting, c)
-	t.makeSole(t.waiting[0])
+	t.makeActive(t.waiting[0])
 	return true
 }
 
@@ -143,24 +143,24 @@ func (t *turns) begin() (began bool) {
 	if t.outranked() && !t.stepDown() {
 		return false
 	}
-	if t.sole == nil || !t.sole.idle {
+	if t.activeConsumer == nil || !t.activeConsumer.idle {
 		return false
 	}
-	t.former = slices.DeleteFunc(t.former, func(c *consumer) bool { return c.unacked == 0 || c == t.sole })
-	if slices.ContainsFunc(t.former, func(c *consumer) bool { return !t.sole.continues(c) }) {
+	t.former = slices.DeleteFunc(t.former, func(c *consumer) bool { return c.unacked == 0 || c == t.activeConsumer })
+	if slices.ContainsFunc(t.former, func(c *consumer) bool { return !t.activeConsumer.replacesCarrier(c) }) {
 		return false
 	}
-	t.sole.idle = false
-	t.sole.activate()
+	t.activeConsumer.idle = false
+	t.activeConsumer.activate()
 	return true
 }
 
-// continues reports whether c is the consumer with which a shovel or federation link has replaced former. A shovel replaces its consumer to
+// replacesCarrier reports whether c is the consumer with which a shovel or federation link has replaced former. A shovel replaces its consumer to
 // get the messages behind those that it cannot route, so c must not wait for the unroutable ones. If former is a dummy, only the nodes are
 // compared.
-func (c *consumer) continues(former *consumer) bool {
+func (c *consumer) replacesCarrier(former *consumer) bool {
 	sameChannel := former.node == c.node && former.args.Connection == c.args.Connection && former.args.Channel == c.args.Channel
-	return carries(&c.args) && (sameChannel || former.carrierNode == c.node)
+	return isCarrier(&c.args) && (sameChannel || former.carrierNode == c.node)
 }
 
 // byTurn orders the heap of the consumers that are not active. On top is the consumer that has waited longest among those of the

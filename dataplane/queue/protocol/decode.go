@@ -36,6 +36,7 @@ func Decode(b []byte) (Message, error) {
 	if int(kind) >= len(bodyFields) || kind == 0 {
 		return nil, fmt.Errorf("%w: kind %d", ErrVersion, kind)
 	}
+	// The header has four elements: version, kind, epoch and session.
 	if n < 4+bodyFields[kind] {
 		return nil, fmt.Errorf("%w: kind %d with %d elements", ErrMalformed, kind, n)
 	}
@@ -45,6 +46,7 @@ func Decode(b []byte) (Message, error) {
 		d.later(m)
 		n -= laterFields[kind]
 	}
+	// An Ack ends with up to three fields that are written only if they are needed.
 	if ack, is := m.(*Ack); is && n > 0 {
 		ack.Unseen = d.Bool()
 		n--
@@ -71,8 +73,8 @@ func Decode(b []byte) (Message, error) {
 type decoder struct {
 	fastmsgpack.Reader
 	err error // the first error that refuse has recorded
-	// more is how many optional fields of the current element are still unread.
-	more int
+	// unreadFields is how many optional fields of the current element are still unread.
+	unreadFields int
 }
 
 // failed returns the first error of the Reader, or else that of refuse.
@@ -155,11 +157,11 @@ func element[T any](d *decoder, known int, read func(*decoder) T) (v T) {
 	if d.failed() != nil {
 		return v
 	}
-	outer := d.more
-	d.more = n - known
+	outer := d.unreadFields
+	d.unreadFields = n - known
 	v = read(d)
-	d.SkipN(d.more)
-	d.more = outer
+	d.SkipN(d.unreadFields)
+	d.unreadFields = outer
 	return v
 }
 
@@ -246,26 +248,26 @@ func (d *decoder) reply(h Header) *Reply {
 // attachOrigin reads an AttachOrigin, with as many of its optional fields as the sender has written.
 func (d *decoder) attachOrigin() AttachOrigin {
 	o := AttachOrigin{Ref: d.Uint(), ID: d.origin(), Lowest: d.Uint()}
-	if d.more > 0 {
+	if d.unreadFields > 0 {
 		o.Tried = d.Uint()
-		d.more--
+		d.unreadFields--
 	}
-	if d.more > 0 {
+	if d.unreadFields > 0 {
 		o.Kept = d.Bool()
-		d.more--
+		d.unreadFields--
 	}
-	if d.more > 0 {
+	if d.unreadFields > 0 {
 		o.Spares = d.Bool()
-		d.more--
+		d.unreadFields--
 	}
 	return o
 }
 
 func (d *decoder) outstanding() Outstanding {
 	o := Outstanding{Consumer: d.Uint(), Named: d.named()}
-	if d.more > 0 {
+	if d.unreadFields > 0 {
 		o.Carried = d.Bool()
-		d.more--
+		d.unreadFields--
 	}
 	return o
 }
@@ -292,16 +294,16 @@ func (d *decoder) consumer() Consumer {
 		ID: d.Uint(), Call: d.Uint(), Tag: strings.Clone(d.String()), Prefetch: uint32(d.small(1<<32 - 1)),
 		NoAck: d.Bool(), Exclusive: d.Bool(), Priority: d.int32(), Args: bytes.Clone(d.Bytes()),
 	}
-	if d.more >= 2 {
+	if d.unreadFields >= 2 {
 		c.Connection, c.Channel = d.Uint(), d.Uint()
-		d.more -= 2
+		d.unreadFields -= 2
 	}
-	if d.more >= turnFields {
+	if d.unreadFields >= turnFields {
 		c.Turn = d.turn()
-		d.more -= turnFields
-		if d.more > 0 {
+		d.unreadFields -= turnFields
+		if d.unreadFields > 0 {
 			c.Credited, c.Quota = true, d.Uint()
-			d.more--
+			d.unreadFields--
 		}
 	}
 	return c

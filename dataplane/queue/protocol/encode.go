@@ -323,6 +323,7 @@ func appendNamed(b []byte, n *Named) []byte {
 }
 
 func appendConsumer(b []byte, c *Consumer) []byte {
+	// Ten fields, from ID to Channel, precede the Turn.
 	fields := 10 + turnFields
 	if c.Credited {
 		fields++

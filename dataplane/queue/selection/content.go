@@ -44,9 +44,9 @@ func name(v any) string {
 // content is a message that a search examines. Its properties and its x-death header are decoded only on demand.
 type content struct {
 	message.Message
-	editor    *property.Editor
-	died      Death
-	knowsDied bool
+	editor       *property.Editor
+	cachedDeath  Death
+	deathDecoded bool
 }
 
 func (c *content) properties() *property.Editor {
@@ -57,11 +57,11 @@ func (c *content) properties() *property.Editor {
 }
 
 func (c *content) death() Death {
-	if !c.knowsDied {
-		c.died, _ = lastDeath(c.properties())
-		c.knowsDied = true
+	if !c.deathDecoded {
+		c.cachedDeath, _ = lastDeath(c.properties())
+		c.deathDecoded = true
 	}
-	return c.died
+	return c.cachedDeath
 }
 
 // header returns a header's value as text.

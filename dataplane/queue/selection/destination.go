@@ -35,10 +35,12 @@ func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) 
 			m.Expiry = now.Add(ttl)
 		}
 	}
+	// No property has to change, so the properties need not be encoded again.
 	if err == nil && d.To != "" && !d.AsPublish && !cutDeaths && scanned.Present&property.UserID == 0 {
 		return m, nil
 	}
 	if d.AsPublish {
+		// The properties become those that a consumer would have passed on.
 		m.Properties = property.Carried(m.Properties)
 	}
 	p := property.Edit(m.Properties)

@@ -167,12 +167,15 @@ func (c Copy) ScanInTurn(step *Step, turn []uint64) (Found, error) {
 	return s.found, nil
 }
 
+// full reports whether the step has reached one of its limits.
 func (s *scan) full() bool {
 	hits, limit := len(s.found.Hits), s.step.Select.Limit
 	return s.found.Examined >= StepMessages || s.bytes >= StepBytes || len(s.found.Tally.Groups) == MostGroups ||
 		limit > 0 && hits+s.found.Tally.Messages >= limit
 }
 
+// next returns the first position at or after from that the step has to examine: a stored message within the horizon, and one of the
+// selected IDs if there are any.
 func (s *scan) next(from uint64) (seq uint64, ok bool) {
 	of := &s.step.Select
 	if len(of.IDs) == 0 {
@@ -186,6 +189,7 @@ func (s *scan) next(from uint64) (seq uint64, ok bool) {
 	return seq, ok && seq < s.step.Horizon.End && s.EpochOf(seq) <= s.step.Horizon.Epoch && (of.Before == 0 || seq < of.Before)
 }
 
+// holds reports whether the copy has the message with this ID.
 func (s *scan) holds(id ID) bool {
 	seq, ok := s.Cursor.Next(id.Seq)
 	return ok && seq == id.Seq && id.Queue == s.step.Queue && SameEpoch(id.Epoch, s.EpochOf(seq))
@@ -251,5 +255,6 @@ func (s *scan) read(seq uint64) (e backingqueue.Entry, size int64, held bool, er
 		s.bytes += len(e.Message.Body) + len(e.Message.Properties)
 		return e, int64(len(e.Message.Body)), held, err
 	}
+	// No body fits the limit of -1, so only the size is looked up.
 	return s.Cursor.GetWithin(seq, -1)
 }

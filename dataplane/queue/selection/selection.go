@@ -104,18 +104,18 @@ func (s *Selection) Set(name, value string) error {
 	case "header":
 		return s.addHeader(value)
 	case "message_id":
-		return once(&s.MessageID, &value, nil)
+		return setOnce(&s.MessageID, &value, nil)
 	case "correlation_id":
-		return once(&s.CorrelationID, &value, nil)
+		return setOnce(&s.CorrelationID, &value, nil)
 	case "routing_key":
-		return once(&s.RoutingKey, &value, nil)
+		return setOnce(&s.RoutingKey, &value, nil)
 	case "source":
-		return once(&s.Source, &value, nil)
+		return setOnce(&s.Source, &value, nil)
 	case "reason":
 		if !slices.Contains([]string{"", "rejected", "expired", "maxlen", "delivery_limit"}, value) {
 			return fmt.Errorf("it must be rejected, expired, maxlen or delivery_limit, not %.80q", value)
 		}
-		return once(&s.Reason, &value, nil)
+		return setOnce(&s.Reason, &value, nil)
 	case "without":
 		return s.addWithout(strings.ReplaceAll(value, "-", "_"))
 	case "body", "text":
@@ -126,16 +126,16 @@ func (s *Selection) Set(name, value string) error {
 			return errors.New("a selection has either body or text")
 		}
 		s.Decoded = name == "text"
-		return once(&s.Body, value, nil)
+		return setOnce(&s.Body, value, nil)
 	case "older_than", "newer_than":
 		age, err := parseAge(value)
-		return once(map[string]*time.Duration{"older_than": &s.OlderThan, "newer_than": &s.NewerThan}[name], age, err)
+		return setOnce(map[string]*time.Duration{"older_than": &s.OlderThan, "newer_than": &s.NewerThan}[name], age, err)
 	case "limit":
 		n, err := parsePositive(value)
-		return once(&s.Limit, n, err)
+		return setOnce(&s.Limit, n, err)
 	case "after", "before":
 		n, err := parsePositive(value)
-		return once(map[string]*uint64{"after": &s.After, "before": &s.Before}[name], uint64(n), err)
+		return setOnce(map[string]*uint64{"after": &s.After, "before": &s.Before}[name], uint64(n), err)
 	}
 	return fmt.Errorf("there is no such condition; use %s", strings.Join(Conditions(), ", "))
 }
@@ -179,8 +179,8 @@ func (s *Selection) Blank() string {
 	return ""
 }
 
-// once sets a condition, and returns err. It fails if the condition is set already.
-func once[T comparable](field *T, value T, err error) error {
+// setOnce sets a condition, and returns err. It fails if the condition is set already.
+func setOnce[T comparable](field *T, value T, err error) error {
 	var unset T
 	if *field != unset {
 		return errTwice
@@ -189,6 +189,7 @@ func once[T comparable](field *T, value T, err error) error {
 	return err
 }
 
+// addID adds an ID to s.IDs, which stay sorted and free of duplicates.
 func (s *Selection) addID(text string) error {
 	id, err := ParseID(text)
 	if len(s.IDs) == MostIDs {
@@ -227,6 +228,7 @@ func parsePositive(text string) (int, error) {
 	return 0, fmt.Errorf("it must be a whole number above 0, not %.80q", text)
 }
 
+// parseAge reads a duration that may begin with a number of days, such as 7d12h.
 func parseAge(text string) (time.Duration, error) {
 	days, rest, hasDays := strings.Cut(text, "d")
 	if !hasDays {

@@ -100,7 +100,7 @@ func (l *pendingLogins) evict(host string, evictAfter time.Duration) bool {
 	if l.byHost[host] == 0 {
 		delete(l.byHost, host)
 	}
-	oldest.crowdedOut.Store(true)
+	oldest.evicted.Store(true)
 	oldest.Cut()
 	return true
 }
@@ -137,7 +137,7 @@ func (d *Door) admit(c *Client) error {
 	if _, n := d.pendingLogins.count(host); n >= max(1, d.cfg.MaxHandshakes/addressShare) {
 		d.pendingLogins.evict(host, d.cfg.EvictAfter)
 	}
-	why := d.crowded(c)
+	why := d.limitReached(c)
 	if why == nil {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (d *Door) admit(c *Client) error {
 	defer tick.Stop()
 	for {
 		if d.pendingLogins.evict("", d.cfg.EvictAfter) {
-			d.logCrowded(why)
+			d.logEviction(why)
 			return nil
 		}
 		if errors.Is(why, errConnectionMax) {
@@ -165,17 +165,17 @@ func (d *Door) admit(c *Client) error {
 		if errors.Is(why, errDescriptors) && d.ended.Load() != ended {
 			return nil // c keeps its high descriptor number, but another descriptor has become free
 		}
-		if !errors.Is(why, errDescriptors) && d.crowded(c) == nil {
+		if !errors.Is(why, errDescriptors) && d.limitReached(c) == nil {
 			return nil
 		}
 	}
 }
 
-// crowded returns the limit that leaves no place for c, or nil. c itself is not counted yet.
-func (d *Door) crowded(c *Client) error { return d.crowdedFor(descriptor(c.Socket.Conn)) }
+// limitReached returns the limit that leaves no place for c, or nil. c itself is not counted yet.
+func (d *Door) limitReached(c *Client) error { return d.limitReachedAt(descriptor(c.Socket.Conn)) }
 
-// crowdedFor is crowded for a connection whose descriptor has the number fd.
-func (d *Door) crowdedFor(fd int) error {
+// limitReachedAt is crowded for a connection whose descriptor has the number fd.
+func (d *Door) limitReachedAt(fd int) error {
 	// The system assigns the lowest free number, so all descriptors below fd are in use: by clients, by other nodes, or by files.
 	if d.cfg.MaxDescriptor > 0 && fd > d.cfg.MaxDescriptor {
 		return errDescriptors
@@ -191,17 +191,17 @@ func (d *Door) crowdedFor(fd int) error {
 	return nil
 }
 
-// logCrowded counts a silent connection that was closed for the reason why, and logs the count at most once per logInterval.
-func (d *Door) logCrowded(why error) {
-	d.crowdedOut.Add(1)
+// logEviction counts a silent connection that was closed for the reason why, and logs the count at most once per logInterval.
+func (d *Door) logEviction(why error) {
+	d.evicted.Add(1)
 	now := time.Now().UnixNano()
-	last := d.crowdedLog.Load()
+	last := d.evictionLoggedAt.Load()
 	loggedRecently := last != 0 && now-last < int64(logInterval)
-	if loggedRecently || !d.crowdedLog.CompareAndSwap(last, now) {
+	if loggedRecently || !d.evictionLoggedAt.CompareAndSwap(last, now) {
 		return
 	}
 	d.cfg.Logger.Warn("too many pending logins; closing idle connections", "reason", why,
-		"closed", d.crowdedOut.Swap(0))
+		"closed", d.evicted.Swap(0))
 }
 
 const logInterval = 10 * time.Second

@@ -36,7 +36,7 @@ type Channel struct {
 // OpenChannel begins a channel; it may be called from any goroutine. Exactly one Close follows if err is nil.
 func (c *Client) OpenChannel(ctx context.Context, info ChannelInfo, front Front) (*Channel, error) {
 	if info.ID > 1 { // the memory for the first channel was checked with its connection
-		if refusal := c.afford("channel", channelCost, PreconditionFailed); refusal != nil {
+		if refusal := c.affordMemory("channel", channelCost, PreconditionFailed); refusal != nil {
 			return nil, refusal
 		}
 	}
@@ -78,7 +78,7 @@ func (ch *Channel) Close() {
 // already.
 func (ch *Channel) ExchangeDeclare(ctx context.Context, d ExchangeDeclare) error {
 	d.Name = CleanName(d.Name)
-	if err := notDefault(d.Name); err != nil {
+	if err := refuseDefaultExchange(d.Name); err != nil {
 		return err
 	}
 	if !d.Passive && strings.HasPrefix(d.Name, "amq.") {
@@ -87,7 +87,7 @@ func (ch *Channel) ExchangeDeclare(ctx context.Context, d ExchangeDeclare) error
 		err := ch.backend.ExchangeDeclare(ctx, passive)
 		var e *Error
 		if errors.As(err, &e) && e.Code == NotFound {
-			return reserved("exchange name '%s' contains reserved prefix 'amq.*'", d.Name)
+			return reservedNameError("exchange name '%s' contains reserved prefix 'amq.*'", d.Name)
 		}
 		if err != nil {
 			return err
@@ -99,11 +99,11 @@ func (ch *Channel) ExchangeDeclare(ctx context.Context, d ExchangeDeclare) error
 // ExchangeDelete refuses the default exchange and the exchanges with the prefix amq., and deletes any other.
 func (ch *Channel) ExchangeDelete(ctx context.Context, d ExchangeDelete) error {
 	d.Name = CleanName(d.Name)
-	if err := notDefault(d.Name); err != nil {
+	if err := refuseDefaultExchange(d.Name); err != nil {
 		return err
 	}
 	if strings.HasPrefix(d.Name, "amq.") {
-		return reserved("deletion of system exchange '%s' in vhost '%s' not allowed", d.Name, ch.client.Info.VHost)
+		return reservedNameError("deletion of system exchange '%s' in vhost '%s' not allowed", d.Name, ch.client.Info.VHost)
 	}
 	return ch.backend.ExchangeDelete(ctx, d)
 }
@@ -132,9 +132,9 @@ func (ch *Channel) QueueUnbind(ctx context.Context, b Binding) error {
 // source and, with toExchange, as the destination.
 func bind(ctx context.Context, change func(context.Context, Binding) error, b Binding, toExchange bool) error {
 	b.Source, b.Destination = CleanName(b.Source), CleanName(b.Destination)
-	err := notDefault(b.Source)
+	err := refuseDefaultExchange(b.Source)
 	if err == nil && toExchange {
-		err = notDefault(b.Destination)
+		err = refuseDefaultExchange(b.Destination)
 	}
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (ch *Channel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueInfo,
 	case d.Name == "":
 		d.Name, d.ServerNamed = "amq.gen-"+RandomName(), true
 	case strings.HasPrefix(d.Name, "amq.") && !strings.HasPrefix(d.Name, "amq.rabbitmq.reply-to"):
-		return QueueInfo{}, reserved("queue name '%s' contains reserved prefix 'amq.*'", d.Name)
+		return QueueInfo{}, reservedNameError("queue name '%s' contains reserved prefix 'amq.*'", d.Name)
 	}
 	return ch.backend.QueueDeclare(ctx, d)
 }
@@ -182,7 +182,7 @@ func (ch *Channel) Consume(ctx context.Context, c Consume, others int) error {
 	if cfg.MaxConsumers > 0 && others >= cfg.MaxConsumers {
 		return Errorf(NotAllowed, "reached maximum (%d) of consumers per channel", cfg.MaxConsumers)
 	}
-	if refusal := ch.client.afford("consumer", consumerCost, PreconditionFailed); refusal != nil {
+	if refusal := ch.client.affordMemory("consumer", consumerCost, PreconditionFailed); refusal != nil {
 		return refusal
 	}
 	c.Queue, c.WindowMessages, c.WindowBytes = CleanName(c.Queue), cfg.WindowMessages, cfg.WindowBytes
@@ -230,21 +230,21 @@ func (ch *Channel) Flush() { ch.backend.Flush() }
 // postponed until the client has read it.
 func (ch *Channel) Drained(tag string, messages int, bytes int64) {
 	if c := ch.client; c.Socket.Spooled() {
-		c.unread.add(unreadRun{ch, tag, messages, bytes}, c.Socket.backlog)
+		c.postponedDrains.add(postponedDrain{ch, tag, messages, bytes}, c.Socket.backlog)
 		return
 	}
 	ch.backend.Drained(tag, messages, bytes)
 }
 
-// reserved makes the refusal of a name that only the broker may use.
-func reserved(format string, args ...any) error {
+// reservedNameError makes the refusal of a name that only the broker may use.
+func reservedNameError(format string, args ...any) error {
 	return Errorf(AccessRefused, format, args...).OfKind(ReservedName)
 }
 
-// notDefault refuses the default exchange, whose name is empty.
-func notDefault(exchange string) error {
+// refuseDefaultExchange refuses the default exchange, whose name is empty.
+func refuseDefaultExchange(exchange string) error {
 	if exchange == "" {
-		return reserved("operation not permitted on the default exchange")
+		return reservedNameError("operation not permitted on the default exchange")
 	}
 	return nil
 }

@@ -57,18 +57,18 @@ type Client struct {
 	Ticket  Ticket
 	Session Session
 
-	door         *Door
-	conn         Conn // the protocol's side of the connection
-	cancel       context.CancelCauseFunc
-	returnTicket func()       // see ReturnTicket
-	connected    clock.Real   // when the connection was accepted
-	open         atomic.Bool  // the connection has a session, and is listed
-	passed       atomic.Bool  // it is logged in, and another cluster serves it
-	waiting      atomic.Int64 // before the login: since when the node waits for input, in ms since 1970; 0: it does not wait
-	crowdedOut   atomic.Bool  // closed by pendingLogins.evict
-	held         atomic.Bool  // the connection is blocked: it publishes while memory or disk space is short
-	unread       unread       // the consumer windows to reopen when the client has read its spooled output
-	sealedOut    bool         // the login came while the cluster was sealed, so Open refuses the client
+	door                *Door
+	conn                Conn // the protocol's side of the connection
+	cancel              context.CancelCauseFunc
+	returnTicket        func()          // see ReturnTicket
+	connected           clock.Real      // when the connection was accepted
+	open                atomic.Bool     // the connection has a session, and is listed
+	passedThrough       atomic.Bool     // it is logged in, and another cluster serves it
+	waiting             atomic.Int64    // before the login: since when the node waits for input, in ms since 1970; 0: it does not wait
+	evicted             atomic.Bool     // closed by pendingLogins.evict
+	blocked             atomic.Bool     // the connection is blocked: it publishes while memory or disk space is short
+	postponedDrains     postponedDrains // the consumer windows to reopen when the client has read its spooled output
+	loggedInWhileSealed bool            // the login came while the cluster was sealed, so Open refuses the client
 
 	mu       sync.Mutex
 	channels map[*Channel]struct{}
@@ -81,6 +81,7 @@ func newClient(d *Door, nc net.Conn, local *User) *Client {
 		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, Local: local,
 		door: d, connected: clock.Read(d.cfg.Clock).Real, returnTicket: func() {},
 	}
+	// The account tracks the socket's spooled output as well as the messages that the protocol holds.
 	c.Held = d.cfg.Memory.Pager.Open(c.Socket.backlog)
 	c.Context, c.cancel = context.WithCancelCause(context.Background())
 	c.Bodies = d.intake.Open(c.Context, publisher{c})
@@ -97,7 +98,7 @@ func (c *Client) Cancel() { c.cancel(ErrGone) }
 func (c *Client) Cut() { _ = c.Socket.Close() } // an error does not matter: reads and writes fail from now on
 
 // CrowdedOut reports whether the connection was cut in favour of another. The door has logged that.
-func (c *Client) CrowdedOut() bool { return c.crowdedOut.Load() }
+func (c *Client) CrowdedOut() bool { return c.evicted.Load() }
 
 // Read reads from the socket. Before the login, it records since when the client has been silent. After a read, it waits while
 // Config.AwaitAwake says that the node may not act on input.
@@ -194,7 +195,7 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 	c.Info.User, err = c.door.backend.Authenticate(c.Context, cred)
 	// Open refuses the client later, because client libraries take any failed login for a wrong password, and may give up
 	if errors.Is(err, ErrSealed) {
-		c.Info.User, c.sealedOut = User{}, true
+		c.Info.User, c.loggedInWhileSealed = User{}, true
 		return nil
 	}
 	if err != nil {
@@ -222,10 +223,10 @@ func (c *Client) checkCertificate() error {
 // client is then refused.
 func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	c.Info.VHost = vhost
-	if c.sealedOut { // even if the cluster has been unsealed since
+	if c.loggedInWhileSealed { // even if the cluster has been unsealed since
 		return Errorf(ConnectionForced, "%v", ErrSealed)
 	}
-	if refusal := c.afford("connection", connectionCost, ResourceError); refusal != nil {
+	if refusal := c.affordMemory("connection", connectionCost, ResourceError); refusal != nil {
 		return refusal
 	}
 	c.lookUpHosts()
@@ -269,7 +270,7 @@ func (c *Client) lookUpHosts() {
 func (c *Client) Established() {
 	c.door.pendingLogins.leave(c)
 	if c.Session == nil {
-		c.passed.Store(true)
+		c.passedThrough.Store(true)
 		return
 	}
 	c.open.Store(true)
@@ -307,8 +308,8 @@ func (c *Client) Note(text string, args ...any) {
 // LogEnd logs why an established connection has ended. failure is the error with which the server closed it, and err that of the
 // reader. If both are nil, the client has closed the connection in an orderly way.
 func (c *Client) LogEnd(failure *Error, err error) {
-	c.door.logTurn.Lock()
-	defer c.door.logTurn.Unlock()
+	c.door.logEndMu.Lock()
+	defer c.door.logEndMu.Unlock()
 	switch {
 	case failure != nil && failure.Code == ConnectionForced:
 		c.Note("connection closed by the server", "reason", failure.Error())
@@ -344,25 +345,25 @@ func (c *Client) Alarmed() bool { return c.alarm() != nil }
 // Conn.Blocked.
 func (c *Client) AwaitAlarmWithin(ctx context.Context) {
 	for a := c.alarm(); a != nil && ctx.Err() == nil; {
-		c.block(a.reason)
+		c.setBlocked(a.reason)
 		select {
 		case <-a.over:
 		case <-ctx.Done():
-			c.held.Store(false)
+			c.blocked.Store(false)
 		}
 		a = c.alarm() // read once, or an alarm could end between this test and that of the loop
 		if a == nil {
-			c.block("")
+			c.setBlocked("")
 		}
 	}
 }
 
-// endIfBroken ends a blocked connection whose client is gone. Nobody reads its socket, so nobody else would notice, and
+// failIfBlockedAndGone ends a blocked connection whose client is gone. Nobody reads its socket, so nobody else would notice, and
 // its open transaction could keep the memory alarm on for good. It may be called from any goroutine.
-func (c *Client) endIfBroken() {
+func (c *Client) failIfBlockedAndGone() {
 	gone := false
-	if c.held.Load() {
-		control(c.Socket.Conn, func(fd int) { gone = broken(fd) })
+	if c.blocked.Load() {
+		withDescriptor(c.Socket.Conn, func(fd int) { gone = broken(fd) })
 	}
 	if gone {
 		c.conn.Fail(Errorf(ConnectionForced, "the client went away while it was blocked"))
@@ -372,7 +373,7 @@ func (c *Client) endIfBroken() {
 // alarm returns the alarm that blocks this client, or nil. An alarm of the node comes first, unless it exempts local shovels and similar
 // jobs. The quota of a virtual host never blocks the mover of an adoption, because the consumers that would make room wait for the mover.
 func (c *Client) alarm() *alarm {
-	if a := c.door.alarm.Load(); a != nil && !(a.spares && c.Local != nil && c.Info.Resends()) {
+	if a := c.door.alarm.Load(); a != nil && !(a.exemptsJobs && c.Local != nil && c.Info.Resends()) {
 		return a
 	}
 	if a := c.door.blockedVHosts()[c.Info.VHost]; a != nil && !c.Info.Mover() {
@@ -381,8 +382,8 @@ func (c *Client) alarm() *alarm {
 	return nil
 }
 
-// block marks the connection as blocked for a reason, or as unblocked for "", and has the protocol tell the client.
-func (c *Client) block(reason string) {
-	c.held.Store(reason != "")
+// setBlocked marks the connection as blocked for a reason, or as unblocked for "", and has the protocol tell the client.
+func (c *Client) setBlocked(reason string) {
+	c.blocked.Store(reason != "")
 	c.conn.Blocked(reason)
 }

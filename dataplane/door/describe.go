@@ -81,7 +81,7 @@ func (c *Client) brief() Description {
 	switch {
 	case c.conn.Closing():
 		d.Info.State = "closing"
-	case c.held.Load():
+	case c.blocked.Load():
 		d.Info.State = "blocked"
 	}
 	for _, ch := range c.openChannels() {

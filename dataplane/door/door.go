@@ -43,21 +43,21 @@ type Door struct {
 	backend       Backend
 	nextID        atomic.Uint64
 	alarm         atomic.Pointer[alarm]             // nil unless the node blocks publishers
-	vhosts        atomic.Pointer[map[string]*alarm] // see BlockVHosts
+	vhostAlarms   atomic.Pointer[map[string]*alarm] // see BlockVHosts
 	wg            sync.WaitGroup                    // connections and watchDeliveries
 	over          chan struct{}                     // closed by Shutdown
 	pendingLogins pendingLogins
 	intake        *incoming.Intake
 	ended         atomic.Uint64 // counts the connections that have ended and freed a descriptor
 
-	crowdedOut atomic.Int64 // silent connections that were closed since the last log line about them
-	crowdedLog atomic.Int64 // when that line was logged, in ns since 1970
+	evicted          atomic.Int64 // silent connections that were closed since the last log line about them
+	evictionLoggedAt atomic.Int64 // when that line was logged, in ns since 1970
 
 	refusals refusalLog
 
-	// logTurn lets one connection at a time log its end. Waiting inside the logger would double each goroutine's stack, which the node
+	// logEndMu lets one connection at a time log its end. Waiting inside the logger would double each goroutine's stack, which the node
 	// cannot afford when very many clients leave at once.
-	logTurn sync.Mutex
+	logEndMu sync.Mutex
 
 	mu        sync.Mutex
 	closed    bool
@@ -68,9 +68,9 @@ type Door struct {
 
 // alarm is why publishers are blocked.
 type alarm struct {
-	reason string
-	over   chan struct{} // closed when the alarm ends, or is replaced by one that blocks other clients
-	spares bool          // the alarm exempts the node's own shovels, federation links and movers
+	reason      string
+	over        chan struct{} // closed when the alarm ends, or is replaced by one that blocks other clients
+	exemptsJobs bool          // the alarm exempts the node's own shovels, federation links and movers
 }
 
 // New makes a door; Serve gives it listeners.
@@ -153,8 +153,9 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 		_ = nc.Close() // nothing was written yet
 		return
 	}
-	if len(d.clients) >= roomySockets {
-		control(nc, func(fd int) { limitUnsent(fd, mostUnsent) })
+	// With many connections, the kernel's send buffers would take too much memory.
+	if len(d.clients) >= maxUnlimitedSockets {
+		withDescriptor(nc, func(fd int) { limitUnsent(fd, maxUnsentBytes) })
 	}
 	d.pendingLogins.enter(c)
 	d.clients[c.Info.ID] = c
@@ -162,11 +163,11 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 		c.conn.Serve()
 		c.ReturnTicket()
 		c.Cancel()
-		c.finish()
+		c.cleanUp()
 		d.mu.Lock()
 		delete(d.clients, c.Info.ID)
 		d.mu.Unlock()
-		if !c.crowdedOut.Load() { // an evicted connection's descriptor was already granted to a new one
+		if !c.evicted.Load() { // an evicted connection's descriptor was already granted to a new one
 			d.ended.Add(1)
 		}
 		d.pendingLogins.leave(c)
@@ -216,20 +217,20 @@ func (d *Door) snapshot() []*Client {
 
 // Block stops taking publishes until Unblock. A connection that publishes is not read any more, and is told the reason if its
 // protocol allows that. Connections that only consume go on.
-func (d *Door) Block(reason string) { d.raise(&alarm{reason: reason}) }
+func (d *Door) Block(reason string) { d.setAlarm(&alarm{reason: reason}) }
 
 // BlockAllButJobs is like Block, for a node that is itself short of memory. Its own shovels, federation links and the movers of adoptions
 // continue, because only their publishes free the memory of the messages that they hold.
-func (d *Door) BlockAllButJobs(reason string) { d.raise(&alarm{reason: reason, spares: true}) }
+func (d *Door) BlockAllButJobs(reason string) { d.setAlarm(&alarm{reason: reason, exemptsJobs: true}) }
 
-// raise sets or replaces the node's alarm. It wakes blocked connections only if the new alarm exempts other clients than the old one, so
+// setAlarm sets or replaces the node's alarm. It wakes blocked connections only if the new alarm exempts other clients than the old one, so
 // that they check whether it still applies to them.
-func (d *Door) raise(a *alarm) {
+func (d *Door) setAlarm(a *alarm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.alarm.Load()
 	a.over = make(chan struct{})
-	if old != nil && old.spares == a.spares {
+	if old != nil && old.exemptsJobs == a.exemptsJobs {
 		a.over = old.over
 	}
 	d.alarm.Store(a)
@@ -259,7 +260,7 @@ func (d *Door) BlockVHosts(reasons map[string]string) {
 			now[vhost].over = old.over
 		}
 	}
-	d.vhosts.Store(&now)
+	d.vhostAlarms.Store(&now)
 	for vhost, old := range before {
 		if now[vhost] == nil {
 			close(old.over)
@@ -269,7 +270,7 @@ func (d *Door) BlockVHosts(reasons map[string]string) {
 
 // blockedVHosts returns the alarms of BlockVHosts by virtual host. The map must not be changed.
 func (d *Door) blockedVHosts() map[string]*alarm {
-	if all := d.vhosts.Load(); all != nil {
+	if all := d.vhostAlarms.Load(); all != nil {
 		return *all
 	}
 	return nil
@@ -297,7 +298,7 @@ func (d *Door) Pending() int {
 // accepts. It returns their number. No listing shows such connections, so CloseConnection cannot be used for them.
 func (d *Door) ClosePassed(of func(User) bool, text string) (closed uint64) {
 	for _, c := range d.snapshot() {
-		if c.passed.Load() && of(c.Info.User) {
+		if c.passedThrough.Load() && of(c.Info.User) {
 			c.conn.Fail(Errorf(ConnectionForced, "%s", text))
 			closed++
 		}

@@ -21,15 +21,15 @@ const (
 
 // Shortage says which limit a client would meet if it connected now. It predicts the decision of admit, and changes nothing.
 func (d *Door) Shortage() Shortage {
-	if afford := d.cfg.Memory.Afford; afford != nil && afford(0) != nil {
+	if affordMemory := d.cfg.Memory.Afford; affordMemory != nil && affordMemory(0) != nil {
 		return ShortOfMemory
 	}
 	next := 0
 	if d.cfg.MaxDescriptor > 0 {
 		next = nextDescriptor(d.cfg.MaxDescriptor)
 	}
-	switch why := d.crowdedFor(next); {
-	case why == nil, d.pendingLogins.canYield(d.cfg.EvictAfter):
+	switch why := d.limitReachedAt(next); {
+	case why == nil, d.pendingLogins.canEvict(d.cfg.EvictAfter):
 		return NoShortage
 	case errors.Is(why, errDescriptors):
 		return ShortOfDescriptors
@@ -52,9 +52,9 @@ func nextDescriptor(limit int) int {
 	return fd
 }
 
-// canYield reports whether a host with the most pending connections has one that has been silent for evictAfter, and that evict
+// canEvict reports whether a host with the most pending connections has one that has been silent for evictAfter, and that evict
 // could therefore close.
-func (l *pendingLogins) canYield(evictAfter time.Duration) bool {
+func (l *pendingLogins) canEvict(evictAfter time.Duration) bool {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()

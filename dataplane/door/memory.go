@@ -30,10 +30,10 @@ const (
 )
 
 // The kernel buffers up to 4 MiB for each client that does not read. That memory counts towards a container's limit, and the node has to
-// track each delivery in it. So once a door has roomySockets connections, a new socket buffers only mostUnsent unsent bytes.
+// track each delivery in it. So once a door has maxUnlimitedSockets connections, a new socket buffers only maxUnsentBytes unsent bytes.
 const (
-	roomySockets = 32
-	mostUnsent   = 64 << 10
+	maxUnlimitedSockets = 32
+	maxUnsentBytes      = 64 << 10
 )
 
 func (m MemoryPlan) withDefaults() MemoryPlan {
@@ -65,20 +65,20 @@ func (p publisher) Refuse(why error) { p.conn.Fail(Errorf(ResourceError, "%v", w
 // Waits implements incoming.Publisher: the connection counts as blocked while it waits for room for a body.
 func (p publisher) Waits(waits bool) {
 	if waits {
-		p.block("low on memory")
+		p.setBlocked("low on memory")
 	} else {
-		p.block("")
+		p.setBlocked("")
 	}
 }
 
-// afford returns a refusal with the given code if the node cannot spare the bytes for a new object; what is "connection", "channel",
+// affordMemory returns a refusal with the given code if the node cannot spare the bytes for a new object; what is "connection", "channel",
 // "consumer" or "link". Local connections are never refused, because other limits bound them.
-func (c *Client) afford(what string, bytes int64, code uint16) *Error {
-	afford := c.door.cfg.Memory.Afford
-	if afford == nil || c.Local != nil {
+func (c *Client) affordMemory(what string, bytes int64, code uint16) *Error {
+	affordMemory := c.door.cfg.Memory.Afford
+	if affordMemory == nil || c.Local != nil {
 		return nil
 	}
-	if err := afford(bytes); err != nil {
+	if err := affordMemory(bytes); err != nil {
 		return Errorf(code, "no new %s: %v; use another node, or try again later", what, err).OfKind(Overloaded)
 	}
 	return nil
@@ -88,9 +88,9 @@ func (c *Client) afford(what string, bytes int64, code uint16) *Error {
 // messages that are not limited by a consumer's window.
 func (c *Client) AwaitSent(ctx context.Context) { c.Socket.awaitSent(ctx.Done()) }
 
-// finish cleans up after the protocol's Serve has returned. It releases the messages that the connection held, gives the client
+// cleanUp cleans up after the protocol's Serve has returned. It releases the messages that the connection held, gives the client
 // CloseTimeout to read its spooled output, and closes the socket.
-func (c *Client) finish() {
+func (c *Client) cleanUp() {
 	c.Held.Close()
 	if c.Socket.Spooled() {
 		ctx, cancel := context.WithTimeout(context.Background(), c.door.cfg.CloseTimeout)
@@ -101,15 +101,15 @@ func (c *Client) finish() {
 	c.Socket.backlog.Wait()
 }
 
-// unread records the deliveries that were written to the spool instead of the socket. Their consumers' windows reopen only when the client
+// postponedDrains records the deliveries that were written to the spool instead of the socket. Their consumers' windows reopen only when the client
 // has read the spool, because otherwise the queues would drain into the spool.
-type unread struct {
+type postponedDrains struct {
 	mu   sync.Mutex
-	runs []unreadRun
+	runs []postponedDrain
 }
 
-// unreadRun holds the arguments of one postponed call of ChannelBackend.Drained.
-type unreadRun struct {
+// postponedDrain holds the arguments of one postponed call of ChannelBackend.Drained.
+type postponedDrain struct {
 	channel  *Channel
 	tag      string
 	messages int
@@ -117,7 +117,7 @@ type unreadRun struct {
 }
 
 // add postpones a run until the connection has sent its spooled output. If nothing is spooled any more, the run is reported at once.
-func (u *unread) add(run unreadRun, behind *outgoing.Conn) {
+func (u *postponedDrains) add(run postponedDrain, behind *outgoing.Conn) {
 	u.mu.Lock()
 	u.runs = append(u.runs, run)
 	u.mu.Unlock()
@@ -127,7 +127,7 @@ func (u *unread) add(run unreadRun, behind *outgoing.Conn) {
 }
 
 // report makes all postponed calls of Drained, which reopens the consumers' windows.
-func (u *unread) report() {
+func (u *postponedDrains) report() {
 	u.mu.Lock()
 	runs := u.runs
 	u.runs = nil

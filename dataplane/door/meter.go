@@ -141,7 +141,7 @@ func (m *Meter) traffic() Traffic {
 
 // pending returns the number of written bytes that the peer has not acknowledged, or 0 if the connection is closed or not TCP.
 func pending(nc net.Conn) (n uint64) {
-	control(nc, func(fd int) {
+	withDescriptor(nc, func(fd int) {
 		n = unacknowledged(fd)
 	})
 	return n
@@ -149,7 +149,7 @@ func pending(nc net.Conn) (n uint64) {
 
 // descriptor is the number of the connection's file descriptor, 0 if it has none.
 func descriptor(nc net.Conn) (number int) {
-	control(nc, func(fd int) { number = fd })
+	withDescriptor(nc, func(fd int) { number = fd })
 	return number
 }
 
@@ -158,7 +158,7 @@ func (m *Meter) Data() net.Conn { return m.data }
 
 // ResetOnClose makes Close send a TCP reset instead of an orderly end of the stream.
 func (m *Meter) ResetOnClose() {
-	control(m.Conn, func(fd int) {
+	withDescriptor(m.Conn, func(fd int) {
 		// the connection closes even if this fails
 		_ = syscall.SetsockoptLinger(fd, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1})
 	})
@@ -167,8 +167,8 @@ func (m *Meter) ResetOnClose() {
 // layer is a connection on top of another one, such as TLS or a WebSocket.
 type layer interface{ NetConn() net.Conn }
 
-// lowest returns the connection below all layers.
-func lowest(nc net.Conn) net.Conn {
+// lowestLayer returns the connection below all layers.
+func lowestLayer(nc net.Conn) net.Conn {
 	for upper, ok := nc.(layer); ok; upper, ok = nc.(layer) {
 		nc = upper.NetConn()
 	}
@@ -177,15 +177,15 @@ func lowest(nc net.Conn) net.Conn {
 
 // proxyOf returns the address from which a connection's PROXY header has come, or nil if the connection had none.
 func proxyOf(nc net.Conn) net.Addr {
-	if proxied, ok := lowest(nc).(interface{ ProxyAddr() net.Addr }); ok {
+	if proxied, ok := lowestLayer(nc).(interface{ ProxyAddr() net.Addr }); ok {
 		return proxied.ProxyAddr()
 	}
 	return nil
 }
 
-// control calls f with the connection's file descriptor, unless it has none or is closed.
-func control(nc net.Conn, f func(fd int)) {
-	sc, ok := lowest(nc).(syscall.Conn)
+// withDescriptor calls f with the connection's file descriptor, unless it has none or is closed.
+func withDescriptor(nc net.Conn, f func(fd int)) {
+	sc, ok := lowestLayer(nc).(syscall.Conn)
 	if !ok {
 		return
 	}

@@ -7,11 +7,11 @@ import (
 	"warren/dataplane/base/logs/logcategory"
 )
 
-// This file enforces the consumer timeout. A "look" is one check of a channel's unacknowledged deliveries. A channel gets four looks
-// within the shortest timeout of its deliveries, but the pause between them stays within these bounds. longestLook is RabbitMQ's interval.
+// This file enforces the consumer timeout. A "look" is one check of a channel's unacknowledged deliveries. A channel gets four looks within
+// the shortest timeout of its deliveries, but the pause between them stays within these bounds. The upper bound is RabbitMQ's interval.
 const (
-	shortestLook = time.Second
-	longestLook  = time.Minute
+	minCheckInterval = time.Second
+	maxCheckInterval = time.Minute
 )
 
 // mark records the highest delivery tag that a channel had assigned at a moment.
@@ -23,7 +23,7 @@ type mark struct {
 // watchDeliveries runs until stop is closed. At each tick it closes the channels that have a delivery beyond its consumer timeout,
 // and the blocked connections whose clients are gone.
 func (d *Door) watchDeliveries(stop <-chan struct{}) {
-	tick := time.NewTicker(max(min(cmp.Or(d.cfg.ConsumerTimeout/4, shortestLook), shortestLook), time.Millisecond))
+	tick := time.NewTicker(max(min(cmp.Or(d.cfg.ConsumerTimeout/4, minCheckInterval), minCheckInterval), time.Millisecond))
 	defer tick.Stop()
 	for {
 		select {
@@ -33,7 +33,7 @@ func (d *Door) watchDeliveries(stop <-chan struct{}) {
 		}
 		now := time.Now()
 		for _, c := range d.snapshot() {
-			c.endIfBroken()
+			c.failIfBlockedAndGone()
 			for _, ch := range c.openChannels() {
 				ch.checkOverdue(now)
 			}
@@ -63,7 +63,7 @@ func (l *overdueSchedule) overdue(now time.Time, look func(time.Time) Ages, time
 	if now.Before(l.next) {
 		return 0
 	}
-	waiting, pause := look(now), longestLook
+	waiting, pause := look(now), maxCheckInterval
 	for ref, since := range waiting { // outside the channel's lock, because timeoutOf calls the backend
 		timeout := timeoutOf(ref)
 		if timeout > 0 && now.Sub(since) >= timeout {

@@ -16,8 +16,8 @@ type Claims struct{ UserID, Expiration []byte }
 type Accepted struct {
 	publish Publish
 	ttl     int64 // milliseconds from Channel.Publish on, or noTTL
-	// foreign is set if the message names another user as its sender. The permission for that may be revoked before a transaction commits.
-	foreign bool
+	// impersonates is set if the message names another user as its sender. The permission for that may be revoked before a transaction commits.
+	impersonates bool
 }
 
 // noTTL is the time to live of a message whose publisher set no expiration.
@@ -76,7 +76,7 @@ func (ch *Channel) checkClaims(c Claims) (ttl int64, err error) {
 // Publish starts the message's time to live, and calls ChannelBackend.Publish with seq as Publish.Seq. The protocol must enforce
 // Config.MaxUnconfirmed.
 func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err error) {
-	if user := &ch.client.Info.User; a.foreign && !user.MayImpersonate() {
+	if user := &ch.client.Info.User; a.impersonates && !user.MayImpersonate() {
 		return nil, Errorf(PreconditionFailed, "user_id property names another user, and '%s' has lost the tag impersonator", user.Name)
 	}
 	a.publish.Seq = seq

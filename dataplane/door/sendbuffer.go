@@ -10,8 +10,8 @@ const (
 	WriteSize = 32 << 10
 	// directSize is the size from which a body is written directly, without being copied into the buffer.
 	directSize = 16 << 10
-	// largestKept is the largest capacity of a buffer that is reused. A large header can make a buffer grow beyond it.
-	largestKept = 4 * WriteSize
+	// maxPooledSize is the largest capacity of a buffer that is reused. A large header can make a buffer grow beyond it.
+	maxPooledSize = 4 * WriteSize
 )
 
 var sendMemory = sync.Pool{New: func() any { return new(make([]byte, 0, WriteSize+directSize)) }}
@@ -41,7 +41,7 @@ func (b *SendBuffer) Begin() {
 // End flushes the buffer, and returns its memory to the pool.
 func (b *SendBuffer) End() {
 	b.Flush()
-	if b.memory != nil && cap(b.Bytes) <= largestKept {
+	if b.memory != nil && cap(b.Bytes) <= maxPooledSize {
 		*b.memory = b.Bytes
 		sendMemory.Put(b.memory)
 	}

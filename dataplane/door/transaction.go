@@ -55,7 +55,7 @@ func (p *Postponed) Len() int { return p.count }
 // Add keeps a message, with notes that the protocol gets back at the commit. If memory is short, the transaction moves to the
 // spool. Add fails if neither memory nor disk has room, and the transaction then has to end.
 func (p *Postponed) Add(a Accepted, notes ...string) error {
-	m := postponed{a.publish, a.ttl, a.foreign, notes}
+	m := postponed{a.publish, a.ttl, a.impersonates, notes}
 	p.newest = append(p.newest, m)
 	p.count++
 	p.shelf.Count(m.cost())
@@ -123,12 +123,12 @@ func (p *Postponed) takeRecord() (run []postponed, err error) {
 // could run out of memory.
 func (p *Postponed) admit(bytes int64) error {
 	c := p.channel.client
-	switch afford := c.door.cfg.Memory.Afford; {
+	switch affordMemory := c.door.cfg.Memory.Afford; {
 	case !c.Alarmed():
 	case c.Context.Err() == nil:
 		return incoming.ErrAlarm
-	case afford != nil:
-		return afford(bytes)
+	case affordMemory != nil:
+		return affordMemory(bytes)
 	}
 	return nil
 }

@@ -53,11 +53,11 @@ func (ch *channel) run(ctx context.Context) {
 		close(ch.done)
 		ch.in.signal(ch.conn.ended)
 	}()
-	defer ch.out.shut()
+	defer ch.out.stopAccepting()
 	defer ch.in.close()
 	backend, err := ch.conn.client.OpenChannel(ctx, ch.info, ch)
 	if err != nil {
-		ch.exception(err)
+		ch.reportError(err)
 		return
 	}
 	ch.backend = backend
@@ -76,7 +76,7 @@ func (ch *channel) run(ctx context.Context) {
 	backend.Close()
 	switch {
 	case err != nil:
-		ch.exception(err)
+		ch.reportError(err)
 	case closed:
 		ch.out.reply(&codec.ChannelCloseOk{}, true)
 	}
@@ -109,7 +109,7 @@ func (ch *channel) loop(ctx context.Context) (closed bool, err error) {
 			if c.id == codec.IDChannelClose {
 				return true, nil
 			}
-			if err := ch.handle(ctx, c); err != nil {
+			if err := ch.handleCommand(ctx, c); err != nil {
 				return false, err
 			}
 		}
@@ -118,9 +118,9 @@ func (ch *channel) loop(ctx context.Context) (closed bool, err error) {
 	}
 }
 
-// exception tells the client of the error that has ended the channel. A soft error is sent as channel.close. A hard error (see
+// reportError tells the client of the error that has ended the channel. A soft error is sent as channel.close. A hard error (see
 // door.Error.Hard) closes the whole connection.
-func (ch *channel) exception(err error) {
+func (ch *channel) reportError(err error) {
 	ch.ended.Store(true)
 	if errors.Is(err, door.ErrGone) || ch.conn.ctx.Err() != nil {
 		return // the client is gone
@@ -142,9 +142,9 @@ func (ch *channel) log(level slog.Level, text string, args ...any) {
 	ch.conn.log.Log(ch.conn.ctx, level, text, append(about, args...)...)
 }
 
-// handle carries out one command. Once the connection is gone, it handles only publishes and settlements, which need no answer and must
+// handleCommand carries out one command. Once the connection is gone, it handles only publishes and settlements, which need no answer and must
 // still take effect.
-func (ch *channel) handle(ctx context.Context, c *command) error {
+func (ch *channel) handleCommand(ctx context.Context, c *command) error {
 	select {
 	case <-ch.failed:
 		return ch.failErr
@@ -170,7 +170,7 @@ func (ch *channel) handle(ctx context.Context, c *command) error {
 		}
 		ch.backend.Flush()
 		if err = ch.waitRoom(ctx); err == nil {
-			err = ch.call(ctx, c.m)
+			err = ch.callAndDeferCancels(ctx, c.m)
 		}
 	}
 	return withMethod(err, c.id)
@@ -190,20 +190,20 @@ func withMethod(err error, id uint32) error {
 	return &out
 }
 
-// waitRoom blocks the channel's goroutine while the outbox holds more than maxWeight of replies that the writer has not taken.
+// waitRoom blocks the channel's goroutine while the outbox holds more than maxReplyBytes of replies that the writer has not taken.
 func (ch *channel) waitRoom(ctx context.Context) error {
-	return ch.wait(ctx, func(o *outbox) bool { return o.weight <= maxWeight })
+	return ch.wait(ctx, func(o *outbox) bool { return o.replyBytes <= maxReplyBytes })
 }
 
 // wait blocks until ok returns true, the connection ends (door.ErrGone) or the channel fails. ok is called under the outbox's lock,
 // whenever the outbox signals room.
 //
 // No consumer's window limits basic.get and basic.return, so a client that does not read could fill the spool on disk with their messages.
-// After each maxWeight of such messages, wait therefore also blocks until the client has read its spooled output.
+// After each maxReplyBytes of such messages, wait therefore also blocks until the client has read its spooled output.
 func (ch *channel) wait(ctx context.Context, ok func(*outbox) bool) error {
 	for {
 		ch.out.mu.Lock()
-		fine, fetched := ok(&ch.out), ch.out.fetched > maxWeight
+		fine, fetched := ok(&ch.out), ch.out.fetched > maxReplyBytes
 		if fine && fetched {
 			ch.out.fetched = 0
 		}

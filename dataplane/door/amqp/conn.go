@@ -15,11 +15,11 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// A connection's read buffer has quietReadSize bytes at first, because there may be very many connections that send little.
+// A connection's read buffer has initialReadSize bytes at first, because there may be very many connections that send little.
 // Once a read fills the buffer, it grows to readSize.
 const (
-	quietReadSize = 512
-	readSize      = 8 << 10
+	initialReadSize = 512
+	readSize        = 8 << 10
 )
 
 // errClosed ends the reader when the client has sent connection.close.
@@ -45,23 +45,23 @@ type conn struct {
 	far   *far                    // nil unless the connection is passed through to the old cluster of an adoption
 
 	// Only the goroutine of Serve uses these fields.
-	channels  map[uint16]*slot
-	running   []*channel    // the channels whose goroutines may still run, including closed ones
-	reapAt    int           // the length of running at which reap removes the ended channels
-	channelID uint64        // the last door.ChannelInfo.ID that was given out
-	timeout   time.Duration // how long a read may wait for the client; 0: no limit
-	gathering gathering
-	refused   bool   // the client's login was refused
-	filled    bool   // the last read filled the buffer that it was given
-	unread    []byte // the bytes that were left in the small buffer when it was replaced
+	channels         map[uint16]*slot
+	running          []*channel    // the channels whose goroutines may still run, including closed ones
+	reapAt           int           // the length of running at which reap removes the ended channels
+	channelID        uint64        // the last door.ChannelInfo.ID that was given out
+	timeout          time.Duration // how long a read may wait for the client; 0: no limit
+	gathering        gathering
+	refused          bool   // the client's login was refused
+	readFilledBuffer bool   // the last read filled the buffer that it was given
+	unread           []byte // the bytes that were left in the small buffer when it was replaced
 
-	mu        sync.Mutex
-	successor door.Conn     // the protocol that has taken the connection over, such as AMQP 1.0
-	passing   bool          // the connection is being passed through; see pass
-	answered  bool          // close-ok is sent, and only the socket remains to be closed
-	failure   *door.Error   // why the server closes the connection; nil while it does not
-	stopping  chan struct{} // closed when failure is set
-	linger    *time.Timer   // cuts the connection if close-ok does not come
+	mu            sync.Mutex
+	successor     door.Conn     // the protocol that has taken the connection over, such as AMQP 1.0
+	passedThrough bool          // the connection is being passed through; see pass
+	answered      bool          // close-ok is sent, and only the socket remains to be closed
+	failure       *door.Error   // why the server closes the connection; nil while it does not
+	stopping      chan struct{} // closed when failure is set
+	linger        *time.Timer   // cuts the connection if close-ok does not come
 }
 
 // slot is the reader's state for one open channel number: the channel, and the command that is being assembled from frames.
@@ -101,7 +101,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		}
 	}
 	n, err := c.client.Read(b)
-	c.filled = n == len(b)
+	c.readFilledBuffer = n == len(b)
 	if c.timeout > 0 && errors.Is(err, os.ErrDeadlineExceeded) && !c.Closing() {
 		c.client.NoteSilence(c.timeout)
 		err = errMissedHeartbeats
@@ -118,9 +118,9 @@ func (c *conn) enlargeBuffer() {
 	}
 }
 
-// handshakeAside runs the handshake on a goroutine of its own and waits for it. A login needs a large stack, which the reader's
+// handshakeOnFreshStack runs the handshake on a goroutine of its own and waits for it. A login needs a large stack, which the reader's
 // goroutine would otherwise keep for as long as the connection lives.
-func (c *conn) handshakeAside() (err error) {
+func (c *conn) handshakeOnFreshStack() (err error) {
 	var shaking sync.WaitGroup
 	shaking.Go(func() { err = c.handshake() })
 	shaking.Wait()
@@ -146,7 +146,7 @@ func (c *conn) Fail(e *door.Error) {
 	close(c.stopping)
 	c.linger = time.AfterFunc(c.limits.CloseTimeout, c.client.Cut)
 	c.client.Cancel()
-	if c.passing {
+	if c.passedThrough {
 		return
 	}
 	if c.w == nil { // the handshake is not done
@@ -197,8 +197,8 @@ func (c *conn) Serve() {
 		}
 		c.mu.Unlock()
 	}()
-	c.fr = codec.FrameReader{In: bufio.NewReaderSize(c, quietReadSize), Max: c.srv.cfg.InitialFrameMax}
-	if err := c.handshakeAside(); err != nil {
+	c.fr = codec.FrameReader{In: bufio.NewReaderSize(c, initialReadSize), Max: c.srv.cfg.InitialFrameMax}
+	if err := c.handshakeOnFreshStack(); err != nil {
 		c.client.ReturnTicket()
 		c.refuse(err)
 		return
@@ -210,7 +210,7 @@ func (c *conn) Serve() {
 	if c.far != nil {
 		defer c.closeSession()
 		c.enlargeBuffer()
-		c.pass()
+		c.passThrough()
 		return
 	}
 	var writing sync.WaitGroup

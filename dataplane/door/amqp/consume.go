@@ -83,7 +83,7 @@ func (ch *channel) consume(ctx context.Context, m *codec.BasicConsume) error {
 	}
 	err = ch.backend.Consume(ctx, door.Consume{Queue: queue, Tag: tag, NoLocal: m.NoLocal, NoAck: m.NoAck, Exclusive: m.Exclusive,
 		Prefetch: ch.prefetch, Arguments: m.Arguments}, others)
-	ch.consuming(c, err, m.NoWait)
+	ch.finishConsume(c, err, m.NoWait)
 	return err
 }
 
@@ -95,9 +95,9 @@ func consumerTag(given string) string {
 	return given
 }
 
-// consuming completes a basic.consume for which the backend has returned err. After an error it removes the consumer. Otherwise it
+// finishConsume completes a basic.consume for which the backend has returned err. After an error it removes the consumer. Otherwise it
 // queues consume-ok, and then the deliveries and the cancellation that arrived for c in the meantime.
-func (ch *channel) consuming(c *consumer, err error, noWait bool) {
+func (ch *channel) finishConsume(c *consumer, err error, noWait bool) {
 	o := &ch.out
 	o.mu.Lock()
 	c.waiting = false
@@ -119,7 +119,7 @@ func (ch *channel) consuming(c *consumer, err error, noWait bool) {
 		early.Add(&c.held[i].Message)
 	}
 	c.held = nil
-	o.w.held.Hold(&o.arrived)
+	o.w.held.Hold(&o.uncounted)
 	o.w.held.Release(&early)
 	o.mu.Unlock()
 	o.ready()

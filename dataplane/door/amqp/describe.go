@@ -14,8 +14,8 @@ type channelStats struct {
 	publishes, acks        atomic.Int64
 }
 
-// transaction sets the counters of uncommitted publishes and acknowledgements from t.
-func (s *channelStats) transaction(t *tx) {
+// setTxCounts sets the counters of uncommitted publishes and acknowledgements from t.
+func (s *channelStats) setTxCounts(t *tx) {
 	acks := 0
 	for _, one := range t.settled {
 		acks += len(one.entries)

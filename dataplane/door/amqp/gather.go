@@ -8,16 +8,16 @@ import (
 
 // This file batches the reads from busy clients. Most client libraries write each publish and each acknowledgement separately. A node that
 // keeps up with such a stream is woken for every one, and so is every later stage, on all nodes of the queue. So the reader pauses for
-// gatherFor to let input accumulate, but only while the client is clearly not waiting for any answer. A message is "open" while it is
+// gatherPause to let input accumulate, but only while the client is clearly not waiting for any answer. A message is "open" while it is
 // unconfirmed or unacknowledged.
 const (
-	gatherFor = 500 * time.Microsecond
+	gatherPause = 500 * time.Microsecond
 	// The reader pauses only after gatherAfter consecutive publishes and acknowledgements on channels that have at least gatherDepth open
 	// messages.
 	gatherDepth = 128
 	gatherAfter = 64
-	// leastGathered is how many commands must arrive during a pause for the next pause to be worthwhile.
-	leastGathered = 4
+	// minGathered is how many commands must arrive during a pause for the next pause to be worthwhile.
+	minGathered = 4
 )
 
 // gatherer is a socket that can tell whether all input has been read, and can pause so that more input gathers; see socket.Conn.
@@ -34,9 +34,9 @@ type gathering struct {
 	paused bool // there was a pause in this streak
 }
 
-// note counts a command whose channel has depth publishes or deliveries open. A small depth suggests that the client waits for
+// countCommand counts a command whose channel has depth publishes or deliveries open. A small depth suggests that the client waits for
 // answers, and ends the streak.
-func (g *gathering) note(depth int) {
+func (g *gathering) countCommand(depth int) {
 	if depth < gatherDepth {
 		*g = gathering{}
 		return
@@ -44,11 +44,11 @@ func (g *gathering) note(depth int) {
 	g.streak, g.since, g.depth = g.streak+1, g.since+1, depth
 }
 
-// due reports whether the reader should pause now that it has read all input. The streak ends if the last pause brought too few
+// shouldPause reports whether the reader should pause now that it has read all input. The streak ends if the last pause brought too few
 // commands to be worth a timer, or more than half of what the client has open, because a further pause would leave the client
 // idle.
-func (g *gathering) due() bool {
-	if g.paused && (g.since < leastGathered || g.since > g.depth/2) {
+func (g *gathering) shouldPause() bool {
+	if g.paused && (g.since < minGathered || g.since > g.depth/2) {
 		*g = gathering{}
 	}
 	if g.streak < gatherAfter {
@@ -74,7 +74,7 @@ func (ch *channel) depth(id uint32) int {
 
 // gather pauses before a read from the client, if the socket has no more input and a pause is due.
 func (c *conn) gather() {
-	if g, ok := c.nc.Data().(gatherer); ok && g.Drained() && c.gathering.due() {
-		g.Gather(gatherFor)
+	if g, ok := c.nc.Data().(gatherer); ok && g.Drained() && c.gathering.shouldPause() {
+		g.Gather(gatherPause)
 	}
 }

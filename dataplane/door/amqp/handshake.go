@@ -16,15 +16,15 @@ import (
 	"warren/metadata/base/bounds"
 )
 
-// errQuiet marks a handshake failure that ends the connection without connection.close, because the client would not understand
+// errNoCloseMethod marks a handshake failure that ends the connection without connection.close, because the client would not understand
 // that method or does not expect it.
-var errQuiet = errors.New("closed without an answer")
+var errNoCloseMethod = errors.New("closed without an answer")
 
 // handshake runs from the protocol header to connection.open-ok (AMQP 0-9-1 section 2.2.4), under one deadline. It also returns
 // nil if another protocol has taken the connection over; c.successor is then set.
 func (c *conn) handshake() error {
 	if err := c.client.Handshake(); err != nil {
-		return fmt.Errorf("%w: %w", errQuiet, err)
+		return fmt.Errorf("%w: %w", errNoCloseMethod, err)
 	}
 	if err := c.nc.SetDeadline(time.Now().Add(c.limits.HandshakeTimeout)); err != nil {
 		return fmt.Errorf("set the handshake deadline: %w", err)
@@ -34,7 +34,7 @@ func (c *conn) handshake() error {
 	}
 	var header [8]byte
 	if _, err := io.ReadFull(c.fr.In, header[:]); err != nil {
-		return fmt.Errorf("read the protocol header: %w: %w", errQuiet, err)
+		return fmt.Errorf("read the protocol header: %w: %w", errNoCloseMethod, err)
 	}
 	if given := string(header[:]); given != codec.ProtocolHeader && given != olderHeader {
 		if c.handOver(header[:]) {
@@ -42,9 +42,9 @@ func (c *conn) handshake() error {
 		}
 		_, _ = io.WriteString(c.nc, codec.ProtocolHeader)           // the connection ends in any case
 		if header[0] == 22 && header[1] == 3 && c.info.TLS == nil { // a TLS record: a handshake, version 3.x (RFC 8446, section 5.1)
-			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not; connect to a port of listeners.ssl", errQuiet, c.info.Local)
+			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not; connect to a port of listeners.ssl", errNoCloseMethod, c.info.Local)
 		}
-		return fmt.Errorf("%w: not AMQP 0-9-1: the client began with %q", errQuiet, header[:])
+		return fmt.Errorf("%w: not AMQP 0-9-1: the client began with %q", errNoCloseMethod, header[:])
 	}
 	start := &codec.ConnectionStart{VersionMajor: 0, VersionMinor: 9, ServerProperties: c.serverProperties(),
 		Mechanisms: strings.Join(c.mechanisms(), " "), Locales: "en_US"}
@@ -68,7 +68,7 @@ func (c *conn) handshake() error {
 		c.closeSession()
 		return fmt.Errorf("clear the handshake deadline: %w", err)
 	}
-	return c.started()
+	return c.finishHandshake()
 }
 
 // handOver offers a connection with a foreign protocol header to Config.TakeOver, together with all bytes read so far. It reports
@@ -83,13 +83,13 @@ func (c *conn) handOver(header []byte) bool {
 	return c.successor != nil
 }
 
-// started ends a successful handshake. It sets the heartbeat timeout and makes the writer, unless the connection is passed
+// finishHandshake ends a successful handshake. It sets the heartbeat timeout and makes the writer, unless the connection is passed
 // through. If Fail was called in the meantime, it closes the session and returns that failure.
-func (c *conn) started() error {
+func (c *conn) finishHandshake() error {
 	c.mu.Lock()
 	failure := c.failure
-	c.passing = c.far != nil // the old cluster then handles the heartbeats
-	if failure == nil && !c.passing {
+	c.passedThrough = c.far != nil // the old cluster then handles the heartbeats
+	if failure == nil && !c.passedThrough {
 		c.timeout = door.MissedHeartbeats * time.Duration(c.info.HeartbeatSeconds) * time.Second
 		c.w = newWriter(c.client, c.info.FrameMax)
 	}
@@ -144,7 +144,7 @@ func (c *conn) receive(want codec.Method, state string) error {
 			return door.Errorf(door.FrameError, "cannot decode a method: %v", d.Err)
 		case id == codec.IDConnectionClose:
 			_ = c.write(&codec.ConnectionCloseOk{}) // the connection ends in any case
-			return fmt.Errorf("%w: closed by the client", errQuiet)
+			return fmt.Errorf("%w: closed by the client", errNoCloseMethod)
 		case id != want.ID():
 			return door.Errorf(door.ChannelError, "unexpected method in connection state %s", state)
 		}
@@ -202,7 +202,7 @@ func (c *conn) authenticate() error {
 		return e
 	}
 	if !c.caps.authenticationFailure {
-		return fmt.Errorf("%w: login refused", errQuiet)
+		return fmt.Errorf("%w: login refused", errNoCloseMethod)
 	}
 	return door.Errorf(door.AccessRefused, "Login was refused using authentication mechanism %s. For details see the broker logfile.", ok.Mechanism)
 }
@@ -235,10 +235,10 @@ func (c *conn) tune() error {
 	if ok.FrameMax != 0 && ok.FrameMax < codec.FrameMinSize {
 		return door.Errorf(door.NotAllowed, "negotiated frame_max = %d is lower than the minimum allowed value (%d)", ok.FrameMax, codec.FrameMinSize)
 	}
-	if err := negotiated("frame_max", ok.FrameMax, cfg.FrameMax); err != nil {
+	if err := checkNegotiated("frame_max", ok.FrameMax, cfg.FrameMax); err != nil {
 		return err
 	}
-	if err := negotiated("channel_max", uint32(ok.ChannelMax), uint32(cfg.ChannelMax)); err != nil {
+	if err := checkNegotiated("channel_max", uint32(ok.ChannelMax), uint32(cfg.ChannelMax)); err != nil {
 		return err
 	}
 	c.info.FrameMax, c.info.ChannelMax, c.info.HeartbeatSeconds = ok.FrameMax, ok.ChannelMax, ok.Heartbeat
@@ -249,8 +249,8 @@ func (c *conn) tune() error {
 	return nil
 }
 
-// negotiated refuses a limit that the client has chosen above the server's offer. 0 means "no limit", and so is refused too.
-func negotiated(field string, client, server uint32) error {
+// checkNegotiated refuses a limit that the client has chosen above the server's offer. 0 means "no limit", and so is refused too.
+func checkNegotiated(field string, client, server uint32) error {
 	switch {
 	case client == 0:
 		return door.Errorf(door.NotAllowed, "negotiated %s = 0 (no limit) is higher than the maximum allowed value (%d)", field, server)
@@ -266,7 +266,7 @@ func (c *conn) openVHost() error {
 	if err := c.receive(&open, "opening"); err != nil {
 		return err
 	}
-	refusal := c.client.Open(open.VirtualHost, c.openFar)
+	refusal := c.client.Open(open.VirtualHost, c.openOldCluster)
 	c.login = codec.ConnectionStartOk{} // forget the password
 	if refusal != nil {
 		return withMethod(refusal, codec.IDConnectionOpen)
@@ -284,7 +284,7 @@ func (c *conn) refuse(err error) {
 		err = failure
 	}
 	level := slog.LevelWarn
-	if errors.Is(err, errQuiet) && errors.Is(err, io.EOF) { // no input at all: probably a health check that only connects, every few seconds
+	if errors.Is(err, errNoCloseMethod) && errors.Is(err, io.EOF) { // no input at all: probably a health check that only connects, every few seconds
 		level = slog.LevelDebug
 	}
 	c.log.Log(c.ctx, level, "handshake failed", "error", err)
@@ -301,7 +301,7 @@ func (c *conn) refuse(err error) {
 	c.timeout = 0
 	_ = c.nc.SetDeadline(time.Now().Add(c.limits.CloseTimeout)) // if this fails, so does the write
 	if c.write(closeMethod(e)) == nil {
-		c.drain()
+		c.discardUntilCloseOk()
 	}
 }
 
@@ -315,9 +315,9 @@ func (c *conn) delayClose(until time.Time) {
 	_, _ = io.Copy(io.Discard, c.fr.In) // how it ends does not matter
 }
 
-// drain discards frames until connection.close-ok or the end of the stream. Closing a socket with unread input would reset the
+// discardUntilCloseOk discards frames until connection.close-ok or the end of the stream. Closing a socket with unread input would reset the
 // connection, which could destroy the connection.close that was just sent. The caller has set a deadline or a timer.
-func (c *conn) drain() {
+func (c *conn) discardUntilCloseOk() {
 	for {
 		f, err := c.fr.Next()
 		var b []byte

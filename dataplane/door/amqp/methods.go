@@ -60,6 +60,7 @@ func (ch *channel) answer(err error, noWait bool, ok codec.Method) error {
 	return err
 }
 
+// exchangeMethod handles the methods of the class exchange.
 func (ch *channel) exchangeMethod(ctx context.Context, m codec.Method) error {
 	switch m := m.(type) {
 	case *codec.ExchangeDeclare:
@@ -90,6 +91,7 @@ func (ch *channel) queueName(name string) (string, error) {
 	return ch.lastQueue, nil
 }
 
+// queueMethod handles the methods of the class queue.
 func (ch *channel) queueMethod(ctx context.Context, m codec.Method) error {
 	switch m := m.(type) {
 	case *codec.QueueDeclare:

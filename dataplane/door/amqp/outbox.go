@@ -49,38 +49,38 @@ type consumer struct {
 
 // outbox collects what a channel has to send, in order, from the channel's goroutine and from the backend's goroutines. No method
 // blocks. Its content is bounded all the same: deliveries by the consumers' windows, confirms by MaxUnconfirmed, and everything
-// else because the channel handles no method while weight is above maxWeight.
+// else because the channel handles no method while weight is above maxReplyBytes.
 type outbox struct {
 	w       *writer
 	channel uint16
 	drained func(tag string, messages int, bytes int64) // reopens a consumer's window at the backend
 
-	mu        sync.Mutex
-	items     []item
-	arrived   outgoing.Tally // new messages that are not yet counted in the connection's memory account
-	fetched   int            // octets of gets and returns since the channel last waited for the client to read its spooled output
-	weight    int            // octets, roughly, of replies, gets and returns
-	queued    bool           // the outbox is in the writer's list
-	closed    bool           // the channel has ended, and push drops further items
-	confirms  confirms
-	unacked   door.Deliveries // the deliveries that the client has not settled
-	nextTag   uint64          // the last delivery tag that was given out
-	consumers map[string]*consumer
-	calling   bool          // the channel is carrying out a method that has a reply
-	cancelled []*consumer   // consumers that the backend cancelled during calling; the client is told after the reply
-	tx        txWait        // in a transactional channel, the commit takes the place of confirms
-	room      chan struct{} // signalled when weight or the number of unconfirmed publishes has fallen
-	window    int           // the most deliveries that one consumer may have in the outbox
+	mu           sync.Mutex
+	items        []item
+	uncounted    outgoing.Tally // new messages that are not yet counted in the connection's memory account
+	fetched      int            // octets of gets and returns since the channel last waited for the client to read its spooled output
+	replyBytes   int            // octets, roughly, of replies, gets and returns
+	queued       bool           // the outbox is in the writer's list
+	closed       bool           // the channel has ended, and push drops further items
+	confirms     confirms
+	unacked      door.Deliveries // the deliveries that the client has not settled
+	nextTag      uint64          // the last delivery tag that was given out
+	consumers    map[string]*consumer
+	replyPending bool          // the channel is carrying out a method that has a reply
+	cancelled    []*consumer   // consumers that the backend cancelled during calling; the client is told after the reply
+	tx           txWait        // in a transactional channel, the commit takes the place of confirms
+	room         chan struct{} // signalled when weight or the number of unconfirmed publishes has fallen
+	window       int           // the most deliveries that one consumer may have in the outbox
 
 	// serverClosed and clientClosed say which sides have sent channel.close; see answerCrossedClose.
 	serverClosed, clientClosed bool
 }
 
-// maxWeight is how many octets of replies, gets and returns may wait in an outbox before its channel stops handling methods.
-const maxWeight = 1 << 20
+// maxReplyBytes is how many octets of replies, gets and returns may wait in an outbox before its channel stops handling methods.
+const maxReplyBytes = 1 << 20
 
-// itemWeight is the estimated size of an item without its body and properties.
-const itemWeight = 256
+// itemOverhead is the estimated size of an item without its body and properties.
+const itemOverhead = 256
 
 // push appends an item and counts its weight. An item with last closes the outbox. The caller holds mu, and calls ready
 // afterwards.
@@ -93,13 +93,13 @@ func (o *outbox) push(it item) {
 	}
 	o.items = append(o.items, it)
 	if it.kind != itemReply {
-		o.arrived.Add(&it.msg)
+		o.uncounted.Add(&it.msg)
 	}
 	if it.kind == itemGet || it.kind == itemReturn {
-		o.fetched += itemWeight + len(it.msg.Body) + len(it.msg.Properties)
+		o.fetched += itemOverhead + len(it.msg.Body) + len(it.msg.Properties)
 	}
 	if it.kind != itemDeliver {
-		o.weight += itemWeight + len(it.msg.Body) + len(it.msg.Properties)
+		o.replyBytes += itemOverhead + len(it.msg.Body) + len(it.msg.Properties)
 	}
 	o.closed = it.last
 }
@@ -119,7 +119,7 @@ func (o *outbox) pushConfirms() {
 // caller does not hold mu.
 func (o *outbox) ready() {
 	o.mu.Lock()
-	o.w.held.Hold(&o.arrived)
+	o.w.held.Hold(&o.uncounted)
 	first := !o.queued
 	o.queued = true
 	o.mu.Unlock()
@@ -167,8 +167,8 @@ func (o *outbox) answerCrossedClose() bool {
 	return crossed
 }
 
-// shut makes the outbox drop all later items. What is queued is still sent.
-func (o *outbox) shut() {
+// stopAccepting makes the outbox drop all later items. What is queued is still sent.
+func (o *outbox) stopAccepting() {
 	o.mu.Lock()
 	o.closed = true
 	o.mu.Unlock()
@@ -186,13 +186,13 @@ func (o *outbox) take(b *batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.queued = false
-	o.w.held.Hold(&o.arrived)
+	o.w.held.Hold(&o.uncounted)
 	b.items, o.items = o.items, b.items[:0]
 	b.confirms = b.confirms[:0]
 	if !o.closed && !o.tx.active {
 		b.confirms = o.confirms.flush(b.confirms)
 	}
-	o.weight = 0
+	o.replyBytes = 0
 	select {
 	case o.room <- struct{}{}:
 	default:

@@ -31,15 +31,15 @@ const (
 // declares such a name passively, so that the old cluster closes the channel.
 var absentQueues = map[uint32]string{codec.IDQueueDelete: "amq.warren.no-delete", codec.IDQueuePurge: "amq.warren.no-purge"}
 
-// lane writes the frames of one direction of a passage. After connection.close it lets only close-ok through.
-type lane struct {
+// relayWriter writes the frames of one direction of a passage. After connection.close it lets only close-ok through.
+type relayWriter struct {
 	mu     sync.Mutex
 	w      *bufio.Writer
 	closed bool
 }
 
 // send writes one frame, or drops it if the lane is closed. It flushes if asked to, and always after connection.close or close-ok.
-func (l *lane) send(p codec.Packet, flush bool) error {
+func (l *relayWriter) send(p codec.Packet, flush bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := p.Method()
@@ -57,26 +57,26 @@ func (l *lane) send(p codec.Packet, flush bool) error {
 	return l.w.Flush()
 }
 
-// passage relays frames between a client and the old cluster.
-type passage struct {
+// relay relays frames between a client and the old cluster.
+type relay struct {
 	*conn
-	toClient, toFar lane
-	declared        map[uint16]string // the queue that each channel declared last, which an empty queue name stands for
+	toClient, toOldCluster relayWriter
+	declared               map[uint16]string // the queue that each channel declared last, which an empty queue name stands for
 }
 
-// pass relays frames in both directions until either end closes, or the connection is failed. Unless the old cluster has stopped answering,
+// passThrough relays frames in both directions until either end closes, or the connection is failed. Unless the old cluster has stopped answering,
 // it has processed all relayed frames when pass returns.
-func (c *conn) pass() {
+func (c *conn) passThrough() {
 	c.client.Note("connection passed through", "user", c.info.User.Name, "vhost", c.info.VHost, "to", c.far.RemoteAddr().String())
-	p := &passage{conn: c, declared: map[uint16]string{}}
-	p.toClient.w, p.toFar.w = bufio.NewWriterSize(c.nc, readSize), bufio.NewWriterSize(c.far, readSize)
+	p := &relay{conn: c, declared: map[uint16]string{}}
+	p.toClient.w, p.toOldCluster.w = bufio.NewWriterSize(c.nc, readSize), bufio.NewWriterSize(c.far, readSize)
 	var both sync.WaitGroup
 	ended := make(chan struct{}, 2)
-	both.Go(func() { p.fromFar(); ended <- struct{}{} })
+	both.Go(func() { p.fromOldCluster(); ended <- struct{}{} })
 	both.Go(func() {
 		p.fromClient()
 		ended <- struct{}{}
-		_ = p.toFar.send(codec.PacketOf(0, &codec.ConnectionClose{ReplyCode: 200, ReplyText: "the client has disconnected"}), true) // fromFar notices a failure
+		_ = p.toOldCluster.send(codec.PacketOf(0, &codec.ConnectionClose{ReplyCode: 200, ReplyText: "the client has disconnected"}), true) // fromOldCluster notices a failure
 	})
 	select {
 	case <-ended:
@@ -95,7 +95,7 @@ func (c *conn) pass() {
 
 // fromClient forwards the client's frames to the old cluster until the client's close-ok or an error. The answer to a
 // connection.close that this node has sent itself is not forwarded.
-func (p *passage) fromClient() {
+func (p *relay) fromClient() {
 	for {
 		next, err := codec.ReadPacket(&p.fr)
 		if err == nil && len(p.client.Ticket.Withheld) > 0 {
@@ -104,15 +104,15 @@ func (p *passage) fromClient() {
 		if err != nil || next.Method() == codec.IDConnectionCloseOk && p.failed() != nil {
 			return
 		}
-		if p.toFar.send(next, p.fr.In.Buffered() == 0) != nil || next.Method() == codec.IDConnectionCloseOk {
+		if p.toOldCluster.send(next, p.fr.In.Buffered() == 0) != nil || next.Method() == codec.IDConnectionCloseOk {
 			return
 		}
 	}
 }
 
-// fromFar forwards the old cluster's frames to the client. It reads on when the client is gone, because only the old cluster's
+// fromOldCluster forwards the old cluster's frames to the client. It reads on when the client is gone, because only the old cluster's
 // close-ok proves that it is done with the connection. If the old cluster is lost, the client is closed with 320.
-func (p *passage) fromFar() {
+func (p *relay) fromOldCluster() {
 	for {
 		next, err := codec.ReadPacket(&p.far.fr)
 		if err != nil {
@@ -135,7 +135,7 @@ func (p *passage) fromFar() {
 // basic.get and basic.consume become the cancellation of a consumer that does not exist, whose answer answerWithheld translates
 // back. This node cannot answer by itself, because its answer could land amid the frames of a message from the old cluster. A
 // purge or a deletion becomes a request that makes the old cluster close the channel.
-func (p *passage) withhold(next codec.Packet) (codec.Packet, error) {
+func (p *relay) withhold(next codec.Packet) (codec.Packet, error) {
 	withheld := func(queue string) bool {
 		if queue == "" {
 			queue = p.declared[next.Channel]

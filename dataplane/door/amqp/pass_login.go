@@ -13,8 +13,8 @@ import (
 	"warren/dataplane/door/amqp/codec"
 )
 
-// farTimeout is how long one node of the old cluster has to complete a client's login, before the next node is tried.
-const farTimeout = 3 * time.Second
+// oldNodeTimeout is how long one node of the old cluster has to complete a client's login, before the next node is tried.
+const oldNodeTimeout = 3 * time.Second
 
 // far is the connection to the old cluster of an adoption, to which a client is passed through.
 type far struct {
@@ -22,9 +22,9 @@ type far struct {
 	fr codec.FrameReader
 }
 
-// openFar logs in at the old cluster with the client's own credentials, and sets c.far. It tries the old cluster's nodes in turn,
+// openOldCluster logs in at the old cluster with the client's own credentials, and sets c.far. It tries the old cluster's nodes in turn,
 // until one accepts or refuses the client. The error is a *door.Error.
-func (c *conn) openFar() (err error) {
+func (c *conn) openOldCluster() (err error) {
 	switch vhost := c.info.VHost; {
 	case c.client.Local != nil:
 		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster: see warren adopt status", vhost)
@@ -35,9 +35,10 @@ func (c *conn) openFar() (err error) {
 	if c.client.Ticket.Passed != nil {
 		defer func() { c.client.Ticket.Passed(answered) }()
 	}
+	// Elsewhere has a dial function for each node of the old cluster.
 	for _, dial := range c.client.Ticket.Elsewhere {
 		var refused *door.Error
-		err = c.tryFar(dial)
+		err = c.tryOldNode(dial)
 		finalRefusal := errors.As(err, &refused) && refused.Code != door.InternalError && refused.Code != door.ConnectionForced
 		if err == nil || finalRefusal {
 			return err
@@ -48,9 +49,9 @@ func (c *conn) openFar() (err error) {
 	return door.Errorf(door.ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
 }
 
-// tryFar connects to one node of the old cluster and logs in there within farTimeout. On success it sets c.far.
-func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
-	ctx, cancel := context.WithTimeout(c.ctx, farTimeout)
+// tryOldNode connects to one node of the old cluster and logs in there within oldNodeTimeout. On success it sets c.far.
+func (c *conn) tryOldNode(dial func(context.Context) (net.Conn, error)) error {
+	ctx, cancel := context.WithTimeout(c.ctx, oldNodeTimeout)
 	defer cancel()
 	nc, err := dial(ctx)
 	if err != nil {
@@ -76,11 +77,11 @@ func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) 
 	if _, err := io.WriteString(f, codec.ProtocolHeader); err != nil {
 		return err
 	}
-	if err := f.call(&codec.ConnectionStart{}); err != nil {
+	if err := f.callAndDeferCancels(&codec.ConnectionStart{}); err != nil {
 		return err
 	}
 	var offer codec.ConnectionTune
-	if err := f.call(&offer, &login); err != nil {
+	if err := f.callAndDeferCancels(&offer, &login); err != nil {
 		return err
 	}
 	if offer.FrameMax != 0 && offer.FrameMax < client.FrameMax {
@@ -90,11 +91,11 @@ func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) 
 	if offer.ChannelMax != 0 {
 		tuned.ChannelMax = min(tuned.ChannelMax, offer.ChannelMax)
 	}
-	return f.call(&codec.ConnectionOpenOk{}, &tuned, &codec.ConnectionOpen{VirtualHost: client.VHost})
+	return f.callAndDeferCancels(&codec.ConnectionOpenOk{}, &tuned, &codec.ConnectionOpen{VirtualHost: client.VHost})
 }
 
-// call sends methods and reads the answer into want. A refusal is an *Error.
-func (f *far) call(want codec.Method, send ...codec.Method) error {
+// callAndDeferCancels sends methods and reads the answer into want. A refusal is an *Error.
+func (f *far) callAndDeferCancels(want codec.Method, send ...codec.Method) error {
 	err := codec.ExchangeMethods(f, &f.fr, want, send...)
 	if refusal, ok := err.(*door.Error); ok {
 		return door.Errorf(refusal.Code, "the old cluster says: %v", refusal)

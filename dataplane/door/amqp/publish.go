@@ -36,7 +36,7 @@ func (ch *channel) publish(ctx context.Context, c *command) error {
 // message is published even if the connection has ended meanwhile.
 func (ch *channel) publishNow(ctx context.Context, accepted *door.Accepted) error {
 	limit := ch.conn.limits.MaxUnconfirmed
-	err := ch.wait(ctx, func(o *outbox) bool { return o.weight <= maxWeight && o.confirms.open < limit })
+	err := ch.wait(ctx, func(o *outbox) bool { return o.replyBytes <= maxReplyBytes && o.confirms.open < limit })
 	if err != nil && !errors.Is(err, door.ErrGone) {
 		return err
 	}
@@ -75,7 +75,7 @@ func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 	}
 	if ch.tx != nil {
 		if len(entries) > 0 { // a client may settle "all" again and again while nothing is unsettled
-			ch.tx.settled = append(ch.tx.settled, txSettled{o, entries})
+			ch.tx.settled = append(ch.tx.settled, txSettlement{o, entries})
 		}
 		ch.stats.acks.Add(int64(len(entries)))
 		return nil

@@ -33,9 +33,9 @@ type assembly struct {
 // read is the reader's loop. It handles frames until the client closes the connection (errClosed) or the connection breaks. An
 // AMQP error fails the connection, after which frames are discarded until the client's close-ok.
 func (c *conn) read() error {
-	c.filled = false // a large login is no reason for a large buffer
+	c.readFilledBuffer = false // a large login is no reason for a large buffer
 	for {
-		if c.filled {
+		if c.readFilledBuffer {
 			c.enlargeBuffer()
 		}
 		f, err := c.fr.Next()
@@ -52,7 +52,7 @@ func (c *conn) read() error {
 		c.Fail(e)
 		if e.Code == door.FrameError {
 			c.timeout = 0
-			c.drain() // the framing is broken; this ends when the linger timer closes the socket
+			c.discardUntilCloseOk() // the framing is broken; this ends when the linger timer closes the socket
 			return err
 		}
 	}
@@ -78,7 +78,7 @@ func (c *conn) frame(f codec.Frame) error {
 	}
 	s := c.channels[f.Channel]
 	if s != nil && s.ch.ended.Load() {
-		return c.endedFrame(f, s)
+		return c.endedChannelFrame(f, s)
 	}
 	switch f.Type {
 	case codec.FrameMethod:
@@ -169,9 +169,9 @@ func (c *conn) decode(b []byte) (codec.Method, error) {
 
 var errTrailing = errors.New("octets follow the last field")
 
-// endedFrame handles a frame on a channel that the server is closing or has closed. Such frames are discarded, except for the
+// endedChannelFrame handles a frame on a channel that the server is closing or has closed. Such frames are discarded, except for the
 // client's close-ok and a channel.close that has crossed the server's. Both free the channel's number.
-func (c *conn) endedFrame(f codec.Frame, s *slot) error {
+func (c *conn) endedChannelFrame(f codec.Frame, s *slot) error {
 	b, err := c.fr.Payload(f)
 	if err != nil || f.Type != codec.FrameMethod {
 		return err
@@ -179,20 +179,20 @@ func (c *conn) endedFrame(f codec.Frame, s *slot) error {
 	d := field.Decoder{Rest: b}
 	switch d.Long() {
 	case codec.IDChannelClose:
-		c.forget(f.Channel, s)
+		c.freeChannelNumber(f.Channel, s)
 		c.w.waitRoom(c.stopping)
 		c.w.sendOn(f.Channel, &codec.ChannelCloseOk{})
 	case codec.IDChannelCloseOk:
-		c.forget(f.Channel, s)
+		c.freeChannelNumber(f.Channel, s)
 	}
 	return nil
 }
 
-// forget frees the number of a channel that has ended, and drops the body that was arriving on it.
-func (c *conn) forget(number uint16, s *slot) {
+// freeChannelNumber frees the number of a channel that has ended, and drops the body that was arriving on it.
+func (c *conn) freeChannelNumber(number uint16, s *slot) {
 	s.asm.body.Free()
 	delete(c.channels, number)
-	s.ch.out.shut() // a late channel.close must not reach the next channel with this number
+	s.ch.out.stopAccepting() // a late channel.close must not reach the next channel with this number
 	s.ch.in.close()
 }
 
@@ -204,7 +204,7 @@ func (c *conn) methodFrame(f codec.Frame, s *slot) error {
 		return err
 	}
 	if s == nil {
-		return c.unopened(f, b)
+		return c.unopenedChannelMethod(f, b)
 	}
 	a := &s.asm
 	switch a.state {
@@ -235,7 +235,7 @@ func (c *conn) methodFrame(f codec.Frame, s *slot) error {
 		m.Decode(&d)
 		a.cmd.tag, a.cmd.requeue = m.DeliveryTag, m.Requeue
 	default:
-		return c.plainMethod(f, s, b)
+		return c.otherMethod(f, s, b)
 	}
 	if errors.Is(d.Err, field.ErrNotUTF8) {
 		return door.Errorf(door.FrameError, "%v", d.Err)
@@ -250,9 +250,9 @@ func (c *conn) methodFrame(f codec.Frame, s *slot) error {
 	return nil
 }
 
-// plainMethod decodes a method other than publish, ack, nack and reject, and puts it into the channel's inbox. channel.close frees
+// otherMethod decodes a method other than publish, ack, nack and reject, and puts it into the channel's inbox. channel.close frees
 // the channel's number at once.
-func (c *conn) plainMethod(f codec.Frame, s *slot, b []byte) error {
+func (c *conn) otherMethod(f codec.Frame, s *slot, b []byte) error {
 	m, err := c.decode(b)
 	if err != nil {
 		return err
@@ -272,9 +272,9 @@ func (c *conn) plainMethod(f codec.Frame, s *slot, b []byte) error {
 	return nil
 }
 
-// unopened handles a method on a channel that is not open. channel.open starts a channel and its goroutine, close-ok is ignored,
+// unopenedChannelMethod handles a method on a channel that is not open. channel.open starts a channel and its goroutine, close-ok is ignored,
 // and anything else is an error.
-func (c *conn) unopened(f codec.Frame, b []byte) error {
+func (c *conn) unopenedChannelMethod(f codec.Frame, b []byte) error {
 	m, err := c.decode(b)
 	if err != nil {
 		return err
@@ -286,7 +286,7 @@ func (c *conn) unopened(f codec.Frame, b []byte) error {
 	default:
 		return withMethod(door.Errorf(door.ChannelError, "expected 'channel.open'"), m.ID())
 	}
-	c.reap()
+	c.removeEndedChannels()
 	c.w.waitRoom(c.stopping)
 	if n := len(c.channels); n >= int(c.info.ChannelMax) {
 		return door.Errorf(door.NotAllowed, "number of channels opened (%d) has reached the negotiated channel_max (%d)", n, c.info.ChannelMax)
@@ -299,10 +299,10 @@ func (c *conn) unopened(f codec.Frame, b []byte) error {
 	return nil
 }
 
-// reap removes the channels whose goroutines have ended from c.running. It does so only when the list has grown to reapAt, which
+// removeEndedChannels removes the channels whose goroutines have ended from c.running. It does so only when the list has grown to reapAt, which
 // keeps the cost per channel low. It blocks while more than ChannelMax closed channels are still ending, so that a client cannot
 // pile up goroutines by opening and closing channels.
-func (c *conn) reap() {
+func (c *conn) removeEndedChannels() {
 	if len(c.running) < c.reapAt {
 		return
 	}
@@ -468,7 +468,7 @@ func (c *conn) publish(s *slot) {
 // deliver puts the assembled command into its channel's inbox. While the inbox is full, the reader waits, and so the client is not
 // read. The command is dropped if the connection fails meanwhile.
 func (c *conn) deliver(s *slot) {
-	c.gathering.note(s.ch.depth(s.asm.cmd.id))
+	c.gathering.countCommand(s.ch.depth(s.asm.cmd.id))
 	for !s.ch.in.offer(&s.asm.cmd) {
 		select {
 		case <-s.ch.in.room:

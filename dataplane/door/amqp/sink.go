@@ -29,7 +29,7 @@ func (ch *channel) Deliver(ds []door.Delivery) {
 		c.bytes += int64(len(d.Message.Body))
 		if c.waiting {
 			c.held = append(c.held, *d)
-			o.arrived.Add(&d.Message)
+			o.uncounted.Add(&d.Message)
 			continue
 		}
 		o.deliver(c, d)
@@ -87,7 +87,7 @@ func (ch *channel) ConsumerCancelled(tag string) {
 	c.gone = true
 	switch {
 	case c.waiting: // consuming tells the client after consume-ok
-	case o.calling:
+	case o.replyPending:
 		o.cancelled = append(o.cancelled, c)
 	default:
 		ch.cancelled(c)
@@ -96,16 +96,16 @@ func (ch *channel) ConsumerCancelled(tag string) {
 	o.ready()
 }
 
-// call carries out a method. Consumers that end meanwhile, such as those of a queue that the method deletes, are cancelled after its reply,
+// callAndDeferCancels carries out a method. Consumers that end meanwhile, such as those of a queue that the method deletes, are cancelled after its reply,
 // because some clients treat a basic.cancel that arrives before the expected reply as a failure.
-func (ch *channel) call(ctx context.Context, m codec.Method) error {
+func (ch *channel) callAndDeferCancels(ctx context.Context, m codec.Method) error {
 	o := &ch.out
 	o.mu.Lock()
-	o.calling = true
+	o.replyPending = true
 	o.mu.Unlock()
 	err := ch.method(ctx, m)
 	o.mu.Lock()
-	o.calling = false
+	o.replyPending = false
 	ended := len(o.cancelled) > 0
 	for _, c := range o.cancelled {
 		if o.consumers[c.tag] == c { // otherwise the client has cancelled it already

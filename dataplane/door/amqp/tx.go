@@ -12,11 +12,11 @@ import (
 type tx struct {
 	publishes door.Postponed
 	size      door.Uncommitted
-	settled   []txSettled
+	settled   []txSettlement
 }
 
-// txSettled is an ack, nack or reject that takes effect at the commit.
-type txSettled struct {
+// txSettlement is an ack, nack or reject that takes effect at the commit.
+type txSettlement struct {
 	outcome door.Outcome
 	entries []door.Unsettled
 }
@@ -56,7 +56,7 @@ func (ch *channel) txSelect() error {
 // txBegin starts an empty transaction in place of the current one.
 func (ch *channel) txBegin() {
 	ch.tx = &tx{publishes: ch.backend.Postpone()}
-	ch.stats.transaction(ch.tx)
+	ch.stats.setTxCounts(ch.tx)
 }
 
 // txPublish keeps a publish for the commit. It fails now if the publish would fail, or if the transaction is too large.

@@ -19,7 +19,7 @@ func TestUnreadConfirmsAreBounded(t *testing.T) {
 		if err := r.nc.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
 			t.Fatal(err)
 		}
-		const tooMany = 4 * maxWeight / itemWeight
+		const tooMany = 4 * maxReplyBytes / itemOverhead
 		var sent uint64
 		for ; sent < tooMany; sent++ {
 			if _, err := r.nc.Write(publish); err != nil {

@@ -27,15 +27,15 @@ type writer struct {
 	held     *outgoing.Account // counts the messages that wait to be written
 	frameMax int
 
-	mu      sync.Mutex
-	waiting []*outbox      // the outboxes that have something to send
-	control []codec.Method // on channel 0
-	final   bool           // connection.close or close-ok is in control; nothing follows it
-	wake    chan struct{}
-	room    chan struct{} // signalled when the writer has taken waiting and control
-	broken  func()        // cancels the connection's context after a failed write
-	stop    chan struct{} // closed to make run write the remaining output and return
-	done    chan struct{} // closed when run has returned
+	mu         sync.Mutex
+	waiting    []*outbox      // the outboxes that have something to send
+	control    []codec.Method // on channel 0
+	final      bool           // connection.close or close-ok is in control; nothing follows it
+	wake       chan struct{}
+	room       chan struct{} // signalled when the writer has taken waiting and control
+	cancelConn func()        // cancels the connection's context after a failed write
+	stop       chan struct{} // closed to make run write the remaining output and return
+	done       chan struct{} // closed when run has returned
 
 	// Only the goroutine of run uses these fields.
 	out   door.SendBuffer
@@ -47,12 +47,13 @@ type writer struct {
 // newWriter makes a writer, which cancels the client when a write fails.
 func newWriter(c *door.Client, frameMax uint32) *writer {
 	visible := property.Visible
+	// A shovel, federation link or mover also gets internal headers that must travel with the message.
 	if c.Info.Resends() {
 		visible = property.Carried
 	}
 	return &writer{
 		visible: visible,
-		nc:      c.Socket, held: c.Held, frameMax: int(frameMax), out: door.NewSendBuffer(c.Socket), broken: c.Cancel,
+		nc:      c.Socket, held: c.Held, frameMax: int(frameMax), out: door.NewSendBuffer(c.Socket), cancelConn: c.Cancel,
 		wake: make(chan struct{}, 1), room: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 }
@@ -130,7 +131,7 @@ func (w *writer) run(heartbeat time.Duration) {
 		w.serve()
 		if w.out.Err() != nil {
 			_ = w.nc.Close() // the reader reports what happened
-			w.broken()       // the reader may be waiting for a channel that waits for this writer
+			w.cancelConn()   // the reader may be waiting for a channel that waits for this writer
 			return
 		}
 		if stopping {
@@ -192,7 +193,7 @@ func (w *writer) outbox(o *outbox) {
 	for i, reported := 0, 0; i < len(items); i++ {
 		w.item(o, &items[i])
 		if i+1-reported == drainEvery || i == len(items)-1 {
-			w.report(o, items[reported:i+1])
+			w.releaseWritten(o, items[reported:i+1])
 			reported = i + 1
 		}
 		w.out.FlushIfFull()
@@ -205,8 +206,8 @@ func (w *writer) outbox(o *outbox) {
 	}
 }
 
-// report releases encoded items from the connection's memory account, and reopens the consumers' windows for the deliveries among them.
-func (w *writer) report(o *outbox, items []item) {
+// releaseWritten releases encoded items from the connection's memory account, and reopens the consumers' windows for the deliveries among them.
+func (w *writer) releaseWritten(o *outbox, items []item) {
 	var written outgoing.Tally
 	for i := range items {
 		if items[i].kind != itemReply {

@@ -8,9 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
-// marked returns the queue's number as it appears in the message IDs that operators see: the queue's ID plus a mark of this cluster.
+// publicQueueID returns the queue's number as it appears in the message IDs that operators see: the queue's ID plus a mark of this cluster.
 // Masters know only the plain ID.
-func (s *Service) marked(q *state.Queue) (number uint64) {
+func (s *Service) publicQueueID(q *state.Queue) (number uint64) {
 	s.cfg.View(func(st *state.State) { number = q.ID + selection.Mark(st.ClusterID()) })
 	return number
 }
@@ -18,10 +18,10 @@ func (s *Service) marked(q *state.Queue) (number uint64) {
 // selectionForMaster translates the message IDs in an operator's selection to the form that the queue's master uses. An ID from another cluster
 // matches nothing there.
 func (s *Service) selectionForMaster(q *state.Queue, of selection.Selection) selection.Selection {
-	marked := s.marked(q)
+	publicQueueID := s.publicQueueID(q)
 	of.IDs = slices.Clone(of.IDs)
 	for i := range of.IDs {
-		if of.IDs[i].Queue == marked {
+		if of.IDs[i].Queue == publicQueueID {
 			of.IDs[i].Queue = q.ID
 		}
 	}

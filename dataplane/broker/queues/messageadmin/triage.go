@@ -198,12 +198,12 @@ func (s *Service) Search(ctx context.Context, r selection.Search) (none selectio
 	if err != nil {
 		return none, err
 	}
-	if r.Horizon.Queue != 0 && r.Horizon.Queue != q.ID && r.Horizon.Queue != s.marked(q) {
+	if r.Horizon.Queue != 0 && r.Horizon.Queue != q.ID && r.Horizon.Queue != s.publicQueueID(q) {
 		return none, door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
 	}
 	r.Select = s.selectionForMaster(q, r.Select)
 	step := selection.Step{Queue: q.ID, Select: r.Select, Horizon: r.Horizon, Detail: r.Detail, By: r.By, Truncate: r.Truncate}
 	found, err := s.step(ctx, q, &step, searchWait, func(string) {})
-	found.Horizon.Queue = s.marked(q)
+	found.Horizon.Queue = s.publicQueueID(q)
 	return found, err
 }

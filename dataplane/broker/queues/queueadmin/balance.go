@@ -30,7 +30,7 @@ func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 		var nodes []placement.Node
 		var queues []*state.Queue
 		calm := ""
-		if inCharge() && len(m.absent()) == 0 {
+		if inCharge() && len(m.unavailableNodes()) == 0 {
 			m.metadata.View(func(s *state.State) { calm, nodes, queues = stableFingerprint(s.Nodes()), s.Placement(), s.Queues() })
 		}
 		round = max(minRound, time.Duration(len(queues))*roundPerQueue)

@@ -119,7 +119,7 @@ func (m *Masters) catchingUp(q *state.Queue, except ...string) (nodes []string) 
 	if q.Status != state.QueueRunning {
 		return nil
 	}
-	except = slices.Concat(except, m.absent())
+	except = slices.Concat(except, m.unavailableNodes())
 	for _, member := range q.Members {
 		if !member.Synchronised && member.State != state.MemberAway && !slices.Contains(except, member.Node) {
 			nodes = append(nodes, member.Node)

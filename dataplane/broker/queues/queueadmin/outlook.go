@@ -76,5 +76,7 @@ func (m *Masters) canSpare(q *state.Queue, node string) bool {
 	})
 }
 
-// absent returns the nodes that count as up but are silent or stopping, and so must not be given masters or copies.
-func (m *Masters) absent() []string { return slices.Concat(m.peers.Silent(), m.peers.Stopping()) }
+// unavailableNodes returns the nodes that count as up but are silent or stopping, and so must not be given masters or copies.
+func (m *Masters) unavailableNodes() []string {
+	return slices.Concat(m.peers.Silent(), m.peers.Stopping())
+}

@@ -37,15 +37,15 @@ func (m *Masters) Refresh(ctx context.Context) {
 	})
 }
 
-// awaitMirrors lets a rebalancing wait for returning mirrors that could take masters once they are synchronised. It counts the
+// awaitReturningMirrors lets a rebalancing wait for returning mirrors that could take masters once they are synchronised. It counts the
 // steps that those mirrors have left: entering the view, and being synchronised. It returns when none is left, when the count has
 // not changed for returnTimeout, or after returnLimit.
-func (m *Masters) awaitMirrors(ctx context.Context, match func(*state.Queue) bool) {
+func (m *Masters) awaitReturningMirrors(ctx context.Context, match func(*state.Queue) bool) {
 	began := time.Now()
 	for before, changed := 0, began; time.Since(began) < m.peers.Timeout(returnLimit); {
 		s, steps := m.spread(match), 0
 		for _, q := range s.queues {
-			if mirror, found := s.unready(q); found {
+			if mirror, found := s.unsynchronisedTarget(q); found {
 				steps++
 				if mirror.State != state.MemberUp {
 					steps++
@@ -61,9 +61,9 @@ func (m *Masters) awaitMirrors(ctx context.Context, match func(*state.Queue) boo
 	}
 }
 
-// unready finds an unsynchronised mirror of q to which the master should move if the mirror were synchronised. A temporary stand-in, which
+// unsynchronisedTarget finds an unsynchronised mirror of q to which the master should move if the mirror were synchronised. A temporary stand-in, which
 // gets only new messages, does not count, since nothing synchronises it.
-func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
+func (s spread) unsynchronisedTarget(q *state.Queue) (mirror state.Member, found bool) {
 	for _, m := range q.Members {
 		if m.Synchronised || m.StandsInTemporarily() {
 			continue
@@ -77,7 +77,7 @@ func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
 
 // stayed returns, by node, a sentence on why a node keeps more masters than the average, given the moves that have failed. A node has no
 // sentence if only the policies keep its masters there. The absent nodes are named in the sentence of the first node.
-func (s spread) stayed(failed map[uint64]error, absent []string) map[string]string {
+func (s spread) stayed(failed map[uint64]error, unavailableNodes []string) map[string]string {
 	reasons := map[string]string{}
 	for _, q := range s.queues {
 		if s.place(q, s.nodes...) == "" || reasons[q.Master] != "" {
@@ -86,7 +86,7 @@ func (s spread) stayed(failed map[uint64]error, absent []string) map[string]stri
 		var reason string
 		if err := failed[q.ID]; err != nil {
 			reason = err.Error()
-		} else if mirror, found := s.unready(q); found {
+		} else if mirror, found := s.unsynchronisedTarget(q); found {
 			reason = fmt.Sprintf("the mirror of %s on %s is not synchronised", nameOf(q), mirror.Node)
 		} else if to := s.lighter(q); to != "" {
 			reason = fmt.Sprintf("%s has changed meanwhile, and could now move to %s", nameOf(q), to)
@@ -94,11 +94,11 @@ func (s spread) stayed(failed map[uint64]error, absent []string) map[string]stri
 			continue
 		}
 		kept := s.masters[q.Master]
-		reasons[q.Master] = fmt.Sprintf("%s keeps %d masters, and its share is %d: %s", q.Master, kept, min(s.share(), kept-1), reason)
+		reasons[q.Master] = fmt.Sprintf("%s keeps %d masters, and its share is %d: %s", q.Master, kept, min(s.fairShare(), kept-1), reason)
 	}
-	if len(absent) > 0 && len(s.nodes) > 0 {
+	if len(unavailableNodes) > 0 && len(s.nodes) > 0 {
 		first := s.nodes[0]
-		passed := "; nodes that are stopping or do not answer got no masters: " + strings.Join(absent, ", ")
+		passed := "; nodes that are stopping or do not answer got no masters: " + strings.Join(unavailableNodes, ", ")
 		reasons[first] = strings.TrimPrefix(reasons[first]+passed, "; ")
 	}
 	return reasons

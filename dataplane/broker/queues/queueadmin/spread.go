@@ -20,8 +20,8 @@ type NodeMasters struct {
 	Masters int
 }
 
-// recount is how often a rebalancing counts the masters again, to include changes by others.
-const recount = time.Second
+// recountInterval is how often a rebalancing counts the masters again, to include changes by others.
+const recountInterval = time.Second
 
 // ErrRebalancing means that this node is already rebalancing.
 var ErrRebalancing = errors.New("a rebalancing is in progress on this node")
@@ -41,7 +41,7 @@ func (m *Masters) Rebalance(
 	}
 	defer m.rebalancing.Unlock()
 	m.Refresh(ctx)
-	m.awaitMirrors(ctx, match)
+	m.awaitReturningMirrors(ctx, match)
 	queues, failed := m.spread(match).queues, map[uint64]error{}
 	if len(queues) == 0 {
 		return nil, nil, nil
@@ -56,7 +56,7 @@ func (m *Masters) Rebalance(
 	messages := func(q *state.Queue) uint64 { m, _ := size.Load(q.ID); k, _ := m.(uint64); return k }
 	sort.SliceStable(queues, func(i, j int) bool { return messages(queues[i]) < messages(queues[j]) })
 	repair := func(ctx context.Context, _ spread, q *state.Queue) error { return m.repairZones(ctx, q) }
-	for _, step := range []func(context.Context, spread, *state.Queue) error{repair, m.toMirror, m.toNewNode} {
+	for _, step := range []func(context.Context, spread, *state.Queue) error{repair, m.moveMasterToMirror, m.moveMasterToNewNode} {
 		s, counted := m.spread(match), time.Now()
 		for _, q := range queues {
 			if ctx.Err() != nil {
@@ -66,7 +66,7 @@ func (m *Masters) Rebalance(
 			if !known || now.Epoch != q.Epoch {
 				continue
 			}
-			if time.Since(counted) > recount { // Counting all queues again for each queue would take hours in a large cluster.
+			if time.Since(counted) > recountInterval { // Counting all queues again for each queue would take hours in a large cluster.
 				s, counted = m.spread(match), time.Now()
 			}
 			err := step(ctx, s, now)
@@ -80,21 +80,21 @@ func (m *Masters) Rebalance(
 		}
 	}
 	s := m.spread(match)
-	return s.counts(), s.stayed(failed, m.absent()), nil
+	return s.counts(), s.stayed(failed, m.unavailableNodes()), nil
 }
 
-// toMirror moves the master of q to a synchronised mirror, if that makes the numbers of masters more even.
-func (m *Masters) toMirror(ctx context.Context, s spread, q *state.Queue) error {
+// moveMasterToMirror moves the master of q to a synchronised mirror, if that makes the numbers of masters more even.
+func (m *Masters) moveMasterToMirror(ctx context.Context, s spread, q *state.Queue) error {
 	if to := s.lighter(q); to != "" {
 		return m.transferUnlessDeleting(ctx, q, to)
 	}
 	return nil
 }
 
-// toNewNode moves the master of q to a node that has fewer masters than the average and no copy of q. That node first replaces one of the
+// moveMasterToNewNode moves the master of q to a node that has fewer masters than the average and no copy of q. That node first replaces one of the
 // mirrors, which stays until the new copy is complete.
-func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error {
-	from, to := s.newHome(q)
+func (m *Masters) moveMasterToNewNode(ctx context.Context, s spread, q *state.Queue) error {
+	from, to := s.newMasterNode(q)
 	if to == "" {
 		return nil
 	}
@@ -111,9 +111,9 @@ func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error
 
 // spread counts the masters of the matching queues on the nodes that are neither silent nor stopping.
 func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {
-	absent := m.absent()
+	unavailableNodes := m.unavailableNodes()
 	m.metadata.View(func(st *state.State) {
-		nodes := slices.DeleteFunc(st.Nodes(), func(n *state.Node) bool { return slices.Contains(absent, n.Name) })
+		nodes := slices.DeleteFunc(st.Nodes(), func(n *state.Node) bool { return slices.Contains(unavailableNodes, n.Name) })
 		s = spreadOf(nodes, st.Queues(), match)
 		s.zones = st.Placement()
 	})
@@ -152,23 +152,23 @@ func (s spread) counts() (counts []NodeMasters) {
 	return counts
 }
 
-// share is the average number of masters, rounded up.
-func (s spread) share() int { return (len(s.queues) + len(s.nodes) - 1) / max(1, len(s.nodes)) }
+// fairShare is the average number of masters, rounded up.
+func (s spread) fairShare() int { return (len(s.queues) + len(s.nodes) - 1) / max(1, len(s.nodes)) }
 
 // place returns the candidate to which the master of q should move, or "". A master moves only from a node above the average to a
 // node below the average, since any other move would need a further one to reach an even spread.
 func (s spread) place(q *state.Queue, candidates ...string) string {
 	to := s.masters.Place(q.Master, candidates...)
 	aboveAverage := s.masters[q.Master]*len(s.nodes) > len(s.queues)
-	if q.Status != state.QueueRunning || !aboveAverage || s.masters[to] >= s.share() {
+	if q.Status != state.QueueRunning || !aboveAverage || s.masters[to] >= s.fairShare() {
 		return ""
 	}
 	return to
 }
 
-// newHome returns the node without a copy of q to which its master should go (to), and the mirror that this node replaces (from). Both are
+// newMasterNode returns the node without a copy of q to which its master should go (to), and the mirror that this node replaces (from). Both are
 // empty if the master should stay. A temporary member cannot be replaced.
-func (s spread) newHome(q *state.Queue) (from, to string) {
+func (s spread) newMasterNode(q *state.Queue) (from, to string) {
 	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
 		return "", ""
 	}

@@ -207,8 +207,8 @@ func TestSpreadCounts(t *testing.T) {
 		witness.Witness = true
 		queues := []*state.Queue{queue("a", mirror), queue("a", mirror), queue("a", mirror), queue("gone", mirror), down}
 		s := spreadOf([]*state.Node{node("a"), node("b"), witness}, queues, all)
-		if want := []NodeMasters{{"a", 3}, {"b", 0}}; !slices.Equal(s.counts(), want) || s.share() != 2 || len(s.queues) != 4 {
-			t.Errorf("%d queues, a share of %d, masters %v", len(s.queues), s.share(), s.masters)
+		if want := []NodeMasters{{"a", 3}, {"b", 0}}; !slices.Equal(s.counts(), want) || s.fairShare() != 2 || len(s.queues) != 4 {
+			t.Errorf("%d queues, a share of %d, masters %v", len(s.queues), s.fairShare(), s.masters)
 		}
 		for name, tc := range map[string]struct {
 			q    *state.Queue
@@ -290,7 +290,7 @@ func TestNewHome(t *testing.T) {
 			Effective: policy.Definition{{Key: "ha-mode", Value: `"exactly"`}, {Key: "ha-params", Value: "2"}},
 		}
 		tc.change(&s, q)
-		if from, to := s.newHome(q); from+to != tc.want {
+		if from, to := s.newMasterNode(q); from+to != tc.want {
 			t.Errorf("%s: from %q to %q", name, from, to)
 		}
 	}

@@ -26,15 +26,15 @@ func (m *Masters) Vacate(ctx context.Context, node string, leaving []string) err
 	group.SetLimit(vacatedAtOnce)
 	for _, q := range queues {
 		if _, member := q.Member(node); member && q.Mirrored() {
-			group.Go(func() error { return m.vacate(ctx, q.ID, node, append([]string{node}, leaving...)) })
+			group.Go(func() error { return m.vacateQueue(ctx, q.ID, node, append([]string{node}, leaving...)) })
 		}
 	}
 	return group.Wait()
 }
 
-// vacate does the work of Vacate for one queue. It synchronises the members that stay, moves the mirror on node to a successor if
+// vacateQueue does the work of Vacate for one queue. It synchronises the members that stay, moves the mirror on node to a successor if
 // there is one, and repeats both until nothing is left to do. Then it checks that enough complete copies remain.
-func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []string) error {
+func (m *Masters) vacateQueue(ctx context.Context, id uint64, node string, leaving []string) error {
 	for {
 		q, known := m.record(id)
 		if !known || q.Status != state.QueueRunning {
@@ -43,7 +43,7 @@ func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []
 		var err error
 		if len(m.catchingUp(q, leaving...)) > 0 {
 			err = m.Synchronise(ctx, q)
-		} else if to, ok := m.successor(q, node, leaving); ok {
+		} else if to, ok := m.replacementNode(q, node, leaving); ok {
 			_, err = m.metadata.Propose(ctx, &state.MoveMirror{Queue: id, From: node, To: to})
 		} else {
 			return m.checkSuccessors(q, node, leaving)
@@ -60,10 +60,10 @@ func (m *Masters) checkSuccessors(q *state.Queue, node string, leaving []string)
 	if own, _ := q.Member(node); !own.Synchronised {
 		return nil
 	}
-	absent := m.absent()
+	unavailableNodes := m.unavailableNodes()
 	var complete []string
 	for _, member := range q.Members {
-		if member.Synchronised && member.Node != node && !slices.Contains(absent, member.Node) {
+		if member.Synchronised && member.Node != node && !slices.Contains(unavailableNodes, member.Node) {
 			complete = append(complete, member.Node)
 		}
 	}
@@ -83,9 +83,9 @@ func (m *Masters) checkSuccessors(q *state.Queue, node string, leaving []string)
 		nameOf(q), len(complete), needed, node)}
 }
 
-// successor chooses the node that is to take the place of the queue's mirror on node. ok is false if the policy is not ha-mode
+// replacementNode chooses the node that is to take the place of the queue's mirror on node. ok is false if the policy is not ha-mode
 // exactly, if node has no mirror in the view or only a temporary one, if a mirror is being moved already, or if no node is free.
-func (m *Masters) successor(q *state.Queue, node string, leaving []string) (to string, ok bool) {
+func (m *Masters) replacementNode(q *state.Queue, node string, leaving []string) (to string, ok bool) {
 	mode, _, _ := q.Effective.Placement()
 	member, has := q.Member(node)
 	moving := slices.ContainsFunc(q.Members, func(m state.Member) bool { return m.Leaving })

@@ -12,9 +12,9 @@ import (
 // nodes returns the nodes as package placement needs them. Nodes that are silent or stopping do not count as up.
 func (m *Masters) nodes() (nodes []placement.Node) {
 	m.metadata.View(func(s *state.State) { nodes = s.Placement() })
-	absent := m.absent()
+	unavailableNodes := m.unavailableNodes()
 	for i, n := range nodes {
-		nodes[i].Up = n.Up && !slices.Contains(absent, n.Name)
+		nodes[i].Up = n.Up && !slices.Contains(unavailableNodes, n.Name)
 	}
 	return nodes
 }
@@ -48,7 +48,7 @@ func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 		if _, err := m.metadata.Propose(ctx, leave); err != nil {
 			return fmt.Errorf("give %s another place in the ring of %s: %w", node, nameOf(q), err)
 		}
-		err := m.synchronise(ctx, q.ID)
+		err := m.synchroniseByID(ctx, q.ID)
 		known := false
 		q, known = m.record(q.ID)
 		if err != nil || !known {
@@ -63,11 +63,11 @@ func (m *Masters) moveMirror(ctx context.Context, q *state.Queue, from, to strin
 	if _, err := m.metadata.Propose(ctx, &state.MoveMirror{Queue: q.ID, From: from, To: to}); err != nil {
 		return fmt.Errorf("give %s a copy of %s: %w", to, nameOf(q), err)
 	}
-	return m.synchronise(ctx, q.ID)
+	return m.synchroniseByID(ctx, q.ID)
 }
 
-// synchronise calls Synchronise with the current metadata of a queue. It does nothing if the queue was deleted.
-func (m *Masters) synchronise(ctx context.Context, id uint64) error {
+// synchroniseByID calls Synchronise with the current metadata of a queue. It does nothing if the queue was deleted.
+func (m *Masters) synchroniseByID(ctx context.Context, id uint64) error {
 	if q, known := m.record(id); known {
 		return m.Synchronise(ctx, q)
 	}

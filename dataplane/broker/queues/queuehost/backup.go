@@ -24,14 +24,14 @@ type Backups struct {
 	Blocked func() bool
 }
 
-// tapped wraps the store of a copy, so that backups can watch it.
-func (c *queueCopy) tapped(q backingqueue.Queue) backingqueue.Queue {
+// withBackupTap wraps the store of a copy, so that backups can watch it.
+func (c *queueCopy) withBackupTap(q backingqueue.Queue) backingqueue.Queue {
 	return snapshot.NewTap(q, func() bool { return c.replica != nil && c.replica.Complete() })
 }
 
-// askComplete runs f in the actor of the copy that t names. It fails unless that copy holds the whole queue, and is still the same
+// askCompleteCopy runs f in the actor of the copy that t names. It fails unless that copy holds the whole queue, and is still the same
 // member of the view as when the backup chose it.
-func askComplete[T any](ctx context.Context, h *Host, t snapshot.Target, f func(*queueCopy, *snapshot.Tap) (T, error)) (none T, _ error) {
+func askCompleteCopy[T any](ctx context.Context, h *Host, t snapshot.Target, f func(*queueCopy, *snapshot.Tap) (T, error)) (none T, _ error) {
 	c := h.copy(backingqueue.ID(t.Queue))
 	if c == nil {
 		return none, errNoCopy
@@ -52,7 +52,7 @@ func (b Backups) Survey(ctx context.Context, r snapshot.SurveyRequest) (all []sn
 		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
 	}
 	for _, t := range r.Targets {
-		s, err := askComplete(ctx, b.Host, t, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Survey, error) {
+		s, err := askCompleteCopy(ctx, b.Host, t, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Survey, error) {
 			if r.Watch {
 				if err := b.Sessions.Watch(r.Session, tap, t); err != nil {
 					return snapshot.Survey{}, err
@@ -76,7 +76,7 @@ func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapsh
 		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
 	}
 	for _, t := range r.Targets {
-		m, err := askComplete(ctx, b.Host, t, func(_ *queueCopy, tap *snapshot.Tap) (snapshot.Mark, error) {
+		m, err := askCompleteCopy(ctx, b.Host, t, func(_ *queueCopy, tap *snapshot.Tap) (snapshot.Mark, error) {
 			next, err := b.Sessions.Mark(r.Session, t.Queue, tap)
 			return snapshot.Mark{Next: next, Holds: new(uint64(tap.Stats().Messages))}, err
 		})
@@ -116,7 +116,7 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 // collect reads one block of messages from a complete copy, and notes the losses among the positions. It fails if the copy has not
 // reached the last position.
 func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.Block, error) {
-	return askComplete(ctx, b.Host, r.Target, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Block, error) {
+	return askCompleteCopy(ctx, b.Host, r.Target, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Block, error) {
 		if r.Positions.Last() >= tap.Stats().NextSeq {
 			return snapshot.Block{}, errBehind
 		}

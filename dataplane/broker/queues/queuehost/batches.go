@@ -111,13 +111,14 @@ func (s Server) settle(ctx context.Context, request selection.Batch) (none selec
 			return none, err
 		}
 		done.Fates, underWay, bytes = append(done.Fates, b.fates...), underWay[1:], bytes-b.bytes
+		// The fates from Refused on mean that a target did not take a message.
 		goesOn = goesOn && slices.Max(b.fates) < selection.Refused && time.Now().Before(end)
 	}
 	return done, nil
 }
 
 // begin takes the next batch off a request, and hands it to the actor.
-func (r *reading) begin(ctx context.Context, rest *selection.Batch) (*batch, error) {
+func (r *storeReading) begin(ctx context.Context, rest *selection.Batch) (*batch, error) {
 	b := &batch{Batch: *rest, done: make(chan error, 1)}
 	if err := b.read(r); err != nil {
 		return nil, err
@@ -139,7 +140,7 @@ func (b *batch) await(ctx context.Context) error {
 
 // read takes as many messages of the request as fit into the batch. For a move it reads each message and rewrites it for its
 // destination. A message that is gone or malformed gets its fate at once.
-func (b *batch) read(r *reading) error {
+func (b *batch) read(r *storeReading) error {
 	most := min(len(b.Seqs), batchMessages)
 	if b.Destination != nil {
 		b.messages = make([]origin.Moved, 0, most)
@@ -171,9 +172,9 @@ func (b *batch) read(r *reading) error {
 // take borrows the batch's messages from the queue process, and starts the batch's timeout. A message that is gone, held by a
 // consumer or leaving gets that fate instead. take refuses the whole batch if the master does not serve, or if another batch has one
 // of the messages.
-func (l *letters) take(b *batch, r *reading) error {
+func (l *letters) take(b *batch, r *storeReading) error {
 	p := l.c.process
-	if !r.serves() || !l.c.leases.held() {
+	if !r.masterServes() || !l.c.leases.held() {
 		return errUnsettled
 	}
 	for i, fate := range b.fates {
@@ -201,7 +202,7 @@ func (l *letters) take(b *batch, r *reading) error {
 		r.barrier = p.Barrier()
 	}
 	b.barrier = r.barrier
-	b.timeout = time.AfterFunc(TargetTimeout, func() { l.c.do(func() error { l.giveUp(b); return nil }) })
+	b.timeout = time.AfterFunc(TargetTimeout, func() { l.c.do(func() error { l.timeOutBatch(b); return nil }) })
 	l.batches = append(l.batches, b)
 	return nil
 }
@@ -247,9 +248,10 @@ func (l *letters) dispatch(b *batch) {
 	b.messages = nil
 }
 
-// answeredMove handles a target queue's answer, and reports whether it is about a message of a batch.
-func (l *letters) answeredMove(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) bool {
+// handleMoveAnswer handles a target queue's answer, and reports whether it is about a message of a batch.
+func (l *letters) handleMoveAnswer(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) bool {
 	for _, b := range l.batches {
+		// The origin of a letter carries the message's position in Channel.
 		i, open := b.open[id.Channel]
 		if !open || b.stage != sending || b.target(i) != target || b.id(i) != id {
 			continue
@@ -271,9 +273,9 @@ func (l *letters) answeredMove(target backingqueue.ID, id backingqueue.OriginID,
 	return false
 }
 
-// giveUp ends the wait of a batch that has timed out. Its unanswered messages stay in this queue. A target that did get such a message
+// timeOutBatch ends the wait of a batch that has timed out. Its unanswered messages stay in this queue. A target that did get such a message
 // remembers it for as long as it stays here, so a second attempt does not duplicate it.
-func (l *letters) giveUp(b *batch) {
+func (l *letters) timeOutBatch(b *batch) {
 	if !slices.Contains(l.batches, b) || b.stage > sending || !l.c.process.Acts() {
 		return
 	}

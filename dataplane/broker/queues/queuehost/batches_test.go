@@ -288,7 +288,7 @@ func TestMasterChangesDuringAMove(t *testing.T) {
 		w.until("the target has the message", func() bool { return a.messages(target) == 2 })
 		w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
 		<-done
-		w.until("b is master", func() bool { return w.acting(q) == b })
+		w.until("b is master", func() bool { return w.isActingMaster(q) == b })
 		a.attachment(target).do(func(core *origin.Attachment) {
 			if !core.Idle() {
 				t.Error("the old master's node goes on sending the message")

@@ -76,6 +76,6 @@ func (cs *clearances) ask(ctx context.Context, a *clearance, members []protocol.
 	delete(cs.asked, a.key) // from now on nobody else touches a.waiting
 	cs.mu.Unlock()
 	for c := range a.waiting {
-		c.do(func() error { return c.leases.cleared(a) })
+		c.do(func() error { return c.leases.onGrantsCleared(a) })
 	}
 }

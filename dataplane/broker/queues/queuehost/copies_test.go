@@ -38,8 +38,8 @@ func (w *world) store(n *node, id backingqueue.ID, body string) {
 // figures are those of the queue's acting master.
 func (w *world) figures(id backingqueue.ID) info.Figures {
 	w.t.Helper()
-	w.until("a master acts", func() bool { return w.acting(id) != nil })
-	return figures(w.t.Context(), w.acting(id).host, []uint64{uint64(id)})[0]
+	w.until("a master acts", func() bool { return w.isActingMaster(id) != nil })
+	return figures(w.t.Context(), w.isActingMaster(id).host, []uint64{uint64(id)})[0]
 }
 
 // intact fails unless the queue holds that many messages, has lost none, and no running node has set any aside.
@@ -88,11 +88,11 @@ func TestPolicyMovesNoMasterToADrainedNode(t *testing.T) {
 		w.Must(&state.SetDraining{Node: "b", On: true})
 		w.SetPolicy("^q$", `{"ha-mode":"nodes","ha-params":["b"]}`)
 		time.Sleep(time.Minute)
-		if w.acting(q) != a {
+		if w.isActingMaster(q) != a {
 			t.Fatal("the master has moved to a drained node")
 		}
 		w.Must(&state.SetDraining{Node: "b"})
-		w.until("the master is on the revived node", func() bool { return w.acting(q) == b })
+		w.until("the master is on the revived node", func() bool { return w.isActingMaster(q) == b })
 	})
 }
 
@@ -252,7 +252,7 @@ func TestCopyPromotedWithALossKeepsItsMessagesOverARestart(t *testing.T) {
 		b.set(func(n *node) { n.granted = time.Now().Add(time.Minute) })
 		w.Must(&state.PromoteMirror{Queue: uint64(q), Epoch: w.record(q).Epoch, Node: "b", Incarnation: b.id.Incarnation})
 		time.Sleep(time.Second)
-		if w.acting(q) != nil || w.record(q).Master != "b" {
+		if w.isActingMaster(q) != nil || w.record(q).Master != "b" {
 			t.Fatal("b is not waiting to act")
 		}
 		b = w.restart(1)
@@ -278,7 +278,7 @@ func TestSuccessorOfAForgottenMasterFlagsItsMessages(t *testing.T) {
 				stop(w)
 				w.Must(&state.ForgetNode{Node: a.id.Name})
 				b := w.restart(1)
-				w.until("b acts", func() bool { return w.acting(q) == b })
+				w.until("b acts", func() bool { return w.isActingMaster(q) == b })
 				if d := b.get(q); d == nil || !d.Redelivered {
 					t.Errorf("the delivery is %+v", d)
 				}
@@ -310,7 +310,7 @@ func TestScatteredDamageIsRepaired(t *testing.T) {
 			t.Fatalf("%d messages are left", len(sound))
 		}
 		w.restart(0)
-		w.until("a acts", func() bool { return w.acting(q) != nil })
+		w.until("a acts", func() bool { return w.isActingMaster(q) != nil })
 		w.restart(1)
 		w.synced(q, 2)
 		w.until("all is fetched", func() bool { return !w.figures(q).Syncing })

@@ -47,13 +47,13 @@ type (
 		up   []protocol.NodeID
 		gone protocol.NodeID // the incarnation that has gone down, if any
 	}
-	evLinkUp   struct{ node protocol.NodeID }
-	evLinkDown struct{ node protocol.NodeID }
-	evDurable  struct{} // the store's watermark has moved
-	evWake     struct{} // a timer of the queue process has expired
-	evSettings struct{} // the feature flags, or the holds that protect queues during a restore, have changed
-	evRevived  struct{} // a node has left maintenance, and takes masters again
-	evFlush    struct{} // run another batch, because there is more to do
+	evLinkUp          struct{ node protocol.NodeID }
+	evLinkDown        struct{ node protocol.NodeID }
+	evDurable         struct{} // the store's watermark has moved
+	evWake            struct{} // a timer of the queue process has expired
+	evSettings        struct{} // the feature flags, or the holds that protect queues during a restore, have changed
+	evLeftMaintenance struct{} // a node has left maintenance, and takes masters again
+	evFlush           struct{} // run another batch, because there is more to do
 
 	// step is any other event. An error means that the copy has failed.
 	step func() error
@@ -68,11 +68,11 @@ type queueCopy struct {
 	newest *state.Queue // the last record that was posted, nil once the queue is deleted; guarded by Host.mu
 	actor  *driver.Actor
 
-	master   atomic.Bool // the replica is acting master
-	durable  atomic.Bool // an evDurable is in the mailbox
-	idle     atomic.Pointer[idleFigures]
-	targeted atomic.Bool                 // It may remember dead letters from other queues, so the sweeper must ask it.
-	record   atomic.Pointer[state.Queue] // q, for other goroutines
+	master             atomic.Bool // the replica is acting master
+	durable            atomic.Bool // an evDurable is in the mailbox
+	idle               atomic.Pointer[idleFigures]
+	mayRememberLetters atomic.Bool                 // It may remember dead letters from other queues, so the sweeper must ask it.
+	record             atomic.Pointer[state.Queue] // q, for other goroutines
 
 	log     *slog.Logger
 	q       *state.Queue
@@ -82,30 +82,30 @@ type queueCopy struct {
 	// found says that the store had something of this queue when it was opened.
 	found bool
 	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
-	unwritten  bool
-	salvage    bool           // The copy may have messages that the queue lacks; see leave.
-	ring       *driver.Member // the replica's membership in the ring, once it has joined
-	process    *queue.Process
-	scan       *scan      // see mentions
-	unleased   bool       // it is master, and lacked a lease in the last batch
-	timed      bool       // the process has been told the time in this batch
-	now        clock.Even // that time
-	unseen     mastership.Unseen
-	sawEnd     uint64     // the last epoch that this copy followed until the queue went down
-	wakeAt     clock.Even // when the next evWake is scheduled
-	counted    int64      // bytes that this copy has added to Host.usage
-	flushAgain bool       // something was done after the last Flush
+	unwritten          bool
+	salvage            bool           // The copy may have messages that the queue lacks; see leave.
+	ring               *driver.Member // the replica's membership in the ring, once it has joined
+	process            *queue.Process
+	scan               *scan      // the cached scan of an MQTT session table; see mentions
+	lackedLease        bool       // it is master, and lacked a lease in the last batch
+	timeSetInBatch     bool       // the process has been told the time in this batch
+	now                clock.Even // that time
+	unseen             mastership.Unseen
+	followedToEndEpoch uint64     // the last epoch that this copy followed until the queue went down
+	wakeAt             clock.Even // when the next evWake is scheduled
+	counted            int64      // bytes that this copy has added to Host.usage
+	flushAgain         bool       // something was done after the last Flush
 	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
 	failed     bool
-	dismissing bool // see dismissReserve
+	dismissing bool // a proposal to end the queue's reserve is in flight
 	// asked says that somebody has asked for the figures (statistics), so they are cached if the queue is idle.
-	asked       bool
-	failures    traffic.Failures
-	restored    []queue.Barrier // the barriers that follow the steps of a restore that are in flight
-	purges      uint64          // how many purges RecordPurge has numbered
-	second      *secondCopy     // nil until a confirm has waited for a mirror
-	predecessor mirror.Predecessor
-	restoreTurn uint64 // see snapshot.Progress.Turn
+	asked           bool
+	failures        traffic.Failures
+	restoreBarriers []queue.Barrier // the barriers that follow the steps of a restore that are in flight
+	purges          uint64          // how many purges RecordPurge has numbered
+	second          *secondCopy     // nil until a confirm has waited for a mirror
+	predecessor     mirror.Predecessor
+	restoreTurn     uint64 // see snapshot.Progress.Turn
 
 	damage    damage
 	defects   defects
@@ -164,7 +164,7 @@ func ask[T any](ctx context.Context, c *queueCopy, f func() (T, error)) (T, erro
 			answer.err = errFailed
 			return
 		}
-		c.tellTime()
+		c.setProcessTime()
 		answer.v, answer.err = f()
 	})
 	if err != nil {
@@ -184,7 +184,7 @@ func (c *queueCopy) HandleEvent(ev any) {
 		c.prepare()
 	}
 	c.syncing.release()
-	c.tellTime()
+	c.setProcessTime()
 	var err error
 	if down, ok := ev.(evLinkDown); ok {
 		c.permits.forgetLink(down.node)
@@ -196,14 +196,14 @@ func (c *queueCopy) HandleEvent(ev any) {
 	}
 	switch ev := ev.(type) {
 	case evMessage:
-		if !c.targeted.Load() {
-			c.targeted.Store(true)
+		if !c.mayRememberLetters.Load() {
+			c.mayRememberLetters.Store(true)
 		}
-		c.stall.called = true
+		c.stall.clientsWaiting = true
 		err = c.process.Handle(ev.from, ev.m)
 	case evDurable:
 		c.durable.Store(false)
-		c.stall.wrote = true
+		c.stall.diskWritten = true
 		if c.replica != nil {
 			c.replica.DurableMoved()
 		}
@@ -217,9 +217,9 @@ func (c *queueCopy) HandleEvent(ev any) {
 		err = c.assign(ev.q)
 	case evSettings:
 		c.configure()
-	case evRevived:
+	case evLeftMaintenance:
 		c.reconsiderSecondCopy()
-		c.moves.review()
+		c.moves.reviewPlacement()
 	case evDeleted:
 		err = c.deleted()
 	case evNodes:
@@ -240,15 +240,15 @@ func (c *queueCopy) HandleEvent(ev any) {
 // HandleOutput implements driver.Handler.
 func (c *queueCopy) HandleOutput(o gm.Output) {
 	if c.replica != nil && !c.failed {
-		c.tellTime()
+		c.setProcessTime()
 		c.check(c.replica.Output(o))
 	}
 }
 
-// tellTime passes the current time to the queue process, only once for each batch because reading the clock costs a system call.
-func (c *queueCopy) tellTime() {
-	if !c.timed {
-		c.timed = true
+// setProcessTime passes the current time to the queue process, only once for each batch because reading the clock costs a system call.
+func (c *queueCopy) setProcessTime() {
+	if !c.timeSetInBatch {
+		c.timeSetInBatch = true
 		if c.idle.Load() != nil {
 			c.idle.Store(nil)
 		}
@@ -261,7 +261,7 @@ func (c *queueCopy) tellTime() {
 // synchronisation and a move, and flushes the replica. If the master holds its leases, it then sends the process's deliveries and
 // confirms. Last, it arranges when the copy is woken again.
 func (c *queueCopy) EndBatch() {
-	c.timed = false
+	c.timeSetInBatch = false
 	defer c.permits.endBatch()
 	defer c.countUsage()
 	c.reportNewDefects()
@@ -286,8 +286,9 @@ func (c *queueCopy) EndBatch() {
 	if c.replica == nil || c.failed || c.syncing.blocks() {
 		return
 	}
+	// held says that this copy is master and holds its leases, and so may deliver and confirm.
 	held := c.replica.Role() == mirror.Master && c.leases.held()
-	c.noteService(held)
+	c.noteTableService(held)
 	c.noteOutage(held)
 	outs, more, err := c.process.Flush(held, func() bool {
 		held = c.leases.check() // check again, because Flush has read from the disk too
@@ -301,7 +302,7 @@ func (c *queueCopy) EndBatch() {
 		return
 	}
 	for i := range outs {
-		c.carryOut(&outs[i])
+		c.performOutput(&outs[i])
 	}
 	if !c.check(c.letters.report()) || !c.check(c.replica.Flush()) {
 		return
@@ -319,7 +320,7 @@ func (c *queueCopy) EndBatch() {
 		c.flushAgain = false
 		c.post(evFlush{})
 	} else if c.asked {
-		c.rememberFigures()
+		c.cacheIdleFigures()
 	}
 }
 
@@ -344,8 +345,8 @@ func (c *queueCopy) setWake() {
 	}
 }
 
-// carryOut performs one output of the queue process: a message to a node's clients, a dead letter, or a proposal to the metadata.
-func (c *queueCopy) carryOut(o *queue.Output) {
+// performOutput performs one output of the queue process: a message to a node's clients, a dead letter, or a proposal to the metadata.
+func (c *queueCopy) performOutput(o *queue.Output) {
 	switch o.Kind {
 	case queue.ToNode:
 		room := c.host.cfg.Clients.Send(c.id, o.Node, o.Message)
@@ -361,7 +362,7 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 		c.letters.out.Confirm(o.Positions)
 	case queue.LastConsumerGone:
 		end := &state.DeleteQueue{Vhost: c.q.Vhost, Name: c.q.Name, ID: c.q.ID, Expired: true}
-		c.background("delete an auto-delete queue", func(ctx context.Context) error {
+		c.proposeInBackground("delete an auto-delete queue", func(ctx context.Context) error {
 			if err := c.host.propose(ctx, end); !errors.Is(err, state.ErrNotFound) {
 				return err
 			}
@@ -369,7 +370,7 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 		})
 	case queue.Unused:
 		q := c.q
-		c.background("delete an unused queue", func(ctx context.Context) error {
+		c.proposeInBackground("delete an unused queue", func(ctx context.Context) error {
 			err := c.host.cfg.Clients.DeleteUnused(ctx, q)
 			if errors.Is(err, ErrKept) {
 				return nil
@@ -384,12 +385,12 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 func (c *queueCopy) recordConsumer() {
 	q := c.q
 	again := func() error {
-		if c.acting() && !c.q.HadConsumers && c.process.Counters().Consumers > 0 {
+		if c.isActingMaster() && !c.q.HadConsumers && c.process.Counters().Consumers > 0 {
 			c.recordConsumer()
 		}
 		return nil
 	}
-	c.background("record that the queue had a consumer", func(ctx context.Context) error {
+	c.proposeInBackground("record that the queue had a consumer", func(ctx context.Context) error {
 		err := c.host.cfg.Clients.NoteConsumer(ctx, q)
 		if err != nil {
 			time.AfterFunc(recordConsumerPause, func() { c.do(again) })
@@ -398,10 +399,10 @@ func (c *queueCopy) recordConsumer() {
 	})
 }
 
-// background runs f, which changes the metadata, outside the actor and with a timeout. A failure is only logged, as "could not "
+// proposeInBackground runs f, which changes the metadata, outside the actor and with a timeout. A failure is only logged, as "could not "
 // followed by what.
-func (c *queueCopy) background(what string, f func(context.Context) error) {
-	c.host.chores.Go(func() {
+func (c *queueCopy) proposeInBackground(what string, f func(context.Context) error) {
+	c.host.backgroundProposals.Go(func() {
 		ctx, cancel := c.host.cfg.Stalls.WithTimeout(c.host.ctx, proposeTimeout)
 		defer cancel()
 		if err := f(ctx); err != nil && c.host.ctx.Err() == nil {

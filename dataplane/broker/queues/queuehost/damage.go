@@ -39,14 +39,14 @@ func (c *queueCopy) handleDamage() error {
 	return c.replica.DiskDamaged()
 }
 
-// mayPass reports whether a reader of a stream may skip the positions [from, to), which this copy does not hold. If a lost message
+// readerMaySkip reports whether a reader of a stream may skip the positions [from, to), which this copy does not hold. If a lost message
 // is among them, only the master lets the reader pass: when no other copy can have the message, or after searchWait. With
 // awaitCopies there is no such time limit, unless retention has removed what follows the lost message.
-func (c *queueCopy) mayPass(from, to uint64, awaitCopies bool) bool {
+func (c *queueCopy) readerMaySkip(from, to uint64, awaitCopies bool) bool {
 	switch {
 	case !c.replica.Wants(from, to):
 		return true
-	case !c.acting():
+	case !c.isActingMaster():
 		return false
 	case awaitCopies && c.replica.Wants(to-1, to):
 		return c.allSearched(to - 1)

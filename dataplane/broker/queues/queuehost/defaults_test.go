@@ -25,7 +25,7 @@ func (w *world) withoutBacklog() backingqueue.ID {
 	w.until("b follows", func() bool { return len(w.record(q).View()) == 2 })
 	w.fill(a, q, 2)
 	w.kill(a)
-	w.until("b continues", func() bool { return w.acting(q) == b })
+	w.until("b continues", func() bool { return w.isActingMaster(q) == b })
 	return q
 }
 
@@ -118,7 +118,7 @@ func TestConfirmWaitsForAStandIn(t *testing.T) {
 		heal()
 		w.until("the publish is confirmed", func() bool { return a.confirmed(q, number) })
 		w.kill(a)
-		w.until("the stand-in continues", func() bool { return w.acting(q) == c })
+		w.until("the stand-in continues", func() bool { return w.isActingMaster(q) == c })
 		if got := w.bodies(q); early || !slices.Equal(got, []string{"new"}) {
 			t.Errorf("confirmed before the stand-in had stored it: %t; the stand-in holds %q", early, got)
 		}
@@ -173,7 +173,7 @@ func TestUnknownLossEndsWhenTheOldMasterReturnsComplete(t *testing.T) {
 			w.restart(2)
 			w.until("the queue runs", func() bool {
 				_, _ = w.Metadata.Propose(t.Context(), &state.PromoteMirror{Queue: uint64(q), Epoch: 1, Node: "b", Incarnation: 2}) // refused once it runs
-				return w.acting(q) != nil
+				return w.isActingMaster(q) != nil
 			})
 			if !w.figures(q).LostMore {
 				t.Fatal("the loss is known")

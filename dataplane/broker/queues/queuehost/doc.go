@@ -1,6 +1,6 @@
-// Package queuehost runs the copies of queues that are on this node, masters and mirrors alike. It opens and closes them as the
-// metadata say, brings them into their views, lets masters act only while they hold their leases, moves masters, synchronises
-// mirrors, and has members dropped that hold up a ring.
+// Package queuehost runs the copies of queues that are on this node, masters and mirrors alike. It opens and closes them as the metadata
+// say, brings them into their views, lets masters act only while they hold their leases, moves masters, synchronises mirrors, and has
+// members dropped that hold up a ring.
 //
 // A [Host] lives as long as one incarnation of the node. Each copy is an actor (gm/driver) that holds a mirror.Replica and, while it is
 // master, a queue.Process. Decisions are made by packages without I/O: mirror and queue, mastership, deadletter. What a host needs of its
@@ -17,7 +17,7 @@
 //   - The view is the list of a queue's members that are up, and the ring carries the master's operations among them. An epoch, or
 //     term, is one master's time in office. An incarnation is one run of a node as a member of the cluster.
 //   - The actor handles a copy's events one at a time, in batches, and EndBatch follows each batch. c.do posts a function to the actor,
-//     and ask does so and waits for the result.
+//     and ask does so and waits for the result. Posting evFlush only makes the actor run another batch.
 //   - A master acts only while its node holds a lease from every other member. A grant is such a lease as its giver sees it. A newly
 //     promoted master waits until the grants to dead nodes have expired.
 //   - A copy vouches for a queue that is down if the record counts on it to have every confirmed message. The reserve are such copies
@@ -26,10 +26,12 @@
 //     and retained messages. Figures are a queue's statistics. A hold keeps a queue from dropping messages during a restore or an adoption.
 //   - To set messages aside is to quarantine them on disk. A barrier marks a point in the master's operations, and is passed when all
 //     copies have stored everything before that point.
+//   - Release 8 is the feature flag state.FeatureRelease8. A clock.Even is a reading of the cluster's shared time, in milliseconds,
+//     which setting a clock does not move.
 //
 // # Invariants
 //
-// Only a copy's actor touches the copy, apart from its atomic fields. Nothing is delivered or confirmed without the leases. An error
-// of one copy closes that copy alone (queueCopy.check), so c.replica may be nil after any such check. Only a failure of the whole store
-// ends the incarnation.
+// Only a copy's actor touches the copy, apart from its atomic fields. Nothing is delivered or confirmed without the leases. An error of one
+// copy closes that copy alone (queueCopy.check), so c.replica may be nil after any such check. Only a failure of the whole store ends the
+// incarnation.
 package queuehost

@@ -14,7 +14,7 @@ import (
 // while the queue could confirm nothing. A copy is unwritten if nothing was ever stored in it.
 type entry struct {
 	c           *queueCopy
-	offered     string      // the master's node, while the copy is asking it for admission
+	offeredTo   string      // the master's node, while the copy is asking it for admission
 	timer       *time.Timer // for the next attempt to recover the queue
 	isCandidate bool        // the copy is a candidate to continue the queue
 	attempt     uint64      // grows with each new record, which invalidates older callbacks
@@ -40,7 +40,7 @@ func (e *entry) start() error {
 		e.proposeRecovery(0, damageReport(q, m))
 		return nil
 	}
-	e.offered = master.Node
+	e.offeredTo = master.Node
 	c.host.offers.add(master.Node, c)
 	return nil
 }
@@ -49,9 +49,9 @@ func (e *entry) start() error {
 // attempt changes.
 func (e *entry) stop() {
 	e.attempt++
-	if e.offered != "" {
-		e.c.host.offers.remove(e.offered, e.c)
-		e.offered = ""
+	if e.offeredTo != "" {
+		e.c.host.offers.remove(e.offeredTo, e.c)
+		e.offeredTo = ""
 	}
 	if e.isCandidate {
 		e.c.host.recoveries.remove(e.c.q.ID)
@@ -79,7 +79,7 @@ func (e *entry) recover() error {
 		}
 	}
 	if c.q.Fallback() == c.host.cfg.Self.Name {
-		e.fallBack()
+		e.proposeFallbackPromotion()
 	}
 	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name)
 	if c.unwritten && waits {
@@ -91,7 +91,7 @@ func (e *entry) recover() error {
 		return nil
 	}
 	if (c.found || c.unwritten && last) && c.replica.Synchronised() {
-		e.stand(since)
+		e.becomeCandidate(since)
 		return nil
 	}
 	report := damageReport(c.q, m)
@@ -102,9 +102,9 @@ func (e *entry) recover() error {
 	return nil
 }
 
-// fallBack proposes the promotion of this unsynchronised copy after RecoveryWait, as its policy allows. If a complete copy returns
+// proposeFallbackPromotion proposes the promotion of this unsynchronised copy after RecoveryWait, as its policy allows. If a complete copy returns
 // before, the new record cancels the proposal.
-func (e *entry) fallBack() {
+func (e *entry) proposeFallbackPromotion() {
 	c, wait := e.c, e.c.host.cfg.RecoveryWait
 	if e.fallbackEpoch != c.q.Epoch { // a further record does not lengthen the wait
 		e.fallbackEpoch, e.fallbackAt = c.q.Epoch, c.host.age()+wait
@@ -115,9 +115,9 @@ func (e *entry) fallBack() {
 	e.proposeRecovery(e.fallbackAt-c.host.age(), cmd)
 }
 
-// stand makes this copy a candidate to continue its queue, and proposes RecoverQueue if it is chosen. since is the incarnation of
+// becomeCandidate makes this copy a candidate to continue its queue, and proposes RecoverQueue if it is chosen. since is the incarnation of
 // this node in which the copy was last known to be complete.
-func (e *entry) stand(since uint64) {
+func (e *entry) becomeCandidate(since uint64) {
 	c, h, attempt := e.c, e.c.host, e.attempt
 	recovery := mastership.Recovery{
 		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Since: h.age(),
@@ -127,7 +127,7 @@ func (e *entry) stand(since uint64) {
 		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", recovery.Wait)
 	}
 	e.isCandidate = true
-	h.recoveries.add(&candidate{Recovery: recovery, chosen: func(cmd *state.RecoverQueue) { e.proposeIn(attempt, 0, cmd) }})
+	h.recoveries.add(&candidate{Recovery: recovery, chosen: func(cmd *state.RecoverQueue) { e.postRecoveryProposal(attempt, 0, cmd) }})
 }
 
 // damageReport returns the command that tells the metadata that a member's copy lacks what the record vouches for.
@@ -141,20 +141,20 @@ func damageReport(q *state.Queue, m state.Member) *state.MirrorUnsynchronised {
 func (e *entry) proposeRecovery(wait time.Duration, cmd state.Command) {
 	c, attempt := e.c, e.attempt
 	if wait > 0 {
-		e.timer = time.AfterFunc(wait, func() { e.proposeIn(attempt, 0, cmd) })
+		e.timer = time.AfterFunc(wait, func() { e.postRecoveryProposal(attempt, 0, cmd) })
 		return
 	}
 	c.submit(cmd, func(err error) {
 		if unlessStale(err) != nil { // A stale proposal is not retried, because assign will see the newer record.
 			c.log.Warn("could not propose the recovery of the queue", "error", err)
-			e.proposeIn(attempt, time.Second, cmd)
+			e.postRecoveryProposal(attempt, time.Second, cmd)
 		}
 	})
 }
 
-// proposeIn posts proposeRecovery to the actor, and may be called from any goroutine. Nothing is proposed if the record has
+// postRecoveryProposal posts proposeRecovery to the actor, and may be called from any goroutine. Nothing is proposed if the record has
 // changed since the given attempt.
-func (e *entry) proposeIn(attempt uint64, wait time.Duration, cmd state.Command) {
+func (e *entry) postRecoveryProposal(attempt uint64, wait time.Duration, cmd state.Command) {
 	e.c.do(func() error {
 		if e.attempt == attempt {
 			e.proposeRecovery(wait, cmd)

@@ -79,6 +79,7 @@ func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 		r := rest[:min(len(rest), limits.FrameBytes-len(h))]
 		head, rest = head[len(h):], rest[len(r):]
 		more := byte(0)
+		// Hit returns its condition, and lets the simulation note that the limit was reached.
 		if limits.Hit("FrameBytes", len(head)+len(rest) > 0) {
 			more = 1
 		}
@@ -88,7 +89,7 @@ func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 			return false
 		}
 		if room <= 0 {
-			e.c.transfers.filled(protocol.NodeID{Name: to.Node, Incarnation: to.Incarnation})
+			e.c.transfers.markLinkFull(protocol.NodeID{Name: to.Node, Incarnation: to.Incarnation})
 		}
 	}
 	peers.Flush(info.ID)
@@ -107,7 +108,7 @@ func (e env) SetAside(about mirror.Quarantine) (backingqueue.Queue, error) {
 		return nil, fmt.Errorf("set a copy aside: %w", err)
 	}
 	c.log.Warn("content of this copy set aside", "reason", about.Why, "path", path)
-	e.giveBack(label)
+	e.requestGiveBack(label)
 	if _, err := c.openStore(); err != nil {
 		return nil, err
 	}
@@ -122,7 +123,7 @@ func (e env) SetAsidePart(about mirror.Quarantine, entries iter.Seq2[backingqueu
 		return err
 	}
 	e.c.log.Warn("part of this copy set aside", "reason", about.Why, "path", path)
-	e.giveBack(label)
+	e.requestGiveBack(label)
 	return nil
 }
 
@@ -138,9 +139,9 @@ func (e env) label(about mirror.Quarantine) store.Label {
 	return label
 }
 
-// giveBack acts if newly quarantined messages are ones that their queue may lack (label.Owed). It publishes an event for operators, and
+// requestGiveBack acts if newly quarantined messages are ones that their queue may lack (label.Owed). It publishes an event for operators, and
 // asks the node to return the messages to the queue.
-func (e env) giveBack(label store.Label) {
+func (e env) requestGiveBack(label store.Label) {
 	cfg := &e.c.host.cfg
 	if label.Owed == nil {
 		return
@@ -158,7 +159,7 @@ func (e env) giveBack(label store.Label) {
 func (e env) Acting(t mirror.Term) queue.Events {
 	c := e.c
 	c.master.Store(true)
-	c.targeted.Store(true)
+	c.mayRememberLetters.Store(true)
 	c.letters.forget()
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
 	if held, repeated := c.unseen.Begin(t); held {
@@ -166,10 +167,11 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	} else if repeated {
 		c.process.DoubtRepeats()
 	}
+	// A move's timeout that is still set means that this master's own move was cancelled.
 	if takenBack := c.moves.timeout != nil; t.HandedOver || takenBack {
 		c.process.CatchUp()
 	}
-	c.moves.reviewLater(0)
+	c.moves.scheduleReview(0)
 	return c.process
 }
 

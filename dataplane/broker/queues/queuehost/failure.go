@@ -15,9 +15,9 @@ import (
 const (
 	repairMin = 100 * time.Millisecond
 	repairMax = 5 * time.Minute
-	// repairFull is the longest pause of a copy that failed because the disk is full. It is short because publishers on all nodes may be
+	// repairMaxOnFullDisk is the longest pause of a copy that failed because the disk is full. It is short because publishers on all nodes may be
 	// waiting for the messages that the copy has to remove.
-	repairFull = time.Second
+	repairMaxOnFullDisk = time.Second
 )
 
 // failure handles a copy of a queue that cannot be read or written, or has met an impossible state. The copy closes its store and leaves
@@ -58,7 +58,7 @@ func (f *failure) begin(err error) {
 		f.pause = repairMin
 	}
 	if errors.Is(err, backingqueue.ErrFull) {
-		f.pause = min(f.pause, repairFull)
+		f.pause = min(f.pause, repairMaxOnFullDisk)
 	}
 	f.on, f.again = true, now.Add(f.pause)
 	c.log.Error("this node's copy of the queue has failed; it leaves the queue and is repaired", "error", err, "again_in", f.pause)

@@ -17,7 +17,7 @@ func TestPausesOfACopyThatFails(t *testing.T) {
 			t.Helper()
 			began := time.Now()
 			a.breakCopy(q)
-			w.until("it works again", func() bool { return w.acting(q) == a })
+			w.until("it works again", func() bool { return w.isActingMaster(q) == a })
 			if took := time.Since(began); took < want || took > want+time.Second {
 				t.Errorf("repaired after %v, want %v", took, want)
 			}

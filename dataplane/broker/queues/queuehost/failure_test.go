@@ -39,7 +39,7 @@ func TestFailedMasterIsRepaired(t *testing.T) {
 		w.synced(q, 3)
 		w.fill(c, q, 20)
 		a.breakCopy(q)
-		w.until("another copy is master", func() bool { n := w.acting(q); return n != nil && n != a })
+		w.until("another copy is master", func() bool { n := w.isActingMaster(q); return n != nil && n != a })
 		w.fill(c, q, 20)
 		w.fill(a, neighbour, 1)
 		w.synced(q, 3)
@@ -171,7 +171,7 @@ func TestFailedMasterWithoutASuccessor(t *testing.T) {
 		w.until("the mirrors follow", func() bool { return len(w.record(q).View()) == 3 })
 		a.breakCopy(q)
 		w.fill(w.nodes[2], q, 1)
-		w.until("the mirrors are back", func() bool { return len(w.record(q).View()) == 3 && w.acting(q) == a })
+		w.until("the mirrors are back", func() bool { return len(w.record(q).View()) == 3 && w.isActingMaster(q) == a })
 		if got := w.bodies(q); len(got) != 21 || w.record(q).LastLossEpoch != 0 {
 			t.Errorf("the queue holds %d messages of 21; loss in epoch %d", len(got), w.record(q).LastLossEpoch)
 		}
@@ -188,7 +188,7 @@ func TestPausesOnAFullDisk(t *testing.T) {
 			a.host.copy(q).do(func() error { return backingqueue.ErrFull })
 			began := time.Now()
 			w.fill(a, q, 1)
-			if time.Since(began) > 2*repairFull {
+			if time.Since(began) > 2*repairMaxOnFullDisk {
 				t.Fatalf("repaired after %v", time.Since(began))
 			}
 		}

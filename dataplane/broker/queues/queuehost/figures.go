@@ -30,9 +30,9 @@ type idleFigures struct {
 	at time.Time
 }
 
-// rememberFigures keeps the figures of an idle queue, so that lists of thousands of queues need not wake them all. It is called by the actor
+// cacheIdleFigures keeps the figures of an idle queue, so that lists of thousands of queues need not wake them all. It is called by the actor
 // after everything else was done.
-func (c *queueCopy) rememberFigures() {
+func (c *queueCopy) cacheIdleFigures() {
 	c.asked = false
 	f := c.figures()
 	losingReturns := f.ReturnLoss != nil && f.ReturnLoss.Growing
@@ -65,6 +65,7 @@ func (r Remote) Holdings(ctx context.Context, node string, queues []uint64) ([]i
 	return f, err
 }
 
+// holdings answers callHoldings.
 func (s Server) holdings(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	ids, err := decodeQueueIDs(body)
 	if err != nil {
@@ -90,7 +91,7 @@ func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info
 		}
 		f := c.idle.Load()
 		if f != nil && (!holdings || f.Consumers == 0) && (f.MessagesRAM == 0 || time.Since(f.at) < idleFiguresAge) {
-			answer <- c.withBlock(aged(f.Figures, now))
+			answer <- c.withBlockReason(withCurrentAges(f.Figures, now))
 			return true
 		}
 		c.do(func() error {
@@ -99,16 +100,16 @@ func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info
 			if holdings && f.Known {
 				f.Holdings = c.process.Holdings()
 			}
-			answer <- c.withBlock(f)
+			answer <- c.withBlockReason(f)
 			return nil
 		})
 		return true
 	})
 }
 
-// withBlock adds why the publishers of the queue's virtual host are blocked, which may explain consumers that hold messages and
+// withBlockReason adds why the publishers of the queue's virtual host are blocked, which may explain consumers that hold messages and
 // are quiet. It is not cached, since it changes while the queue is idle.
-func (c *queueCopy) withBlock(f info.Figures) info.Figures {
+func (c *queueCopy) withBlockReason(f info.Figures) info.Figures {
 	if f.Work == nil || len(f.Work.Quiet) == 0 || c.host.cfg.Block == nil {
 		return f
 	}

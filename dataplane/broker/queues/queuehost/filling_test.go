@@ -101,7 +101,7 @@ func TestPurgeBetweenHeldMessagesHolds(t *testing.T) {
 		b := w.restart(1)
 		time.Sleep(time.Second)
 		w.Must(&state.PromoteMirror{Queue: uint64(q), Epoch: w.record(q).Epoch, Node: b.id.Name, Incarnation: b.id.Incarnation})
-		w.until("b continues", func() bool { return w.acting(q) == b })
+		w.until("b continues", func() bool { return w.isActingMaster(q) == b })
 		if got := w.bodies(q); len(got) != 1 {
 			t.Errorf("the queue delivers %q", got)
 		}

@@ -21,17 +21,19 @@ type grants struct {
 	cfg *Config
 
 	mu     sync.Mutex
-	nodes  map[protocol.NodeID]*granter
+	nodes  map[protocol.NodeID]*nodeGrants
 	newest uint64 // the highest log index that anybody has waited for
 }
 
-// granter is what is known of one node's grants. question lets only one caller at a time ask that node.
-type granter struct {
+// nodeGrants is what is known of one node's grants. question lets only one caller at a time ask that node.
+type nodeGrants struct {
 	question retry.Question
 	clear    atomic.Uint64 // the node has no such grant left as of this log index
 }
 
-func newGrants(cfg *Config) *grants { return &grants{cfg: cfg, nodes: map[protocol.NodeID]*granter{}} }
+func newGrants(cfg *Config) *grants {
+	return &grants{cfg: cfg, nodes: map[protocol.NodeID]*nodeGrants{}}
+}
 
 // wanted returns the newest index of the log that anybody waits for. An answer as of that index serves all who wait.
 func (g *grants) wanted() uint64 {
@@ -41,13 +43,13 @@ func (g *grants) wanted() uint64 {
 }
 
 // want notes that somebody waits for a node's answer as of index, and returns that node's state.
-func (g *grants) want(id protocol.NodeID, index uint64) *granter {
+func (g *grants) want(id protocol.NodeID, index uint64) *nodeGrants {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.newest = max(g.newest, index)
 	n := g.nodes[id]
 	if n == nil {
-		n = &granter{}
+		n = &nodeGrants{}
 		g.nodes[id] = n
 	}
 	return n

@@ -18,20 +18,20 @@ const receiptTimeout = 30 * time.Second
 // handover is the first part of a planned move of a queue's master to another node. The master stops the queue, and waits for a receipt
 // from each node, which confirms that the node has received all deliveries so far (see queue.Process.BeginHandover).
 type handover struct {
-	to    string // the node that is to get the master, or ""; this node itself for a restart
-	final bool   // The node is stopping, so the queue does not serve here again, whether its master moves or not.
-	epoch uint64 // the master's term that the move ends
-	began time.Time
-	asked time.Time // when the publishes were stopped; zero while the move is postponed
-	timer *time.Timer
+	to           string // the node that is to get the master, or ""; this node itself for a restart
+	nodeStopping bool   // The node is stopping, so the queue does not serve here again, whether its master moves or not.
+	epoch        uint64 // the master's term that the move ends
+	began        time.Time
+	asked        time.Time // when the publishes were stopped; zero while the move is postponed
+	timer        *time.Timer
 	// atRisk is set while a final handover waits for deliveries with automatic acknowledgement. Any goroutine may read it.
 	atRisk atomic.Bool
-	// abandoned says why the last move was given up, abandonedTo names its target, and abandonedIn its epoch.
+	// abandoned says why the last move was given up, abandonedTo names its target, and abandonedEpoch its epoch.
 	abandoned, abandonedTo string
-	abandonedIn            uint64
+	abandonedEpoch         uint64
 }
 
-func (h *handover) underWay() bool { return h.to != "" || h.final }
+func (h *handover) underWay() bool { return h.to != "" || h.nodeStopping }
 
 // begin starts a planned move to a node, by stopping the queue and asking for receipts. The error is that of a move that has
 // failed at once.
@@ -60,15 +60,15 @@ func (m *moves) advance() error {
 	if !h.underWay() {
 		return nil
 	}
-	if !c.acting() || c.q.Epoch != h.epoch { // the term has ended
+	if !c.isActingMaster() || c.q.Epoch != h.epoch { // the term has ended
 		h.end()
 	}
 	postponed, paused := h.asked.IsZero(), time.Since(h.asked)
-	if h.final || (h.to != "" && !postponed) {
+	if h.nodeStopping || (h.to != "" && !postponed) {
 		c.process.BeginHandover() // again, since the process may have restarted its term
 	}
 	missing, atRisk := c.process.MissingReceipts()
-	if h.final {
+	if h.nodeStopping {
 		h.atRisk.Store(len(atRisk) > 0 && m.expectsReceipts())
 	}
 	if h.to == "" {
@@ -83,7 +83,7 @@ func (m *moves) advance() error {
 	case !postponed && len(atRisk) == 0:
 		return m.complete()
 	case time.Since(h.began) < receiptTimeout:
-		if !postponed && !h.final {
+		if !postponed && !h.nodeStopping {
 			h.asked = time.Time{}
 			c.process.PostponeHandover()
 			m.wakeAfter(receiptTimeout - time.Since(h.began))
@@ -98,7 +98,7 @@ func (m *moves) advance() error {
 // expectsReceipts reports whether the master has asked for receipts, or can do so. Without its leases it sends nothing to the nodes.
 func (m *moves) expectsReceipts() bool {
 	c := m.c
-	return c.acting() && (c.leases.held() || c.process.AwaitsPausedNode())
+	return c.isActingMaster() && (c.leases.held() || c.process.AwaitsPausedNode())
 }
 
 // wakeAfter makes the copy's actor run another batch after the wait, so that advance checks its timeouts.
@@ -139,19 +139,19 @@ func (m *moves) restart() {
 	m.handover.end()
 	_ = c.process.Restart() // the next Flush returns the error, too
 	c.letters.forget()
-	m.reviewLater(0)
+	m.scheduleReview(0)
 }
 
 // abandon gives the move up, lets the master go on in its term, and keeps the cause for operators. It returns the cause.
 func (m *moves) abandon(cause error) error {
 	c, h := m.c, &m.handover
 	c.log.Warn("gave up the move of the master", "peer", h.to, "epoch", c.q.Epoch, "error", cause)
-	if !h.final {
+	if !h.nodeStopping {
 		c.process.CancelHandover()
 	}
-	h.abandoned, h.abandonedTo, h.abandonedIn = cause.Error(), h.to, c.q.Epoch
+	h.abandoned, h.abandonedTo, h.abandonedEpoch = cause.Error(), h.to, c.q.Epoch
 	h.end()
-	m.reviewLater(time.Second)
+	m.scheduleReview(time.Second)
 	return cause
 }
 
@@ -164,7 +164,7 @@ func (h *handover) end() {
 
 // whyAbandoned returns why a move was given up in the master's current term. It returns "" if none was, or if another move has begun since.
 func (m *moves) whyAbandoned() string {
-	if h := &m.handover; h.abandonedIn == m.c.q.Epoch {
+	if h := &m.handover; h.abandonedEpoch == m.c.q.Epoch {
 		return h.abandoned
 	}
 	return ""

@@ -50,7 +50,7 @@ func TestMoveWaitsLongOnlyForAutomaticAcknowledgement(t *testing.T) {
 			}
 			w.wantMaster(q, map[bool]*node{false: b, true: a}[noAck])
 			arrive()
-			w.until("b is master", func() bool { return w.acting(q) == b })
+			w.until("b is master", func() bool { return w.isActingMaster(q) == b })
 			if got := c.deliveries(q); len(got) != 1 {
 				t.Errorf("with noAck=%t, the consumer has got %d deliveries", noAck, len(got))
 			}
@@ -149,7 +149,7 @@ func TestMasterEndsOfAReopenedMasterDoesNotCount(t *testing.T) {
 		last := time.Now().Add(5 * time.Second)
 		b.set(func(b *node) { b.granted = last })
 		w.kill(a)
-		w.until("b acts", func() bool { return w.acting(q) == b })
+		w.until("b acts", func() bool { return w.isActingMaster(q) == b })
 		if early := time.Until(last); early > 0 {
 			t.Errorf("b acts %v before the lease of the old master has ended", early)
 		}

@@ -26,26 +26,26 @@ import (
 // of the metadata, such as NodeChanged and QueueChanged, must be called from one goroutine, in the order of the Raft log. The other methods
 // may be called from any goroutine.
 type Host struct {
-	cfg        Config
-	ctx        context.Context
-	tasks      tasks.Group
-	grants     *grants
-	wakes      *tasks.Schedule[*queueCopy]
-	scheduler  *scheduler.Scheduler
-	syncParts  syncParts
-	expired    expiredLeases
-	watch      watch
-	probes     probes
-	offers     offers
-	recoveries recoveries
-	suspects   suspects
-	lanes      lanes
-	clears     clearances
-	usage      usage
-	arguments  arguments
-	chores     tasks.Line // runs the copies' background proposals, a limited number at a time
-	made       time.Time
-	release8   atomic.Bool // see FollowFlags
+	cfg                 Config
+	ctx                 context.Context
+	tasks               tasks.Group
+	grants              *grants
+	wakes               *tasks.Schedule[*queueCopy]
+	scheduler           *scheduler.Scheduler
+	syncParts           syncParts
+	expired             expiredLeases
+	watch               watch
+	probes              probes
+	offers              offers
+	recoveries          recoveries
+	suspects            suspects
+	lanes               lanes
+	clearanceWaits      clearances
+	usage               usage
+	arguments           arguments
+	backgroundProposals tasks.Line // runs the copies' background proposals, a limited number at a time
+	createdAt           time.Time
+	release8            atomic.Bool // state.FeatureRelease8 is enabled; see FollowFlags
 
 	mu     sync.RWMutex
 	ended  bool // Close was called, so no more copies are made
@@ -58,15 +58,15 @@ type Host struct {
 // New makes a host without copies. It works until ctx ends.
 func New(ctx context.Context, cfg Config) *Host {
 	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}}
-	h.cfg.Log, h.made = events.Summarised(cfg.Log), time.Now()
+	h.cfg.Log, h.createdAt = events.Summarised(cfg.Log), time.Now()
 	h.cfg.MirrorLimits = cfg.MirrorLimits.WithDefaults()
 	h.scheduler = scheduler.New(&h.cfg.MirrorLimits)
 	h.watch.init()
 	h.probes.init(h)
 	h.lanes.init(ctx, cfg.Metadata, &h.tasks)
 	h.offers.host, h.offers.to = h, map[string]*offerList{}
-	h.clears.host, h.clears.asked = h, map[string]*clearance{}
-	h.chores.Group, h.chores.Limit = &h.tasks, choresAtOnce
+	h.clearanceWaits.host, h.clearanceWaits.asked = h, map[string]*clearance{}
+	h.backgroundProposals.Group, h.backgroundProposals.Limit = &h.tasks, backgroundProposalsAtOnce
 	h.grants = newGrants(&h.cfg)
 	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakes.Run(ctx) })
@@ -102,7 +102,7 @@ func (h *Host) Close(ctx context.Context) error {
 	var group tasks.Group
 	line := tasks.Line{Group: &group, Limit: closedAtOnce}
 	for i, c := range copies {
-		line.Go(func() { errs[i] = c.shut(ctx) })
+		line.Go(func() { errs[i] = c.shutDown(ctx) })
 	}
 	group.Wait()
 	return errors.Join(errs...)
@@ -125,7 +125,7 @@ func (h *Host) NodeChanged(n *state.Node) {
 	}
 	if old != nil && old.Status.Up() == n.Status.Up() && old.Incarnation == n.Incarnation {
 		if old.Status == state.NodeDraining && n.Status == state.NodeRunning {
-			h.cfg.Rings.Announce(evRevived{})
+			h.cfg.Rings.Announce(evLeftMaintenance{})
 		}
 		return
 	}
@@ -263,16 +263,16 @@ func (h *Host) forget(c *queueCopy) {
 // here. The sender then learns from the metadata who is master, and sends it again.
 func (h *Host) Deliver(from protocol.NodeID, id backingqueue.ID, m protocol.Message) {
 	if c := h.copy(id); c != nil {
-		if showsUse(m) {
+		if showsClientActivity(m) {
 			c.actor.Busy()
 		}
 		c.post(evMessage{from, m})
 	}
 }
 
-// showsUse reports whether a message shows that the queue has publishers or consumers. An Attach alone does not, because every node sends
+// showsClientActivity reports whether a message shows that the queue has publishers or consumers. An Attach alone does not, because every node sends
 // one to every new master.
-func showsUse(m protocol.Message) bool {
+func showsClientActivity(m protocol.Message) bool {
 	switch m := m.(type) {
 	case *protocol.Publish, *protocol.Ack:
 		return true
@@ -284,6 +284,7 @@ func showsUse(m protocol.Message) bool {
 
 // LetterAnswered passes the outcome of a dead letter that was published to target to the queue that sent it (deadletter.Targets).
 func (h *Host) LetterAnswered(target backingqueue.ID, letter backingqueue.OriginID, code protocol.Code) {
+	// The origin of a letter carries the ID of its source queue in Incarnation.
 	if c := h.copy(backingqueue.ID(letter.Incarnation)); c != nil {
 		c.do(func() error { return c.letters.answered(target, letter, code) })
 	}

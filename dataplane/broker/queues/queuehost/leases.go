@@ -16,17 +16,17 @@ import (
 // few seconds, and the master needs one from each mirror's node (held). A newly promoted master must also wait until the leases that were
 // granted to dead nodes have expired (awaitGrants).
 type leases struct {
-	c    *queueCopy
-	need *mastership.Leases
+	c        *queueCopy
+	required *mastership.Leases
 
 	batch, good bool // While batch is set, held returns good, the result of the last check.
 
-	granted uint64     // the newest view for which awaitGrants has asked
-	asking  *clearance // the pending question of awaitGrants; nil once it is answered
+	granted          uint64     // the newest view for which awaitGrants has asked
+	pendingClearance *clearance // the pending question of awaitGrants; nil once it is answered
 }
 
 func (l *leases) init(c *queueCopy) {
-	l.c, l.need = c, mastership.NewLeases(c.host.cfg.Self.Name, c.q)
+	l.c, l.required = c, mastership.NewLeases(c.host.cfg.Self.Name, c.q)
 }
 
 // held says whether this node holds every lease that the master needs.
@@ -42,7 +42,7 @@ func (l *leases) held() bool {
 // were cleared, and dead letters for want of bindings that exist.
 func (l *leases) check() bool {
 	known := l.c.host.cfg.Leases
-	until := l.need.Until(known.HeldUntil)
+	until := l.required.Until(known.HeldUntil)
 	behind := l.c.host.cfg.Behind
 	l.good = known.Now() < until && (behind == nil || !behind())
 	return l.good
@@ -64,14 +64,14 @@ func (l *leases) awaitGrants() {
 		return
 	}
 	l.granted = q.ViewVersion
-	l.asking = c.host.clears.await(c, l.asking)
+	l.pendingClearance = c.host.clearanceWaits.await(c, l.pendingClearance)
 }
 
-// cleared handles the answer to awaitGrants.
-func (l *leases) cleared(a *clearance) error {
+// onGrantsCleared handles the answer to awaitGrants.
+func (l *leases) onGrantsCleared(a *clearance) error {
 	c := l.c
-	if l.asking == a {
-		l.asking = nil
+	if l.pendingClearance == a {
+		l.pendingClearance = nil
 	}
 	if c.replica == nil {
 		return nil
@@ -84,12 +84,12 @@ func (l *leases) cleared(a *clearance) error {
 // not enter yet.
 func (l *leases) admit(from protocol.NodeID) error {
 	c := l.c
-	if !c.acting() {
+	if !c.isActingMaster() {
 		return c.wrap(errNotMaster)
 	}
 	known := c.host.cfg.Leases
 	c.stall.ring.Recall(time.Now(), c.q)
-	propose, err := l.need.Admit(c.q, mastership.Candidate{
+	propose, err := l.required.Admit(c.q, mastership.Candidate{
 		Node: from, KeptOut: c.stall.ring.KeptOut(time.Now(), from) || c.host.suspects.keepOut(c.q, from.Name),
 		Leased: known.Now() < known.HeldUntil(from.Name, from.Incarnation),
 	})
@@ -105,9 +105,9 @@ func (l *leases) admit(from protocol.NodeID) error {
 			return
 		}
 		var refused *state.Error
-		note := l.need.Unanswered
+		note := l.required.Unanswered
 		if errors.As(err, &refused) {
-			note = l.need.Dismiss
+			note = l.required.Dismiss
 		}
 		c.do(func() error {
 			note(from)
@@ -172,10 +172,10 @@ func (e *expiredLeases) watch() {
 // lack of leases or a pause of the node, in which no client could use the queue.
 func (c *queueCopy) noteOutage(leased bool) {
 	switch {
-	case leased && c.unleased:
+	case leased && c.lackedLease:
 		c.process.NoteOutage(c.host.cfg.Clock.Time())
 	case leased && c.host.cfg.PauseEnded != nil:
 		c.process.NoteOutage(c.host.cfg.PauseEnded())
 	}
-	c.unleased = !leased && c.replica.Role() == mirror.Master
+	c.lackedLease = !leased && c.replica.Role() == mirror.Master
 }

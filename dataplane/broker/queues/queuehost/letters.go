@@ -84,7 +84,7 @@ func (l *letters) report() error {
 
 // answered handles the answer of a letter's target queue.
 func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) error {
-	if l.answeredMove(target, id, code) || l.out == nil {
+	if l.handleMoveAnswer(target, id, code) || l.out == nil {
 		return nil
 	}
 	if answer, at := l.out.Answered(target, id, code); answer == deadletter.Delivered {
@@ -139,7 +139,7 @@ type letterQueues struct{ h *Host }
 // since.
 func (l letterQueues) Masters() (ids []backingqueue.ID) {
 	for _, c := range l.h.all() {
-		if c.targeted.Load() && c.master.Load() {
+		if c.mayRememberLetters.Load() && c.master.Load() {
 			ids = append(ids, c.id)
 		}
 	}
@@ -154,7 +154,7 @@ func (l letterQueues) Sources(ctx context.Context, target backingqueue.ID) ([]ba
 	}
 	return ask(ctx, c, func() ([]backingqueue.OriginID, error) {
 		sources := c.process.Sources()
-		c.targeted.Store(len(sources) > 0)
+		c.mayRememberLetters.Store(len(sources) > 0)
 		return sources, nil
 	})
 }

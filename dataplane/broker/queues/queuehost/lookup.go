@@ -71,6 +71,7 @@ func (r Remote) Lookup(ctx context.Context, node string, q LookupRequest) (a Loo
 	return a, err
 }
 
+// lookup answers callLookup, and says whether the master held its leases when it read the rows.
 func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, error) {
 	c, err := s.copy(r.Queue)
 	if err != nil {
@@ -78,7 +79,7 @@ func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, erro
 	}
 	return ask(ctx, c, func() (LookupAnswer, error) {
 		a, err := lookup(c.process, r)
-		a.Leased = c.acting() && c.leases.held()
+		a.Leased = c.isActingMaster() && c.leases.held()
 		return a, err
 	})
 }
@@ -114,8 +115,8 @@ func (h *Host) limitTable(name string, s *queue.Settings) {
 	s.MaxBytes = queue.Limit{Set: true, Value: h.cfg.RetainedBytes}
 }
 
-// noteService tells the process of a table whether clients can use the table, which they can while the master holds its leases.
-func (c *queueCopy) noteService(leased bool) {
+// noteTableService tells the process of a table whether clients can use the table, which they can while the master holds its leases.
+func (c *queueCopy) noteTableService(leased bool) {
 	if c.q.IsTable() {
 		c.process.NoteService(leased)
 	}

@@ -45,7 +45,7 @@ func TestDiskLosesAMessage(t *testing.T) {
 			w.synced(q, nodes)
 			if nodes == 2 {
 				w.kill(w.nodes[1])
-				w.until("a is master", func() bool { return w.acting(q) == a })
+				w.until("a is master", func() bool { return w.isActingMaster(q) == a })
 			}
 			f, err := (Remote{Caller: a.links}).Figures(t.Context(), a.id.Name, []uint64{uint64(q)})
 			w.must(err)
@@ -97,7 +97,7 @@ func TestLetterFromAMovedSource(t *testing.T) {
 		a.reject(source)
 		w.until("the target holds the letter", func() bool { return b.messages(target) == 1 })
 		w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(source), "b"))
-		w.until("the source has moved", func() bool { return w.acting(source) == b || w.record(source).Master == "b" })
+		w.until("the source has moved", func() bool { return w.isActingMaster(source) == b || w.record(source).Master == "b" })
 		b.lease(a, true)
 		w.until("the source is empty", func() bool { return a.messages(source) == 0 && b.messages(source) == 0 })
 		if got := w.bodies(target); len(got) != 1 {

@@ -58,7 +58,7 @@ func (h *Host) moveToSoundLinks() (stuck bool) {
 	defer cancel()
 	defer time.AfterFunc(h.cfg.Peers.Timeout(lossyRound), cancel).Stop()
 	h.spreadMasters(ctx, fit)
-	return !slices.ContainsFunc(leaving, func(c *queueCopy) bool { return !h.movable(c, fit) })
+	return !slices.ContainsFunc(leaving, func(c *queueCopy) bool { return !h.isMovable(c, fit) })
 }
 
 // nodesWithSoundLinks asks the other nodes to test their links, and returns those whose links are good. It waits for all answers, up to

@@ -49,6 +49,7 @@ func (r Remote) Mentions(ctx context.Context, node string, table uint64, clientI
 	return link.Ask[bool](ctx, r.Caller, node, callMentions, mentionRequest{table, clientID})
 }
 
+// mentions answers callMentions.
 func (s Server) mentions(ctx context.Context, r mentionRequest) (bool, error) {
 	c, err := s.copy(r.Queue)
 	if err != nil {

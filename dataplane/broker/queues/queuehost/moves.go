@@ -26,15 +26,15 @@ type moves struct {
 	later      *time.Timer // calls review again
 	leftDiskAt time.Time   // when the master last tried to leave a full disk
 
-	overdueIn uint64 // the epoch of the last move whose timeout was logged
+	timeoutLoggedEpoch uint64 // the epoch of the last move whose timeout was logged
 }
 
-// review starts a move if the policy wants the master on another node that has a synchronised mirror. During the back-off after an earlier
+// reviewPlacement starts a move if the policy wants the master on another node that has a synchronised mirror. During the back-off after an earlier
 // attempt, it checks again later. A queue that the move would delete stays.
 // A master whose queue has been altered first hands the queue over to itself.
-func (m *moves) review() {
+func (m *moves) reviewPlacement() {
 	c := m.c
-	if !c.acting() || m.handover.to != "" {
+	if !c.isActingMaster() || m.handover.to != "" {
 		return
 	}
 	if c.process.AwaitsRestart() {
@@ -45,10 +45,10 @@ func (m *moves) review() {
 	switch {
 	case to == "":
 	case wait > 0:
-		m.reviewLater(wait)
+		m.scheduleReview(wait)
 	case c.endsWithMove():
 		c.log.Warn("the master is not moved to the node that the policy names: "+info.EndsWithMoveText, "peer", to, "epoch", c.q.Epoch)
-		m.reviewLater(0) // this counts as an attempt, so the next review backs off
+		m.scheduleReview(0) // this counts as an attempt, so the next review backs off
 	default:
 		c.log.Info("moving the master to the node that the policy names", "peer", to, "epoch", c.q.Epoch)
 		if err := m.to(to); err != nil {
@@ -57,11 +57,11 @@ func (m *moves) review() {
 	}
 }
 
-// reviewLater schedules a call of review in the copy's actor after the wait, replacing an earlier such call.
-func (m *moves) reviewLater(wait time.Duration) {
+// scheduleReview schedules a call of review in the copy's actor after the wait, replacing an earlier such call.
+func (m *moves) scheduleReview(wait time.Duration) {
 	again := func() {
 		m.c.do(func() error {
-			m.review()
+			m.reviewPlacement()
 			return nil
 		})
 	}
@@ -82,7 +82,7 @@ func (m *moves) to(node string) error {
 	switch {
 	case m.handover.to != "", c.replica != nil && c.replica.Role() == mirror.Ending:
 		return errMoving
-	case !c.acting():
+	case !c.isActingMaster():
 		return errNotMaster
 	}
 	if _, err := mastership.MoveTarget(c.q, node); err != nil {
@@ -102,7 +102,7 @@ func (m *moves) handOver() error { return m.handOverTo("", m.c.host.takesMasters
 // preferred node first, unless the last move to that node was given up. Failures are logged, and the result is always nil.
 func (m *moves) handOverTo(preferred string, fit func(node string) bool) error {
 	c := m.c
-	if !c.acting() || m.handover.to != "" {
+	if !c.isActingMaster() || m.handover.to != "" {
 		return nil
 	}
 	targets := mastership.MoveTargets(c.q, fit)
@@ -143,8 +143,8 @@ func (m *moves) timedOut() error {
 	if c.replica == nil || c.replica.Role() != mirror.Ending || m.timeout == nil {
 		return nil
 	}
-	if m.overdueIn != c.q.Epoch {
-		m.overdueIn = c.q.Epoch
+	if m.timeoutLoggedEpoch != c.q.Epoch {
+		m.timeoutLoggedEpoch = c.q.Epoch
 		c.log.Warn("master transfer timed out; cancelling it", "epoch", c.q.Epoch)
 	}
 	c.replica.HandOverTimeout()
@@ -198,14 +198,14 @@ func (h *Host) SpreadMasters(ctx context.Context) (left int) {
 func (h *Host) spreadMasters(ctx context.Context, fit func(node string) bool) (left int) {
 	var queues []*state.Queue
 	h.cfg.Metadata.View(func(s *state.State) { queues = s.Queues() })
-	return h.handOver(ctx, departure{fit: fit, preferredNodes: mastership.Heirs(queues, h.cfg.Self.Name, fit), keepIntact: true})
+	return h.handOver(ctx, departure{fit: fit, preferredNodes: mastership.Heirs(queues, h.cfg.Self.Name, fit), skipIfMoveDeletes: true})
 }
 
 // departure says how the masters leave this node.
 type departure struct {
-	fit            func(node string) bool // whether a node may get masters
-	preferredNodes map[uint64]string      // the preferred target node of each queue, by the queue's ID
-	keepIntact     bool                   // the queues that a move would delete stay
+	fit               func(node string) bool // whether a node may get masters
+	preferredNodes    map[uint64]string      // the preferred target node of each queue, by the queue's ID
+	skipIfMoveDeletes bool                   // the queues that a move would delete stay
 }
 
 // handOver moves this node's masters away, at most movesAtOnce at a time, and retries the moves that fail. It returns when no movable
@@ -222,7 +222,7 @@ func (h *Host) handOver(ctx context.Context, d departure) (left int) {
 	for moving := map[*queueCopy]time.Time{}; ; {
 		overdue := 2 * h.moveTimeout()
 		maps.DeleteFunc(moving, func(c *queueCopy, since time.Time) bool {
-			return !h.movable(c, d.fit) || stays(c) || time.Since(since) >= overdue // an overdue move is retried in the next round
+			return !h.isMovable(c, d.fit) || stays(c) || time.Since(since) >= overdue // an overdue move is retried in the next round
 		})
 		if len(todo)+len(moving) == 0 {
 			todo = slices.DeleteFunc(h.movableCopies(d.fit), stays)
@@ -234,7 +234,7 @@ func (h *Host) handOver(ctx context.Context, d departure) (left int) {
 			c, heir := todo[0], d.preferredNodes[uint64(todo[0].id)]
 			moving[c] = time.Now()
 			c.do(func() error {
-				if !d.keepIntact || !c.endsWithMove() {
+				if !d.skipIfMoveDeletes || !c.endsWithMove() {
 					return c.moves.handOverTo(heir, d.fit)
 				}
 				c.log.Warn("the master stays on this node: "+info.EndsWithMoveText, "epoch", c.q.Epoch)
@@ -257,7 +257,7 @@ func (h *Host) stopDeliveries() (atRisk []*queueCopy) {
 	for _, c := range masters {
 		c.moves.handover.atRisk.Store(true) // until the copy's actor has checked
 		c.do(func() error {
-			c.moves.handover.final = true
+			c.moves.handover.nodeStopping = true
 			return nil
 		})
 	}
@@ -276,7 +276,7 @@ func (h *Host) movableCopies(fit func(node string) bool) []*queueCopy {
 	var busy, idle []*queueCopy
 	for _, c := range h.all() {
 		switch {
-		case !h.movable(c, fit):
+		case !h.isMovable(c, fit):
 		case c.actor.IsBusy():
 			busy = append(busy, c)
 		default:
@@ -286,8 +286,8 @@ func (h *Host) movableCopies(fit func(node string) bool) []*queueCopy {
 	return append(busy, idle...)
 }
 
-// movable reports whether c is a master whose newest record has a synchronised mirror on a fit node.
-func (h *Host) movable(c *queueCopy, fit func(node string) bool) bool {
+// isMovable reports whether c is a master whose newest record has a synchronised mirror on a fit node.
+func (h *Host) isMovable(c *queueCopy, fit func(node string) bool) bool {
 	if !c.master.Load() {
 		return false
 	}

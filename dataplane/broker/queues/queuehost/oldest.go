@@ -27,7 +27,7 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 	}
 	arrival := c.replica.Arrivals().Of(seq, c.now)
 	f.OldestArrival, f.OldestAgeAtLeast = arrival.Since(), arrival.Vague()
-	*f = aged(*f, c.now)
+	*f = withCurrentAges(*f, c.now)
 	if c.oldest.seq != seq || c.oldest.epoch != c.q.Epoch {
 		cursor := c.replica.Store().Cursor() // A separate cursor leaves the consumers' read-ahead buffer alone.
 		defer cursor.Release()
@@ -44,8 +44,8 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 	}
 }
 
-// aged updates the ages in cached figures to the time now.
-func aged(f info.Figures, now clock.Even) info.Figures {
+// withCurrentAges updates the ages in cached figures to the time now.
+func withCurrentAges(f info.Figures, now clock.Even) info.Figures {
 	if f.OldestArrival != 0 {
 		f.OldestAge = ages.Seconds(f.OldestArrival, now)
 	}

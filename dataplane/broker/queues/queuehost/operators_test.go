@@ -58,12 +58,12 @@ func TestProgressOfASynchronisation(t *testing.T) {
 		w.SetPolicy("^q$", mirrored)
 		look := func() info.Figures { return figures(t.Context(), a.host, []uint64{uint64(q)})[0] }
 		time.Sleep(5 * time.Second)
-		f, looked := look(), time.Now()
+		f, lastCheckAt := look(), time.Now()
 		if !f.Syncing || f.SyncMessages+f.SyncToGo != 200 || f.SyncMessages < 70 || f.SyncMessages > 130 {
 			t.Fatalf("half way: %+v", f)
 		}
 		w.synced(q, 2)
-		if took := time.Since(looked).Seconds(); math.Abs(took-f.SyncTimeToGo) > 2 || look().Syncing {
+		if took := time.Since(lastCheckAt).Seconds(); math.Abs(took-f.SyncTimeToGo) > 2 || look().Syncing {
 			t.Errorf("it took %.1f s more, and had said %.1f", took, f.SyncTimeToGo)
 		}
 	}, func(c *Config) { c.SyncMaxThroughput, c.SyncBatch = 20_000, 5 })
@@ -81,7 +81,7 @@ func TestLossIsAnEvent(t *testing.T) {
 		w.SetPolicy("^lossy$", `{"ha-mode":"all"}`)
 		time.Sleep(5 * time.Second)
 		w.kill(a)
-		w.until("b has both", func() bool { return w.acting(whole) == b && w.acting(lossy) == b })
+		w.until("b has both", func() bool { return w.isActingMaster(whole) == b && w.isActingMaster(lossy) == b })
 	}, func(c *Config) { c.Event = func(name string, fields ...any) { told <- fmt.Sprint(name, fields) } })
 	close(told)
 	if <-told != "queue.messages.lost[name lossy vhost / node b messages 7]" || len(told) > 0 {

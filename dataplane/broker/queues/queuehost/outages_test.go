@@ -32,7 +32,7 @@ func TestTakeOver(t *testing.T) {
 				w.restart(0)
 			}
 			b, began := w.restart(1), time.Now()
-			w.until("b continues", func() bool { return w.acting(q) == b })
+			w.until("b continues", func() bool { return w.isActingMaster(q) == b })
 			if waited := time.Since(began) >= time.Minute; waited == lost {
 				t.Errorf("content of the last master lost: %t, continued after %v", lost, time.Since(began))
 			}
@@ -151,7 +151,7 @@ func TestHandOverEndsInTime(t *testing.T) {
 			t.Errorf("%d masters are left, want 1", left)
 		}
 		w.holdBack(nil)
-		w.until("a master acts", func() bool { return w.acting(q) != nil }) // on the stopping node, it takes no more publishes
+		w.until("a master acts", func() bool { return w.isActingMaster(q) != nil }) // on the stopping node, it takes no more publishes
 		w.must(a.host.Close(t.Context()))
 		a.host.QueueChanged(w.record(q))
 		if ids := a.host.all(); a.host.copy(q) != nil && len(ids) > 1 {

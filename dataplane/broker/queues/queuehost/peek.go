@@ -71,6 +71,7 @@ func (s Server) peek(ctx context.Context, q PeekRequest) (a PeekAnswer, _ error)
 	}
 	for _, hit := range found.Hits {
 		c := hit.Content
+		// The states after Delayed are those of messages that are out of the queue's hands, such as with a consumer.
 		a.Messages = append(a.Messages, Peeked{
 			Position: hit.Seq, Delivered: c.Redelivered, Taken: hit.State > selection.Delayed, Exchange: c.Exchange, RoutingKey: c.RoutingKey,
 			Properties: c.Properties, Body: c.Body, Size: int(hit.Size), Returns: c.Returns,

@@ -18,9 +18,9 @@ const (
 	forSmall = iota
 	forLarge
 	forForwarded
-	forHoards
+	forUnackedState
 	forSync
-	purposes
+	purposeCount
 )
 
 // permits implements queue.Permits. It reserves memory (room) in the node's pools before the master reads and delivers a message. The room
@@ -29,7 +29,7 @@ const (
 // from the atomic fields.
 type permits struct {
 	c      *queueCopy
-	room   [purposes]reservation
+	room   [purposeCount]reservation
 	links  map[protocol.NodeID]forwarded
 	closed atomic.Bool
 }
@@ -47,10 +47,11 @@ type forwarded struct {
 	full  bool // The link is full. Host.LinkRoom is called later, unless the link ends.
 }
 
+// pool returns the node's memory pool for a purpose.
 func (p *permits) pool(purpose int) *memory.Pool {
 	pools := &p.c.host.cfg.Pools
 	return [...]*memory.Pool{
-		forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded, forHoards: pools.Brake.Pool, forSync: pools.Sync,
+		forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded, forUnackedState: pools.Brake.Pool, forSync: pools.Sync,
 	}[purpose]
 }
 
@@ -83,7 +84,7 @@ func (p *permits) Room(to protocol.NodeID, body int64) bool {
 // MayHoard implements queue.Permits. It reports whether a consumer on a node may be given even more unacknowledged messages. Both that node
 // and the master's node keep state for each delivery, so neither may be short of memory for it.
 func (p *permits) MayHoard(to protocol.NodeID) bool {
-	return !p.held(to, memory.NoHoards) && (!p.pool(forHoards).Full() || p.reserve(forHoards, 1))
+	return !p.held(to, memory.NoHoards) && (!p.pool(forUnackedState).Full() || p.reserve(forUnackedState, 1))
 }
 
 // held reports whether a node has asked for deliveries to be held back because of that shortage.

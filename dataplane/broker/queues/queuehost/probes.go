@@ -27,6 +27,7 @@ const (
 	maxNamed = 64
 )
 
+// probe is the body of a FrameProbe. Sent is the sender's time, which the echo returns.
 type probe struct {
 	Sent time.Duration `msgpack:"s"`
 	// About lists nodes that do not answer the sender. The receiver probes them too, as a witness of their silence.
@@ -44,14 +45,14 @@ type probe struct {
 type probes struct {
 	host *Host
 
-	mu       sync.Mutex
-	pace     mastership.Pace
-	sampling map[string]time.Duration // the nodes whose speed is being measured, and until when
-	leads    map[string]time.Duration // when the last probe with Lead came from each node
-	elected  time.Duration            // when an election was last asked for
-	sent     uint64                   // bytes that this node had sent at sentAt
-	sentAt   time.Duration
-	sendRate float64
+	mu              sync.Mutex
+	pace            mastership.Pace
+	sampling        map[string]time.Duration // the nodes whose speed is being measured, and until when
+	leads           map[string]time.Duration // when the last probe with Lead came from each node
+	electionAskedAt time.Duration            // when an election was last asked for
+	sent            uint64                   // bytes that this node had sent at sentAt
+	sentAt          time.Duration
+	sendRate        float64
 }
 
 func (p *probes) init(h *Host) {
@@ -126,8 +127,8 @@ func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 		if !c.stall.leaving.Load() {
 			c.do(func() error { return c.stall.leaveOut(m, mastership.CauseSilent) })
 		}
-		if overdue >= electAfter && now-p.elected >= time.Second {
-			p.elected = now
+		if overdue >= electAfter && now-p.electionAskedAt >= time.Second {
+			p.electionAskedAt = now
 			p.host.tasks.Go(func() { p.host.cfg.ReplaceLeader(node) })
 		}
 	}
@@ -201,7 +202,7 @@ func (p *probes) answer(from string, r probe) {
 	h := p.host
 	h.hurry(r.Waiting[:min(len(r.Waiting), maxNamed)])
 	about := slices.DeleteFunc(r.About[:min(len(r.About), maxNamed)], func(node string) bool {
-		return node == h.cfg.Self.Name || !h.knows(node)
+		return node == h.cfg.Self.Name || !h.knowsNode(node)
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -225,7 +226,7 @@ func (p *probes) answer(from string, r probe) {
 	p.send(from, FrameEcho, &e)
 }
 
-func (p *probes) hear(from string, e mastership.Echo) {
+func (p *probes) receiveEcho(from string, e mastership.Echo) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.pace.Hear(p.host.age(), from, e)
@@ -251,7 +252,7 @@ func (h *Host) diskWork() (w mastership.DiskWork) {
 	return w
 }
 
-func (h *Host) knows(node string) bool {
+func (h *Host) knowsNode(node string) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.nodes[node] != nil

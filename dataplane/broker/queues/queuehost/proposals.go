@@ -13,8 +13,8 @@ const (
 	maxBatch = 256
 	// batchesAtOnce is the most batches that a lane has in flight.
 	batchesAtOnce = 4
-	// choresAtOnce is the most background proposals (queueCopy.background) that are in flight.
-	choresAtOnce = 64
+	// backgroundProposalsAtOnce is the most background proposals (queueCopy.background) that are in flight.
+	backgroundProposalsAtOnce = 64
 )
 
 // proposal is a command to the metadata about one queue. done receives its outcome, including a refusal, and must not block.

@@ -15,6 +15,7 @@ import (
 	"warren/metadata/state"
 )
 
+// readArguments decodes the queue's arguments into c.args. Unreadable arguments are logged, and have no effect.
 func (c *queueCopy) readArguments(q *state.Queue) {
 	args, err := c.host.arguments.read(q.Arguments)
 	if err != nil {
@@ -52,7 +53,7 @@ func (c *queueCopy) configure() {
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.unseen.Note(c.q, q)
 	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
-		c.sawEnd = c.q.Epoch
+		c.followedToEndEpoch = c.q.Epoch
 	}
 	if !bytes.Equal(c.q.Arguments, q.Arguments) {
 		c.readArguments(q)
@@ -66,7 +67,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	c.q = q
 	c.record.Store(q)
 	c.configure()
-	c.leases.need.Assign(q)
+	c.leases.required.Assign(q)
 	c.entry.stop()
 	self := c.host.cfg.Self
 	m, ok := q.Member(self.Name)
@@ -97,7 +98,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		c.process.HadConsumers()
 	}
 	a := mastership.Assignment(q)
-	a.Sync, a.Absent = c.syncing.policy(q), c.sawEnd+1 != q.Epoch
+	a.Sync, a.Absent = c.syncing.policy(q), c.followedToEndEpoch+1 != q.Epoch
 	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.release8.Load()
 	a.Predecessor = c.predecessor
 	a.Late, _ = q.LateCopy(self.Name)
@@ -109,7 +110,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 		c.leases.awaitGrants()
 	}
 	c.moves.end()
-	c.moves.review()
+	c.moves.reviewPlacement()
 	return nil
 }
 
@@ -119,7 +120,7 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 		return err
 	}
 	c.reconsiderSecondCopy()
-	c.leases.need.Dismiss(ev.gone)
+	c.leases.required.Dismiss(ev.gone)
 	c.stall.ring.Forget(ev.gone)
 	if c.replica != nil && ev.gone.Name != "" {
 		return c.replica.NodeDown(ev.gone.Name, ev.gone.Incarnation)
@@ -131,6 +132,7 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 // copy asks to be readmitted as a holder instead, which keeps its place until those messages have returned. If the queue keeps no holders,
 // the messages are quarantined first.
 func (c *queueCopy) leave() error {
+	// A late copy is one that was away when its queue went on, and may have confirmed messages that the queue lacks.
 	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
 	mayHoldLost := c.salvage || isLate || (c.replica != nil && c.replica.MayHoldLostMessages())
 	if mayHoldLost && c.q.KeepsHolders() && c.host.release8.Load() {
@@ -180,7 +182,7 @@ func (c *queueCopy) end(err error) error {
 		return err // the repair tries again
 	}
 	c.failure.stop()
-	c.stall.watchAs(notWatched)
+	c.stall.setWatchLevel(notWatched)
 	c.resign()
 	c.host.wakes.Set(c, 0)
 	c.master.Store(false)
@@ -226,6 +228,7 @@ func (c *queueCopy) open() error {
 	return err
 }
 
+// newReplica makes the replica on the opened store. r is what the store found when it was opened.
 func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error) {
 	self := c.host.cfg.Self
 	return mirror.New(mirror.Config{
@@ -255,16 +258,16 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	// No persistent message is confirmed before it is on this disk. So a copy that was never written is complete, if the disk has lost
 	// nothing.
 	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
-	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && blank(opened) && c.host.cfg.Store.CompleteSince(since) &&
+	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && isBlankStore(opened) && c.host.cfg.Store.CompleteSince(since) &&
 		!c.host.cfg.Store.WasSetAside(c.id) && !c.outdated()
 	recovery.Found = recovery.Found && !c.unwritten
-	c.store, c.found = c.tapped(opened), recovery.Found
+	c.store, c.found = c.withBackupTap(opened), recovery.Found
 	recovery.Found = recovery.Found || c.unwritten
 	return recovery, nil
 }
 
-// blank says whether a copy has stored nothing, not even its first epoch.
-func blank(q backingqueue.Queue) bool { return len(q.Meta()) == 0 && q.Stats().NextSeq <= 1 }
+// isBlankStore says whether a copy has stored nothing, not even its first epoch.
+func isBlankStore(q backingqueue.Queue) bool { return len(q.Meta()) == 0 && q.Stats().NextSeq <= 1 }
 
 // closeStore closes the replica. Its messages stay on disk.
 func (c *queueCopy) closeStore() error {
@@ -279,13 +282,13 @@ func (c *queueCopy) closeStore() error {
 	return r.Close()
 }
 
-// shut closes the copy when the node's incarnation ends. Its messages stay on disk.
-func (c *queueCopy) shut(ctx context.Context) error {
+// shutDown closes the copy when the node's incarnation ends. Its messages stay on disk.
+func (c *queueCopy) shutDown(ctx context.Context) error {
 	var closing error
 	err := c.actor.Do(ctx, func() {
 		c.entry.stop()
 		c.failure.stop()
-		c.stall.watchAs(notWatched)
+		c.stall.setWatchLevel(notWatched)
 		c.failed = true
 		c.host.wakes.Set(c, 0)
 		c.permits.close()

@@ -26,15 +26,15 @@ const (
 	waitingForCopies = "a copy of the queue is slow or has no room"
 )
 
-// restoring is one request of the tool that restores a backup, as the queue's master handles it.
-type restoring struct {
+// restoreCall is one request of the tool that restores a backup, as the queue's master handles it.
+type restoreCall struct {
 	Backups
 	c      *queueCopy
 	origin backingqueue.OriginID
 }
 
 // restore returns the queue process's side of this restore. It may be called only in the copy's actor.
-func (re restoring) restore() queue.Restore { return re.c.process.Restore(re.origin) }
+func (re restoreCall) restore() queue.Restore { return re.c.process.Restore(re.origin) }
 
 // Restore carries out one step of a restore on a queue whose master is here.
 func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
@@ -42,7 +42,7 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 	if c == nil {
 		return snapshot.Progress{}, errNoCopy
 	}
-	re := restoring{b, c, queue.RestoreOrigin(r.Session, r.Source)}
+	re := restoreCall{b, c, queue.RestoreOrigin(r.Session, r.Source)}
 	switch r.Step {
 	case snapshot.StepLook:
 		return re.look(ctx)
@@ -72,9 +72,9 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 }
 
 // look returns the progress with what a tool needs for its plan. It only reads, so a synchronisation does not stop it.
-func (re restoring) look(ctx context.Context) (snapshot.Progress, error) {
+func (re restoreCall) look(ctx context.Context) (snapshot.Progress, error) {
 	return ask(ctx, re.c, func() (snapshot.Progress, error) {
-		if !re.c.acting() {
+		if !re.c.isActingMaster() {
 			return snapshot.Progress{}, errNotMaster
 		}
 		s, err := re.restore().State()
@@ -91,7 +91,7 @@ func (re restoring) look(ctx context.Context) (snapshot.Progress, error) {
 }
 
 // count returns the progress of the restore with its account of messages. With end, the queue forgets the restore afterwards.
-func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, error) {
+func (re restoreCall) count(ctx context.Context, end bool) (snapshot.Progress, error) {
 	var begun bool
 	var account queue.RestoreCounts
 	var newest uint64
@@ -112,13 +112,15 @@ func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, err
 
 // tooFewCopies reports whether the restore has to wait for more synchronised copies, as a confirm would. It does not wait for copies that
 // the queue cannot get. The tool then reports that queue, and the backup still has its messages.
-func (re restoring) tooFewCopies(s queue.RestoreState) bool { return s.Short && !re.c.q.LacksMembers() }
+func (re restoreCall) tooFewCopies(s queue.RestoreState) bool {
+	return s.Short && !re.c.q.LacksMembers()
+}
 
 // change runs f in the master's actor, and returns the progress after it. During a blocking synchronisation it does not run f, and
 // says so in Waiting. A failure of the store reaches the copy with the next Flush of its process.
-func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
+func (re restoreCall) change(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
 	return ask(ctx, re.c, func() (snapshot.Progress, error) {
-		if !re.c.acting() {
+		if !re.c.isActingMaster() {
 			return snapshot.Progress{}, errNotMaster
 		}
 		s, err := re.restore().State()
@@ -137,7 +139,7 @@ func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error
 
 // settle is change, after which it waits up to restoreWait until all copies have the result on disk. With too few synchronised
 // copies it changes nothing. Waiting then says what the tool must wait for before it repeats the step.
-func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
+func (re restoreCall) settle(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
 	var barrier queue.Barrier
 	short := false
 	p, err := re.change(ctx, func(s queue.RestoreState) error {
@@ -166,7 +168,7 @@ func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error
 
 // write takes a piece of a block of messages. Once the block is complete, it appends the messages that the queue does not have yet, for at
 // most restoreWait. The progress says how far the queue has come, and Waiting says why it has not taken all.
-func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p snapshot.Progress, err error) {
+func (re restoreCall) write(ctx context.Context, r snapshot.RestoreRequest) (p snapshot.Progress, err error) {
 	data, err := re.Sessions.Assemble(snapshot.Transfer{Session: r.Session, Queue: r.Queue, First: r.First}, r.Offset, r.Size, r.Data)
 	if err != nil || data == nil {
 		return p, err
@@ -184,6 +186,8 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 	if r.First <= r.After {
 		return p, fmt.Errorf("a block begins with message %d, which is not after %d", r.First, r.After)
 	}
+	// end is the number after the block's last message. blocked, short and full note why the last attempt could not append: an alarm, too
+	// few synchronised copies, or a length limit.
 	end, blocked, short := r.First+uint64(len(messages)), false, false
 	full := false
 	done, err := poll(ctx, func() (_ bool, err error) {
@@ -227,13 +231,13 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 
 // take appends messages in steps of about restoreStep bytes, while fewer than restoreSteps are in flight to the disks. The caller offers
 // the rest again. The limit exists because a full ring would make each commit of the journals so long that other queues' confirms suffer.
-func (re restoring) take(first uint64, messages []queue.Restoring) error {
+func (re restoreCall) take(first uint64, messages []queue.Restoring) error {
 	c := re.c
-	c.restored = slices.DeleteFunc(c.restored, func(b queue.Barrier) bool {
+	c.restoreBarriers = slices.DeleteFunc(c.restoreBarriers, func(b queue.Barrier) bool {
 		passed, err := c.process.Passed(b)
 		return passed || err != nil // an error means a barrier of an earlier term
 	})
-	for len(messages) > 0 && len(c.restored) < restoreSteps {
+	for len(messages) > 0 && len(c.restoreBarriers) < restoreSteps {
 		n := 0
 		for bytes := 0; n < len(messages) && bytes < restoreStep; n++ {
 			bytes += len(messages[n].Message.Body) + len(messages[n].Message.Properties)
@@ -242,7 +246,7 @@ func (re restoring) take(first uint64, messages []queue.Restoring) error {
 		if err != nil || taken == 0 {
 			return err
 		}
-		c.restored = append(c.restored, c.process.Barrier())
+		c.restoreBarriers = append(c.restoreBarriers, c.process.Barrier())
 		first, messages = first+uint64(taken), messages[taken:]
 	}
 	return nil

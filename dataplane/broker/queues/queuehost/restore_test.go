@@ -33,14 +33,14 @@ type restoreRun struct {
 func (w *world) restoreInto(id backingqueue.ID, session uint64) *restoreRun {
 	w.t.Helper()
 	w.until("the master serves", func() bool {
-		master := w.acting(id)
+		master := w.isActingMaster(id)
 		if master == nil {
 			return false
 		}
 		_, err := master.backups().Restore(w.t.Context(), snapshot.RestoreRequest{Queue: uint64(id), Step: snapshot.StepLook})
 		return err == nil
 	})
-	return &restoreRun{w.acting(id).backups(), w, id, session}
+	return &restoreRun{w.isActingMaster(id).backups(), w, id, session}
 }
 
 func (r *restoreRun) try(request snapshot.RestoreRequest) (snapshot.Progress, error) {

@@ -31,9 +31,9 @@ func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (
 	return found, err
 }
 
-// reading is a read session on a master's store. It runs outside the queue's actor, the event loop that owns the queue, so that the queue
+// storeReading is a read session on a master's store. It runs outside the queue's actor, the event loop that owns the queue, so that the queue
 // goes on serving its clients. Its horizon fixes which messages it covers.
-type reading struct {
+type storeReading struct {
 	selection.Copy
 	c       *queueCopy
 	store   backingqueue.Queue
@@ -51,7 +51,7 @@ type reading struct {
 
 // read begins a reading of the queue whose master is on this node. It waits for room in memory for one step, and fixes the
 // horizon: the messages that the queue has now. The caller must call end.
-func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
+func (s Server) read(ctx context.Context, id uint64) (*storeReading, error) {
 	c, err := s.copy(id)
 	if err != nil {
 		return nil, err
@@ -60,13 +60,13 @@ func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := ask(ctx, c, func() (*reading, error) {
+	r, err := ask(ctx, c, func() (*storeReading, error) {
 		if c.replica == nil || !c.process.Acts() {
 			return nil, queue.ErrIdle
 		}
 		store := c.replica.Store()
 		stats, epochs := store.Stats(), snapshot.EpochsOf(c.replica)
-		return &reading{
+		return &storeReading{
 			Copy: selection.Copy{
 				Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream,
 				Calendar: c.calendar(),
@@ -81,20 +81,22 @@ func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
 	return r, err
 }
 
-func (r *reading) end() {
+func (r *storeReading) end() {
 	r.Cursor.Release()
 	r.release()
 }
 
-// valid reports whether the data that was read really is the queue's content. It is not if the store was closed meanwhile, which makes it
+// isStillValid reports whether the data that was read really is the queue's content. It is not if the store was closed meanwhile, which makes it
 // look empty, or was damaged, which leaves gaps. It is called by the actor.
-func (r *reading) valid() bool {
+func (r *storeReading) isStillValid() bool {
 	c := r.c
 	return c.replica != nil && c.replica.Store() == r.store && c.process.Acts() && c.q.Epoch == r.horizon.Epoch && !c.damage.reported.Load()
 }
 
-// serves reports whether the reading is valid and the process knows which messages consumers hold. It is called by the actor.
-func (r *reading) serves() bool { return r.valid() && r.c.process.Lends() && !r.c.replica.Blocked() }
+// masterServes reports whether the reading is valid and the process knows which messages consumers hold. It is called by the actor.
+func (r *storeReading) masterServes() bool {
+	return r.isStillValid() && r.c.process.Lends() && !r.c.replica.Blocked()
+}
 
 // search answers callSearch with one step of a search. If the master cannot do that now, the answer's Later says why, and the
 // caller tries again.
@@ -116,7 +118,7 @@ func (s Server) search(ctx context.Context, step selection.Step) (selection.Foun
 
 // scan does one step of a search outside the actor, by position or in the order of delivery. The actor then adds the state of each
 // hit.
-func (r *reading) scan(ctx context.Context, step *selection.Step) (found selection.Found, err error) {
+func (r *storeReading) scan(ctx context.Context, step *selection.Step) (found selection.Found, err error) {
 	var turn []uint64
 	first := step.Horizon.End == 0
 	step.Horizon = cmp.Or(step.Horizon, r.horizon)
@@ -138,9 +140,9 @@ func (r *reading) scan(ctx context.Context, step *selection.Step) (found selecti
 
 // turn returns the positions of the step's next messages in the order of delivery. If the first step finds that the queue delivers in the
 // order of positions anyway, it clears step.InTurn instead. It is called by the actor.
-func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
+func (r *storeReading) turn(step *selection.Step, first bool) ([]uint64, error) {
 	p := r.c.process
-	if !r.serves() {
+	if !r.masterServes() {
 		return nil, errUnsettled
 	}
 	step.InTurn = !first || p.Reorders()
@@ -156,11 +158,11 @@ func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
 
 // withStates returns the function with which the actor completes a step that began at the position from. The function checks that
 // the reading is still valid, and adds each hit's state and count of returns.
-func (r *reading) withStates(found selection.Found, from uint64) func() (selection.Found, error) {
+func (r *storeReading) withStates(found selection.Found, from uint64) func() (selection.Found, error) {
 	return func() (selection.Found, error) {
 		// The reader of an exchange's history must wait while other copies are searched for a lost message, because a binding gets its
 		// replay only once.
-		if c := r.c; !r.valid() || (state.IsHistoryQueue(c.q.Name) && !c.mayPass(from, math.MaxUint64, false)) {
+		if c := r.c; !r.isStillValid() || (state.IsHistoryQueue(c.q.Name) && !c.readerMaySkip(from, math.MaxUint64, false)) {
 			return found, errUnsettled
 		}
 		found.Regainable = max(r.regainable, r.c.regainable())

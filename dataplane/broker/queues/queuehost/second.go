@@ -88,7 +88,7 @@ func (c *queueCopy) reconsiderSecondCopy() {
 // would not get the messages that were confirmed on one disk.
 func (c *queueCopy) replaceMirrorEarly() {
 	away := slices.IndexFunc(c.q.Members, c.q.NeedsReplacement)
-	if away < 0 || !c.second.confirmedAlone || !c.acting() || c.q.HasAllCopiesUp() {
+	if away < 0 || !c.second.confirmedAlone || !c.isActingMaster() || c.q.HasAllCopiesUp() {
 		return
 	}
 	if !c.nodeIsFree() && !slices.ContainsFunc(c.q.Members, state.Member.StandsInTemporarily) {

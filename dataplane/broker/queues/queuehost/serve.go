@@ -39,7 +39,7 @@ func (s Server) Register() {
 		return nil, waitGrantsClear(ctx, s.Leases, index)
 	})
 	s.Links.HandleFrame(FrameProbe, probeFrame(s, (*probes).answer))
-	s.Links.HandleFrame(FrameEcho, probeFrame(s, (*probes).hear))
+	s.Links.HandleFrame(FrameEcho, probeFrame(s, (*probes).receiveEcho))
 	s.Links.HandleCall(callOffers, s.offers)
 	s.Links.HandleCall(callCandidates, s.candidates)
 	s.Links.HandleCall(callRates, s.rates)
@@ -128,7 +128,7 @@ func (s Server) sync(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 		return nil, err
 	}
 	a, err := ask(ctx, c, func() (a SyncAnswer, err error) {
-		if !c.acting() {
+		if !c.isActingMaster() {
 			return a, errNotMaster
 		}
 		switch r.Verb {
@@ -167,6 +167,7 @@ func (s Server) letters(ctx context.Context, _ link.PeerID, body []byte) ([]byte
 	return msgpack.Marshal(gone)
 }
 
+// figures answers callQueues with the statistics of the requested queues.
 func (s Server) figures(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	ids, err := decodeQueueIDs(body)
 	if err != nil {

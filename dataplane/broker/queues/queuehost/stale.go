@@ -28,7 +28,7 @@ func (h *Host) dropStaleCopies() {
 		}
 	}
 	for range staleAttempts {
-		stale = h.dropJudged(stale)
+		stale = h.dropWhereLossKnown(stale)
 		if len(stale) == 0 {
 			return
 		}
@@ -47,9 +47,9 @@ func (h *Host) placed(q *state.Queue) bool {
 	return placed
 }
 
-// dropJudged drops each stale copy for which the metadata or the master say whether the queue has lost messages. The copy's messages are
+// dropWhereLossKnown drops each stale copy for which the metadata or the master say whether the queue has lost messages. The copy's messages are
 // kept if the queue has lost some or is down. It returns the queues for which that is not known yet.
-func (h *Host) dropJudged(stale []*state.Queue) (unknown []*state.Queue) {
+func (h *Host) dropWhereLossKnown(stale []*state.Queue) (unknown []*state.Queue) {
 	byMaster := map[string][]*state.Queue{}
 	for _, was := range stale {
 		switch q, exists := h.queue(was.ID); {
@@ -64,15 +64,15 @@ func (h *Host) dropJudged(stale []*state.Queue) (unknown []*state.Queue) {
 	}
 	for master, all := range byMaster {
 		for queues := range slices.Chunk(all, FiguresAtOnce) {
-			unknown = append(unknown, h.dropAnswered(master, queues)...)
+			unknown = append(unknown, h.dropByMasterAnswers(master, queues)...)
 		}
 	}
 	return unknown
 }
 
-// dropAnswered asks one master's node about its queues, and drops their stale copies by the answers. It returns the queues without
+// dropByMasterAnswers asks one master's node about its queues, and drops their stale copies by the answers. It returns the queues without
 // an answer.
-func (h *Host) dropAnswered(master string, queues []*state.Queue) (unknown []*state.Queue) {
+func (h *Host) dropByMasterAnswers(master string, queues []*state.Queue) (unknown []*state.Queue) {
 	ids := make([]uint64, len(queues))
 	for i, q := range queues {
 		ids[i] = q.ID

@@ -18,84 +18,86 @@ import (
 // blame dropped from the view (the members that are up). A look is one periodic check of the ring. The record is the queue's entry in the
 // metadata.
 type stall struct {
-	c     *queueCopy
-	ring  mastership.RingWatch
-	lag   mastership.Lag
-	named time.Time // Since when the copy has been named master without acting, or when that was last logged.
+	c             *queueCopy
+	ring          mastership.RingWatch
+	lag           mastership.Lag
+	namedMasterAt time.Time // Since when the copy has been named master without acting, or when that was last logged.
 
-	watched   watched
-	rounds    mastership.Rounds
-	idleLooks int           // looks since an operation was last in flight
-	wrote     bool          // this copy's disk has written for the queue since the last look
-	called    bool          // Clients have sent or awaited something since the master last held its leases.
-	lapsed    time.Duration // since when clients have been waiting for a lease; 0 if they are not
-	since     atomic.Int64  // rounds.Since or lapsed, for the host's probes
-	leaving   atomic.Bool   // a proposal to leave a mirror out is in flight
-	promoting atomic.Bool   // the last result of vacant, for Host.Awaited
+	watchLevel     watchLevel
+	roundTimer     mastership.Rounds
+	idleChecks     int           // looks since an operation was last in flight
+	diskWritten    bool          // this copy's disk has written for the queue since the last look
+	clientsWaiting bool          // Clients have sent or awaited something since the master last held its leases.
+	lapsed         time.Duration // since when clients have been waiting for a lease; 0 if they are not
+	since          atomic.Int64  // rounds.Since or lapsed, for the host's probes
+	leaving        atomic.Bool   // a proposal to leave a mirror out is in flight
+	promoting      atomic.Bool   // the last result of vacant, for Host.Awaited
 }
 
-// restingLooks is the number of looks at an idle ring after which its master is no longer watched. One is not enough, because a ring in use
+// idleChecksBeforeUnwatch is the number of looks at an idle ring after which its master is no longer watched. One is not enough, because a ring in use
 // is idle between any two messages.
-const restingLooks = 4
+const idleChecksBeforeUnwatch = 4
 
-// vacantFor is how long, in addition to a lease, a named master may fail to act before that is logged, and logged again.
-const vacantFor = 30 * time.Second
+// promotionWarnAfter is how long, in addition to a lease, a named master may fail to act before that is logged, and logged again.
+const promotionWarnAfter = 30 * time.Second
 
-// watchVacancy logs an error if the record names this copy master and the copy has not acted for too long. It forces nothing, because the
+// warnIfPromotionStalls logs an error if the record names this copy master and the copy has not acted for too long. It forces nothing, because the
 // copy's wait keeps the queue from having two masters, and a successor would have to wait too.
-func (s *stall) watchVacancy() {
+func (s *stall) warnIfPromotionStalls() {
 	c := s.c
 	switch {
-	case s.named.IsZero():
-		s.named = time.Now()
-	case time.Since(s.named) >= vacantFor+c.host.cfg.Lease:
-		s.named = time.Now()
+	case s.namedMasterAt.IsZero():
+		s.namedMasterAt = time.Now()
+	case time.Since(s.namedMasterAt) >= promotionWarnAfter+c.host.cfg.Lease:
+		s.namedMasterAt = time.Now()
 		c.log.Error("queue stalled: this node's copy was named master and cannot act; check the links between the queue's nodes",
 			"epoch", c.q.Epoch, "waits_for", c.replica.WaitsFor())
 	}
 }
 
-// vacant reports whether the record names this copy master, and the copy does not act yet.
-func (s *stall) vacant() bool { return s.c.replica != nil && s.c.replica.Role() == mirror.Promoting }
+// isPromoting reports whether the record names this copy master, and the copy does not act yet.
+func (s *stall) isPromoting() bool {
+	return s.c.replica != nil && s.c.replica.Role() == mirror.Promoting
+}
 
 // endBatch decides after each batch of events whether the host watches this copy. It does while the ring has operations in flight, while
 // the copy is named master and does not act, or while its clients wait for a lease. A silent mirror blocks a queue through its lease even
 // if the ring is idle. endBatch also publishes since when the master has waited, for the probes.
 func (s *stall) endBatch() {
 	p, ok := s.progress()
-	busy, vacant := ok && !p.Idle(), s.vacant()
-	if vacant != s.promoting.Load() {
-		s.promoting.Store(vacant)
+	busy, isPromoting := ok && !p.Idle(), s.isPromoting()
+	if isPromoting != s.promoting.Load() {
+		s.promoting.Store(isPromoting)
 	}
-	if !vacant {
-		s.named = time.Time{}
+	if !isPromoting {
+		s.namedMasterAt = time.Time{}
 	}
 	if !ok {
 		p = mastership.Progress{}
 	}
-	if s.rounds.Moved(p) {
-		s.rounds.Note(s.c.host.age(), p)
+	if s.roundTimer.Moved(p) {
+		s.roundTimer.Note(s.c.host.age(), p)
 	}
 	// Clients that have waited for the ring go on waiting if a lease has run out meanwhile.
-	waited := s.watched == watchedUsed && s.since.Load() != 0
+	waited := s.watchLevel == watchedUsed && s.since.Load() != 0
 	// All nodes send a message to a new master, so a call alone does not prove that clients are waiting.
-	s.called = (s.called || waited) && ok && s.c.unleased && s.c.process.Serving()
-	if !s.called {
+	s.clientsWaiting = (s.clientsWaiting || waited) && ok && s.c.lackedLease && s.c.process.Serving()
+	if !s.clientsWaiting {
 		s.lapsed = 0
 	} else if s.lapsed == 0 {
 		s.lapsed = s.c.host.age()
 	}
-	if since := int64(cmp.Or(s.rounds.Since(), s.lapsed)); since != s.since.Load() {
+	if since := int64(cmp.Or(s.roundTimer.Since(), s.lapsed)); since != s.since.Load() {
 		s.since.Store(since)
 	}
 	switch {
-	case s.lapsed != 0, busy && (s.watched == watchedUsed || s.c.actor.IsBusy()):
-		s.idleLooks = 0
-		s.watchAs(watchedUsed)
-	case busy || vacant:
-		s.watchAs(max(s.watched, watchedUnused))
-	case s.watched == watchedUnused:
-		s.watchAs(notWatched)
+	case s.lapsed != 0, busy && (s.watchLevel == watchedUsed || s.c.actor.IsBusy()):
+		s.idleChecks = 0
+		s.setWatchLevel(watchedUsed)
+	case busy || isPromoting:
+		s.setWatchLevel(max(s.watchLevel, watchedUnused))
+	case s.watchLevel == watchedUnused:
+		s.setWatchLevel(notWatched)
 	}
 	if !busy {
 		s.ring.Rest()
@@ -103,10 +105,10 @@ func (s *stall) endBatch() {
 	}
 }
 
-// watchAs moves the copy into one of the host's sets of watched masters, or out of them.
-func (s *stall) watchAs(as watched) {
-	if s.watched != as {
-		s.watched = as
+// setWatchLevel moves the copy into one of the host's sets of watched masters, or out of them.
+func (s *stall) setWatchLevel(as watchLevel) {
+	if s.watchLevel != as {
+		s.watchLevel = as
 		s.c.host.watch.set(s.c, as)
 	}
 }
@@ -114,7 +116,7 @@ func (s *stall) watchAs(as watched) {
 // progress returns the progress of the master's ring; ok is false if this copy is not master.
 func (s *stall) progress() (p mastership.Progress, ok bool) {
 	c := s.c
-	if !c.acting() {
+	if !c.isActingMaster() {
 		return p, false
 	}
 	p.Last, p.Received, p.Persisted, ok = c.replica.Progress()
@@ -125,16 +127,16 @@ func (s *stall) progress() (p mastership.Progress, ok bool) {
 // has made none for ha-mirror-timeout. If judge is false, it only reports a master that does not act. keep says that the fault may lie
 // elsewhere, so the time does not count towards that timeout.
 func (s *stall) look(judge, keep bool) error {
-	if s.vacant() {
-		s.watchVacancy()
+	if s.isPromoting() {
+		s.warnIfPromotionStalls()
 		return nil
 	}
 	c, q := s.c, s.c.q
 	p, ok := s.progress()
-	s.idleLooks++
-	resting := p.Idle() && s.idleLooks >= restingLooks
+	s.idleChecks++
+	resting := p.Idle() && s.idleChecks >= idleChecksBeforeUnwatch
 	if !ok || resting {
-		s.watchAs(notWatched)
+		s.setWatchLevel(notWatched)
 		return nil
 	}
 	if !judge {
@@ -190,9 +192,9 @@ func (s *stall) checkPace() error {
 			return s.leaveOut(m, mastership.CauseLossy)
 		}
 	}
-	load, held, lasting := s.rounds.Look(c.host.age(), s.wrote)
-	s.wrote = false
-	if !held || s.watched != watchedUsed || !c.host.leavesOut() {
+	load, held, lasting := s.roundTimer.Look(c.host.age(), s.diskWritten)
+	s.diskWritten = false
+	if !held || s.watchLevel != watchedUsed || !c.host.leavesOut() {
 		return nil
 	}
 	if m, cause := c.host.probes.slowMirror(c.q, load, lasting); cause != "" {
@@ -206,7 +208,7 @@ func (s *stall) checkPace() error {
 func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
 	c := s.c
 	now, _ := c.q.Member(m.Node)
-	if !c.acting() || now.State != state.MemberUp || now.JoinIndex != m.JoinIndex || !c.q.CanSpare(m.Node) || s.leaving.Swap(true) {
+	if !c.isActingMaster() || now.State != state.MemberUp || now.JoinIndex != m.JoinIndex || !c.q.CanSpare(m.Node) || s.leaving.Swap(true) {
 		return nil
 	}
 	c.host.suspects.add(m.Node)
@@ -329,5 +331,7 @@ func streamOf(g *gm.Group, sender gm.Member) (received, persisted uint64) {
 	return 0, 0
 }
 
-// acting says whether this copy is the queue's acting master.
-func (c *queueCopy) acting() bool { return c.replica != nil && c.replica.Role() == mirror.Master }
+// isActingMaster says whether this copy is the queue's acting master.
+func (c *queueCopy) isActingMaster() bool {
+	return c.replica != nil && c.replica.Role() == mirror.Master
+}

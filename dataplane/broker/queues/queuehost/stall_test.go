@@ -29,9 +29,9 @@ func TestMasterThatDoesNotActIsReported(t *testing.T) {
 		w.SetPolicy("^q$", mirrored)
 		q := w.declare(a, "q")
 		w.synced(q, 3)
-		c.set(func(c *node) { c.granted = time.Now().Add(vacantFor * 3 / 2) })
+		c.set(func(c *node) { c.granted = time.Now().Add(promotionWarnAfter * 3 / 2) })
 		w.kill(a)
-		time.Sleep(3 * vacantFor)
+		time.Sleep(3 * promotionWarnAfter)
 		w.fill(b, q, 1)
 		if n := reported.Load(); n != 1 {
 			t.Errorf("reported %d times, want once", n)

@@ -122,11 +122,11 @@ func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]strea
 }
 
 // Delivered releases the memory of the last batch. The caller must no longer hold any of its messages.
-func (r *StreamReader) Delivered() { r.room.give() }
+func (r *StreamReader) Delivered() { r.room.releaseRoom() }
 
 // Close gives back the reader's memory.
 func (r *StreamReader) Close() {
-	r.room.give()
+	r.room.releaseRoom()
 	r.setView(logView{})
 }
 
@@ -152,7 +152,7 @@ func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.
 	}
 	r.setView(logView{})
 	if c := r.host.copy(backingqueue.ID(r.queue)); c != nil {
-		if v, err := c.viewLog(ctx, r.position, r.awaitCopies); err == nil {
+		if v, err := c.openLogView(ctx, r.position, r.awaitCopies); err == nil {
 			if v.from >= v.safe {
 				return stream.Batch{}, v.changed, nil
 			}

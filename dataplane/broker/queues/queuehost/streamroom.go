@@ -24,7 +24,7 @@ type streamRoom struct {
 // ahead if the pools have room, and otherwise only the wanted messages. It waits only if the last batch has named a message that
 // is too large for that.
 func (s *streamRoom) take(ctx context.Context, wanted int) (stream.Limit, error) {
-	s.give()
+	s.releaseRoom()
 	if !memory.IsLarge(s.needs) && !s.pools.Small.Full() && s.pools.Streams.TryTake(stream.BatchBytes) {
 		s.ahead = stream.BatchBytes
 		return stream.Limit{Messages: stream.BatchMessages, Bytes: stream.BatchBytes, Body: memory.LargestSmall}, nil
@@ -41,7 +41,7 @@ func (s *streamRoom) take(ctx context.Context, wanted int) (stream.Limit, error)
 func (s *streamRoom) keep(b *stream.Batch) {
 	s.needs = b.Needs
 	if len(b.Records) == 0 {
-		s.give()
+		s.releaseRoom()
 	} else if s.ahead > 0 {
 		bytes := b.Bytes()
 		s.pools.Streams.Give(s.ahead - bytes)
@@ -49,8 +49,8 @@ func (s *streamRoom) keep(b *stream.Batch) {
 	}
 }
 
-// give returns all of the reader's room to the pools.
-func (s *streamRoom) give() {
+// releaseRoom returns all of the reader's room to the pools.
+func (s *streamRoom) releaseRoom() {
 	s.pools.Streams.Give(s.ahead)
 	if s.release != nil {
 		s.release()

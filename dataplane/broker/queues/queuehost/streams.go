@@ -19,6 +19,7 @@ const (
 	callStreamRead  = "stream.read"
 )
 
+// startRequest asks the master for the position at which a new consumer starts.
 type startRequest struct {
 	Queue uint64       `msgpack:"q"`
 	Start stream.Start `msgpack:"s"`
@@ -33,6 +34,7 @@ type startAnswer struct {
 	Safe     uint64 `msgpack:"s"` // 0 if the master does not know it yet
 }
 
+// readRequest asks the master for one batch of messages, from the position From on.
 type readRequest struct {
 	Queue  uint64         `msgpack:"q"`
 	From   uint64         `msgpack:"f"`
@@ -61,10 +63,10 @@ type logView struct {
 	changed    <-chan struct{}
 }
 
-// viewLog returns a view in which a reader can go on from a position, skipping what retention has removed. Only the actor can tell
+// openLogView returns a view in which a reader can go on from a position, skipping what retention has removed. Only the actor can tell
 // such a gap from messages that the disk has lost. It fails if the copy is incomplete, or if the reader must wait at a lost
 // message.
-func (c *queueCopy) viewLog(ctx context.Context, from uint64, awaitCopies bool) (logView, error) {
+func (c *queueCopy) openLogView(ctx context.Context, from uint64, awaitCopies bool) (logView, error) {
 	return ask(ctx, c, func() (v logView, _ error) {
 		if c.replica == nil {
 			return v, errIncomplete
@@ -77,7 +79,7 @@ func (c *queueCopy) viewLog(ctx context.Context, from uint64, awaitCopies bool) 
 			v.safe = min(v.safe, from)
 		}
 		// This check comes last, because another reader may meet damage at any time and leave a gap.
-		if !c.replica.Complete() || !c.mayPass(from, v.from, awaitCopies) {
+		if !c.replica.Complete() || !c.readerMaySkip(from, v.from, awaitCopies) {
 			return logView{}, errIncomplete
 		}
 		return v, nil
@@ -116,7 +118,7 @@ func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer,
 		cursor backingqueue.Cursor
 	}
 	m, err := ask(ctx, c, func() (master, error) {
-		if !c.acting() {
+		if !c.isActingMaster() {
 			return master{}, errNotMaster
 		}
 		store := c.replica.Store()
@@ -141,7 +143,7 @@ func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, er
 	if err != nil {
 		return stream.Batch{}, err
 	}
-	v, err := c.viewLog(ctx, r.From, r.AwaitCopies)
+	v, err := c.openLogView(ctx, r.From, r.AwaitCopies)
 	if err != nil {
 		return stream.Batch{}, err
 	}

@@ -217,7 +217,7 @@ func TestReadersWaitAtALostMessageThatMayReturn(t *testing.T) {
 				w.restart(i)
 			}
 			w.synced(s, 2)
-			master := w.acting(s)
+			master := w.isActingMaster(s)
 			ordinary, awaiting := master.readStream(s, fromTheBeginning), master.readStream(s, stream.Start{Kind: stream.AtOffset, AwaitCopies: true})
 			w.wantRecords(ordinary)
 			time.Sleep(searchWait)
@@ -263,7 +263,7 @@ func TestReadersWaitAtALostMessageWhileTheOldestCopyIsNotSynchronised(t *testing
 		}
 		w.holdBack(everyCommand)
 		w.Must(damageReport(record, record.Members[0]))
-		reader := w.acting(s).readStream(s, stream.Start{Kind: stream.AtOffset, AwaitCopies: true})
+		reader := w.isActingMaster(s).readStream(s, stream.Start{Kind: stream.AtOffset, AwaitCopies: true})
 		w.wantRecords(reader)
 		w.holdBack(nil)
 		w.synced(s, 3)

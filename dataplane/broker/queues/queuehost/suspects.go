@@ -29,6 +29,7 @@ type suspects struct {
 	byNode map[string]*suspect
 }
 
+// suspect holds the measurements of one such node.
 type suspect struct {
 	capacity  mastership.Capacity
 	measured  time.Duration // when the links were last measured; 0 if not since the node became a suspect

@@ -25,14 +25,14 @@ type syncing struct {
 	held []any
 	// rateSamples are an older and a newer point of the present synchronisation. Its rate is measured from the older one. Both are
 	// zero while there is no synchronisation.
-	rateSamples [2]point
+	rateSamples [2]syncSample
 	// steps is mirror.SyncState.Steps at the last tick, and since is when that last changed, or zero if there is nothing to synchronise.
 	steps uint64
 	since time.Time
 }
 
-// point is a sample of a synchronisation's progress.
-type point struct {
+// syncSample is a sample of a synchronisation's progress.
+type syncSample struct {
 	at   time.Time
 	done uint64
 }
@@ -111,12 +111,12 @@ func (s *syncing) step() error {
 	p, ok := c.replica.Syncing()
 	switch {
 	case !ok:
-		s.rateSamples = [2]point{}
+		s.rateSamples = [2]syncSample{}
 	case s.rateSamples[0].at.IsZero():
-		s.rateSamples[0] = point{time.Now(), p.Done}
+		s.rateSamples[0] = syncSample{time.Now(), p.Done}
 		s.rateSamples[1] = s.rateSamples[0]
 	case time.Since(s.rateSamples[1].at) > rateSpan:
-		s.rateSamples = [2]point{s.rateSamples[1], {time.Now(), p.Done}}
+		s.rateSamples = [2]syncSample{s.rateSamples[1], {time.Now(), p.Done}}
 	}
 	more, err := c.replica.SyncStep()
 	c.transfers.reconcile()

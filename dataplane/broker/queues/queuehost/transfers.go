@@ -69,7 +69,7 @@ func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
 		return mirror.Proceed
 	case ts.full[protocol.NodeID{Name: t.mirror.Node, Incarnation: t.mirror.Incarnation}]:
 		t.waitsFor = "room on the link to " + t.mirror.Node
-	case ts.exceedsNodeLimit(t, batchBytes):
+	case ts.waitsForNodeLimit(t, batchBytes):
 		t.waitsFor = "the limit of set_sync_throughput"
 	case batchBytes > c.host.cfg.MirrorLimits.BatchBytes && !c.permits.reserve(forSync, int64(batchBytes)):
 		t.waitsFor = "memory that other large messages occupy"
@@ -79,6 +79,7 @@ func (ts *transfers) Admit(of mirror.Transfer, batchBytes int) mirror.Verdict {
 	return mirror.Pause
 }
 
+// find returns the host's state of a transfer, which it creates on first use.
 func (ts *transfers) find(of mirror.Transfer) *transfer {
 	for _, t := range ts.all {
 		if t.is(of) {
@@ -117,17 +118,17 @@ func (ts *transfers) exceedsQueueLimit(t *transfer) bool {
 		return false
 	}
 	now, limit := time.Now(), ts.c.host.cfg.SyncMaxThroughput
-	return ts.sleep(t, pace.Wait(now, limit, pace.Book(now, limit, 0)))
+	return ts.wakeAfterWait(t, pace.Wait(now, limit, pace.Book(now, limit, 0)))
 }
 
-// exceedsNodeLimit books the next batch with the node's rate limiter, and reports whether the batch has to wait.
-func (ts *transfers) exceedsNodeLimit(t *transfer, batchBytes int) bool {
+// waitsForNodeLimit books the next batch with the node's rate limiter, and reports whether the batch has to wait.
+func (ts *transfers) waitsForNodeLimit(t *transfer, batchBytes int) bool {
 	node, limit := ts.c.host.scheduler, ts.nodeLimit()
 	if t.booked == 0 {
 		t.booked = int64(batchBytes)
 		t.turn = node.Book(limit, t.booked)
 	}
-	return ts.sleep(t, node.Wait(limit, t.turn))
+	return ts.wakeAfterWait(t, node.Wait(limit, t.turn))
 }
 
 func (ts *transfers) nodeLimit() uint64 {
@@ -137,8 +138,8 @@ func (ts *transfers) nodeLimit() uint64 {
 	return 0
 }
 
-// sleep schedules a wake-up of the copy after wait, and reports whether wait is not zero.
-func (ts *transfers) sleep(t *transfer, wait time.Duration) bool {
+// wakeAfterWait schedules a wake-up of the copy after wait, and reports whether wait is not zero.
+func (ts *transfers) wakeAfterWait(t *transfer, wait time.Duration) bool {
 	switch {
 	case wait == 0:
 		return false
@@ -198,8 +199,8 @@ func (ts *transfers) reconcile() {
 	c.host.cfg.Pools.Sync.Give(max(0, before-ts.large))
 }
 
-// filled notes that the link to a node is full.
-func (ts *transfers) filled(node protocol.NodeID) {
+// markLinkFull notes that the link to a node is full.
+func (ts *transfers) markLinkFull(node protocol.NodeID) {
 	if ts.full == nil {
 		ts.full = map[protocol.NodeID]bool{}
 	}

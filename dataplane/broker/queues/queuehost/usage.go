@@ -53,8 +53,8 @@ func (c *queueCopy) countUsage() {
 	c.counted = held
 }
 
-// countFirst waits for the masters that a starting node has yet to open, so that their queues are not counted as empty.
-func (h *Host) countFirst(ctx context.Context) error {
+// awaitInitialCount waits for the masters that a starting node has yet to open, so that their queues are not counted as empty.
+func (h *Host) awaitInitialCount(ctx context.Context) error {
 	if h.usage.whole.Load() {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (s Server) usage(ctx context.Context, vhosts []string) (map[string]int64, e
 	if h == nil || !h.usage.started.Load() {
 		return nil, errors.New("the node hosts no queues at present")
 	}
-	if err := h.countFirst(ctx); err != nil {
+	if err := h.awaitInitialCount(ctx); err != nil {
 		return nil, err
 	}
 	h.usage.mu.Lock()

@@ -42,7 +42,7 @@ func TestQuotaCountsEachQueueAtItsMaster(t *testing.T) {
 		a.get(q)
 		a.wantUsage("after a get", 3*one)
 		w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
-		w.until("b is master", func() bool { return w.acting(q) == b })
+		w.until("b is master", func() bool { return w.isActingMaster(q) == b })
 		a.wantUsage("after a move", one)
 		b.wantUsage("after a move", 2*one)
 		a = w.restart(0)

@@ -29,11 +29,11 @@ type watch struct {
 	added  chan struct{}
 }
 
-// watched says in which of a watch's sets a copy is.
-type watched uint8
+// watchLevel says in which of a watch's sets a copy is.
+type watchLevel uint8
 
 const (
-	notWatched watched = iota
+	notWatched watchLevel = iota
 	watchedUnused
 	watchedUsed
 )
@@ -43,7 +43,7 @@ func (w *watch) init() {
 }
 
 // set puts a copy into the set that as names, or into none, and wakes watchRings for a copy that is watched.
-func (w *watch) set(c *queueCopy, as watched) {
+func (w *watch) set(c *queueCopy, as watchLevel) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.used, c)
@@ -62,8 +62,8 @@ func (w *watch) set(c *queueCopy, as watched) {
 	}
 }
 
-// usedCopies appends the watched masters that clients use to a slice. empty reports that no master is watched at all.
-func (w *watch) usedCopies(to []*queueCopy) (used []*queueCopy, empty bool) {
+// clientUsedCopies appends the watched masters that clients use to a slice. empty reports that no master is watched at all.
+func (w *watch) clientUsedCopies(to []*queueCopy) (used []*queueCopy, empty bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.AppendSeq(to, maps.Keys(w.used)), len(w.used)+len(w.unused) == 0
@@ -127,23 +127,23 @@ func (h *Host) watchWhileWaiting() {
 	tick := time.NewTicker(mastership.ProbeInterval)
 	defer tick.Stop()
 	var used []*queueCopy
-	for last, looked, lookedAtCrowd := h.age(), h.age(), h.age(); ; {
+	for last, lastCheckAt, lookedAtCrowd := h.age(), h.age(), h.age(); ; {
 		select {
 		case <-tick.C:
 		case <-h.ctx.Done():
 			return
 		}
 		now, empty := h.age(), false
-		used, empty = h.watch.usedCopies(used[:0])
+		used, empty = h.watch.clientUsedCopies(used[:0])
 		if empty {
 			return
 		}
 		h.probes.tick(now, now-last-mastership.ProbeInterval, used)
 		last = now
-		if now-looked < watchInterval-mastership.ProbeInterval/2 {
+		if now-lastCheckAt < watchInterval-mastership.ProbeInterval/2 {
 			continue
 		}
-		looked = now
+		lastCheckAt = now
 		unused, crowded := h.watch.unusedCopies(now-lookedAtCrowd >= crowdedInterval)
 		if len(unused) > 0 {
 			lookedAtCrowd = now
@@ -168,7 +168,7 @@ const Standstill = 300 * time.Millisecond
 // Awaited returns the nodes in the rings of masters that cannot act yet, or whose clients have waited for at least Standstill. If there are
 // any such nodes, this node is included too.
 func (h *Host) Awaited() (nodes []string) {
-	used, _ := h.watch.usedCopies(nil)
+	used, _ := h.watch.clientUsedCopies(nil)
 	now := h.age()
 	for _, c := range append(used, h.watch.promotingCopies()...) {
 		since := time.Duration(c.stall.since.Load())
@@ -188,7 +188,7 @@ func (h *Host) Awaited() (nodes []string) {
 }
 
 // age returns the time since the host was made, plus a second so that it is never 0. The watches of rings use it as their clock.
-func (h *Host) age() time.Duration { return time.Since(h.made) + time.Second }
+func (h *Host) age() time.Duration { return time.Since(h.createdAt) + time.Second }
 
 // hurry gives priority to the copies of queues that clients use at another node. It returns the copies that did not have priority
 // yet.

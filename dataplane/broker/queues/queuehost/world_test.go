@@ -367,12 +367,12 @@ func (w *world) synced(id backingqueue.ID, members int) {
 				n++
 			}
 		}
-		return n == members && w.acting(id) != nil
+		return n == members && w.isActingMaster(id) != nil
 	})
 }
 
-// acting is the node whose copy is the queue's acting master, nil if there is none.
-func (w *world) acting(id backingqueue.ID) *node {
+// isActingMaster is the node whose copy is the queue's acting master, nil if there is none.
+func (w *world) isActingMaster(id backingqueue.ID) *node {
 	master := w.record(id).Master
 	for _, n := range w.all() {
 		if c := n.host.copy(id); n.id.Name == master && c != nil && c.master.Load() {

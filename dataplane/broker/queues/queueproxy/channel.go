@@ -37,14 +37,14 @@ type Channel struct {
 	corked []*Proxy // the proxies that batch this channel's operations until Flush
 	// published counts the channel's publishes, and so numbers the held ones.
 	published uint64
-	// stamp is the latest reading of the clock, which arrival uses to time publishes.
-	stamp   time.Duration
-	stamped int // publishes that were timed since the last Flush
+	// clockReading is the latest reading of the clock, which arrival uses to time publishes.
+	clockReading    time.Duration
+	timedSinceFlush int // publishes that were timed since the last Flush
 
 	noPenalty atomic.Bool
 
 	mu   sync.Mutex
-	uses map[*Proxy]*use // an entry stays until its queue is deleted
+	uses map[*Proxy]*queueUse // an entry stays until its queue is deleted
 	// votes gather the queues' answers to publishes that are mandatory or went to more than one queue, by sequence number.
 	votes   map[uint64]*vote
 	resends *resends // nil unless ExpectResends was called
@@ -55,8 +55,8 @@ type Channel struct {
 	rooms map[uint64]*room // the waits for held publishes, by heldPublish.number
 }
 
-// use is a channel's record of a queue that it has used.
-type use struct {
+// queueUse is a channel's record of a queue that it has used.
+type queueUse struct {
 	published numbering
 	repeated  numbering // numbering of the publishes that are repeated under Channel.repeatKey
 	consumed  bool      // the channel has consumed from the queue, or used a get
@@ -65,20 +65,20 @@ type use struct {
 // maxCorked is how many proxies may batch a channel's publishes at a time. Beyond that, the channel flushes.
 const maxCorked = 32
 
-// fenceTimeout bounds how long the close of a channel waits for masters, so that it does not wait for a master that is being replaced.
-const fenceTimeout = time.Second
+// requeueWaitTimeout bounds how long the close of a channel waits for masters, so that it does not wait for a master that is being replaced.
+const requeueWaitTimeout = time.Second
 
 // NewChannel makes a channel. The key must never be used twice in an incarnation of the node.
 func (t *Table) NewChannel(key origin.Channel, to Receiver) *Channel {
-	return &Channel{table: t, key: key, to: to, uses: map[*Proxy]*use{}, votes: map[uint64]*vote{}}
+	return &Channel{table: t, key: key, to: to, uses: map[*Proxy]*queueUse{}, votes: map[uint64]*vote{}}
 }
 
-// begin creates the channel's record of a queue when it first uses the queue. It is called under the proxy's lock.
-func (c *Channel) begin(p *Proxy) {
+// registerQueue creates the channel's record of a queue when it first uses the queue. It is called under the proxy's lock.
+func (c *Channel) registerQueue(p *Proxy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.uses[p] == nil {
-		c.uses[p] = &use{published: numbering{base: 1}, repeated: numbering{base: 1}}
+		c.uses[p] = &queueUse{published: numbering{base: 1}, repeated: numbering{base: 1}}
 	}
 }
 
@@ -93,7 +93,7 @@ func (c *Channel) forget(p *Proxy) {
 func (c *Channel) noteConsuming(p *Proxy) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.admit(c)
+	p.registerChannel(c)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if u := c.uses[p]; u != nil {
@@ -104,7 +104,7 @@ func (c *Channel) noteConsuming(p *Proxy) {
 // NewInternalChannel makes a channel that no client has: for operators, and for the node itself. to may be nil if it neither publishes
 // nor consumes.
 func (t *Table) NewInternalChannel(to Receiver) *Channel {
-	return t.NewChannel(origin.Channel{Channel: t.internal.Add(1)}, to)
+	return t.NewChannel(origin.Channel{Channel: t.lastInternalChannel.Add(1)}, to)
 }
 
 // Publish hands a message to all targets. If seq is not 0, one Receiver.Confirm follows, perhaps before Publish returns. If wait is not
@@ -117,7 +117,7 @@ func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait
 			c.to.Confirm([]uint64{seq}, true)
 		}
 	}
-	return c.handOver(targets, seq, m)
+	return c.publishToAll(targets, seq, m)
 }
 
 // PublishMandatory is Publish for a publisher that takes a confirm to mean that some queue has the message. If all targets are deleted
@@ -129,15 +129,15 @@ func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Messa
 	c.mu.Lock()
 	c.votes[seq] = &vote{missing: len(targets), needsQueue: true}
 	c.mu.Unlock()
-	return c.handOver(targets, seq, m)
+	return c.publishToAll(targets, seq, m)
 }
 
-// handOver gives a message to the proxy of each target. It returns a channel to wait for if any of them had no room,
+// publishToAll gives a message to the proxy of each target. It returns a channel to wait for if any of them had no room,
 // and otherwise nil.
-func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
+func (c *Channel) publishToAll(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	m = m.For(len(targets))
 	c.published++
-	came := c.arrival(seq)
+	came := c.arrivalTime(seq)
 	for _, p := range targets {
 		c.publishTo(p, &heldPublish{number: c.published, seq: seq, m: m, came: came})
 		c.cork(p)
@@ -209,7 +209,7 @@ func (c *Channel) cork(p *Proxy) {
 
 // Flush sends the batched publishes and settlements.
 func (c *Channel) Flush() {
-	c.stamped = 0
+	c.timedSinceFlush = 0
 	for _, p := range c.corked {
 		p.flush()
 	}
@@ -236,6 +236,7 @@ func (c *Channel) output(p *Proxy, o *origin.Output) {
 		c.requeueWithheld(p, o.Tag)
 		c.to.ConsumerCancelled(o.Tag, o.Code == protocol.ErrDown)
 	case origin.Unblocked:
+		// The proxy has room again. Its lock is held here, so the held publishes are offered on another goroutine.
 		c.table.cfg.Go(func() { c.retryHeld(p) })
 	}
 }
@@ -260,7 +261,7 @@ func (c *Channel) Close(ctx context.Context) {
 	for p := range uses {
 		p.closeChannel(c)
 	}
-	timeout := fenceTimeout
+	timeout := requeueWaitTimeout
 	if c.table.cfg.Timeout != nil {
 		timeout = c.table.cfg.Timeout(timeout)
 	}
@@ -269,16 +270,16 @@ func (c *Channel) Close(ctx context.Context) {
 	var wg sync.WaitGroup
 	for p, u := range uses {
 		if u.consumed {
-			wg.Go(func() { p.fence(ctx) })
+			wg.Go(func() { p.awaitRequeues(ctx) })
 		}
 	}
 	wg.Wait()
 }
 
-// fence waits until the queue's master has received all requeues of a channel that was just closed. A consumer that the client starts
+// awaitRequeues waits until the queue's master has received all requeues of a channel that was just closed. A consumer that the client starts
 // elsewhere then finds those messages in their places. It takes two round trips, because deliveries in flight arrive before the first
 // answer, and are requeued before the second request.
-func (p *Proxy) fence(ctx context.Context) {
+func (p *Proxy) awaitRequeues(ctx context.Context) {
 	c := p.table.NewInternalChannel(nil)
 	for range 2 {
 		if _, _, err := c.Depth(ctx, p); err != nil {

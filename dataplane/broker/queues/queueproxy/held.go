@@ -34,18 +34,18 @@ type room struct {
 func (c *Channel) publishTo(p *Proxy, h *heldPublish) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.joinsRetries(p, h) {
+	if c.queueBehindRetries(p, h) {
 		return
 	}
-	if len(c.heldFor(p)) > 0 || !c.offer(p, h) {
+	if len(c.heldFor(p)) > 0 || !c.offerToCore(p, h) {
 		c.hold(p, h)
 	}
 }
 
-// offer gives a message to a proxy's core, and returns false if the core has no room. A queue that was deleted since the message was routed counts
+// offerToCore gives a message to a proxy's core, and returns false if the core has no room. A queue that was deleted since the message was routed counts
 // as having answered. It is called under the proxy's lock.
-func (c *Channel) offer(p *Proxy, h *heldPublish) bool {
-	p.admit(c)
+func (c *Channel) offerToCore(p *Proxy, h *heldPublish) bool {
+	p.registerChannel(c)
 	key := c.key
 	if h.repeat && !p.deleted {
 		key = c.repeatKey()
@@ -58,7 +58,7 @@ func (c *Channel) offer(p *Proxy, h *heldPublish) bool {
 	case err == nil:
 		c.notePublished(p, h)
 	case h.seq != 0:
-		c.skipped(h.seq)
+		c.countDeletedQueue(h.seq)
 	}
 	return true
 }
@@ -90,10 +90,10 @@ func (c *Channel) retryHeld(p *Proxy) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	line, taken := c.heldFor(p), 0
-	for taken < len(line) && c.offer(p, &line[taken]) {
+	for taken < len(line) && c.offerToCore(p, &line[taken]) {
 		taken++
 	}
-	p.carryOut()
+	p.processOutputs()
 	c.release(p, taken)
 }
 

@@ -17,20 +17,20 @@ import (
 // Proxy is this node's half of one queue. It serialises the calls to its core, an origin.Attachment that talks to the queue's master, and
 // carries out the core's outputs.
 type Proxy struct {
-	table  *Table
-	id     backingqueue.ID
-	quorum atomic.Bool
-	shared atomic.Bool // Table.Proxy has handed it out
+	table     *Table
+	id        backingqueue.ID
+	quorum    atomic.Bool
+	handedOut atomic.Bool // Table.Proxy has handed it out
 
-	mu       sync.Mutex
-	core     *origin.Attachment
-	channels map[origin.Channel]*Channel
-	deleted  bool
-	held     uint64 // publishes that channels hold because the core has no room
-	replies  map[uint64]chan *origin.Reply
-	settling []settling    // callbacks of WhenSettled, in the order of their counts
-	recovery *time.Timer   // timeout of the wait for a queue that is about to recover
-	confirms *confirmTimes // nil until a publisher waits for a confirm
+	mu              sync.Mutex
+	core            *origin.Attachment
+	channels        map[origin.Channel]*Channel
+	deleted         bool
+	held            uint64 // publishes that channels hold because the core has no room
+	replies         map[uint64]chan *origin.Reply
+	settledCallback []settledCallback // callbacks of WhenSettled, in the order of their counts
+	recovery        *time.Timer       // timeout of the wait for a queue that is about to recover
+	confirms        *confirmTimes     // nil until a publisher waits for a confirm
 }
 
 // ID returns the ID of the queue.
@@ -76,15 +76,15 @@ func (p *Proxy) do(f func(core *origin.Attachment)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f(p.core)
-	p.carryOut()
+	p.processOutputs()
 }
 
-// admit registers a channel that uses the queue, so that it gets its outputs. It does nothing once the queue is
+// registerChannel registers a channel that uses the queue, so that it gets its outputs. It does nothing once the queue is
 // deleted. It is called with mu held.
-func (p *Proxy) admit(c *Channel) {
+func (p *Proxy) registerChannel(c *Channel) {
 	if p.channels[c.key] != c && !p.deleted {
 		p.channels[c.key] = c
-		c.begin(p)
+		c.registerQueue(p)
 	}
 }
 
@@ -108,12 +108,12 @@ func (p *Proxy) flush() { p.do(func(*origin.Attachment) {}) }
 func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.Attachment) (uint64, error)) (*origin.Reply, error) {
 	reply := make(chan *origin.Reply, 1)
 	p.mu.Lock()
-	p.admit(c)
+	p.registerChannel(c)
 	id, err := start(p.core)
 	if err == nil {
 		p.replies[id] = reply
 	}
-	p.carryOut()
+	p.processOutputs()
 	p.mu.Unlock()
 	if err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.At
 	if _, waiting := p.replies[id]; waiting {
 		delete(p.replies, id)
 		p.core.Abandon(id)
-		p.carryOut()
+		p.processOutputs()
 		return nil, fmt.Errorf("call to the queue's master: %w", cause)
 	}
 	r := <-reply
@@ -147,7 +147,7 @@ func (p *Proxy) closeChannel(c *Channel) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.release(p, len(c.heldFor(p)))
-	c.reclaim(p, "")
+	c.reclaimWithheld(p, "")
 	if c.noPenalty.Load() {
 		p.core.RequeueWithoutPenalty(c.key)
 	}
@@ -157,18 +157,18 @@ func (p *Proxy) closeChannel(c *Channel) {
 		p.core.CloseChannel(c.repeatKey())
 		delete(p.channels, c.repeatKey())
 	}
-	p.carryOut()
+	p.processOutputs()
 }
 
-// carryOut carries out the outputs of the core until there are no more, and then runs the callbacks of WhenSettled that are due. It is
+// processOutputs carries out the outputs of the core until there are no more, and then runs the callbacks of WhenSettled that are due. It is
 // called with mu held.
-func (p *Proxy) carryOut() {
+func (p *Proxy) processOutputs() {
 	for outs := p.core.Outputs(); len(outs) > 0; outs = p.core.Outputs() {
 		for i := range outs {
 			p.output(&outs[i])
 		}
 	}
-	if len(p.settling) > 0 {
+	if len(p.settledCallback) > 0 {
 		p.reportSettled()
 	}
 }
@@ -204,7 +204,7 @@ func (p *Proxy) assign(q *state.Queue) {
 			p.awaitRecovery(q)
 			return
 		}
-		p.endWait()
+		p.stopRecoveryTimer()
 		if m, ok := q.MasterMember(); ok {
 			core.SetMaster(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, q.Epoch)
 		} else {
@@ -227,8 +227,8 @@ func (p *Proxy) awaitRecovery(q *state.Queue) {
 	})
 }
 
-// endWait stops the timer of awaitRecovery. It is called with mu held.
-func (p *Proxy) endWait() {
+// stopRecoveryTimer stops the timer of awaitRecovery. It is called with mu held.
+func (p *Proxy) stopRecoveryTimer() {
 	if p.recovery != nil {
 		p.recovery.Stop()
 		p.recovery = nil
@@ -250,9 +250,9 @@ func (p *Proxy) down(q *state.Queue) {
 func (p *Proxy) delete() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.endWait()
+	p.stopRecoveryTimer()
 	p.core.Delete()
-	p.carryOut()
+	p.processOutputs()
 	p.deleted = true
 	for _, c := range p.channels {
 		c.forget(p)

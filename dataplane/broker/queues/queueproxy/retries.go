@@ -74,9 +74,9 @@ func (c *Channel) addRetry(p *Proxy, h heldPublish) {
 	}
 }
 
-// joinsRetries puts a new publish behind those that wait for another attempt at its queue, and reports whether there are any. It is
+// queueBehindRetries puts a new publish behind those that wait for another attempt at its queue, and reports whether there are any. It is
 // called under the proxy's lock.
-func (c *Channel) joinsRetries(p *Proxy, h *heldPublish) bool {
+func (c *Channel) queueBehindRetries(p *Proxy, h *heldPublish) bool {
 	if c.retries == nil || h.seq == 0 {
 		return false
 	}
@@ -102,7 +102,7 @@ func (c *Channel) retryLine(p *Proxy) {
 	line := c.retries.lines[p]
 	delete(c.retries.lines, p)
 	c.mu.Unlock()
-	for len(line) > 0 && c.offer(p, &line[0]) {
+	for len(line) > 0 && c.offerToCore(p, &line[0]) {
 		line = line[1:]
 	}
 	c.mu.Lock()

@@ -2,9 +2,9 @@ package queueproxy
 
 import "warren/dataplane/origin"
 
-// settling is a callback that waits until the proxy's first count acknowledgements and rejections are stable, that is, on the disks of the
+// settledCallback is a callback that waits until the proxy's first count acknowledgements and rejections are stable, that is, on the disks of the
 // queue's copies.
-type settling struct {
+type settledCallback struct {
 	count uint64
 	then  func()
 }
@@ -14,15 +14,15 @@ type settling struct {
 func (p *Proxy) WhenSettled(then func()) {
 	p.do(func(core *origin.Attachment) {
 		count, _ := core.Settled()
-		p.settling = append(p.settling, settling{count, then})
+		p.settledCallback = append(p.settledCallback, settledCallback{count, then})
 	})
 }
 
 // reportSettled calls the functions of WhenSettled whose settlements have become stable. It is called with mu held.
 func (p *Proxy) reportSettled() {
 	_, forGood := p.core.Settled()
-	for len(p.settling) > 0 && p.settling[0].count <= forGood {
-		p.settling[0].then()
-		p.settling[0], p.settling = settling{}, p.settling[1:]
+	for len(p.settledCallback) > 0 && p.settledCallback[0].count <= forGood {
+		p.settledCallback[0].then()
+		p.settledCallback[0], p.settledCallback = settledCallback{}, p.settledCallback[1:]
 	}
 }

@@ -8,7 +8,7 @@ import (
 // NewGiveBackChannel makes an internal channel that publishes quarantined messages back to their queue. It needs state.FeatureRelease8. A
 // full queue refuses these messages, and otherwise flags them as redelivered.
 func (t *Table) NewGiveBackChannel(to Receiver) *Channel {
-	return t.NewChannel(origin.Channel{Channel: t.internal.Add(1) | protocol.ResendMark | protocol.GiveBackMark}, to)
+	return t.NewChannel(origin.Channel{Channel: t.lastInternalChannel.Add(1) | protocol.ResendMark | protocol.GiveBackMark}, to)
 }
 
 // NewOperatorChannel makes an internal channel that publishes an operator's messages. With spare, a full queue refuses them whatever its
@@ -17,5 +17,5 @@ func (t *Table) NewOperatorChannel(to Receiver, spare bool) *Channel {
 	if !spare {
 		return t.NewInternalChannel(to)
 	}
-	return t.NewChannel(origin.Channel{Channel: t.internal.Add(1) | protocol.ResendMark}, to)
+	return t.NewChannel(origin.Channel{Channel: t.lastInternalChannel.Add(1) | protocol.ResendMark}, to)
 }

@@ -57,12 +57,12 @@ const maxPendingReady = 1 << 20
 // order of the metadata's log, and LinkUp, LinkDown and Receive in the order of each link. The other methods may be called from any
 // goroutine.
 type Table struct {
-	ctx      context.Context
-	cfg      Config
-	began    time.Time
-	sessions atomic.Uint64 // numbers sessions across proxies, so that a queue's later proxy gets higher numbers
-	internal atomic.Uint64 // numbers the channels that belong to no client
-	short    func() bool   // origin.Config.Short
+	ctx                 context.Context
+	cfg                 Config
+	began               time.Time
+	sessions            atomic.Uint64 // numbers sessions across proxies, so that a queue's later proxy gets higher numbers
+	lastInternalChannel atomic.Uint64 // numbers the channels that belong to no client
+	short               func() bool   // origin.Config.Short
 
 	mu      sync.RWMutex
 	proxies map[backingqueue.ID]*Proxy
@@ -93,13 +93,13 @@ func New(ctx context.Context, cfg Config) *Table {
 // Proxy finds or makes the proxy of a queue. For a queue that does not exist, it returns a proxy that behaves as that
 // of a deleted queue.
 func (t *Table) Proxy(id backingqueue.ID) *Proxy {
-	if p := t.find(id); p != nil && p.shared.Load() {
+	if p := t.find(id); p != nil && p.handedOut.Load() {
 		return p
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.proxy(id)
-	p.shared.Store(true)
+	p.handedOut.Store(true)
 	return p
 }
 
@@ -229,7 +229,7 @@ func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Mes
 			t.cfg.Node.Send(from, id, receipt)
 			return
 		}
-		if _, ready := m.(*protocol.Ready); !ready || t.keepReady(id, pendingReady{from, m}) {
+		if _, ready := m.(*protocol.Ready); !ready || t.keepEarlyReady(id, pendingReady{from, m}) {
 			return
 		}
 		if _, known := t.cfg.Node.Queue(id); !known {
@@ -244,7 +244,7 @@ func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Mes
 		core.Handle(from, m)
 		attached = core.Attached()
 	})
-	if attached && !p.shared.Load() {
+	if attached && !p.handedOut.Load() {
 		t.dropUnused(p)
 	}
 }
@@ -254,14 +254,14 @@ func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Mes
 func (t *Table) dropUnused(p *Proxy) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !p.shared.Load() && t.proxies[p.id] == p {
+	if !p.handedOut.Load() && t.proxies[p.id] == p {
 		delete(t.proxies, p.id)
 	}
 }
 
-// keepReady keeps a master's announcement for QueueChanged if this node has not heard of the queue yet, and reports
+// keepEarlyReady keeps a master's announcement for QueueChanged if this node has not heard of the queue yet, and reports
 // whether that is so. Beyond maxPendingReady the announcement is dropped.
-func (t *Table) keepReady(id backingqueue.ID, r pendingReady) (early bool) {
+func (t *Table) keepEarlyReady(id backingqueue.ID, r pendingReady) (early bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.cfg.Node.Had(id) { // checked under the lock, so that a later record finds the announcement

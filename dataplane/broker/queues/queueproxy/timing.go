@@ -26,22 +26,22 @@ type confirmTimes struct {
 	persistentUntil, last time.Duration
 }
 
-// arrival returns when a publish has come, counted from the table's beginning, or 0 if nobody waits for its confirm. Up
+// arrivalTime returns when a publish has come, counted from the table's beginning, or 0 if nobody waits for its confirm. Up
 // to sharedStamps publishes between two flushes share one reading of the clock.
-func (c *Channel) arrival(seq uint64) time.Duration {
+func (c *Channel) arrivalTime(seq uint64) time.Duration {
 	if seq == 0 {
 		return 0
 	}
-	if c.stamped%sharedStamps == 0 {
-		c.stamp = time.Since(c.table.began)
+	if c.timedSinceFlush%sharedStamps == 0 {
+		c.clockReading = time.Since(c.table.began)
 	}
-	c.stamped++
-	return c.stamp
+	c.timedSinceFlush++
+	return c.clockReading
 }
 
-// awaitConfirm prepares the timing of confirms for a publish that wants one, and notes if it is persistent. It is
+// prepareConfirmTiming prepares the timing of confirms for a publish that wants one, and notes if it is persistent. It is
 // called with mu held.
-func (p *Proxy) awaitConfirm(h *heldPublish) {
+func (p *Proxy) prepareConfirmTiming(h *heldPublish) {
 	if p.confirms == nil {
 		p.confirms = &confirmTimes{}
 	}

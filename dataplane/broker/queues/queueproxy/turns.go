@@ -40,7 +40,7 @@ func (k *turns) Take(size int64) origin.Turn {
 		k.granted = 0
 	case k.inLine:
 		return 0
-	case t.flood() == nil && pool.TryTake(size):
+	case t.floodEnd() == nil && pool.TryTake(size):
 	default:
 		k.inLine = true
 		pool.Enqueue(size, "publishers to many queues", func() { k.resume(size) })
@@ -64,7 +64,7 @@ func (k *turns) resume(size int64) {
 		return
 	}
 	t.cfg.Go(func() {
-		if calm := t.flood(); calm != nil {
+		if calm := t.floodEnd(); calm != nil {
 			select {
 			case <-calm:
 			case <-t.ctx.Done():
@@ -87,9 +87,9 @@ func (k *turns) End(turn origin.Turn) {
 	delete(k.running, turn)
 }
 
-// flood returns a channel to wait for while messages come faster than the node can page them out (Config.Calm), and otherwise nil. Turns
+// floodEnd returns a channel to wait for while messages come faster than the node can page them out (Config.Calm), and otherwise nil. Turns
 // alone do not prevent such a flood, because transient messages are answered while they are still in memory.
-func (t *Table) flood() <-chan struct{} {
+func (t *Table) floodEnd() <-chan struct{} {
 	if t.cfg.Calm == nil {
 		return nil
 	}

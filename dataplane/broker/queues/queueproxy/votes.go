@@ -23,7 +23,7 @@ type numbered struct {
 }
 
 // numbering returns the numbering of the channel's repeats, or that of its other publishes.
-func (u *use) numbering(repeats bool) *numbering {
+func (u *queueUse) numbering(repeats bool) *numbering {
 	if repeats {
 		return &u.repeated
 	}
@@ -58,7 +58,7 @@ type vote struct {
 // notePublished notes, under the proxy's lock, that the proxy took a publish.
 func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 	if h.seq != 0 {
-		p.awaitConfirm(h)
+		p.prepareConfirmTiming(h)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -146,9 +146,9 @@ func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 // routed anew.
 func (c *Channel) confirmsDeleted() bool { return c.resends == nil }
 
-// skipped counts the answer of a queue that was deleted after the publish seq had been routed, and tells the Receiver
+// countDeletedQueue counts the answer of a queue that was deleted after the publish seq had been routed, and tells the Receiver
 // if that was the last answer.
-func (c *Channel) skipped(seq uint64) {
+func (c *Channel) countDeletedQueue(seq uint64) {
 	c.mu.Lock()
 	complete, all := c.count(nil, seq, answerDeleted)
 	c.mu.Unlock()

@@ -7,10 +7,10 @@ type Withholder interface {
 	Surrender(from *Proxy, tag string) []uint64
 }
 
-// reclaim takes back the deliveries that the receiver has withheld from its client, of one consumer or of all if tag is
+// reclaimWithheld takes back the deliveries that the receiver has withheld from its client, of one consumer or of all if tag is
 // empty. It marks them as unseen, and returns their IDs. It is called under the proxy's lock, so that no delivery comes
 // in between.
-func (c *Channel) reclaim(p *Proxy, tag string) []uint64 {
+func (c *Channel) reclaimWithheld(p *Proxy, tag string) []uint64 {
 	w, withholds := c.to.(Withholder)
 	if !withholds {
 		return nil
@@ -22,5 +22,5 @@ func (c *Channel) reclaim(p *Proxy, tag string) []uint64 {
 
 // requeueWithheld requeues the withheld deliveries of a consumer that has ended. It is called under the proxy's lock.
 func (c *Channel) requeueWithheld(p *Proxy, tag string) {
-	p.core.Requeue(c.key, c.reclaim(p, tag))
+	p.core.Requeue(c.key, c.reclaimWithheld(p, tag))
 }

@@ -29,8 +29,8 @@ func (t *Table) EventVhosts() []string {
 	return nil
 }
 
-// countTap counts a binding that is added (by is 1) or removed (by is -1), if its source is the trace exchange or the event exchange.
-func (t *Table) countTap(b *state.Binding, by int) {
+// countTapBinding counts a binding that is added (by is 1) or removed (by is -1), if its source is the trace exchange or the event exchange.
+func (t *Table) countTapBinding(b *state.Binding, by int) {
 	switch b.Source {
 	case state.TraceExchange:
 		t.vhost(b.Vhost).traceBindings += by
@@ -39,11 +39,11 @@ func (t *Table) countTap(b *state.Binding, by int) {
 	default:
 		return
 	}
-	t.findListeners()
+	t.recomputeListeners()
 }
 
-// findListeners recomputes the virtual hosts that listen to traces or events, and publishes the result. The caller holds mu.
-func (t *Table) findListeners() {
+// recomputeListeners recomputes the virtual hosts that listen to traces or events, and publishes the result. The caller holds mu.
+func (t *Table) recomputeListeners() {
 	l := &listeners{traced: map[string]bool{}}
 	for name, v := range t.vhosts {
 		if v.tracing && v.traceBindings > 0 {

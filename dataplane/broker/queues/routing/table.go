@@ -31,8 +31,8 @@ type Table struct {
 	mu     sync.RWMutex
 	vhosts map[string]*vhost
 
-	listeners atomic.Pointer[listeners]
-	ownGone   chan struct{}
+	listeners    atomic.Pointer[listeners]
+	ownQueueGone chan struct{}
 }
 
 // vhost is the routing state of one virtual host.
@@ -55,17 +55,17 @@ type Exchange struct {
 
 // New makes an empty table.
 func New(log *slog.Logger) *Table {
-	return &Table{log: log, vhosts: map[string]*vhost{}, ownGone: make(chan struct{}, 1)}
+	return &Table{log: log, vhosts: map[string]*vhost{}, ownQueueGone: make(chan struct{}, 1)}
 }
 
 // OwnQueueGone returns a channel that is signalled when a delayed or history exchange may have lost its own queue, in which it keeps its
 // messages. It is meant for one reader.
-func (t *Table) OwnQueueGone() <-chan struct{} { return t.ownGone }
+func (t *Table) OwnQueueGone() <-chan struct{} { return t.ownQueueGone }
 
-// tellOwnQueueGone signals OwnQueueGone without blocking.
-func (t *Table) tellOwnQueueGone() {
+// signalOwnQueueGone signals OwnQueueGone without blocking.
+func (t *Table) signalOwnQueueGone() {
 	select {
-	case t.ownGone <- struct{}{}:
+	case t.ownQueueGone <- struct{}{}:
 	default:
 	}
 }
@@ -87,15 +87,15 @@ func (t *Table) Reload(s *state.State) {
 			t.vhost(q.Vhost).queues[q.Name] = q
 		}
 	}
-	t.findListeners()
-	t.tellOwnQueueGone()
+	t.recomputeListeners()
+	t.signalOwnQueueGone()
 }
 
 // Apply updates the table for one change of the metadata.
 func (t *Table) Apply(c state.Change) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.noteTime(c)
+	t.noteBindingTime(c)
 	switch c.Kind {
 	case state.QueueCreated, state.QueueChanged:
 		t.vhost(c.Queue.Vhost).queues[c.Queue.Name] = c.Queue
@@ -107,7 +107,7 @@ func (t *Table) Apply(c state.Change) {
 			delete(t.vhost(c.OldQueue.Vhost).times, c.OldQueue.Name)
 		}
 		if name, own := c.OldQueue.HoldsFor(); own && t.vhost(c.OldQueue.Vhost).exchanges[name] != (Exchange{}) {
-			t.tellOwnQueueGone()
+			t.signalOwnQueueGone()
 		}
 	case state.ExchangeCreated, state.ExchangeChanged:
 		t.declare(c.Exchange)
@@ -118,16 +118,16 @@ func (t *Table) Apply(c state.Change) {
 	case state.BindingAdded:
 		t.bind(c.Binding)
 	case state.BindingRemoved:
-		t.countTap(c.Binding, -1)
+		t.countTapBinding(c.Binding, -1)
 		if b, ok := t.binding(c.Binding); ok {
 			t.vhost(c.Binding.Vhost).table.Unbind(b)
 		}
 	case state.TracingStarted, state.TracingStopped:
 		t.vhost(c.Vhost).tracing = c.Kind == state.TracingStarted
-		t.findListeners()
+		t.recomputeListeners()
 	case state.VhostDeleted:
 		delete(t.vhosts, c.Vhost)
-		t.findListeners()
+		t.recomputeListeners()
 	}
 }
 
@@ -175,7 +175,7 @@ func withPolicy(args door.Table, p policy.Definition) door.Table {
 
 // bind adds a binding. A binding that cannot be used is logged and left out. The caller holds mu.
 func (t *Table) bind(b *state.Binding) {
-	t.countTap(b, 1)
+	t.countTapBinding(b, 1)
 	if eb, ok := t.binding(b); ok {
 		if err := t.vhost(b.Vhost).table.Bind(eb); err != nil {
 			t.log.Error("binding cannot be used for routing", "vhost", b.Vhost, "exchange", b.Source, "error", err)
@@ -242,7 +242,7 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 		return err
 	}
 	if m.Exchange == "" && len(cc)+len(bcc) == 0 {
-		if q := v.queues[m.RoutingKey]; q != nil && leadsTo(m.Exchange, q.Name) {
+		if q := v.queues[m.RoutingKey]; q != nil && mayRouteTo(m.Exchange, q.Name) {
 			each(q)
 		}
 		return nil
@@ -254,10 +254,10 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 	return v.route(t.Node, m, more, s, each)
 }
 
-// leadsTo reports whether a message that was published to exchange may be routed to queue by a binding or by name. A holding queue, the own
+// mayRouteTo reports whether a message that was published to exchange may be routed to queue by a binding or by name. A holding queue, the own
 // queue of a delayed or history exchange, takes messages only from that exchange. MQTT's fan-out queue takes none from the default
 // exchange, because its subscribers go by the routing key, for which the default exchange checks no topic permission.
-func leadsTo(exchange, queue string) bool {
+func mayRouteTo(exchange, queue string) bool {
 	return !state.IsHoldingQueue(queue) && (exchange != "" || !strings.HasPrefix(queue, state.FanOutPrefix))
 }
 
@@ -287,13 +287,14 @@ func (v *vhost) route(node string, m *message.Message, more []string, s *exchang
 	if unreadable != nil {
 		return unreadable
 	}
+	// Held names the delayed exchanges that keep the message back, and Remembered the history exchanges that keep a copy.
 	for _, exchange := range s.Held() {
 		if v.queues[state.HoldingQueue(exchange)] == nil {
 			return door.Errorf(door.NotFound, "exchange '%s' has lost its queue for delayed messages; publish again when it has a new one", exchange)
 		}
 	}
 	for _, name := range names {
-		if q := v.queues[name]; q != nil && leadsTo(m.Exchange, name) {
+		if q := v.queues[name]; q != nil && mayRouteTo(m.Exchange, name) {
 			each(q)
 		}
 	}

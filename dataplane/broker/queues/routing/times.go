@@ -32,8 +32,8 @@ func (t *Table) BindingTimes(vhost, queue string) BindingTimes {
 	return BindingTimes{First: times.first, Last: times.last, Exchanges: v.exchangesBound}
 }
 
-// noteTime records the time of a change that makes a new route. The caller holds mu for writing.
-func (t *Table) noteTime(c state.Change) {
+// noteBindingTime records the time of a change that makes a new route. The caller holds mu for writing.
+func (t *Table) noteBindingTime(c state.Change) {
 	switch {
 	case t.Now == nil:
 	case c.Kind == state.QueueCreated:

@@ -37,9 +37,9 @@ type Report struct {
 // diskSpeed is how many bytes per second a disk is expected to save. A disk with much to save gets more time before it counts as slow.
 const diskSpeed = 10 << 20
 
-// saving reports whether the member's disk may still be writing its unsaved bytes, at diskSpeed, when the standstill has lasted
+// mayStillBeSaving reports whether the member's disk may still be writing its unsaved bytes, at diskSpeed, when the standstill has lasted
 // for extra beyond the timeout.
-func (r *Report) saving(extra time.Duration) bool {
+func (r *Report) mayStillBeSaving(extra time.Duration) bool {
 	return extra.Seconds()*diskSpeed < float64(r.Unsaved)
 }
 
@@ -144,11 +144,11 @@ func culprit(p Progress, extra time.Duration, own Report, reports []Report) (Ver
 		}
 	}
 	switch {
-	case slowest >= 0 && reports[slowest].saving(extra):
+	case slowest >= 0 && reports[slowest].mayStillBeSaving(extra):
 		return Wait, 0
 	case slowest >= 0:
 		return Drop, slowest
-	case own.Persisted <= p.Persisted && !own.saving(extra):
+	case own.Persisted <= p.Persisted && !own.mayStillBeSaving(extra):
 		return MoveMaster, 0
 	}
 	return Wait, 0

@@ -17,8 +17,8 @@ func at(received, persisted uint64) Report {
 // Who holds up the ring, by what the members report.
 func TestCulprit(t *testing.T) {
 	silent := Report{}
-	sending, saving := at(9, 9), at(9, 5)
-	sending.Sending, saving.Unsaved = true, 100<<20
+	sending, mayStillBeSaving := at(9, 9), at(9, 5)
+	sending.Sending, mayStillBeSaving.Unsaved = true, 100<<20
 	behind := at(5, 5)
 	behind.Sending = true
 	for _, tc := range []struct {
@@ -42,7 +42,7 @@ func TestCulprit(t *testing.T) {
 		{"alone with a slow disk", 9, 5, 9, 5, nil, MoveMaster, 0},
 		{"a slow link to the second", 5, 5, 9, 9, []Report{sending, at(5, 5), at(5, 5)}, Wait, 0},
 		{"a slow link behind the one who is stuck", 5, 5, 9, 9, []Report{at(9, 9), behind, at(5, 5)}, Drop, 1},
-		{"a disk with much to save", 9, 5, 9, 9, []Report{at(9, 9), saving}, Wait, 0},
+		{"a disk with much to save", 9, 5, 9, 9, []Report{at(9, 9), mayStillBeSaving}, Wait, 0},
 	} {
 		p := Progress{Last: tc.last, Received: tc.received, Persisted: tc.persisted}
 		v, member := culprit(p, 5*time.Second, at(tc.last, tc.own), tc.reports)
@@ -54,7 +54,7 @@ func TestCulprit(t *testing.T) {
 	if v, _ := culprit(stuck, 0, sending, []Report{at(5, 5)}); v != Wait {
 		t.Errorf("the master's link is slow: verdict %d", v)
 	}
-	if v, _ := culprit(Progress{Last: 9, Received: 9, Persisted: 5}, 11*time.Second, at(9, 9), []Report{saving}); v != Drop {
+	if v, _ := culprit(Progress{Last: 9, Received: 9, Persisted: 5}, 11*time.Second, at(9, 9), []Report{mayStillBeSaving}); v != Drop {
 		t.Errorf("a disk that has had time for all: verdict %d", v)
 	}
 }

@@ -38,7 +38,7 @@ func Run(ctx context.Context, meta Metadata, delay time.Duration, log *slog.Logg
 			return
 		}
 		now := time.Now()
-		for _, cmd := range due(now, a, meta) {
+		for _, cmd := range dueReplacements(now, a, meta) {
 			log := log.With("queue", cmd.Queue, "peer", cmd.Node)
 			switch err := propose(ctx, meta, cmd); {
 			case ctx.Err() != nil:
@@ -55,25 +55,25 @@ func Run(ctx context.Context, meta Metadata, delay time.Duration, log *slog.Logg
 	}
 }
 
-// due returns the replacements that this node must propose now. Every node notes which nodes are away, but only the leader walks
+// dueReplacements returns the replacements that this node must propose now. Every node notes which nodes are away, but only the leader walks
 // over the queues, and it does so less often the more queues there are.
-func due(now time.Time, a *absences, meta Metadata) (cmds []*state.ReplaceMirror) {
+func dueReplacements(now time.Time, a *absences, meta Metadata) (cmds []*state.ReplaceMirror) {
 	leader := meta.IsLeader()
 	meta.View(func(s *state.State) {
 		nodes := map[string]*state.Node{}
 		for _, n := range s.Nodes() {
 			nodes[n.Name] = n
 		}
-		late := a.look(now, nodes)
+		late := a.overdueNodes(now, nodes)
 		if len(late) == 0 || !leader {
 			return
 		}
-		if now.Before(a.walk) {
+		if now.Before(a.nextScanAt) {
 			return
 		}
-		a.walk = now.Add(time.Duration(s.QueueCount()) * pausePerQueue)
+		a.nextScanAt = now.Add(time.Duration(s.QueueCount()) * pausePerQueue)
 		for _, q := range s.Queues() {
-			if node := a.replace(now, q, late); node != "" {
+			if node := a.memberToReplace(now, q, late); node != "" {
 				cmds = append(cmds, &state.ReplaceMirror{Queue: q.ID, Node: node})
 			}
 		}
@@ -94,29 +94,29 @@ func propose(ctx context.Context, meta Metadata, cmd state.Command) error {
 // absences finds members of queues that have been away for too long and have no replacement. It reads no clock: its methods get the time as
 // an argument.
 type absences struct {
-	delay time.Duration
-	walk  time.Time            // when the queues may be scanned again
-	away  map[string]time.Time // for each node that is not up, when this node first noticed
-	next  map[uint64]time.Time // for each queue that found no free node, when to try again
+	delay      time.Duration
+	nextScanAt time.Time            // when the queues may be scanned again
+	awaySince  map[string]time.Time // for each node that is not up, when this node first noticed
+	next       map[uint64]time.Time // for each queue that found no free node, when to try again
 }
 
 func newAbsences(delay time.Duration) *absences {
-	return &absences{delay: delay, away: map[string]time.Time{}, next: map[uint64]time.Time{}}
+	return &absences{delay: delay, awaySince: map[string]time.Time{}, next: map[uint64]time.Time{}}
 }
 
-// look notes since when each node has been away, and returns the nodes that have been away for at least the delay.
-func (a *absences) look(now time.Time, nodes map[string]*state.Node) map[string]bool {
+// overdueNodes notes since when each node has been away, and returns the nodes that have been away for at least the delay.
+func (a *absences) overdueNodes(now time.Time, nodes map[string]*state.Node) map[string]bool {
 	late := map[string]bool{}
-	maps.DeleteFunc(a.away, func(name string, _ time.Time) bool { return nodes[name] == nil })
+	maps.DeleteFunc(a.awaySince, func(name string, _ time.Time) bool { return nodes[name] == nil })
 	maps.DeleteFunc(a.next, func(_ uint64, at time.Time) bool { return !now.Before(at) })
 	for name, n := range nodes {
 		if n.Status.Up() {
-			delete(a.away, name)
+			delete(a.awaySince, name)
 			continue
 		}
-		since, known := a.away[name]
+		since, known := a.awaySince[name]
 		if !known {
-			since, a.away[name] = now, now
+			since, a.awaySince[name] = now, now
 		}
 		if now.Sub(since) >= a.delay {
 			late[name] = true
@@ -125,9 +125,9 @@ func (a *absences) look(now time.Time, nodes map[string]*state.Node) map[string]
 	return late
 }
 
-// replace returns the node of a member of q that is to be replaced now, or "". That is a member on a late node that has no
+// memberToReplace returns the node of a member of q that is to be replaced now, or "". That is a member on a late node that has no
 // replacement yet, in a running queue with ha-mode exactly.
-func (a *absences) replace(now time.Time, q *state.Queue, late map[string]bool) string {
+func (a *absences) memberToReplace(now time.Time, q *state.Queue, late map[string]bool) string {
 	if now.Before(a.next[q.ID]) {
 		return ""
 	}

@@ -37,7 +37,7 @@ func TestAbsences(t *testing.T) {
 		{0, nodesOf(map[string]state.NodeStatus{"a": state.NodeRunning}), false}, {0, gone, false},
 	} {
 		now = now.Add(step.after)
-		if late := a.look(now, step.nodes); late["b"] != step.late || late["a"] {
+		if late := a.overdueNodes(now, step.nodes); late["b"] != step.late || late["a"] {
 			t.Errorf("at %v: %v are late", now.Sub(time.Unix(1000, 0)), late)
 		}
 	}
@@ -77,16 +77,16 @@ func TestWhoIsReplaced(t *testing.T) {
 		{"of a queue that is down", func(q *state.Queue) { q.Status = state.QueueDown }, ""},
 		{"of an exclusive queue", func(q *state.Queue) { q.Exclusive = true }, ""},
 	} {
-		if got := newAbsences(time.Minute).replace(now, queue(tc.change), late); got != tc.want {
+		if got := newAbsences(time.Minute).memberToReplace(now, queue(tc.change), late); got != tc.want {
 			t.Errorf("%s: %q is replaced, want %q", tc.name, got, tc.want)
 		}
 	}
 	a, q := newAbsences(time.Minute), queue(func(*state.Queue) {})
 	a.postpone(now, q.ID)
-	if got := a.replace(now.Add(time.Minute-1), q, late); got != "" {
+	if got := a.memberToReplace(now.Add(time.Minute-1), q, late); got != "" {
 		t.Error("asked for a replacement again at once, though no node was left")
 	}
-	if got := a.replace(now.Add(time.Minute), q, late); got != "b" {
+	if got := a.memberToReplace(now.Add(time.Minute), q, late); got != "b" {
 		t.Error("never asked again for a replacement")
 	}
 }
@@ -142,7 +142,7 @@ func TestRun(t *testing.T) {
 func TestDeletedQueuesAreForgotten(t *testing.T) {
 	a, now := newAbsences(time.Minute), time.Unix(1000, 0)
 	a.postpone(now, 7)
-	a.look(now.Add(time.Minute), nil)
+	a.overdueNodes(now.Add(time.Minute), nil)
 	if len(a.next) > 0 {
 		t.Errorf("remembers %v", a.next)
 	}

@@ -62,12 +62,13 @@ func (l *line) remove(j *Job) {
 	l.jobs = slices.Delete(l.jobs, i, i+1)
 }
 
-// choose gives the places to the first jobs, and returns the jobs that were not running before. There is one place more than large
+// assignPlaces gives the places to the first jobs, and returns the jobs that were not running before. There is one place more than large
 // transfers may take. Since later arrivals queue behind it, a job runs to its end unless a more urgent one comes.
-func (l *line) choose(limits *mirror.Limits) (started []*Job) {
+func (l *line) assignPlaces(limits *mirror.Limits) (started []*Job) {
 	var chosen []*Job
 	free, large := (limits.LargeTransfers+1)*sharesOfPlace, 0
 	for _, j := range l.jobs {
+		// Hit returns its condition, and lets the simulation note that the limit was reached.
 		if j.large && limits.Hit("LargeTransfers", large == limits.LargeTransfers) {
 			continue
 		}

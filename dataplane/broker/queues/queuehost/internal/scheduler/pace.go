@@ -6,17 +6,18 @@ import "time"
 // limit. A sender books its bytes, and may send them once enough time has passed for all earlier bookings. Idle time earns no credit. A
 // Pace has no clock and no lock.
 type Pace struct {
-	booked, paid float64
-	at           time.Time // When paid, the booked bytes whose time has passed, was last updated.
+	booked, elapsedBytes float64
+	at                   time.Time // When paid, the booked bytes whose time has passed, was last updated.
 }
 
 // Turn is the sum of the bookings that come before a sender's.
 type Turn float64
 
+// advance credits the bytes that the throughput has allowed since the last call, up to the total of the bookings.
 func (p *Pace) advance(now time.Time, throughput uint64) {
-	p.paid = min(p.booked, p.paid+now.Sub(p.at).Seconds()*float64(throughput))
+	p.elapsedBytes = min(p.booked, p.elapsedBytes+now.Sub(p.at).Seconds()*float64(throughput))
 	if throughput == 0 {
-		p.paid = p.booked
+		p.elapsedBytes = p.booked
 	}
 	p.at = now
 }
@@ -32,7 +33,7 @@ func (p *Pace) Book(now time.Time, throughput uint64, bytes int64) Turn {
 // Wait returns how long it takes until a turn has come, or 0. It returns a second at most, since the throughput may change.
 func (p *Pace) Wait(now time.Time, throughput uint64, turn Turn) time.Duration {
 	p.advance(now, throughput)
-	unpaid := min(float64(turn), p.booked) - p.paid
+	unpaid := min(float64(turn), p.booked) - p.elapsedBytes
 	if unpaid < 1 {
 		return 0
 	}

@@ -85,7 +85,7 @@ func (s *Scheduler) Leave(j *Job) {
 
 // start gives out the places of a line anew, and wakes the jobs that have got one, except the one that is asking.
 func (s *Scheduler) start(l *line, asking *Job) {
-	for _, j := range l.choose(s.limits) {
+	for _, j := range l.assignPlaces(s.limits) {
 		if j != asking {
 			j.Wake()
 		}

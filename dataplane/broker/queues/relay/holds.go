@@ -16,9 +16,9 @@ const FrameHold link.FrameKind = 44
 // holds is the back-pressure on deliveries between nodes. While this node's memory pools for deliveries are full, it asks the sending nodes
 // to hold theirs back. It also records the holds that other nodes have asked of this node.
 type holds struct {
-	links   *link.Transport
-	present func() *Local
-	holders atomic.Int64 // the length of by, readable without the lock
+	links       *link.Transport
+	present     func() *Local
+	holderCount atomic.Int64 // the length of by, readable without the lock
 
 	mu   sync.Mutex
 	told map[link.PeerID]memory.Shortage
@@ -32,18 +32,18 @@ type holder struct {
 	listed map[backingqueue.ID]bool
 }
 
-// delivered is called after a node has sent deliveries. If a pool is full, it asks that node to hold back. The node then queues for the
+// holdIfFull is called after a node has sent deliveries. If a pool is full, it asks that node to hold back. The node then queues for the
 // pool like this node's own queues, and is released when its turn comes.
-func (h *holds) delivered(from link.PeerID, l *Local) {
+func (h *holds) holdIfFull(from link.PeerID, l *Local) {
 	for i, pool := range [...]*memory.Pool{l.Pools.Small, l.Pools.Large, l.Pools.Brake.Pool} { // in the order of the bits of memory.Shortage
-		if which := memory.NoSmall << i; pool.Full() && h.tell(from, which, true) {
-			pool.Enqueue(0, "queues on "+from.Node, func() { h.tell(from, which, false) })
+		if which := memory.NoSmall << i; pool.Full() && h.requestHold(from, which, true) {
+			pool.Enqueue(0, "queues on "+from.Node, func() { h.requestHold(from, which, false) })
 		}
 	}
 }
 
-// tell sets or clears one shortage in the hold that a node is asked for, and sends the new hold. It reports whether anything has changed.
-func (h *holds) tell(to link.PeerID, which memory.Shortage, held bool) bool {
+// requestHold sets or clears one shortage in the hold that a node is asked for, and sends the new hold. It reports whether anything has changed.
+func (h *holds) requestHold(to link.PeerID, which memory.Shortage, held bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.told[to]&which != 0 == held {
@@ -71,7 +71,7 @@ func (h *holds) take(node string, now memory.Shortage) {
 	if now != 0 {
 		h.by[node] = &holder{hold: now, listed: map[backingqueue.ID]bool{}}
 	}
-	h.holders.Store(int64(len(h.by)))
+	h.holderCount.Store(int64(len(h.by)))
 	h.mu.Unlock()
 	if l := h.present(); l != nil && before != nil {
 		for _, queue := range before.queues {
@@ -91,7 +91,7 @@ func (h *holds) linkDown(p link.PeerID) {
 // queue is woken when the hold ends.
 func (r *Relay) Held(node string, queue backingqueue.ID, which memory.Shortage) bool {
 	h := &r.holds
-	if h.holders.Load() == 0 {
+	if h.holderCount.Load() == 0 {
 		return false
 	}
 	h.mu.Lock()

@@ -119,7 +119,7 @@ func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay 
 		r.take(from, body, func(l *Local, node protocol.NodeID, queue backingqueue.ID, m protocol.Message) {
 			l.Proxies.Receive(node, queue, m)
 			if reply, ok := m.(*protocol.Reply); ok && reply.Get != nil || m.Kind() == protocol.KindDeliver {
-				r.holds.delivered(from, l)
+				r.holds.holdIfFull(from, l)
 			}
 		})
 	})
@@ -133,6 +133,8 @@ func New(log *slog.Logger, links *link.Transport, present func() *Local) *Relay 
 	return r
 }
 
+// send queues a message of the queue protocol on the link to a node, and returns how many more bytes the link takes. The link is flushed at
+// once, except for a lazy confirm.
 func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue backingqueue.ID, m protocol.Message) (room int64) {
 	head := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64), uint64(queue))
 	info, _ := r.links.Peer(to.Name)
